@@ -1,59 +1,62 @@
-# Other people's SDKs against a broker, unmodified: SQS in Python, Rust, JavaScript and Go.
+# Other people's SDKs, unmodified, against one shard, three shards and three brokers: SQS in Python, Rust, JavaScript and Go.
+
+: "${BROKER_PROGRAM:=target/release/cmq-broker}"
+SDKS=e2e/clients/sqs
+SDKS_BUILT=target/clients
+
+# Installs and compiles the SDKs and their tests. Quick when that is done; waits for another call that is still at work.
+build_clients() (
+    mkdir -p "$SDKS_BUILT/node"
+    exec 9>"$SDKS_BUILT/lock"
+    flock 9
+    for protocol in "" -query; do
+        venv="$SDKS_BUILT/python$protocol"
+        "$venv/bin/pip" --version &>/dev/null || python3 -m venv --clear "$venv"
+        "$venv/bin/pip" install --quiet --disable-pip-version-check --requirement "$SDKS/requirements$protocol.txt"
+    done
+    cargo build --locked --quiet --manifest-path "$SDKS/rust/Cargo.toml" --target-dir "$SDKS_BUILT/cargo"
+    ! command -v go >/dev/null || go -C "$SDKS/go" build -buildvcs=false -o "$PWD/$SDKS_BUILT/go" .
+    cp "$SDKS"/node/*.{json,mjs} "$SDKS_BUILT/node"
+    cd "$SDKS_BUILT/node"
+    if command -v npm >/dev/null && ! cmp -s package-lock.json node_modules/.installed; then
+        npm ci --no-audit --no-fund --loglevel=error
+        cp package-lock.json node_modules/.installed
+    fi
+)
 
 step_clients() {
-    local sdks=e2e/clients/sqs keys="$SCRATCH/sdk-keys.yaml" key=(AKIDexample not-a-secret) protocol
+    local keys="$SCRATCH/sdk-keys.yaml" id=AKIDexample secret=not-a-secret shape
+    local boto3=("$SDKS_BUILT"/python{,-query}"/bin/python $SDKS/boto3_test.py $CLIENT") others=("$SDKS_BUILT/cargo/debug/sqs-test $CLIENT")
     cargo build --locked --release -p cmq-broker
-    for protocol in "" -query; do
-        python3 -m venv "$SCRATCH/sdk$protocol"
-        "$SCRATCH/sdk$protocol/bin/pip" install --quiet --requirement "$sdks/requirements$protocol.txt"
+    build_clients
+    command -v npm >/dev/null && others+=("node $SDKS_BUILT/node/sqs_test.mjs $CLIENT") || leave_out "the SDK for JavaScript, for there is no npm"
+    command -v go >/dev/null && others+=("$SDKS_BUILT/go $CLIENT") || leave_out "the SDK for Go, for there is no go"
+    printf -- '- id: %s\n  secret: %s\n' "$id" "$secret" >"$keys"
+    for shape in "--shards 1" "--shards 3" "--shards 3 --peers 127.0.0.1:9325,127.0.0.1:9425,127.0.0.1:9525"; do
+        run_clients "$shape --access-keys $keys" "${boto3[@]/%/ --key $id --secret $secret}" "${others[@]/%/ $id $secret}"
+        # Other checks of boto3 go beyond these limits.
+        run_clients "$shape --purge-wait 60 --recreate-wait 60 --queue-rate 10" "${boto3[@]/%/ queues.purged}" "${others[@]/%/ --limits}"
     done
-
-    export CMQ_DATA_DIR="$SCRATCH/sdk-data"
-    start_broker echo target/release/cmq-broker
-    echo "--- Python, JSON protocol"
-    "$SCRATCH/sdk/bin/python" "$sdks/boto3_test.py" "$CLIENT"
-    echo "--- Python, Query protocol"
-    "$SCRATCH/sdk-query/bin/python" "$sdks/boto3_test.py" "$CLIENT"
-    stop_broker
-
-    echo "--- Python, on three brokers with three shards"
-    start_three_brokers
-    "$SCRATCH/sdk/bin/python" "$sdks/boto3_test.py" "$CLIENT"
-    kill -9 "${LEFT_RUNNING[@]}"
-    # The next one needs their ports.
-    wait "${LEFT_RUNNING[@]}" || true
-    LEFT_RUNNING=()
-
-    printf -- '- id: %s\n  secret: %s\n' "${key[@]}" >"$keys"
-    start_broker echo "target/release/cmq-broker --access-keys $keys"
-    echo "--- Python, with signatures"
-    "$SCRATCH/sdk/bin/python" "$sdks/boto3_test.py" "$CLIENT" --key "${key[0]}" --secret "${key[1]}" signatures queues
-    echo "--- Rust"
-    cargo run --locked --quiet --manifest-path "$sdks/rust/Cargo.toml" --target-dir target -- "$CLIENT" "${key[@]}"
-    if command -v npm >/dev/null; then
-        echo "--- JavaScript"
-        (cd "$sdks/node" && npm ci --no-audit --no-fund --loglevel=error && node sqs_test.mjs "$CLIENT" "${key[@]}")
-    else
-        leave_out "the SDK for JavaScript, for there is no npm"
-    fi
-    if command -v go >/dev/null; then
-        echo "--- Go"
-        (cd "$sdks/go" && go run . "$CLIENT" "${key[@]}")
-    else
-        leave_out "the SDK for Go, for there is no go"
-    fi
-    stop_broker
-    unset CMQ_DATA_DIR
 }
 
-# Three brokers that answer as one; the first is where a single one would be.
-start_three_brokers() {
-    local peers=127.0.0.1:9325,127.0.0.1:9425,127.0.0.1:9525 others=() port
-    for port in 94 95; do
-        target/release/cmq-broker --data-dir "$SCRATCH/sdk-$port" --shards 3 --peers "$peers" --client-addr "127.0.0.1:${port}24" \
+# run_clients FLAGS COMMAND...: runs the commands side by side against a new broker with these flags, or against three with --peers.
+run_clients() {
+    local flags=$1 data port peers=()
+    local -x CMQ_LOG=warn
+    echo "--- $flags"
+    data="$(mktemp -d -p "$SCRATCH")"
+    [[ $flags != *--peers* ]] || for port in 94 95; do
+        "$BROKER_PROGRAM" $flags --data-dir "$data/$port" --client-addr "127.0.0.1:${port}24" \
             --peer-addr "127.0.0.1:${port}25" --admin-addr "127.0.0.1:${port}26" &
-        others+=("$!")
+        peers+=("$!")
+        TAKE_DOWN=(kill -9 "${peers[@]}")
     done
-    CMQ_DATA_DIR="$SCRATCH/sdk-93" start_broker echo "target/release/cmq-broker --shards 3 --peers $peers"
-    LEFT_RUNNING+=("${others[@]}")
+    start_broker echo "$BROKER_PROGRAM $flags --data-dir $data/93"
+    # Only a command that fails shows what it has printed.
+    printf '%s\n' "${@:2}" | xargs -P 0 -I {} bash -c \
+        'said=$(timeout 120 $0 2>&1) && echo "ok, $SECONDS s: $0" || { printf "FAILED: %s\n%s\n" "$0" "$said"; exit 1; }' {}
+    stop_broker
+    # The next run needs their ports.
+    ((${#peers[@]} == 0)) || { kill -9 "${peers[@]}" && wait "${peers[@]}"; } 2>/dev/null || true
+    TAKE_DOWN=()
 }
