@@ -28,6 +28,7 @@ use crate::{queues, rest};
 use fleet::Fleet;
 use groups::Groups;
 pub use members::way;
+pub use network::Direction;
 use probe::Probe;
 pub use report::Report;
 
@@ -52,8 +53,8 @@ pub enum Fault {
     Pause,
     /// The leader gets SIGTERM, and is started again.
     Stop,
-    /// The leader and the others do not hear each other for a while. Needs root and the program `ip`.
-    Cut,
+    /// Messages between the leader and the others get lost for a while. Needs root and the program `ip`.
+    Cut(Direction),
     /// The disk of the leader hangs for a while. Needs [`Loss::PowerCut`], as the next one does.
     Hang,
     /// The disk of the leader is full for a while.
@@ -79,7 +80,9 @@ impl fmt::Display for Fault {
             Fault::Kill => "leader killed",
             Fault::Pause => "leader paused",
             Fault::Stop => "leader stopped in order",
-            Fault::Cut => "leader cut off",
+            Fault::Cut(Direction::Both) => "leader cut off",
+            Fault::Cut(Direction::In) => "leader hears nobody",
+            Fault::Cut(Direction::Out) => "leader is not heard",
             Fault::Hang => "disk of the leader hangs",
             Fault::Full => "disk of the leader is full",
             Fault::Outage => "all killed at once",
@@ -239,7 +242,7 @@ impl Run<'_> {
         let time = Duration::from_millis(self.random.u64(PAUSE_MS));
         match fault {
             Fault::Pause => return self.fleet.pause(leader, time).await,
-            Fault::Cut => return self.fleet.cut(leader, time).await,
+            Fault::Cut(direction) => return self.fleet.cut(leader, direction, time).await,
             Fault::Hang | Fault::Full => {
                 self.fleet.trouble_disk(leader, fault, time).await;
                 return Ok(());

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
-use cmq_crash::cluster_loop::{self, Fault, Plan};
+use cmq_crash::cluster_loop::{self, Direction, Fault, Plan};
 use cmq_crash::command::{self, Common};
 
 /// Visibility timeouts of the queues, in seconds.
@@ -26,7 +26,8 @@ struct Flags {
     /// Stops of the leader in order (SIGTERM).
     #[arg(long, default_value_t = 5)]
     stops: usize,
-    /// Cuts of the network between the leader and the others, for 3 to 8 seconds. Needs root and the program `ip`.
+    /// Cuts of the network between the leader and the others, for 3 to 8 seconds; two of three in one direction only.
+    /// Needs root and the program `ip`.
     #[arg(long, default_value_t = 0)]
     cuts: usize,
     /// Times that the disk of the leader hangs, for 3 to 8 seconds.
@@ -60,7 +61,9 @@ async fn main() -> ExitCode {
         (Fault::Kill, kills),
         (Fault::Pause, pauses),
         (Fault::Stop, stops),
-        (Fault::Cut, cuts),
+        (Fault::Cut(Direction::Both), cuts - 2 * (cuts / 3)),
+        (Fault::Cut(Direction::In), cuts / 3),
+        (Fault::Cut(Direction::Out), cuts / 3),
         (Fault::Hang, hangs),
         (Fault::Full, full),
         (Fault::Outage, outages),

@@ -11,7 +11,7 @@ use cmq_harness::cmq::Client;
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::{Ports, Program, Server};
 
-use super::network::Network;
+use super::network::{Direction, Network};
 use super::{Fault, Plan};
 use crate::volume::Volume;
 
@@ -75,7 +75,8 @@ impl Fleet {
         let logs = root.join("logs");
         std::fs::create_dir_all(&logs)?;
         let brokers = if plan.joins { BROKERS_JOINING } else { BROKERS };
-        let network = faults.contains(&Fault::Cut).then(|| Network::new(brokers)).transpose()?;
+        let has_cuts = faults.iter().any(|fault| matches!(fault, Fault::Cut(_)));
+        let network = has_cuts.then(|| Network::new(brokers)).transpose()?;
         let ports = match &network {
             Some(network) => network.ports(),
             None => Ports::reserve(brokers).map_err(io::Error::other)?,
@@ -206,13 +207,10 @@ impl Fleet {
     }
 
     /// Cuts a broker off from the others for a time. Clients still reach it.
-    pub(super) async fn cut(&mut self, at: usize, time: Duration) -> Result<()> {
+    pub(super) async fn cut(&mut self, at: usize, direction: Direction, time: Duration) -> Result<()> {
         let Some(network) = &self.network else { return Ok(()) };
-        let failed = || Error::io("cannot change the network");
         self.doors[at].health.set(Health::Gone);
-        network.cut(at, true).map_err(failed())?;
-        tokio::time::sleep(time).await;
-        network.cut(at, false).map_err(failed())?;
+        network.cut(at, direction, time).await.map_err(Error::io("cannot change the network"))?;
         self.doors[at].health.set(Health::Up);
         Ok(())
     }

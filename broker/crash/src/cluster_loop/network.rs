@@ -4,6 +4,7 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use cmq_harness::process::Ports;
 
@@ -11,6 +12,18 @@ use cmq_harness::process::Ports;
 const NAME: &str = "cmq-loop";
 /// The place of the test's own address among those of brokers.
 const TEST: usize = 253;
+const PEER_PORT: u16 = 9_325;
+
+/// Which messages of a broker get lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Direction {
+    /// All.
+    Both,
+    /// Those that others send to it.
+    In,
+    /// Those that it sends.
+    Out,
+}
 
 /// Network namespaces, joined by a bridge. Only one run of a machine can have them. Dropping it removes them.
 #[derive(Debug)]
@@ -41,7 +54,7 @@ impl Network {
     pub(super) fn ports(&self) -> Vec<Ports> {
         let ports = |at| {
             let [client, peer, admin] =
-                [9_324, 9_325, 9_326].map(|port| SocketAddr::from((address(at), port)));
+                [9_324, PEER_PORT, 9_326].map(|port| SocketAddr::from((address(at), port)));
             Ports { client, peer, admin }
         };
         (0..self.brokers).map(ports).collect()
@@ -52,14 +65,22 @@ impl Network {
         ["ip", "netns", "exec", &name(at)].map(str::to_owned).to_vec()
     }
 
-    /// Cuts a broker off from all others, or joins it again. Packets get lost without a word.
-    pub(super) fn cut(&self, at: usize, is_cut: bool) -> io::Result<()> {
-        let change = if is_cut { "add" } else { "del" };
-        for other in (0..self.brokers).filter(|other| *other != at) {
-            ip(&format!("-n {} route {change} blackhole {}", name(at), address(other)))?;
-            ip(&format!("-n {} route {change} blackhole {}", name(other), address(at)))?;
-        }
-        Ok(())
+    /// Cuts a broker off from all others for a time. Packets get lost without a word.
+    pub(super) async fn cut(&self, at: usize, direction: Direction, time: Duration) -> io::Result<()> {
+        let others = (0..self.brokers).filter(|other| *other != at);
+        let outgoing = others.clone().map(|other| (at, other)).filter(|_| direction != Direction::In);
+        let incoming = others.map(|other| (other, at)).filter(|_| direction != Direction::Out);
+        let ways: Vec<_> = outgoing.chain(incoming).collect();
+        // A broker sends only on connections that it opened.
+        let rules = |change: &str| {
+            ways.iter().try_for_each(|(from, to)| {
+                let (from, to) = (name(*from), address(*to));
+                ip(&format!("-n {from} rule {change} to {to} ipproto tcp dport {PEER_PORT} blackhole"))
+            })
+        };
+        rules("add")?;
+        tokio::time::sleep(time).await;
+        rules("del")
     }
 
     fn remove(&self) {
