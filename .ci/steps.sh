@@ -9,6 +9,8 @@ SCRATCH="$(mktemp -d)"
 LEFT_RUNNING=()
 # A command that takes down what a step has set up, for when it fails.
 TAKE_DOWN=()
+# The process group of `work_ahead`.
+AHEAD=""
 
 # run_steps ALL... -- [WANTED...]
 run_steps() {
@@ -35,6 +37,19 @@ run_steps() {
     done
 }
 
+# work_ahead FUNCTION...: calls them in the background, with the CPU time that nothing else wants. This only fills caches: a step must
+# call each of them again, and decides.
+work_ahead() {
+    local work
+    set -m
+    (
+        renice -n 19 -p "$BASHPID"
+        for work in "$@"; do "$work"; done
+    ) </dev/null &>/dev/null &
+    AHEAD=$!
+    set +m
+}
+
 # What a step leaves out on this machine, and why.
 leave_out() {
     OUTCOME="in part"
@@ -49,8 +64,8 @@ skip() {
 
 finish() {
     local code=$? process
-    for process in "${LEFT_RUNNING[@]}"; do
-        kill -9 "$process" 2>/dev/null || true
+    for process in "${LEFT_RUNNING[@]}" ${AHEAD:+"-$AHEAD"}; do
+        kill -9 -- "$process" 2>/dev/null || true
     done
     ((${#TAKE_DOWN[@]} == 0)) || "${TAKE_DOWN[@]}" || true
     rm -rf "$SCRATCH"
