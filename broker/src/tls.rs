@@ -184,7 +184,7 @@ fn not_after_ms(certificate: &[u8]) -> Result<u64, String> {
 }
 
 /// The DNS names that a certificate is for; none where it cannot be read.
-fn dns_names(certificate: &[u8]) -> BTreeSet<String> {
+pub(crate) fn dns_names(certificate: &[u8]) -> BTreeSet<String> {
     let Ok((_, certificate)) = X509Certificate::from_der(certificate) else { return BTreeSet::new() };
     let names = certificate.subject_alternative_name().ok().flatten();
     let names = names.iter().flat_map(|names| &names.value.general_names);

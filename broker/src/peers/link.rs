@@ -22,6 +22,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Time after which the log names a broker that cannot be reached.
 const AWAY_FOR: Duration = Duration::from_secs(5);
 const AWAY: &str = "cannot reach another broker";
+/// Pause from then on. When it is back, it hears nothing from this broker for so long.
+const PAUSE_WHILE_AWAY: Duration = Duration::from_millis(500);
 /// Pause after something that a person has to mend.
 const PAUSE_AFTER_PROBLEM: Duration = Duration::from_secs(2);
 const BUFFER_BYTES: usize = 64 << 10;
@@ -70,7 +72,7 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
             }
             // Brokers that start together are not there at once.
             Err(_) if heard.elapsed() < AWAY_FOR => (PAUSE, "", String::new()),
-            Err(error) => (PAUSE_AFTER_PROBLEM, AWAY, error.to_string()),
+            Err(error) => (PAUSE_WHILE_AWAY, AWAY, error.to_string()),
         };
         // Why one is out of reach changes from attempt to attempt.
         let problem = if what == AWAY { what.to_owned() } else { format!("{what}{reason}") };

@@ -10,6 +10,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::{Cluster, PeerAddress};
+use crate::tls::{OPERATOR_NAME, dns_names};
 
 /// Either kind.
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -45,8 +46,11 @@ pub(super) async fn connect(cluster: &Cluster, address: &PeerAddress) -> io::Res
 /// Takes a connection of another broker.
 pub(super) async fn accept(cluster: &Cluster, stream: TcpStream) -> io::Result<Box<dyn Stream>> {
     prepare(&stream)?;
-    match &cluster.tls {
-        None => Ok(Box::new(stream)),
-        Some(tls) => Ok(Box::new(TlsAcceptor::from(tls.config()).accept(stream).await?)),
+    let Some(tls) = &cluster.tls else { return Ok(Box::new(stream)) };
+    let stream = TlsAcceptor::from(tls.config()).accept(stream).await?;
+    let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+    if shown.is_some_and(|leaf| dns_names(leaf).iter().eq([OPERATOR_NAME])) {
+        return Err(super::link::invalid("the certificate is that of the operator"));
     }
+    Ok(Box::new(stream))
 }
