@@ -78,6 +78,15 @@ pub(super) struct Contact {
     address: PeerAddress,
 }
 
+/// Who said where a node is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Source {
+    /// `--peers` or the catalogue.
+    List,
+    /// The node itself. The catalogue of a newcomer still names those that were at this address before.
+    Greeting,
+}
+
 /// Brokers that are remembered beyond those that the catalogue names.
 const MET_MAX: usize = 32;
 
@@ -85,7 +94,7 @@ const MET_MAX: usize = 32;
 /// address: their votes may still be needed.
 #[derive(Clone, Debug)]
 pub struct Contacts {
-    known: watch::Sender<BTreeMap<NodeId, Contact>>,
+    known: watch::Sender<BTreeMap<NodeId, (Contact, Source)>>,
     /// What `--peers` says. The catalogue may not know of a new address there before this very address is used.
     listed: Arc<[PeerAddress]>,
 }
@@ -94,7 +103,7 @@ impl Contacts {
     /// The brokers of a list, in its order.
     pub fn new(peers: &[PeerAddress]) -> Self {
         let contact = |(node, address): (NodeId, &PeerAddress)| {
-            (node, Contact { node, volume: 0, address: address.clone() })
+            (node, (Contact { node, volume: 0, address: address.clone() }, Source::List))
         };
         Self { known: watch::channel((1..).zip(peers).map(contact).collect()).0, listed: peers.into() }
     }
@@ -108,20 +117,19 @@ impl Contacts {
 
     /// Where a node is.
     pub fn address(&self, node: NodeId) -> Option<String> {
-        self.known.borrow().get(&node).map(|contact| contact.address.to_string())
+        self.known.borrow().get(&node).map(|(contact, _)| contact.address.to_string())
     }
 
     /// Takes note of where a member says that it listens, until the catalogue says more.
     fn meet(&self, node: NodeId, volume: u128, address: &str) {
         let Ok(address) = address.parse() else { return };
         self.known.send_if_modified(|known| {
-            let is_news = !known.contains_key(&node)
-                && known.len() < MET_MAX
-                && known.values().all(|contact| contact.address != address);
-            if is_news {
-                known.insert(node, Contact { node, volume, address });
+            let before = known.clone();
+            known.retain(|_, (other, source)| other.address != address || *source == Source::List);
+            if known.len() < MET_MAX {
+                known.entry(node).or_insert((Contact { node, volume, address }, Source::Greeting));
             }
-            is_news
+            *known != before
         });
     }
 
@@ -134,8 +142,10 @@ impl Contacts {
                 // One that was founded without addresses is alone, and has nobody to talk to.
                 if let Ok(address) = seat.member.address.parse() {
                     let contact = Contact { node: seat.node(), volume: seat.member.volume, address };
-                    known.retain(|_, other| other.address != contact.address);
-                    known.insert(contact.node, contact);
+                    known.retain(|_, (other, source)| {
+                        other.address != contact.address || *source == Source::Greeting
+                    });
+                    known.insert(contact.node, (contact, Source::List));
                 }
             }
             *known != before
@@ -198,8 +208,8 @@ pub async fn run(cluster: Cluster, listener: TcpListener, outbox: Outbox, mut st
     let mut links: BTreeMap<NodeId, (Contact, AbortOnDrop)> = BTreeMap::new();
     loop {
         let now = known.borrow_and_update().clone();
-        links.retain(|node, (linked, _)| now.get(node) == Some(linked));
-        for (node, contact) in now {
+        links.retain(|node, (linked, _)| now.get(node).is_some_and(|(contact, _)| contact == linked));
+        for (node, (contact, _)) in now {
             links.entry(node).or_insert_with(|| {
                 let link = tokio::spawn(link::keep(cluster.clone(), contact.clone(), outbox.clone()));
                 (contact, AbortOnDrop(link.abort_handle()))

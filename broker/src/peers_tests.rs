@@ -12,6 +12,7 @@ use super::fuzzing::{frame, messages};
 use super::hello::Card;
 use super::wire::HEAD_BYTES;
 use super::*;
+use crate::tls::testing::{self, Authority};
 
 #[test]
 fn every_message_survives_the_way() {
@@ -124,12 +125,16 @@ fn a_member_whose_data_is_gone_does_not_begin_anew() {
     assert!(error.contains("the data of this broker is gone"), "{error}");
 }
 
+fn seat(slot: u8, life: u64, address: &str, is_wanted: bool) -> Seat {
+    let member = Member { slot, volume: u128::from(life) + 1, address: address.into() };
+    Seat { member, life, former: None, is_wanted }
+}
+
 /// The first of so many members, whose data turned out to be useless.
 fn lost(dir: &Path, members: u8) -> bool {
     let first = Members::open(dir, None, 7).unwrap();
     first.found(1).unwrap();
-    let member = |slot| Member { slot, volume: u128::from(slot), address: "".into() };
-    let seats = (1..=members).map(|slot| Seat { member: member(slot), life: 0, is_wanted: true });
+    let seats = (1..=members).map(|slot| seat(slot, 0, "", true));
     first.follow(&seats.collect::<Vec<_>>()).unwrap();
     begin_anew(dir, 99).unwrap()
 }
@@ -181,11 +186,6 @@ fn a_first_start_that_was_cut_off_can_be_repeated() {
 
 #[test]
 fn a_member_that_is_replaced_stays_in_reach_until_another_has_its_address() {
-    let seat = |slot: u8, life: u64, address: &str, is_wanted: bool| Seat {
-        member: Member { slot, volume: u128::from(life) + 1, address: address.into() },
-        life,
-        is_wanted,
-    };
     let contacts = Contacts::new(&["a:1".parse().unwrap(), "b:1".parse().unwrap(), "c:1".parse().unwrap()]);
     let address = |node| contacts.address(node);
     let first = || seat(1, 0, "a:1", true);
@@ -195,10 +195,38 @@ fn a_member_that_is_replaced_stays_in_reach_until_another_has_its_address() {
     assert_eq!(address(3), Some("c:1".into()), "it still has to hand over");
     contacts.follow(&[first(), seat(2, 1, "b:1", true)]);
     assert_eq!((address(old), address(new)), (None, Some("b:1".into())));
+}
 
-    contacts.meet(4, 9, "e:1");
-    contacts.meet(5, 9, "a:1");
-    assert_eq!((address(4), address(5)), (Some("e:1".into()), None));
+#[test]
+fn a_newcomer_can_answer_a_leader_that_its_catalogue_does_not_know_yet() {
+    let contacts = Contacts::new(&["a:1".parse().unwrap()]);
+    let leader = 1 | 1 << 8;
+    contacts.meet(leader, 2, "a:1");
+    // It reads the log from the beginning.
+    for life in [0, 1] {
+        contacts.follow(&[seat(1, life, "a:1", true)]);
+        assert_eq!(contacts.address(leader), Some("a:1".into()));
+    }
+    contacts.follow(&[seat(1, 2, "a:1", true)]);
+    assert_eq!(contacts.address(leader), None);
+}
+
+#[tokio::test]
+async fn the_operator_is_no_broker() {
+    let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::new("cluster"));
+    testing::write(dir.path(), &authority.broker(), &[&authority]);
+    let tls = Tls::open(dir.path(), crate::tls::Peers::MustShowCertificate).unwrap();
+    let members = Members::open(&dir.path().join("data"), None, 7).unwrap();
+    let cluster = Cluster::new(None, members, Contacts::new(&[]), Some(tls), watch::channel(None).1);
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let broker = authority.leaf(testing::BROKER_NAME, rcgen::ExtendedKeyUsagePurpose::ClientAuth);
+    for (leaf, is_let_in) in [(broker, true), (authority.operator(), false)] {
+        let client = testing::client(&[&authority], Some(&leaf), &[]);
+        let accept = async { stream::accept(&cluster, listener.accept().await.unwrap().0).await };
+        let (accepted, _open) =
+            tokio::join!(accept, testing::connect(listener.local_addr().unwrap(), &client));
+        assert_eq!(accepted.is_ok(), is_let_in);
+    }
 }
 
 #[test]
@@ -273,11 +301,10 @@ async fn silent_connections_keep_nobody_waiting() {
 fn a_broker_is_looked_for_where_catalogue_and_flag_say() {
     let at = |text: &str| text.parse::<PeerAddress>().unwrap();
     let contacts = Contacts::new(&[at("new:1"), at("b:1")]);
-    let member = Member { slot: 1, volume: 1, address: "old:1".into() };
-    contacts.follow(&[Seat { member, life: 0, is_wanted: true }]);
+    contacts.follow(&[seat(1, 0, "old:1", true)]);
     let known = contacts.known.borrow();
-    assert_eq!(contacts.addresses(&known[&1]), [at("old:1"), at("new:1")]);
-    assert_eq!(contacts.addresses(&known[&2]), [at("b:1")]);
+    assert_eq!(contacts.addresses(&known[&1].0), [at("old:1"), at("new:1")]);
+    assert_eq!(contacts.addresses(&known[&2].0), [at("b:1")]);
 }
 
 #[tokio::test]

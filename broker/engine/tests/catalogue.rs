@@ -617,6 +617,8 @@ fn a_lost_volume_makes_another_node() {
     assert_eq!(order(&[(1, 10), (2, 21), (3, 30)]), Ok(vec![1, 2 | 1 << 8, 3]));
     assert_eq!(order(&[(1, 10)]), Ok(vec![1]));
     assert_eq!(order(&[(1, 10), (2, 21), (3, 31)]), Ok(vec![1, 2 | 1 << 8, 3 | 1 << 8]), "2 kept its volume");
+    assert_eq!(order(&[(1, 10), (2, 20)]), Ok(vec![1, 2]), "the volume before is the node before");
+    assert_eq!(order(&[(1, 10), (2, 23)]), Ok(vec![1, 2 | 2 << 8]), "no number is for two volumes");
     assert_eq!(order(&[(1, 11), (2, 22), (3, 32)]), Err(CatalogueRefusal::NoMemberStays));
     for wrong in [&[(1, 10), (1, 11)][..], &[(1, 10), (0, 1)], &[(1, 10), (10, 1)]] {
         assert_eq!(order(wrong), Err(CatalogueRefusal::MembersWrong));

@@ -2,6 +2,7 @@
 //!
 //! A node's number is its slot, and how often the slot got another volume. So a node whose volume was lost comes back under a
 //! number that never voted and never acknowledged anything. One that left with its volume may come back as what it was.
+//! So may the one that was replaced last: the right order undoes a wrong one.
 
 use super::{Applied, Catalogue, CatalogueEvent, CatalogueRefusal};
 use crate::codec::{DecodeError, Reader, Writer};
@@ -49,6 +50,8 @@ pub struct Seat {
     pub member: Member,
     /// How often it got another volume.
     pub life: u64,
+    /// The volume that it had before, and the life of that one.
+    pub former: Option<(u128, u64)>,
     /// Whether the Broker wants this node.
     pub is_wanted: bool,
 }
@@ -59,19 +62,32 @@ impl Seat {
         u64::from(self.member.slot) | self.life << 8
     }
 
-    /// How often the slot got another volume, once it has this one.
-    fn life_with(&self, volume: u128) -> u64 {
-        let is_new = volume != self.member.volume && !faults::is_active(Fault::NumberUsedAgain);
-        self.life + u64::from(is_new)
+    /// Gives the slot to the node of a volume.
+    fn take_volume(&mut self, volume: u128) {
+        if volume != self.member.volume && !faults::is_active(Fault::NumberUsedAgain) {
+            self.life = match self.former.replace((self.member.volume, self.life)) {
+                Some((former, life)) if former == volume => life,
+                Some((_, life)) => self.life.max(life) + 1,
+                None => self.life + 1,
+            };
+        }
+        self.member.volume = volume;
     }
 
     pub(super) fn encode(&self, out: &mut Writer) {
         self.member.encode(out);
-        out.int(self.life).u8(u8::from(self.is_wanted));
+        out.int(self.life).u8(u8::from(self.is_wanted)).u8(u8::from(self.former.is_some()));
+        if let Some((volume, life)) = self.former {
+            out.bytes.extend_from_slice(&volume.to_be_bytes());
+            out.int(life);
+        }
     }
 
     pub(super) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { member: Member::decode(from)?, life: from.int()?, is_wanted: from.flag()? })
+        let (member, life, is_wanted) = (Member::decode(from)?, from.int()?, from.flag()?);
+        let former =
+            if from.flag()? { Some((u128::from_be_bytes(from.array()?), from.int()?)) } else { None };
+        Ok(Self { member, life, former, is_wanted })
     }
 }
 
@@ -104,10 +120,10 @@ impl Catalogue {
         for member in members {
             match seats.iter_mut().find(|seat| seat.member.slot == member.slot) {
                 Some(seat) => {
-                    let life = seat.life_with(member.volume);
-                    *seat = Seat { member: member.clone(), life, is_wanted: true };
+                    seat.take_volume(member.volume);
+                    (seat.member.address, seat.is_wanted) = (member.address.clone(), true);
                 }
-                None => seats.push(Seat { member: member.clone(), life: 0, is_wanted: true }),
+                None => seats.push(Seat { member: member.clone(), life: 0, former: None, is_wanted: true }),
             }
         }
         seats.sort_by_key(|seat| seat.member.slot);
@@ -118,8 +134,7 @@ impl Catalogue {
     pub(super) fn replace_volume(&mut self, node: u64, volume: u128) -> Applied {
         let mut seats = self.seats.clone();
         if let Some(seat) = seats.iter_mut().find(|seat| seat.is_wanted && seat.node() == node) {
-            seat.life = seat.life_with(volume);
-            seat.member.volume = volume;
+            seat.take_volume(volume);
         }
         self.take_seats(seats)
     }
