@@ -22,6 +22,7 @@ mod machine;
 pub mod offline;
 mod pages;
 pub mod pending;
+pub mod pulse;
 mod reads;
 pub mod runtime;
 mod share;
@@ -285,10 +286,8 @@ pub enum PeerBody {
         /// Rolling hash of the state.
         hash: u64,
     },
-    /// The newest engine version that the sender knows.
-    Engine(u32),
-    /// The sender's disk has no room for more messages.
-    DiskFull,
+    /// How the sender is.
+    Pulse(pulse::Pulse),
     /// A client of the sender asks for something that the receiver can do, as the group's leader.
     Call(Box<PeerCall>),
     /// A call was not done, and the sender will not do it.
@@ -310,8 +309,7 @@ impl PeerBody {
                 Self::Raft(message) => message.entries.iter().map(|entry| entry.data.len()).sum(),
                 Self::SnapshotPage(page) => page.rows.iter().map(|(_, key, row)| key.len() + row.len()).sum(),
                 Self::Call(call) => call.work.body_bytes(),
-                Self::SnapshotAck(_) | Self::Hash { .. } | Self::Engine(_) => 0,
-                Self::DiskFull | Self::Rejected { .. } => 0,
+                Self::SnapshotAck(_) | Self::Hash { .. } | Self::Pulse(_) | Self::Rejected { .. } => 0,
             }
     }
 }
@@ -374,6 +372,14 @@ pub enum Fatal {
         stored: u16,
         /// Shards that were asked for.
         wanted: u16,
+    },
+    /// Every member needs all shards.
+    #[error("the other brokers have {others} shards, and this one has {own}: start with --shards {others}")]
+    ShardsLacking {
+        /// Shards that are in use.
+        others: u16,
+        /// Shards that were asked for.
+        own: u16,
     },
     /// New shards begin with the nodes that founded the cluster.
     #[error(

@@ -7,6 +7,7 @@ use raft::eraftpb::{Entry, Message, MessageType};
 use super::hello::{Answer, Card, Hello};
 use super::wire::{self, HEAD_BYTES};
 use crate::fuzzing::Target;
+use crate::replication::pulse::{DiskState, Pulse};
 use crate::replication::{
     GroupId, PeerBody, PeerCall, PeerMessage, Receipt, Rejection, SnapshotAck, SnapshotId, SnapshotPage, Work,
 };
@@ -70,8 +71,14 @@ pub(super) fn messages() -> Vec<PeerBody> {
         ack(Receipt::Enough),
         ack(Receipt::Nothing),
         PeerBody::Hash { index: 64, hash: u64::MAX },
-        PeerBody::DiskFull,
-        PeerBody::Engine(2),
+        PeerBody::Pulse(Pulse { engine: 1, shards: 0, wall_ms: 0, disk: DiskState::Full, hears_you: false }),
+        PeerBody::Pulse(Pulse {
+            engine: 2,
+            shards: 3,
+            wall_ms: 1 << 40,
+            disk: DiskState::Stuck,
+            hears_you: true,
+        }),
         call(Work::Shard(send, vec![b"ab".to_vec().into(), b"cd".to_vec().into()])),
         call(Work::Catalogue(crate::fuzzing::catalogue_commands().remove(0))),
         PeerBody::Rejected { term: 4, number: 7, rejection: Rejection::DiskFull },

@@ -12,6 +12,7 @@ use cmq_engine::command::Command;
 use protobuf::Message as _;
 use raft::eraftpb::Message;
 
+use crate::replication::pulse::{DiskState, Pulse};
 use crate::replication::{
     GroupId, PeerBody, PeerCall, PeerMessage, Receipt, Rejection, SnapshotAck, SnapshotId, SnapshotPage, Work,
 };
@@ -72,8 +73,14 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
                 Rejection::DiskFull => 1,
             });
         }
-        PeerBody::DiskFull => _ = out.u8(7).int(group),
-        PeerBody::Engine(version) => _ = out.u8(8).int(group).int(u64::from(version)),
+        PeerBody::Pulse(Pulse { engine, shards, wall_ms, disk, hears_you }) => {
+            out.u8(7).int(group).int(u64::from(engine)).int(u64::from(shards)).int(wall_ms).u8(match disk {
+                DiskState::HasRoom => 0,
+                DiskState::Full => 1,
+                DiskState::Stuck => 2,
+            });
+            out.u8(u8::from(hears_you));
+        }
     }
     out.int(bodies.len() as u64);
     bodies.iter().for_each(|body| _ = out.int(body.len() as u64));
@@ -176,8 +183,18 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
                 _ => return Err(from.error()),
             },
         },
-        7 => PeerBody::DiskFull,
-        8 => PeerBody::Engine(from.int32()?),
+        7 => PeerBody::Pulse(Pulse {
+            engine: from.int32()?,
+            shards: u16::try_from(from.int()?).map_err(|_| from.error())?,
+            wall_ms: from.int()?,
+            disk: match from.u8()? {
+                0 => DiskState::HasRoom,
+                1 => DiskState::Full,
+                2 => DiskState::Stuck,
+                _ => return Err(from.error()),
+            },
+            hears_you: from.flag()?,
+        }),
         _ => return Err(from.error()),
     };
     Ok(PeerMessage { group, body })

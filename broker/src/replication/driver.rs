@@ -6,6 +6,8 @@
 pub mod browse;
 mod copy;
 mod leads;
+mod orders;
+mod pulses;
 mod requests;
 mod view;
 
@@ -25,12 +27,13 @@ use super::copy::KEPT_MAX;
 use super::figures::Counters;
 use super::group::Group;
 use super::keys;
+use super::pulse::{DiskState, Pulses};
 use super::reads::Reads;
 use super::shared::Shared;
 use super::sizes::Sizes;
 use super::upgrade::Upgrade;
 use super::waiters::Waiters;
-use super::{Fatal, GroupId, Input, NodeId, Output, PeerBody, Token, World};
+use super::{Fatal, GroupId, Input, NodeId, Output, Token, World};
 use crate::storage::{Batch, Store, Tree};
 use leads::Leads;
 
@@ -42,11 +45,6 @@ const DISK_HANGS_MS: u64 = 1_000;
 const TICKS_MAX: u64 = 3;
 /// Milliseconds after which rows that nobody waits for are written.
 const FLUSH_MS: u64 = 1_000;
-
-/// Milliseconds between two messages that say that the disk of this node is full.
-const FULL_AGAIN_MS: u64 = 1_000;
-/// Milliseconds for which such a message counts.
-pub(super) const FULL_MS: u64 = 3 * FULL_AGAIN_MS;
 /// Bytes of entries that one batch for the disk may have, about.
 pub(super) const BATCH_BYTES: usize = 64 << 20;
 
@@ -140,8 +138,6 @@ pub struct Driver<T> {
     groups: Vec<Group<T>>,
     shared: Shared<T>,
     next_tick_ms: u64,
-    /// When this node said last that its disk is full.
-    full_said_ms: Option<u64>,
     outstanding: bool,
     /// When the newest batch left.
     left_ms: u64,
@@ -178,7 +174,8 @@ impl<T: Token> Driver<T> {
             bodies: BodyCache::new(config.body_bytes),
             sizes: Sizes::default(),
             out: Output::default(),
-            full: BTreeMap::new(),
+            pulses: Pulses::default(),
+            snapshot_refused_ms: None,
             writes: Vec::new(),
             entry_bytes: 0,
             must_sync: false,
@@ -234,7 +231,6 @@ impl<T: Token> Driver<T> {
             groups,
             shared,
             next_tick_ms,
-            full_said_ms: None,
             outstanding: false,
             left_ms: 0,
             lazy_since_ms: None,
@@ -280,6 +276,7 @@ impl<T: Token> Driver<T> {
                 Input::Request(token, request) => self.request(token, request),
                 Input::Left(queue, ticket) => self.shared.waiters.leave(queue, ticket),
                 Input::Peer(from, message) => {
+                    self.hear(from, &message.body)?;
                     if let Some(group) = self.groups.get_mut(usize::from(message.group.0)) {
                         group.step(from, message.body, &mut self.shared)?;
                     }
@@ -376,17 +373,17 @@ impl<T: Token> Driver<T> {
             }
             self.next_tick_ms += TICK_MS;
             self.share_leads();
-            self.tell_full();
+            self.send_pulses();
             let wanted = self.wanted();
             self.compare_engines(&wanted);
             // Others whose disks work can lead.
-            let hangs = self.disk_hangs();
+            let is_unfit = self.disk_hangs() || self.shared.disk() == DiskState::Stuck;
             let (staying, nobody) = (self.staying(), BTreeSet::new());
             for group in &mut self.groups {
                 let staying = if group.id == GroupId::CATALOGUE { &staying } else { &nobody };
                 group.settle_members(&wanted, staying, &mut self.shared)?;
                 group.tick(&mut self.shared);
-                if self.shared.is_stopping || hangs {
+                if self.shared.is_stopping || is_unfit {
                     group.hand_over(&mut self.shared);
                 }
             }
@@ -396,21 +393,7 @@ impl<T: Token> Driver<T> {
         Ok(())
     }
 
-    /// Tells the others while the disk of this node is full.
-    fn tell_full(&mut self) {
-        let now_ms = self.shared.world.monotonic_ms;
-        if self.shared.world.has_room
-            || self.full_said_ms.is_some_and(|said_ms| said_ms + FULL_AGAIN_MS > now_ms)
-        {
-            return;
-        }
-        self.full_said_ms = Some(now_ms);
-        for node in self.groups[0].others() {
-            self.shared.send(node, GroupId::CATALOGUE, PeerBody::DiskFull);
-        }
-    }
-
-    /// Tells the leader of the catalogue which engine version this node knows. The leader compares what all say.
+    /// As leader of the catalogue, compares the engine versions that the members know.
     fn compare_engines(&mut self, wanted: &BTreeSet<NodeId>) {
         let (catalogue, shared) = (&self.groups[0], &mut self.shared);
         let (now_ms, known) = (shared.world.monotonic_ms, *shared.config.engines.end());
@@ -425,11 +408,6 @@ impl<T: Token> Driver<T> {
             return;
         }
         shared.upgrade.forget();
-        if let Some((leader, _)) = catalogue.leader_elsewhere()
-            && shared.upgrade.is_to_say(now_ms)
-        {
-            shared.send(leader, GroupId::CATALOGUE, PeerBody::Engine(known));
-        }
     }
 
     /// The nodes that the Broker is to have; none before it is founded.

@@ -229,6 +229,11 @@ pub fn has_commands(entry: &eraftpb::Entry) -> bool {
     entry.get_entry_type() == eraftpb::EntryType::EntryNormal && !entry.data.is_empty()
 }
 
+/// Whether an entry holds the body of a message that is not finished.
+pub(super) fn has_bodies(entry: &eraftpb::Entry, group: GroupId) -> bool {
+    rows(entry, group).is_ok_and(|(_, bodies)| bodies.iter().any(|body| !body.is_empty()))
+}
+
 /// The body rows of an entry whose commands are known.
 ///
 /// # Errors

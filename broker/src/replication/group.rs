@@ -21,7 +21,6 @@ use raft::eraftpb::{self, Message, MessageType};
 use raft::{RawNode, StateRole};
 
 use super::calls::{PeerCall, SeenCalls};
-use super::driver::FULL_MS;
 use super::entry::{self, Commands};
 use super::keys::{self, KeyPrefix};
 use super::log::{GroupLog, encode_hard_state};
@@ -29,6 +28,7 @@ use super::machine::Machine;
 use super::offline::row_name;
 use super::pages::{PageCache, Peeked};
 use super::pending::{Caller, Pending};
+use super::pulse::DiskState;
 use super::reads::Rounds;
 use super::shared::Shared;
 use super::snapshot::{Ack, Receiving, Sending, SnapshotId};
@@ -342,14 +342,7 @@ impl<T: Token> Group<T> {
                 Ok(())
             }
             PeerBody::Hash { index, hash } => self.hear_hash(from, index, hash, shared),
-            PeerBody::Engine(version) => {
-                shared.upgrade.hear(from, version, shared.world.monotonic_ms);
-                Ok(())
-            }
-            PeerBody::DiskFull => {
-                shared.full.insert(from, shared.world.monotonic_ms + FULL_MS);
-                Ok(())
-            }
+            PeerBody::Pulse(_) => Ok(()),
             PeerBody::Call(call) => {
                 self.take_call(from, *call, shared);
                 Ok(())
@@ -363,7 +356,7 @@ impl<T: Token> Group<T> {
         }
     }
 
-    fn step_raft(&mut self, message: Message, shared: &mut Shared<T>) -> Result<(), Fatal> {
+    fn step_raft(&mut self, mut message: Message, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let last = self.raw.raft.raft_log.last_index();
         let is_heartbeat = message.get_msg_type() == MessageType::MsgHeartbeat;
         if is_heartbeat && message.term >= self.raw.raft.term && message.commit > last {
@@ -379,13 +372,24 @@ impl<T: Token> Group<T> {
             // The disk is slower than the leader, which sends them again.
             return Ok(());
         }
+        if brings_entries && shared.disk() == DiskState::Stuck {
+            // Sends would fill the rest of the disk. Once their messages are finished, they come without bodies.
+            let taken = message.entries.iter().take_while(|sent| !entry::has_bodies(sent, self.id)).count();
+            if taken == 0 {
+                return Ok(());
+            }
+            message.entries.truncate(taken);
+        }
         let is_behind = message.entries.first().is_some_and(|first| first.index <= message.commit);
         if is_behind || message.get_msg_type() == MessageType::MsgSnapshot {
             self.whole_from = self.whole_from.max(message.commit);
         }
         match self.with_raft(shared, |raw| raw.step(message)) {
-            // Votes and replies that came too late, or from a stranger.
-            Ok(()) | Err(raft::Error::StepPeerNotFound | raft::Error::ProposalDropped) => Ok(()),
+            // Votes and replies that came too late, or from a stranger; and what no peer may say.
+            Ok(())
+            | Err(raft::Error::StepPeerNotFound | raft::Error::StepLocalMsg | raft::Error::ProposalDropped) => {
+                Ok(())
+            }
             Err(error) => Err(raft_failure(self.id, &error)),
         }
     }

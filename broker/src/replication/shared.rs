@@ -13,6 +13,7 @@ use super::calls::{CALL_WITHIN_MS, Call, Calls};
 use super::driver::{BATCH_BYTES, Config, next_random};
 use super::figures::Counters;
 use super::pending::Caller;
+use super::pulse::{DiskState, PRESENT_MS, Pulses};
 use super::reads::Reads;
 use super::sizes::Sizes;
 use super::upgrade::Upgrade;
@@ -51,8 +52,9 @@ pub(crate) struct Shared<T> {
     pub(crate) bodies: BodyCache,
     pub(crate) sizes: Sizes,
     pub(crate) out: Output<T>,
-    /// Nodes whose disks are full, and until when that counts, monotonic milliseconds.
-    pub(crate) full: BTreeMap<NodeId, u64>,
+    pub(crate) pulses: Pulses,
+    /// When this node last had no room for a snapshot that it needs, while the others could do without it, monotonic milliseconds.
+    pub(crate) snapshot_refused_ms: Option<u64>,
     /// The batch that is being built.
     pub(crate) writes: Vec<Write>,
     /// Bytes of the log's entries in it.
@@ -108,7 +110,18 @@ impl<T> Shared<T> {
 
     /// Whether every member has room for what a client sends: all of them get it, and one whose disk fails ends.
     pub(crate) fn has_room(&self) -> bool {
-        self.world.has_room && !self.full.values().any(|until_ms| *until_ms > self.world.monotonic_ms)
+        self.world.has_room
+            && self.pulses.with_disk(DiskState::Full, self.world.monotonic_ms).next().is_none()
+    }
+
+    /// How the disk of this node is.
+    pub(crate) fn disk(&self) -> DiskState {
+        match self.snapshot_refused_ms {
+            _ if self.world.has_room => DiskState::HasRoom,
+            // Its leader offers it again every second.
+            Some(refused_ms) if self.world.monotonic_ms < refused_ms + PRESENT_MS => DiskState::Stuck,
+            _ => DiskState::Full,
+        }
     }
 
     /// Whether the batch that is being built has all that it may have.

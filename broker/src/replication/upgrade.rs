@@ -8,13 +8,10 @@ use bytes::Bytes;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::version::EngineVersion;
 
+use super::pulse::PRESENT_MS;
 use super::{GroupId, NodeId};
 use crate::storage::StoreError;
 
-/// Milliseconds between two words of a member that say which version it knows.
-const SAY_MS: u64 = 1_000;
-/// Milliseconds after such a word in which the member counts as present.
-const PRESENT_MS: u64 = 3 * SAY_MS;
 /// Parts of the wait, the last of which a restart costs: a quarter of an hour of a day.
 const PARTS: u64 = 96;
 
@@ -39,19 +36,9 @@ pub(crate) struct Upgrade {
     kept: (u32, u64),
     /// What of that was before `common`.
     before_ms: u64,
-    said_ms: Option<u64>,
 }
 
 impl Upgrade {
-    /// Whether the leader is to hear again what this node knows.
-    pub(crate) fn is_to_say(&mut self, now_ms: u64) -> bool {
-        let is_due = self.said_ms.is_none_or(|said_ms| said_ms + SAY_MS <= now_ms);
-        if is_due {
-            self.said_ms = Some(now_ms);
-        }
-        is_due
-    }
-
     /// Takes the word of a member.
     pub(crate) fn hear(&mut self, member: NodeId, version: u32, now_ms: u64) {
         self.words.insert(member, (version, now_ms));

@@ -12,7 +12,7 @@ impl Service {
     /// Wants these members and no others. The groups go there by themselves after the answer; see [`Service::members`].
     ///
     /// # Errors
-    /// A slot is named twice, no member with data would stay, or the broker cannot take the call now.
+    /// A slot is named twice, no member with data would stay, most voters would change, or the broker cannot take the call now.
     pub async fn set_members(&self, members: Vec<Member>) -> Result<(), ServiceError> {
         self.change_catalogue(CatalogueCommand::SetMembers { members }, "", "").await.map(drop)
     }

@@ -250,6 +250,7 @@ fn catalogue_error(refusal: CatalogueRefusal, name: &str, dead_letter_queue: &st
         CatalogueRefusal::RewindFifo => ServiceError::RewindFifo(name),
         CatalogueRefusal::MembersWrong => ServiceError::MembersWrong,
         CatalogueRefusal::NoMemberStays => ServiceError::NoMemberStays,
+        CatalogueRefusal::NoMajorityStays => ServiceError::NoMajorityStays,
         CatalogueRefusal::Changed => ServiceError::QueueChanged(name),
     }
 }

@@ -205,6 +205,11 @@ pub enum ServiceError {
         "one member at least must be there already, with the same volume: the others get their data from it"
     )]
     NoMemberStays,
+    /// A list of members would leave too few in reach to take another one.
+    #[error(
+        "most of the members that vote must be there, and keep their slot, volume and address: change one, and wait until it votes"
+    )]
+    NoMajorityStays,
     /// The queue changed while the call was on its way.
     #[error("queue {0} changed meanwhile; look at it again")]
     QueueChanged(String),

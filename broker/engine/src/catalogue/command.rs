@@ -187,6 +187,8 @@ pub enum CatalogueRefusal {
     MembersWrong,
     /// No node would be left that has data.
     NoMemberStays,
+    /// Most voters of a group would have another volume or address.
+    NoMajorityStays,
     /// The queue is not what the caller took it for: nobody declares it, or it changed since.
     Changed,
 }

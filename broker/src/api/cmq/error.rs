@@ -199,6 +199,7 @@ impl From<ServiceError> for Error {
             | R::RedriveKind(_)
             | R::MembersWrong
             | R::NoMemberStays
+            | R::NoMajorityStays
             | R::RewindFifo(_) => Self::REFUSED.because(&refusal),
             R::RewindOff(_) => Self::REWIND_OFF,
             R::RewindTime { .. } => Self::REWIND_TIME.because(&refusal),

@@ -252,6 +252,7 @@ impl From<ServiceError> for Error {
             | R::RedriveKind(_)
             | R::MembersWrong
             | R::NoMemberStays
+            | R::NoMajorityStays
             | R::DelayNotBelowRetention(_)
             | R::DelayNotBelowTimeToLive(_)
             | R::HandleStale

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::CatalogueRefusal;
 use cmq_engine::command::{Command, NewMessage};
 use cmq_engine::limits::RECEIVE_BYTES_MAX;
 use cmq_engine::outcome::{Deleted, Handled, Refusal, VisibilityChange};
@@ -36,6 +37,10 @@ impl<T: Token> Driver<T> {
             return;
         }
         match request {
+            Request::Catalogue(command) if !self.leaves_majority(&command) => {
+                let refused = Reply::Catalogue(Err(CatalogueRefusal::NoMajorityStays));
+                self.shared.out.replies.push((token, refused));
+            }
             Request::Catalogue(command) => self.call(token, GroupId::CATALOGUE, Work::Catalogue(command)),
             Request::Send { queue, messages, bodies, home } => {
                 self.send(token, queue, messages, bodies, home);

@@ -1,5 +1,7 @@
 //! Turns of one replica, with the disk as slow as the test wants it.
 
+mod cluster;
+
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
@@ -12,7 +14,7 @@ use super::*;
 use crate::replication::copy::NotNow;
 use crate::replication::copy::format::{Beginning, Block, BlockReader, BlockWriter};
 use crate::replication::copy::restore::restore;
-use crate::replication::{PeerMessage, Receive, Received, Reply, Request};
+use crate::replication::{PeerBody, PeerMessage, Receive, Received, Reply, Request};
 use crate::storage::{ScanLimit, StoreError, Write};
 
 type Rows = BTreeMap<(Tree, Bytes), Bytes>;
@@ -50,6 +52,20 @@ impl Store for Memory {
 
 const MESSAGE: NewMessage =
     NewMessage { bytes: 1, delay_ms: None, group: None, deduplication: None, has_head: false, priority: 0 };
+
+fn creation(name: &str, shards: u16) -> CatalogueCommand {
+    CatalogueCommand::Put {
+        name: name.into(),
+        mode: PutMode::Create,
+        attributes: QueueAttributes { max_delayed: u32::MAX, ..QueueAttributes::default() },
+        labels: Default::default(),
+        dead_letter_queue: None,
+        sources_max: 1,
+        owner: None,
+        recreate_wait_ms: 0,
+        shards,
+    }
+}
 
 /// A driver, its disk and its clock.
 struct Bench {
@@ -107,17 +123,7 @@ impl Bench {
     }
 
     fn create(&mut self, name: &str) -> QueueId {
-        let created = self.ask(Request::Catalogue(CatalogueCommand::Put {
-            name: name.into(),
-            mode: PutMode::Create,
-            attributes: QueueAttributes { max_delayed: u32::MAX, ..QueueAttributes::default() },
-            labels: Default::default(),
-            dead_letter_queue: None,
-            sources_max: 1,
-            owner: None,
-            recreate_wait_ms: 0,
-            shards: self.driver.groups.len() as u16 - 1,
-        }));
+        let created = self.ask(Request::Catalogue(creation(name, self.driver.groups.len() as u16 - 1)));
         let Reply::Catalogue(Ok(Some(queue))) = created else { panic!("{created:?}") };
         queue
     }

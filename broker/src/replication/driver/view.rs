@@ -8,13 +8,14 @@ use cmq_engine::shard::{Counts, RedriveProgress, Shard};
 use super::{DISK_HANGS_MS, Driver, GroupState};
 use crate::replication::figures::{DriverFigures, SURVEY_QUEUES, SurveyCursor, SurveyPage};
 use crate::replication::group::Group;
+use crate::replication::pulse::DiskState;
 use crate::replication::upgrade::EngineWait;
 use crate::replication::{GroupId, NodeId, Token};
 
 impl<T: Token> Driver<T> {
-    /// Whether every group has a leader that answers; on a single replica that is the end of the recovery.
+    /// Whether every group has a leader that answers, and can follow it; on a single replica that is the end of the recovery.
     pub fn is_ready(&self) -> bool {
-        self.groups.iter().all(Group::is_in_touch)
+        self.groups.iter().all(Group::is_in_touch) && self.shared.disk() != DiskState::Stuck
     }
 
     /// Whether the disk keeps this node from answering, while others could.

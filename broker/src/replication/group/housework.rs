@@ -7,6 +7,7 @@ use super::propose::expire_interval_ms;
 use super::{Group, Remains};
 use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::machine::Machine;
+use crate::replication::pulse::DiskState;
 use crate::replication::shared::Shared;
 use crate::replication::{Fatal, GroupId, Token};
 use crate::storage::{ScanLimit, Tree, Write};
@@ -142,7 +143,7 @@ impl<T: Token> Group<T> {
         }
     }
 
-    /// Entries that stay behind the applied one: as leader all that a member lacks. What one lacks that is away, or that the disk has
+    /// Entries that stay behind the applied one: as leader all that a member lacks. What one lacks that is away or stuck, or that the disk has
     /// no room for, counts up to a bound. Else a member that got a snapshot would need the next at once. Who follows may lead next, and
     /// keeps as much as for one that is away.
     fn log_to_keep(&self, shared: &Shared<T>) -> u64 {
@@ -150,9 +151,10 @@ impl<T: Token> Group<T> {
         if !self.leads() {
             return if shared.world.has_room { LAG_FACTOR * least } else { least };
         }
-        let lacks = raft.prs().iter().map(|(_, progress)| {
+        let stuck = Vec::from_iter(shared.pulses.with_disk(DiskState::Stuck, shared.world.monotonic_ms));
+        let lacks = raft.prs().iter().map(|(node, progress)| {
             let lacks = applied.saturating_sub(progress.matched);
-            if self.is_there(progress) && shared.world.has_room {
+            if self.is_there(progress) && !stuck.contains(node) && shared.world.has_room {
                 lacks
             } else {
                 lacks.min(LAG_FACTOR * least)

@@ -29,10 +29,17 @@ fn voters_of(nodes: usize) -> usize {
     }
 }
 
-/// The nodes that are to vote: those that do already, as far as they are wanted, then the first of the others.
-fn wanted_voters(wanted: &BTreeSet<NodeId>, voters: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
-    let others = wanted.difference(voters);
-    wanted.intersection(voters).chain(others).take(voters_of(wanted.len())).copied().collect()
+/// The nodes that are to vote: those that do already, as far as they are wanted, then others. Of each, those that are level come first.
+fn wanted_voters(
+    wanted: &BTreeSet<NodeId>,
+    voters: &BTreeSet<NodeId>,
+    is_level: impl Fn(NodeId) -> bool,
+) -> BTreeSet<NodeId> {
+    let mut nodes = Vec::from_iter(wanted.iter().copied());
+    let count = voters_of(wanted.len());
+    // A single vote must be the same in all groups, or each of two nodes would be needed.
+    nodes.sort_by_key(|node| (!voters.contains(node), count > 1 && !is_level(*node)));
+    nodes.into_iter().take(count).collect()
 }
 
 fn change(kind: ConfChangeType, node: NodeId) -> ConfChangeSingle {
@@ -71,12 +78,17 @@ impl<T: Token> Group<T> {
         members.voters.contains(&node) || members.voters_outgoing.contains(&node)
     }
 
+    /// Whether these nodes can decide without the others.
+    pub(crate) fn has_majority(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
+        self.raw.raft.prs().has_quorum(&nodes.into_iter().collect())
+    }
+
     /// Whether the members are those that are wanted, and nothing changes any more.
     pub(crate) fn has_settled(&self, wanted: &BTreeSet<NodeId>) -> bool {
         let members = self.members();
         let voters: BTreeSet<NodeId> = members.voters.iter().copied().collect();
         let all: BTreeSet<NodeId> = voters.iter().chain(&members.learners).copied().collect();
-        members.voters_outgoing.is_empty() && all == *wanted && voters == wanted_voters(wanted, &voters)
+        members.voters_outgoing.is_empty() && all == *wanted && voters.len() == voters_of(wanted.len())
     }
 
     /// All members except this node.
@@ -122,7 +134,7 @@ impl<T: Token> Group<T> {
         let hears = |node: &NodeId| self.raw.raft.prs().get(*node).is_some_and(|other| self.is_there(other));
         let stays =
             |node: &NodeId| wanted.contains(node) || staying.contains(node) || (is_farewell && hears(node));
-        let mut next = wanted_voters(wanted, &voters);
+        let mut next = wanted_voters(wanted, &voters, |node| self.is_level(node, level));
         if next.is_disjoint(&voters) {
             // Nobody could take the lead: this node stays until somebody can.
             next.insert(raft.id);
@@ -261,7 +273,12 @@ mod tests {
             (&[2, 3, 4], &[1, 2, 3], &[2, 3, 4]),
             (&[3], &[1, 2, 3], &[3]),
         ] {
-            assert_eq!(wanted_voters(&set(wanted), &set(voters)), set(next), "{wanted:?} of {voters:?}");
+            assert_eq!(
+                wanted_voters(&set(wanted), &set(voters), |_| true),
+                set(next),
+                "{wanted:?} of {voters:?}"
+            );
         }
+        assert_eq!(wanted_voters(&set(&[1, 2]), &set(&[1, 2, 3]), |node| node != 1), set(&[1]));
     }
 }

@@ -40,8 +40,9 @@ impl<T: Token> Group<T> {
         if shared.config.is_clock_manual {
             return floor_ms.max(shared.world.wall_ms);
         }
-        let (started_ms, base_ms) =
-            *self.clock.get_or_insert_with(|| (now_ms, shared.world.wall_ms.max(floor_ms)));
+        let (started_ms, base_ms) = *self
+            .clock
+            .get_or_insert_with(|| (now_ms, shared.pulses.wall_ms(shared.world, floor_ms).max(floor_ms)));
         floor_ms.max(base_ms + (now_ms - started_ms))
     }
 

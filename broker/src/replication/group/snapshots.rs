@@ -9,9 +9,10 @@ use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::log::Progress;
 use crate::replication::machine::Machine;
 use crate::replication::pages::PageCache;
+use crate::replication::pulse::DiskState;
 use crate::replication::shared::Shared;
 use crate::replication::snapshot::{Ack, Page, Receipt, Receiving, Step, Taken};
-use crate::replication::{Fatal, NodeId, PeerBody, Reply, Token};
+use crate::replication::{Fatal, GroupId, NodeId, PeerBody, Reply, Token};
 use crate::storage::Tree;
 
 impl<T: Token> Group<T> {
@@ -21,7 +22,15 @@ impl<T: Token> Group<T> {
         page: Page,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
-        if !self.remains.is_empty() || !shared.world.has_room {
+        let is_needed = page.id.index > self.applied().0;
+        if is_needed && !shared.world.has_room && self.id != GroupId::CATALOGUE {
+            let now_ms = shared.world.monotonic_ms;
+            if self.has_majority(shared.pulses.with_disk(DiskState::HasRoom, now_ms)) {
+                shared.snapshot_refused_ms = Some(now_ms);
+            }
+            return Ok(());
+        }
+        if !self.remains.is_empty() {
             // The next incarnation may still hold rows of an attempt before; the sender tries again.
             return Ok(());
         }
@@ -29,7 +38,6 @@ impl<T: Token> Group<T> {
         let is_current =
             self.receiving.as_ref().is_some_and(|receiving| receiving.id == id && receiving.from == from);
         if !is_current {
-            let is_needed = id.index > self.applied().0;
             if !is_needed || number != 0 {
                 let receipt = if is_needed { Receipt::Nothing } else { Receipt::Enough };
                 shared.send(from, self.id, PeerBody::SnapshotAck(Ack { id, receipt }));

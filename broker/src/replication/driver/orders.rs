@@ -1,0 +1,37 @@
+//! Changes of the members that nobody could take back.
+//!
+//! A node whose slot gets another volume or address may be out of reach from that moment on, long before its vote has moved. If a group
+//! has no majority then, it can neither move the vote nor take a better order.
+
+use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Member, Seat};
+
+use super::Driver;
+use crate::replication::Token;
+
+impl<T: Token> Driver<T> {
+    /// Whether every group has a majority of voters that are in reach, and that a command leaves where they are.
+    pub(super) fn leaves_majority(&self, command: &CatalogueCommand) -> bool {
+        let seats = self.catalogue().map(Catalogue::seats).unwrap_or_default();
+        let is_displaced = |seat: &Seat| match command {
+            CatalogueCommand::ReplaceVolume { node, .. } => seat.node() == *node,
+            CatalogueCommand::SetMembers { members } => members.iter().any(|new| self.displaces(new, seat)),
+            _ => false,
+        };
+        let kept = Vec::from_iter(seats.iter().filter(|seat| !is_displaced(seat)).map(Seat::node));
+        let in_reach = || {
+            let others = self.shared.pulses.present(self.shared.world.monotonic_ms, |pulse| pulse.hears_you);
+            others.chain([self.shared.config.node]).filter(|node| kept.contains(node))
+        };
+        kept.len() == seats.len() || self.groups.iter().all(|group| group.has_majority(in_reach()))
+    }
+
+    fn displaces(&self, new: &Member, seat: &Seat) -> bool {
+        let old = &seat.member;
+        if old.slot != new.slot {
+            return !old.address.is_empty() && old.address == new.address;
+        }
+        // Who has the only vote takes the next order wherever the others look for it.
+        let decides_alone = || self.groups.iter().all(|group| group.has_majority([seat.node()]));
+        old.volume != new.volume || old.address != new.address && !decides_alone()
+    }
+}

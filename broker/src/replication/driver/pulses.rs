@@ -1,0 +1,54 @@
+//! Pulses out and in.
+
+use raft::eraftpb::MessageType;
+
+use super::Driver;
+use crate::replication::pulse::Pulse;
+use crate::replication::{Fatal, GroupId, NodeId, PeerBody, Token};
+
+impl<T: Token> Driver<T> {
+    /// Tells the other members how this node is, when it is time.
+    pub(super) fn send_pulses(&mut self) {
+        if self.shared.pulses.take_turn(self.shared.disk(), self.shared.world.monotonic_ms) {
+            let others = self.groups[0].others();
+            self.shared.pulses.keep(&others);
+            others.into_iter().for_each(|node| self.send_pulse(node));
+        }
+    }
+
+    fn send_pulse(&mut self, to: NodeId) {
+        let pulse = Pulse {
+            engine: *self.shared.config.engines.end(),
+            shards: self.groups.iter().rfind(|group| group.applied().0 > 0).map_or(0, |group| group.id.0),
+            wall_ms: self.shared.world.wall_ms,
+            disk: self.shared.disk(),
+            hears_you: self
+                .shared
+                .pulses
+                .present(self.shared.world.monotonic_ms, |_| true)
+                .any(|node| node == to),
+        };
+        self.shared.send(to, GroupId::CATALOGUE, PeerBody::Pulse(pulse));
+    }
+
+    /// Takes what a message says to the whole node, before its group gets it.
+    pub(super) fn hear(&mut self, from: NodeId, body: &PeerBody) -> Result<(), Fatal> {
+        let (now_ms, own) = (self.shared.world.monotonic_ms, self.shared.config.shards);
+        match body {
+            // This node would say that queues are empty whose messages are on the other shards.
+            PeerBody::Pulse(pulse) if pulse.shards > own => {
+                return Err(Fatal::ShardsLacking { others: pulse.shards, own });
+            }
+            PeerBody::Pulse(pulse) if self.groups[0].has_member(from) => {
+                self.shared.pulses.hear(from, *pulse, now_ms);
+                self.shared.upgrade.hear(from, pulse.engine, now_ms);
+            }
+            // It may have started a moment ago, and must know the time before it leads.
+            PeerBody::Raft(message) if message.get_msg_type() == MessageType::MsgRequestVote => {
+                self.send_pulse(from)
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}

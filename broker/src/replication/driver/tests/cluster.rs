@@ -1,0 +1,225 @@
+//! Several drivers on a network without delay, where one of them is set up wrongly, or is given a wrong order.
+
+use super::*;
+
+const DAY_MS: u64 = 24 * 3_600_000;
+const START_MS: u64 = 1_000 * DAY_MS;
+const SHARD: GroupId = GroupId(1);
+
+fn member(slot: u8) -> Member {
+    Member { slot, volume: u128::from(slot), address: format!("{slot}:1").into() }
+}
+
+#[derive(Default)]
+struct Cluster {
+    nodes: BTreeMap<NodeId, Bench>,
+    /// Why nodes have ended.
+    ended: BTreeMap<NodeId, String>,
+    /// A group whose messages get lost.
+    muted: Option<GroupId>,
+    replies: Vec<Reply>,
+}
+
+impl Cluster {
+    /// A node for each number of shards. The first `founders` of them begin the cluster.
+    fn new(founders: u8, shards: &[u16]) -> Self {
+        let mut cluster = Self::default();
+        for (node, shards) in (1..).zip(shards) {
+            let config = Config {
+                node,
+                seed: 7_919 * node,
+                founders: (1..=NodeId::from(founders)).collect(),
+                members: (1..=founders).map(member).collect(),
+                log_keep: 1,
+                ..Config::standalone(*shards, (1, [7; 32]))
+            };
+            let disk = Arc::<Memory>::default();
+            let world = World { monotonic_ms: 0, wall_ms: START_MS, has_room: true };
+            let (driver, _) = Driver::open(config, disk.clone(), 0, world).unwrap();
+            cluster.nodes.insert(node, Bench { driver, disk, world });
+        }
+        cluster.pass(5_000);
+        cluster
+    }
+
+    fn node(&mut self, node: NodeId) -> &mut Bench {
+        self.nodes.get_mut(&node).unwrap()
+    }
+
+    /// Turns a node, and all that hear of it, until nothing is on its way.
+    fn settle(&mut self, node: NodeId, input: Option<Input<u64>>) {
+        let mut inputs = VecDeque::from([(node, input)]);
+        while let Some((node, input)) = inputs.pop_front() {
+            let Some(bench) = self.nodes.get_mut(&node) else { continue };
+            let output = bench.driver.turn(input, bench.world);
+            inputs.extend(output.batch.map(|(batch, _)| (node, Some(bench.write(batch)))));
+            let sent = output.messages.into_iter().filter(|(_, message)| Some(message.group) != self.muted);
+            inputs.extend(sent.map(|(to, message)| (to, Some(Input::Peer(node, message)))));
+            self.replies.extend(output.replies.into_iter().map(|(_, reply)| reply));
+            if let Some(fatal) = output.fatal {
+                self.nodes.remove(&node);
+                self.ended.insert(node, fatal.to_string());
+            }
+        }
+    }
+
+    fn pass(&mut self, time_ms: u64) {
+        for _ in 0..time_ms / TICK_MS {
+            for bench in self.nodes.values_mut() {
+                bench.world.monotonic_ms += TICK_MS;
+                bench.world.wall_ms += TICK_MS;
+            }
+            for node in Vec::from_iter(self.nodes.keys().copied()) {
+                self.settle(node, None);
+            }
+        }
+    }
+
+    /// Asks the first node that is there.
+    fn ask(&mut self, request: Request) -> Reply {
+        self.settle(*self.nodes.keys().next().unwrap(), Some(Input::Request(0, request)));
+        while self.replies.is_empty() {
+            self.pass(TICK_MS);
+        }
+        self.replies.remove(0)
+    }
+
+    /// Whether the catalogue takes a change.
+    fn takes(&mut self, command: CatalogueCommand) -> bool {
+        match self.ask(Request::Catalogue(command)) {
+            Reply::Catalogue(outcome) => outcome.is_ok(),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn order(&mut self, members: impl Into<Vec<Member>>) -> bool {
+        self.takes(CatalogueCommand::SetMembers { members: members.into() })
+    }
+
+    /// Sends to the first queue that was created.
+    fn send(&mut self, shard: GroupId) -> Reply {
+        let (messages, bodies) = (vec![MESSAGE], vec![Bytes::from_static(b"x")]);
+        self.ask(Request::Send { queue: QueueId(0), messages, bodies, home: Some(shard) })
+    }
+
+    fn leader(&self) -> NodeId {
+        *self.nodes.iter().find(|(_, bench)| bench.driver.serves(SHARD)).unwrap().0
+    }
+}
+
+#[test]
+fn no_order_puts_most_voters_out_of_reach() {
+    let mut cluster = Cluster::new(3, &[1; 3]);
+    let mistakes: [fn(u8) -> Member; 4] = [
+        |slot| Member { slot: 5 - slot, ..member(slot) },
+        |slot| Member { slot: 2 + slot, ..member(slot) },
+        |slot| Member { volume: 10 + u128::from(slot), ..member(slot) },
+        |slot| Member { address: format!("{slot}:2").into(), ..member(slot) },
+    ];
+    for wrong in mistakes {
+        assert!(!cluster.order([member(1), wrong(2), wrong(3)]), "{:?}", wrong(2));
+    }
+    let replaced = mistakes[2];
+    assert!(cluster.order([member(1), member(2), replaced(3)]));
+    assert!(!cluster.order([member(1), replaced(2), replaced(3)]), "the first of them does not vote yet");
+    assert!(cluster.order([1, 2, 3].map(member)));
+    cluster.pass(40_000);
+    assert!(cluster.node(1).driver.membership().1, "the right order undoes the wrong one");
+    cluster.nodes.remove(&2);
+    cluster.pass(5_000);
+    assert!(!cluster.order([member(1), member(2), replaced(3)]), "another one is away");
+}
+
+#[test]
+fn the_only_copy_of_a_shard_is_not_given_up() {
+    let mut cluster = Cluster::new(1, &[1; 3]);
+    let replace = || CatalogueCommand::ReplaceVolume { node: 1, volume: 11 };
+    cluster.muted = Some(SHARD);
+    assert!(cluster.order([1, 2, 3].map(member)));
+    cluster.pass(15_000);
+    let first = cluster.nodes.remove(&1).unwrap();
+    assert!(!cluster.takes(replace()), "the others have the catalogue, and nothing else");
+    cluster.nodes.insert(1, first);
+    cluster.muted = None;
+    cluster.pass(15_000);
+    cluster.nodes.remove(&1);
+    assert!(cluster.takes(replace()));
+}
+
+#[test]
+fn a_vote_goes_to_a_member_that_is_there() {
+    let mut cluster = Cluster::new(3, &[1; 5]);
+    cluster.nodes.retain(|node, _| ![3, 4].contains(node));
+    assert!(cluster.order([1, 2, 4, 5].map(member)));
+    cluster.pass(15_000);
+    let leader = cluster.leader();
+    assert!(cluster.node(leader).driver.has_vote(SHARD, 5));
+}
+
+#[test]
+fn a_node_that_lacks_shards_of_the_others_ends() {
+    let ended = Cluster::new(3, &[3, 3, 1]).ended;
+    assert!(ended.keys().eq(&[3]) && ended[&3].ends_with("start with --shards 3"), "{ended:?}");
+    assert!(Cluster::new(3, &[3, 1, 1]).ended.is_empty(), "one wrong flag does not stop the others");
+}
+
+#[test]
+fn one_wrong_clock_lets_no_message_expire() {
+    let mut cluster = Cluster::new(3, &[1; 3]);
+    assert!(cluster.takes(creation("q", 1)));
+    let leader = cluster.leader();
+    let (wrong, behind) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    cluster.node(wrong).world.wall_ms += 100 * DAY_MS;
+    // Only the one with the wrong clock has the message, so it leads next.
+    let away = cluster.nodes.remove(&behind).unwrap();
+    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+    cluster.nodes.remove(&leader);
+    cluster.nodes.insert(behind, away);
+    cluster.pass(5_000);
+    assert_eq!(cluster.leader(), wrong);
+    assert_eq!(cluster.node(wrong).driver.counts(QueueId(0)).active, 1);
+}
+
+#[test]
+fn a_full_disk_stops_sends_only_while_deletes_can_free_it() {
+    let mut cluster = Cluster::new(3, &[2; 3]);
+    assert!(cluster.takes(creation("q", 2)));
+    assert!(matches!(cluster.send(GroupId(2)), Reply::Sent(..)));
+    cluster.node(3).world.has_room = false;
+    cluster.pass(2 * TICK_MS);
+    assert_eq!(cluster.send(SHARD), Reply::DiskFull);
+
+    // It misses more than the log keeps, and has no room for a snapshot.
+    let full = cluster.nodes.remove(&3).unwrap();
+    cluster.pass(5_000);
+    for _ in 0..50 {
+        assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+        cluster.pass(250);
+    }
+    cluster.nodes.insert(3, full);
+    cluster.pass(3_000);
+    for _ in 0..70 {
+        assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+        assert!(!cluster.node(3).driver.is_ready());
+        cluster.pass(1_000);
+    }
+    // On the other shard it takes all that needs no room.
+    let receive = Receive { queue: QueueId(0), max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+    cluster.ask(Request::Receive { ticket: 0, receive });
+    assert!(matches!(cluster.send(GroupId(2)), Reply::Sent(..)));
+    cluster.pass(1_000);
+    let counts = cluster.node(3).driver.counts(QueueId(0));
+    assert_eq!((counts.in_flight, counts.active), (1, 0));
+
+    cluster.node(3).world.has_room = true;
+    cluster.pass(5_000);
+    assert!(cluster.node(3).driver.is_ready());
+    assert_eq!(cluster.node(3).driver.counts(QueueId(0)).active, 121);
+}
+
+#[test]
+fn a_message_that_raft_only_sends_to_itself_is_dropped() {
+    let message = Message { msg_type: MessageType::MsgHup, from: 2, to: 1, ..Message::default() };
+    let body = PeerBody::Raft(Box::new(message));
+    assert_eq!(Bench::new(1).settle(vec![Input::Peer(2, PeerMessage { group: SHARD, body })]), []);
+}

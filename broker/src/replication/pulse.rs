@@ -1,0 +1,132 @@
+//! What members tell each other of themselves, again and again, and what follows from it: whether there is room, and what time it is.
+
+use std::collections::BTreeMap;
+
+use super::{NodeId, World};
+
+/// Milliseconds between two pulses, unless the disk changes.
+const PULSE_MS: u64 = 1_000;
+/// Milliseconds after a pulse in which its sender counts as present.
+pub(super) const PRESENT_MS: u64 = 3 * PULSE_MS;
+/// Milliseconds by which a clock may differ from those of the others, and still be believed. Pulses may be some seconds on their way.
+pub const CLOCK_ERROR_MS_MAX: u64 = 10_000;
+
+/// What a member says of itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Pulse {
+    /// The newest engine version that it knows.
+    pub engine: u32,
+    /// The highest shard that a majority has written to.
+    pub shards: u16,
+    /// What its clock shows, Unix milliseconds.
+    pub wall_ms: u64,
+    /// How its disk is.
+    pub disk: DiskState,
+    /// Whether pulses of the receiver reach it.
+    pub hears_you: bool,
+}
+
+/// Whether a member can store more messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiskState {
+    /// It can.
+    HasRoom,
+    /// It cannot, and all refuse sends until deletes have made room.
+    Full,
+    /// It is full, and needs a snapshot. Deletes do not reach it, so it takes no messages, and a majority with room goes on without it.
+    Stuck,
+}
+
+/// The pulses of a node.
+#[derive(Debug, Default)]
+pub(crate) struct Pulses {
+    /// The latest of each other member, and when it came, monotonic milliseconds.
+    heard: BTreeMap<NodeId, (Pulse, u64)>,
+    /// What the own one said last of the disk, and when.
+    said: Option<(DiskState, u64)>,
+}
+
+impl Pulses {
+    /// Whether the others are to hear of this node again.
+    pub(super) fn take_turn(&mut self, disk: DiskState, now_ms: u64) -> bool {
+        let is_due = self.said.is_none_or(|(said, said_ms)| said != disk || said_ms + PULSE_MS <= now_ms);
+        if is_due {
+            self.said = Some((disk, now_ms));
+        }
+        is_due
+    }
+
+    pub(super) fn hear(&mut self, member: NodeId, pulse: Pulse, now_ms: u64) {
+        self.heard.insert(member, (pulse, now_ms));
+    }
+
+    /// Forgets those that have left.
+    pub(super) fn keep(&mut self, members: &[NodeId]) {
+        self.heard.retain(|member, _| members.contains(member));
+    }
+
+    /// The other members that are present, and whose pulse is so.
+    pub(super) fn present(
+        &self,
+        now_ms: u64,
+        is_so: impl Fn(&Pulse) -> bool,
+    ) -> impl Iterator<Item = NodeId> {
+        self.heard
+            .iter()
+            .filter(move |(_, (pulse, heard_ms))| is_so(pulse) && now_ms < heard_ms + PRESENT_MS)
+            .map(|(member, _)| *member)
+    }
+
+    pub(super) fn with_disk(&self, disk: DiskState, now_ms: u64) -> impl Iterator<Item = NodeId> {
+        self.present(now_ms, move |pulse| pulse.disk == disk)
+    }
+
+    /// The time with which a leader begins: its own, unless that is far from the median of all clocks. Of two in the middle the earlier
+    /// one counts, because what has expired is gone; except when the group's newest stamp shows that it is wrong.
+    pub(super) fn wall_ms(&self, world: World, stamp_ms: u64) -> u64 {
+        let by_now =
+            |(pulse, heard_ms): &(Pulse, u64)| pulse.wall_ms.saturating_add(world.monotonic_ms - heard_ms);
+        let mut clocks: Vec<u64> = self.heard.values().map(by_now).chain([world.wall_ms]).collect();
+        clocks.sort_unstable();
+        let (earlier_ms, later_ms) = (clocks[(clocks.len() - 1) / 2], clocks[clocks.len() / 2]);
+        let median_ms =
+            if earlier_ms < stamp_ms.saturating_sub(CLOCK_ERROR_MS_MAX) { later_ms } else { earlier_ms };
+        if median_ms.abs_diff(world.wall_ms) <= CLOCK_ERROR_MS_MAX {
+            return world.wall_ms;
+        }
+        tracing::warn!(
+            own_ms = world.wall_ms,
+            median_ms,
+            "the clocks of the brokers differ: goes by that of the others"
+        );
+        median_ms
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_goes_by_the_clock_that_is_most_likely_right() {
+        let (slow, right, fast) = (0, 1_000_000, 2_000_000);
+        let cases: [(u64, &[u64]); 7] = [
+            (right, &[]),
+            (right, &[right - 5_000, right - 5_000]),
+            (fast, &[right, right]),
+            (slow, &[right, right]),
+            (fast, &[right]),
+            (right, &[fast]),
+            (right, &[slow]),
+        ];
+        for (own, others) in cases {
+            let mut pulses = Pulses::default();
+            for (member, &wall_ms) in (2..).zip(others) {
+                let disk = DiskState::HasRoom;
+                pulses.hear(member, Pulse { engine: 1, shards: 1, wall_ms, disk, hears_you: true }, 0);
+            }
+            let world = World { monotonic_ms: 0, wall_ms: own, has_room: true };
+            assert_eq!(pulses.wall_ms(world, right - 60_000), right, "{own} beside {others:?}");
+        }
+    }
+}
