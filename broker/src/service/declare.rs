@@ -204,6 +204,8 @@ where
         }
         match on_their_way.join_next().await {
             None => return done,
+            // The runtime ends, and drops this task next.
+            Some(Err(error)) if error.is_cancelled() => std::future::pending().await,
             // A panic is a bug, and is shown as one.
             Some(Err(error)) => std::panic::resume_unwind(error.into_panic()),
             Some(Ok(result)) => done.push(result),
