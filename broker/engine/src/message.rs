@@ -55,7 +55,7 @@ pub struct Slot {
     pub bytes: u32,
     /// Receives so far. They go on in the dead-letter queue.
     pub receive_count: u32,
-    /// Stamp of the send, which starts the retention clock; kept over a dead-letter move.
+    /// Stamp of the send, which starts the retention clock. A dead letter keeps it, but in a FIFO queue it has that of its move.
     pub sent_ms: u64,
     /// Stamp of the first receive; 0 before it.
     pub first_received_ms: u64,

@@ -212,7 +212,8 @@ impl Queue {
         }
         let source = self.epoch.queue;
         let dead_letter = Some(DeadLetter { source, reason, moved_ms: context.stamp_ms });
-        let slot = Slot { dead_letter, ..slot };
+        let sent_ms = if self.is_fifo() { context.stamp_ms } else { slot.sent_ms };
+        let slot = Slot { dead_letter, sent_ms, ..slot };
         context.moves.push(Move {
             source,
             target: policy.queue,

@@ -504,6 +504,7 @@ impl Model {
             };
             let fresh = Message {
                 line,
+                sent_ms: if queue.is_fifo() { now } else { message.sent_ms },
                 state: State::Ready,
                 due_ms: 0,
                 generation: 0,

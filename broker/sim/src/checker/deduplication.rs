@@ -58,8 +58,7 @@ fn collect(index: &Index<'_>) -> BTreeMap<u128, Id> {
     for handed in &index.handed {
         if let Some(id) = handed.origin.and_then(id_of) {
             let stored = ids.entry(id).or_default().stored.entry(handed.body_key()).or_default();
-            // A message that was sent back is sent anew.
-            if !index.may_be_redriven(handed.queue, handed.answered_us) {
+            if index.has_first_stamp(handed) {
                 stored.sent_ms = Some(handed.delivery.sent_ms);
             }
         }

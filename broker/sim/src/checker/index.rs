@@ -431,6 +431,12 @@ impl<'a> Index<'a> {
         self.redrives.iter().any(|order| is_of(order) && order.asked_us < by_us)
     }
 
+    /// Whether a delivery surely tells the stamp of its send. A redrive gives a new one, and so does the move to a FIFO queue.
+    pub(super) fn has_first_stamp(&self, handed: &Handed<'_>) -> bool {
+        let is_renewed = handed.delivery.dead_letter.is_some() && self.queue(handed.queue).is_fifo();
+        !is_renewed && !self.may_be_redriven(handed.queue, handed.answered_us)
+    }
+
     /// The queue that the message of a delivery was sent to.
     pub(super) fn sent_to(&self, handed: &Handed<'_>) -> Option<QueueNumber> {
         match &self.history.operations.get(handed.origin?.operation as usize)?.action {

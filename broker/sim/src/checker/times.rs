@@ -36,7 +36,7 @@ fn check_delay(index: &Index<'_>, handed: &Handed<'_>) -> Verdict {
     let delay_ms = sent.delay_ms.unwrap_or(u64::from(index.queue(queue).attributes.delay_seconds) * 1_000);
     if handed.stamp_ms < handed.delivery.sent_ms + delay_ms
         && !super::operator::may_have_ended_delay(index, handed)
-        && !index.may_be_redriven(handed.queue, handed.answered_us)
+        && index.has_first_stamp(handed)
     {
         return Err(Finding::new("delays hide messages", format!("{delay_ms} ms: {handed:?}")));
     }

@@ -37,7 +37,8 @@ fn a_message_moves_at_the_receive_that_would_be_once_too_often() {
         assert_eq!((world.counts(slot), world.counts(target).active), (Counts::default(), 2));
         let (found, _) = world.receive(target, 10);
         assert_eq!(found.iter().map(|delivery| delivery.id.sequence).collect::<Vec<_>>(), [0, 1]);
-        assert_eq!((found[0].receive_count, found[0].sent_ms), (4, world.now_ms - 90_000));
+        let age_ms = if slot == FIFO { 0 } else { 90_000 };
+        assert_eq!((found[0].receive_count, found[0].sent_ms), (4, world.now_ms - age_ms));
         assert_eq!(found[0].dead_letter.map(|dead| dead.source), Some(world.queue(slot)));
         world.finish();
     }
