@@ -85,8 +85,8 @@ pub(crate) struct Passed {
     pub(crate) records: Range<u64>,
 }
 
-/// Place of a lane among the lanes that have something to hand out: high priorities first, then few in flight, then in turn.
-pub(crate) type ReadyKey = (u32, u64, LaneId);
+/// Place of a lane among the lanes that have something to hand out: high priorities first, then in turn.
+pub(crate) type ReadyKey = (u8, u64, LaneId);
 
 /// What the messages of a lane are to their queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

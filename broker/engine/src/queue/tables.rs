@@ -4,13 +4,10 @@ use super::{Queue, priority_of};
 use crate::attributes::QueueAttributes;
 use crate::faults::{self, Fault};
 use crate::lane::{Role, State};
-use crate::limits::{HIDDEN_MAX, PRIORITY_MAX};
+use crate::limits::PRIORITY_MAX;
 use crate::message::LaneId;
 use crate::queue::Context;
 use crate::row::RowKey;
-
-/// More than a lane can have in flight.
-const PRIORITY_STEP: u32 = 2 * HIDDEN_MAX as u32;
 
 impl Queue {
     /// Brings the tables in line with a lane that was touched. One without messages ends.
@@ -61,7 +58,7 @@ impl Queue {
         let rank = match lane.role {
             Role::Rewound { .. } => 0,
             _ if is_fifo || faults::is_active(Fault::PriorityIgnored) => 1,
-            _ => 1 + lane.in_flight + PRIORITY_STEP * u32::from(PRIORITY_MAX - priority_of(id)),
+            _ => 1 + PRIORITY_MAX - priority_of(id),
         };
         let key = is_ready.then_some((rank, lane.ticket, id));
         if lane.ready != key {

@@ -5,7 +5,6 @@ mod attempts;
 mod follow;
 mod operator;
 
-use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueId, QueueKind, RetryBackoff};
@@ -295,11 +294,6 @@ impl Queue {
         limit.is_some_and(|limit| {
             self.count(|message| message.line == *line && counts(message)) >= limit.into()
         })
-    }
-
-    fn leased_in(&self, line: &Line) -> usize {
-        let is_leased = |message: &&Message| matches!(message.state, State::Leased(_));
-        self.messages.iter().filter(|message| message.line == *line).filter(is_leased).count()
     }
 
     fn lines(&self) -> BTreeSet<Line> {
@@ -827,16 +821,9 @@ impl Queue {
             None,
             "waits behind {line:?}"
         );
-        // Message groups share the queue: those with the fewest in flight come first.
-        let busy = self.leased_in(line);
         for other in self.lines().iter().filter(|other| *other != line) {
             let waits = self.head(other, leased, now).is_some();
-            let is_later = match other.priority().cmp(&line.priority()) {
-                Ordering::Less => true,
-                Ordering::Equal => self.leased_in(other) >= busy,
-                Ordering::Greater => false,
-            };
-            assert!(!waits || is_later, "{other:?} waits behind {line:?}");
+            assert!(!waits || other.priority() <= line.priority(), "{other:?} waits behind {line:?}");
         }
     }
 

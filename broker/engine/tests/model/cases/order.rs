@@ -101,6 +101,22 @@ fn groups_take_turns_when_messages_are_deleted_at_once() {
 }
 
 #[test]
+fn a_group_with_a_slow_message_keeps_its_turn() {
+    let mut world = World::new();
+    world.put(PLAIN, |_| ());
+    world.send(PLAIN, in_group("quiet", 2));
+    let quiet = world.receive(PLAIN, 1).0[0].id.lane;
+    world.send(PLAIN, in_group("noisy", 30));
+    let turn = (0..30).position(|_| {
+        let (found, _) = world.receive(PLAIN, 1);
+        world.delete(&found, StaleHandle::Refuse);
+        found[0].id.lane == quiet
+    });
+    assert_eq!(turn, Some(0));
+    world.finish();
+}
+
+#[test]
 fn a_group_has_only_so_many_in_flight() {
     let mut world = World::new();
     let limit = |limit| {
