@@ -30,6 +30,11 @@ impl Deduplication {
         self.seen.len()
     }
 
+    /// Whether an id takes room already, inside its window or not.
+    pub(crate) fn has(&self, hash: u128) -> bool {
+        self.seen.contains_key(&hash)
+    }
+
     /// When the first ids should be forgotten.
     pub(crate) fn next_due_ms(&self) -> Option<u64> {
         self.by_expiry.first().map(|(expires_ms, _)| expires_ms.saturating_add(DEDUPLICATION_SLACK_MS))

@@ -23,12 +23,12 @@ pub const HOLES_MAX: usize = 250_000;
 pub const RETURNED_MAX: usize = 1_024;
 /// Messages of a shard that have state in memory and are not delayed, at which a lease that ends adds to it no more.
 pub const RECORDS_CROWDED: usize = HIDDEN_MAX / 2;
-/// Message groups of one shard that hold messages; about 500 bytes of memory each.
+/// Message groups of one shard that hold messages; about 500 bytes of memory each. Shared like [`HIDDEN_MAX`].
 pub const LANES_MAX: usize = 250_000;
-/// Deduplication ids of one shard that are inside their window; about 100 bytes of memory each.
-pub const DEDUPLICATION_IDS_MAX: usize = 1_000_000;
+/// Deduplication ids of one shard that are inside their window; about 100 bytes of memory each. Shared like [`HIDDEN_MAX`].
+pub const DEDUPLICATION_IDS_MAX: usize = 2_000_000;
 /// Deduplication ids of a shard from which on those of messages that follow others are not added: the rest is for clients.
-pub const FOLLOWER_IDS_MAX: usize = DEDUPLICATION_IDS_MAX / 2;
+pub const FOLLOWER_IDS_MAX: usize = DEDUPLICATION_IDS_MAX / 4;
 /// Receives of a FIFO queue that can be repeated, on one shard. Beyond it, an old one cannot be repeated any more. Each takes
 /// about 100 bytes of memory, and 24 for each message.
 pub const ATTEMPTS_MAX: usize = 1_000;

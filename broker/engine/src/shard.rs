@@ -154,7 +154,7 @@ impl Shard {
                 });
                 match again {
                     Some(outcome) => outcome,
-                    None if !self.may_hide(*queue, 1) => Outcome::Refused(Refusal::ShardFull),
+                    None if !self.may_hide(*queue) => Outcome::Refused(Refusal::ShardFull),
                     None => self
                         .on_queue(*queue, pages, |queue, context| {
                             queue.receive(*max, *max_bytes, *visibility_ms, *attempt, context)
@@ -237,18 +237,23 @@ impl Shard {
     }
 
     fn refusal_of(&self, queue: &Queue, load: &Load) -> Option<Refusal> {
-        let is_full = load.delayed > 0 && !self.may_hide(queue.epoch.queue, load.delayed as usize)
-            || load.groups > 0 && self.sizes.lanes + load.groups > LANES_MAX
-            || load.deduplication_ids > 0
-                && self.sizes.deduplication_ids + load.deduplication_ids > DEDUPLICATION_IDS_MAX;
-        if is_full { Some(Refusal::ShardFull) } else { queue.refuses(load) }
+        let (own, all) = (queue.sizes(), &self.sizes);
+        let has_room = fits(load.delayed as usize, own.hidden, all.hidden, HIDDEN_MAX)
+            && fits(load.groups, own.lanes, all.lanes, LANES_MAX)
+            && fits(
+                load.deduplication_ids,
+                own.deduplication_ids,
+                all.deduplication_ids,
+                DEDUPLICATION_IDS_MAX,
+            );
+        if has_room { queue.refuses(load) } else { Some(Refusal::ShardFull) }
     }
 
-    /// Whether so many more messages of a queue may be in flight or delayed. Those that are end by themselves; what waits
+    /// Whether one more message of a queue may be in flight. Those that are end by themselves; what waits
     /// after that is not counted, or nobody could make room by receiving it.
-    fn may_hide(&self, queue: QueueId, more: usize) -> bool {
+    fn may_hide(&self, queue: QueueId) -> bool {
         let of_queue = self.queues.get(&queue).map_or(0, Queue::hidden);
-        of_queue + more <= HIDDEN_MAX.saturating_sub(self.sizes.hidden)
+        fits(1, of_queue, self.sizes.hidden, HIDDEN_MAX)
     }
 
     /// Runs an operation on one queue and brings the tables over all queues in line.
@@ -336,4 +341,10 @@ impl Shard {
             self.prepared.effects.moved.push(Moved { from, to, body });
         }
     }
+}
+
+/// Whether a queue that has `own` of `all` things of a shard may add `more`. It may have as many as are free, so that a quiet
+/// queue finds room beside busy ones.
+fn fits(more: usize, own: usize, all: usize, max: usize) -> bool {
+    more == 0 || own + more <= max.saturating_sub(all)
 }

@@ -120,20 +120,26 @@ impl Bench {
 fn message_groups() {
     let group = |number: usize| NewMessage { group: Some(format!("{number}").into()), ..PLAIN };
     let mut bench = Bench::new();
-    bench.fill(FIFO, LANES_MAX - QUEUES, group);
+    // One queue alone takes half. Its groups go on, and other queues begin new ones.
+    bench.fill(FIFO, (LANES_MAX - QUEUES) / 2, group);
+    assert!(matches!(bench.send(FIFO, vec![group(0)]), Outcome::Sent(_)));
+    assert!(matches!(bench.send(STANDARD, vec![group(0)]), Outcome::Sent(_)));
     assert!(matches!(bench.send(FIFO, vec![PLAIN]), Outcome::Sent(_)));
     assert!(matches!(bench.send(STANDARD, vec![PLAIN]), Outcome::Sent(_)));
     // A group that is empty takes no room.
     bench.now_ms = RETENTION_MS;
     bench.expire();
-    bench.fill(STANDARD, LANES_MAX - QUEUES, group);
+    bench.fill(STANDARD, (LANES_MAX - QUEUES) / 2, group);
 }
 
 #[test]
 fn deduplication_ids() {
     let id = |number: usize| NewMessage { deduplication: Some(number as u128), ..PLAIN };
     let mut bench = Bench::new();
-    bench.fill(FIFO, DEDUPLICATION_IDS_MAX, id);
+    // One queue alone takes half. Its duplicates are answered, and other queues get on.
+    bench.fill(FIFO, DEDUPLICATION_IDS_MAX / 2, id);
+    assert!(matches!(bench.send(FIFO, vec![id(0)]), Outcome::Sent(_)));
+    assert!(matches!(bench.send(STANDARD, vec![id(0)]), Outcome::Sent(_)));
     assert!(matches!(bench.send(FIFO, vec![PLAIN]), Outcome::Sent(_)));
     // They are forgotten without any traffic.
     bench.now_ms = bench.shard.next_due_ms().expect("ids are forgotten by and by");
@@ -185,12 +191,12 @@ fn followers_leave_room_for_deduplication_ids() {
     let first = follow(&mut bench, 1);
     assert!(matches!(first, Outcome::Sent(_)));
     assert_eq!(follow(&mut bench, 1), first);
-    bench.fill(FIFO, DEDUPLICATION_IDS_MAX - 1, id);
+    bench.fill(FIFO, DEDUPLICATION_IDS_MAX / 2, id);
     // It is done as before, but a repetition is not known as one.
     assert_eq!(bench.receive(STANDARD, 1), 1);
     assert!(matches!(follow(&mut bench, 1), Outcome::Sent(_)));
     assert_eq!(follow(&mut bench, 1), Outcome::Deleted(vec![Deleted::Gone]));
-    assert_eq!(bench.shard.sizes().deduplication_ids, DEDUPLICATION_IDS_MAX);
+    assert_eq!(bench.shard.sizes().deduplication_ids, DEDUPLICATION_IDS_MAX / 2 + 1);
 }
 
 #[test]

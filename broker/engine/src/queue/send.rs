@@ -28,8 +28,10 @@ impl Queue {
             let delay_ms = self.delay_ms(message);
             load.delayed += u64::from(delay_ms > 0);
             load.longest_delay_ms = load.longest_delay_ms.max(delay_ms);
-            load.groups += usize::from(message.group.is_some());
-            load.deduplication_ids += usize::from(message.deduplication.is_some());
+            load.groups +=
+                usize::from(message.group.as_ref().is_some_and(|group| !self.groups.contains_key(group)));
+            load.deduplication_ids +=
+                usize::from(message.deduplication.is_some_and(|hash| !self.deduplication.has(hash)));
         }
         load
     }
