@@ -143,6 +143,8 @@ pub(crate) struct Lane {
     pub(crate) age_timer_ms: Option<u64>,
     /// The entry of this lane in the queue's table of oldest messages.
     pub(crate) listed_oldest_ms: Option<u64>,
+    /// What this lane adds to the queue's count of leased messages.
+    pub(crate) counted_leased: u32,
     /// A redrive takes what stands before this place; 0: none does.
     pub(crate) leaves_before: u64,
     /// When it became ready, or was served last; decides whose turn it is.

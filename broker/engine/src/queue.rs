@@ -126,6 +126,8 @@ pub(crate) struct Queue {
     rewindable: u64,
     stored: u64,
     in_flight: u64,
+    /// Those of them that receivers have: the others wait for their retry.
+    leased: u32,
     delayed: u64,
     records: usize,
     holes: usize,
@@ -160,6 +162,7 @@ impl Queue {
             rewindable: 0,
             stored: 0,
             in_flight: 0,
+            leased: 0,
             delayed: 0,
             records: 0,
             holes: 0,
@@ -219,7 +222,7 @@ impl Queue {
 
     /// What a receive at `stamp_ms` would get first, except for messages that turn out too old; None: there is nothing.
     pub(crate) fn next(&self, stamp_ms: u64) -> Option<Next> {
-        let (id, sent_ms) = if let Some((.., id)) = self.ready.first() {
+        let (id, sent_ms) = if let Some((.., id)) = self.ready.first().filter(|_| self.room() > 0) {
             (id, self.lanes.get(id).and_then(|lane| lane.next_sent_ms(self.is_fifo())))
         } else {
             let (_, id, sequence) = self.timers.first().filter(|(due_ms, ..)| *due_ms <= stamp_ms)?;
@@ -236,7 +239,7 @@ impl Queue {
 
     /// How many messages receives can get now, or a few more: what its group holds back does not count.
     pub(crate) fn available(&self) -> u64 {
-        let active = self.stored - self.in_flight - self.delayed;
+        let active = (self.stored - self.in_flight - self.delayed).min(self.room());
         let of_group = match self.attributes.group_max_in_flight {
             _ if self.is_fifo() => 1,
             Some(limit) if !self.has_ready_without_group() => u64::from(limit),
@@ -257,9 +260,14 @@ impl Queue {
         self.timers.first().is_some_and(|(due_ms, ..)| *due_ms <= stamp_ms)
     }
 
-    /// Whether as many messages are out as may be.
+    /// How many more messages receivers may have.
+    fn room(&self) -> u64 {
+        self.attributes.max_in_flight.saturating_sub(self.leased).into()
+    }
+
+    /// See [`crate::shard::Shard::is_at_flight_limit`].
     pub(crate) fn is_at_flight_limit(&self) -> bool {
-        self.in_flight >= u64::from(self.attributes.max_in_flight)
+        !self.is_fifo() && self.room() == 0 && !self.ready.is_empty()
     }
 
     /// Whether the message group of a lane has fewer messages out than it may.

@@ -271,15 +271,8 @@ fn messages_of_a_queue() {
     assert_eq!(bench.send(STANDARD, vec![PLAIN; 3]), Outcome::Refused(Refusal::HeapFull));
     assert!(matches!(bench.send(STANDARD, vec![PLAIN; 2]), Outcome::Sent(_)));
     assert_eq!(bench.send(STANDARD, vec![PLAIN]), Outcome::Refused(Refusal::HeapFull));
-    let receive = Command::Receive {
-        queue: STANDARD,
-        max: 16,
-        max_bytes: u32::MAX,
-        visibility_ms: None,
-        attempt: None,
-    };
-    assert!(matches!(bench.apply(&receive).0, Outcome::Received { deliveries, .. } if deliveries.len() == 2));
-    assert_eq!(bench.apply(&receive).0, Outcome::Refused(Refusal::TooManyInFlight));
+    assert_eq!(bench.receive(STANDARD, 16), 2);
+    assert_eq!(bench.receive(STANDARD, 16), 0);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use crate::faults::{self, Fault};
 use crate::lane::{Head, Record, Role};
 use crate::limits::CHUNK_MESSAGES;
 use crate::message::{DeadLetterReason, DeliveryId, LaneId, QueueEpoch, Slot};
-use crate::outcome::{Delivery, Outcome, Refusal};
+use crate::outcome::{Delivery, Outcome};
 use crate::row::RowKey;
 
 /// Room that a receive makes for its answer at first.
@@ -52,12 +52,8 @@ impl Queue {
         context: &mut Context<'_>,
     ) -> Outcome {
         self.forget_attempts(context);
-        let room = u64::from(self.attributes.max_in_flight).saturating_sub(self.in_flight);
         let has_due_timer = self.has_due_timer(context.stamp_ms);
-        if room == 0 && !has_due_timer {
-            return Outcome::Refused(Refusal::TooManyInFlight);
-        }
-        let most = room.min(u64::from(max)) as usize;
+        let most = self.room().min(u64::from(max)) as usize;
         let mut answer = Answer {
             deliveries: Vec::with_capacity(most.min(DELIVERIES_TYPICAL)),
             bytes_left: max_bytes,

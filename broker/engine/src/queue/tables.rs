@@ -28,7 +28,11 @@ impl Queue {
             self.next_ticket += 1;
             context.dirty.mark(RowKey::Queue(self.epoch));
         }
+        let was_full = self.room() == 0;
         self.index_lane(id, is_ready);
+        if was_full && self.room() > 0 {
+            context.effects.wake(self.epoch.queue);
+        }
         let lane = &self.lanes[&id];
         if lane.is_drained() && (lane.group.is_some() || lane.role != Role::Live) {
             if let Some(group) = &lane.group {
@@ -47,6 +51,8 @@ impl Queue {
         let is_fifo = self.is_fifo();
         let ages = self.ages();
         let Some(lane) = self.lanes.get_mut(&id) else { return };
+        self.leased = self.leased + lane.leased() - lane.counted_leased;
+        lane.counted_leased = lane.leased();
         if lane.can_leave(is_fifo) {
             self.leaving.insert(id);
         } else {

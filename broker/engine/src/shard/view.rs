@@ -127,7 +127,7 @@ impl Shard {
         self.queues.get(&queue)?.repeats(attempt, stamp_ms)
     }
 
-    /// Whether the queue has as many messages out as it may.
+    /// Whether a standard queue holds messages back because as many are out as may be. Of a FIFO queue nobody is told.
     pub fn is_at_flight_limit(&self, queue: QueueId) -> bool {
         self.queues.get(&queue).is_some_and(Queue::is_at_flight_limit)
     }

@@ -243,14 +243,7 @@ fn leases_that_ended_make_room_in_flight() {
     world.put(PLAIN, |attributes| attributes.max_in_flight = 3);
     world.send(PLAIN, plain(10));
     assert_eq!(world.receive(PLAIN, 10).0.len(), 3);
-    let full = Command::Receive {
-        queue: world.queue(PLAIN),
-        max: 1,
-        max_bytes: u32::MAX,
-        visibility_ms: None,
-        attempt: None,
-    };
-    assert_eq!(world.apply(full).0, Outcome::Refused(Refusal::TooManyInFlight));
+    assert_eq!(world.receive(PLAIN, 1), (Vec::new(), false));
     assert!(world.replica.shard.is_at_flight_limit(world.queue(PLAIN)));
     world.now_ms += 30_000;
     assert_eq!(world.receive(PLAIN, 10).0.len(), 3);
@@ -384,17 +377,23 @@ fn attributes_hold_at_once_for_messages_in_every_state() {
         let rule = DeadLetterRule::MaxReceiveCount(1);
         attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule });
     });
-    let receive = Command::Receive {
-        queue: world.queue(SOURCE),
-        max: 1,
-        max_bytes: u32::MAX,
-        visibility_ms: None,
-        attempt: None,
-    };
-    assert_eq!(world.apply(receive).0, Outcome::Refused(Refusal::TooManyInFlight));
+    assert_eq!(world.receive(SOURCE, 1), (Vec::new(), false));
     world.delete(&held, StaleHandle::Refuse);
     let (rest, _) = world.receive(SOURCE, 16);
     assert_eq!(rest[0].receive_count, 1);
+    world.finish();
+}
+
+#[test]
+fn a_message_that_waits_for_its_retry_leaves_its_place_in_flight() {
+    let mut world = World::new();
+    world.put(6, |attributes| (attributes.retry_backoff, attributes.max_in_flight) = (retry_backoff(6), 1));
+    world.send(6, plain(3));
+    assert_eq!(world.take(6, 10), [0]);
+    world.now_ms += 30_000;
+    world.quiesce();
+    world.checkpoint_and_crash();
+    assert_eq!(world.take(6, 10), [1]);
     world.finish();
 }
 

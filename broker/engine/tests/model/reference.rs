@@ -576,19 +576,12 @@ impl Model {
             return self.adopt(moved);
         }
         let queue = self.queues.get_mut(&id).expect("it was there above");
-        let is_leased = |message: &Message| {
-            matches!(message.state, State::Leased(_)) && (message.is_hidden(now) || is_exact)
-        };
+        let is_leased = |message: &Message| message.is_leased(now);
         let room = u64::from(queue.attributes.max_in_flight).saturating_sub(queue.count(is_leased));
         let (deliveries, next_bytes) = match outcome {
-            Outcome::Refused(refusal) => {
-                assert_eq!((*refusal, room), (Refusal::TooManyInFlight, 0));
-                return self.adopt(moved);
-            }
             Outcome::Received { deliveries, next_bytes, .. } => (deliveries, u64::from(*next_bytes)),
             other => panic!("a receive answered {other:?}"),
         };
-        assert!(room > 0 || !is_exact);
         let most = room.min(u64::from(max)) as usize;
         assert!(deliveries.len() <= most);
         let bytes: u64 = deliveries.iter().map(|delivery| u64::from(delivery.bytes)).sum();

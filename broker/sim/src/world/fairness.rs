@@ -36,9 +36,12 @@ impl World {
         let now_us = self.now_us;
         let (history, node) = (&self.history, &mut self.nodes[id as usize - 1]);
         let Some(process) = node.process() else { return };
+        // A queue whose attributes change may have as many in flight as it allows.
         let waits_for = |operation: &OperationId| match history.operation(*operation).action {
             Action::Receive { queue, wait_ms, .. }
-                if wait_ms > 0 && !history.queues[queue].locks_groups() =>
+                if wait_ms > 0
+                    && !history.queues[queue].locks_groups()
+                    && !history.queues[queue].is_changing() =>
             {
                 history.queues[queue].id
             }

@@ -9,6 +9,9 @@ use tokio::time::sleep;
 use crate::access;
 use crate::api::testing::{Broker, Setup};
 
+#[path = "conformance_tests/receives.rs"]
+mod receives;
+
 /// A queue as a test uses it.
 struct Queue<'a> {
     broker: &'a Broker,

@@ -266,6 +266,9 @@ impl<T: Token> Driver<T> {
                 }
             }
             _ if waits => self.shared.park(waiter),
+            _ if self.shards().any(|shard| shard.is_at_flight_limit(waiter.queue)) => {
+                self.shared.out.replies.push((waiter.token, Reply::Refused(Refusal::TooManyInFlight)));
+            }
             _ => self.shared.answer_empty(waiter),
         }
     }
@@ -369,12 +372,6 @@ impl<T: Token> Driver<T> {
     /// its place already.
     fn forward(&mut self, mut waiter: Waiter<T>, at: usize, unclaimed: u64) {
         let queue = waiter.queue;
-        let shard = self.groups[at].machine.shard();
-        let is_at_limit = shard.is_some_and(|shard| shard.is_at_flight_limit(queue));
-        if is_at_limit && self.shard_of_attempt(&waiter).is_none() {
-            self.shared.out.replies.push((waiter.token, Reply::Refused(Refusal::TooManyInFlight)));
-            return;
-        }
         let group = &mut self.groups[at];
         waiter.claim = unclaimed.clamp(1, u64::from(waiter.max));
         *self.shared.claims.entry(queue).or_default() += waiter.claim;
@@ -396,9 +393,12 @@ impl<T: Token> Driver<T> {
         }
     }
 
+    fn shards(&self) -> impl Iterator<Item = &Shard> {
+        self.groups.iter().filter_map(|group| group.machine.shard())
+    }
+
     fn available(&self, queue: QueueId) -> u64 {
-        let shards = self.groups[1..].iter().filter_map(|group| group.machine.shard());
-        shards.map(|shard| shard.available(queue)).sum()
+        self.shards().map(|shard| shard.available(queue)).sum()
     }
 
     /// Answers purges and rewinds that the shards have done, so that the next call sees them.
@@ -406,8 +406,7 @@ impl<T: Token> Driver<T> {
         if self.shared.epochs_waiting.is_empty() {
             return;
         }
-        let shards = self.groups[1..].iter().filter_map(|group| group.machine.shard());
-        let reached = shards.map(Shard::revision).min().unwrap_or(u64::MAX);
+        let reached = self.shards().map(Shard::revision).min().unwrap_or(u64::MAX);
         let (now_ms, is_stopping) = (self.shared.world.monotonic_ms, self.shared.is_stopping);
         let is_over = |first: &mut EpochWaiting<T>| {
             first.revision <= reached || first.until_ms <= now_ms || is_stopping

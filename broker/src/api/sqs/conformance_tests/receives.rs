@@ -1,0 +1,80 @@
+//! Receives that wait although the queue has messages.
+
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind};
+use cmq_engine::catalogue::{CatalogueCommand, Labels, PutMode};
+
+use super::*;
+use crate::replication::{Reply, Request};
+
+/// Time in which a long poll has begun to wait.
+const MOMENT: Duration = Duration::from_millis(300);
+
+impl<'a> Queue<'a> {
+    /// Creates or changes a queue with attributes that SQS does not have.
+    async fn declare(broker: &'a Broker, name: &str, attributes: QueueAttributes) -> Self {
+        let put = CatalogueCommand::Put {
+            name: name.into(),
+            mode: PutMode::Declare,
+            attributes,
+            labels: Labels::default(),
+            dead_letter_queue: None,
+            sources_max: 1,
+            owner: None,
+            recreate_wait_ms: 0,
+            shards: 1,
+        };
+        let reply = broker.node.handle.request(Request::Catalogue(put)).await;
+        assert!(matches!(reply, Reply::Catalogue(Ok(_))), "{reply:?}");
+        Self { broker, name: name.to_owned() }
+    }
+}
+
+/// What a long poll answers that an event wakes, long before its time is over.
+async fn woken<T>(poll: impl Future<Output = T>, event: impl Future) -> T {
+    let started = Instant::now();
+    let (answer, _) = join(poll, async {
+        sleep(MOMENT).await;
+        event.await
+    })
+    .await;
+    assert!(started.elapsed() < Duration::from_secs(15), "it was not woken");
+    answer
+}
+
+#[tokio::test]
+async fn at_the_limit_only_a_short_poll_of_a_standard_queue_fails() {
+    let broker = Broker::start(Setup::default()).await;
+    let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
+    for (name, kind) in [("q", QueueKind::Standard), ("q.fifo", fifo)] {
+        let attributes = QueueAttributes {
+            kind,
+            content_based_deduplication: kind == fifo,
+            max_in_flight: 1,
+            ..QueueAttributes::default()
+        };
+        let queue = Queue::declare(&broker, name, attributes).await;
+        for body in ["1", "2"] {
+            queue.call("SendMessage", json!({"MessageBody": body, "MessageGroupId": body})).await;
+        }
+        let handle = json!({"ReceiptHandle": queue.next().await["ReceiptHandle"]});
+        if kind == fifo {
+            assert!(queue.receive().await.is_empty());
+        } else {
+            assert!(queue.refused("ReceiveMessage", json!({})).await.starts_with("OverLimit: "));
+        }
+        assert_eq!(woken(queue.next(), queue.call("DeleteMessage", handle)).await["Body"], "2");
+    }
+}
+
+#[tokio::test]
+async fn a_shard_at_the_limit_leaves_receives_to_others() {
+    let broker = Broker::start(Setup { shards: 3, ..Setup::default() }).await;
+    let attributes = QueueAttributes { max_in_flight: 1, ..QueueAttributes::default() };
+    let queue = Queue::declare(&broker, "q", attributes).await;
+    let entries = ["1", "2"].map(|id| json!({"Id": id, "MessageBody": id}));
+    queue.call("SendMessageBatch", json!({"Entries": entries})).await;
+    assert_eq!(queue.bodies().await, ["1"]);
+    sleep(MOMENT).await;
+    queue.send("3").await;
+    assert_eq!(queue.bodies().await, ["3"]);
+}
