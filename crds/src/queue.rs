@@ -83,6 +83,7 @@ pub use status::QueueStatus;
         description = "The Broker whose pods serve the queue",
         priority = 1
     ),
+    printcolumn(name = "Paused", type_ = "boolean", json_path = ".status.attributes.paused", priority = 1),
     printcolumn(name = "Deletion policy", type_ = "string", json_path = ".spec.deletionPolicy", priority = 1),
     printcolumn(name = "Queue name", type_ = "string", json_path = ".spec.queueName", priority = 1),
     printcolumn(
@@ -172,6 +173,9 @@ pub struct QueueSpec {
     /// no attribute. SQS: no counterpart.
     #[schemars(range(min = MAX_DELAYED.min, max = MAX_DELAYED.max))]
     pub max_delayed: i32,
+    /// While this is true, receives get no message. Sends and deletes go on, and messages still expire. The pause ends when this
+    /// object is deleted. No counterpart in CMQ and SQS.
+    pub paused: bool,
     /// Makes this a FIFO queue, which keeps the order of messages within a message group. `{}` uses all defaults. The
     /// name of the queue must end in `.fifo`. Cannot be added or removed later. CMQ: no counterpart. SQS:
     /// `FifoQueue`.
@@ -208,6 +212,7 @@ impl Default for QueueSpec {
             max_in_flight: 120_000,
             groups: None,
             max_delayed: 20_000,
+            paused: false,
             fifo: None,
             dead_letter: None,
             binding_secret_name: None,

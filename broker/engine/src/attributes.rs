@@ -146,6 +146,8 @@ pub struct QueueAttributes {
     pub max_delayed: u32,
     /// None: a message is delivered until it is deleted or expires.
     pub dead_letter: Option<DeadLetterPolicy>,
+    /// Receives get nothing; all else goes on.
+    pub paused: bool,
     /// Sends are refused: nobody declares the queue any more, and it goes when it is empty. Set by the catalogue alone.
     pub closed: bool,
 }
@@ -168,6 +170,7 @@ impl Default for QueueAttributes {
             group_max_in_flight: None,
             max_delayed: 20_000,
             dead_letter: None,
+            paused: false,
             closed: false,
         }
     }
@@ -189,6 +192,7 @@ impl QueueAttributes {
             QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup } => 2,
         };
         out.u8(kind).u8(u8::from(self.content_based_deduplication)).u8(u8::from(self.closed));
+        out.u8(u8::from(self.paused));
         for value in [
             self.delay_seconds,
             self.visibility_timeout_seconds,
@@ -221,6 +225,7 @@ impl QueueAttributes {
             kind,
             content_based_deduplication,
             closed,
+            paused: from.flag()?,
             delay_seconds: from.int32()?,
             visibility_timeout_seconds: from.int32()?,
             retention_seconds: from.int32()?,

@@ -396,6 +396,8 @@ impl Catalogue {
             None => return Err(CatalogueRefusal::Changed),
         };
         let mut entry = QueueEntry::clone(&old);
+        // Nobody could end the pause any more.
+        entry.attributes.paused = false;
         match deletion {
             DeletionPolicy::Delete => return self.remove(old),
             DeletionPolicy::Retain if faults::is_active(Fault::RetainDeletes) => return self.remove(old),

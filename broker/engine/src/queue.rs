@@ -222,6 +222,9 @@ impl Queue {
 
     /// What a receive at `stamp_ms` would get first, except for messages that turn out too old; None: there is nothing.
     pub(crate) fn next(&self, stamp_ms: u64) -> Option<Next> {
+        if self.attributes.paused {
+            return None;
+        }
         let (id, sent_ms) = if let Some((.., id)) = self.ready.first().filter(|_| self.room() > 0) {
             (id, self.lanes.get(id).and_then(|lane| lane.next_sent_ms(self.is_fifo())))
         } else {
@@ -262,12 +265,15 @@ impl Queue {
 
     /// How many more messages receivers may have.
     fn room(&self) -> u64 {
+        if self.attributes.paused {
+            return 0;
+        }
         self.attributes.max_in_flight.saturating_sub(self.leased).into()
     }
 
     /// See [`crate::shard::Shard::is_at_flight_limit`].
     pub(crate) fn is_at_flight_limit(&self) -> bool {
-        !self.is_fifo() && self.room() == 0 && !self.ready.is_empty()
+        !self.is_fifo() && !self.attributes.paused && self.room() == 0 && !self.ready.is_empty()
     }
 
     /// Whether the message group of a lane has fewer messages out than it may.

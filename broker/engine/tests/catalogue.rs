@@ -269,6 +269,21 @@ fn rules() {
     assert_same(&catalogue, &restored(&catalogue));
 }
 
+#[test]
+fn a_pause_ends_with_its_declaration() {
+    for deletion in [DeletionPolicy::Retain, DeletionPolicy::DeleteIfEmpty] {
+        let mut catalogue = Catalogue::default();
+        let mut put = Put { mode: PutMode::Declare, owner: Some("one"), deletion, ..create("e") }.into();
+        if let CatalogueCommand::Put { attributes, .. } = &mut put {
+            attributes.paused = true;
+        }
+        for (command, is_paused) in [(put, true), (withdraw("e", "one"), false)] {
+            assert_eq!(catalogue.apply(&command, 0).0, queue(0));
+            assert_eq!(restored(&catalogue).queues().any(|entry| entry.attributes.paused), is_paused);
+        }
+    }
+}
+
 /// What was found empty is deleted only if nothing of the queue changed since.
 #[test]
 fn a_closed_queue_goes_as_it_was_seen() {

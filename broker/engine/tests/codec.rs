@@ -45,6 +45,7 @@ fn attributes() -> impl Strategy<Value = QueueAttributes> {
             max_messages,
             dead_letter: dead_letter.map(|(queue, rule)| DeadLetterPolicy { queue: QueueId(queue), rule }),
             closed,
+            paused: numbers[3] > numbers[4],
             group_max_in_flight: closed.then_some(numbers[2]),
             retry_backoff: closed
                 .then_some(RetryBackoff { min_seconds: numbers[0], max_seconds: numbers[1] }),

@@ -45,6 +45,7 @@ pub(super) struct QueueSpec {
     max_in_flight: u32,
     groups: Option<Groups>,
     max_delayed: u32,
+    paused: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -145,6 +146,7 @@ impl Queue {
             max_in_flight: spec.max_in_flight,
             group_max_in_flight: spec.groups.map(|groups| groups.max_in_flight),
             max_delayed: spec.max_delayed,
+            paused: spec.paused,
             dead_letter: None,
             closed: false,
         }

@@ -122,7 +122,7 @@ fn attributes_arrive() {
         "o",
         "  queueName: O_1.fifo\n  deletionPolicy: Delete\n  delaySeconds: 1\n  visibilityTimeoutSeconds: 2\n  \
          retentionSeconds: 600\n  rewindSeconds: 0\n  pollingWaitSeconds: 3\n  maxMessageBytes: 2048\n  \
-         maxMessages: 2000000\n  maxInFlight: 5\n  maxDelayed: 6\n  fifo:\n    deduplicationScope: MessageGroup\n    \
+         maxMessages: 2000000\n  maxInFlight: 5\n  maxDelayed: 6\n  paused: true\n  fifo:\n    deduplicationScope: MessageGroup\n    \
          contentBasedDeduplication: true\n  deadLetter:\n    queueRef: {name: d}\n    maxTimeToLiveSeconds: 300\n  retryBackoff:\n    minSeconds: 30\n",
     );
     let others = queue("d", "  queueName: D.fifo\n  fifo: {}\n")
@@ -148,6 +148,7 @@ fn attributes_arrive() {
             group_max_in_flight: None,
             max_delayed: 6,
             dead_letter: None,
+            paused: true,
             closed: false,
         }
     );

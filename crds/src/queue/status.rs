@@ -87,6 +87,8 @@ pub struct EffectiveAttributes {
     pub max_in_flight: i32,
     /// `spec.maxDelayed` in force.
     pub max_delayed: i32,
+    /// `spec.paused` in force.
+    pub paused: bool,
     /// `metadata.name` of the dead-letter queue; left out if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = OBJECT_NAME_LENGTH_MAX))]
@@ -107,6 +109,7 @@ impl EffectiveAttributes {
             max_messages: spec.max_messages,
             max_in_flight: spec.max_in_flight,
             max_delayed: spec.max_delayed,
+            paused: spec.paused,
             dead_letter_queue: dead_letter.map(|rule| rule.queue_ref.name.clone()),
         }
     }

@@ -398,6 +398,22 @@ fn a_message_that_waits_for_its_retry_leaves_its_place_in_flight() {
 }
 
 #[test]
+fn a_pause_stops_only_receives_and_outlives_a_crash() {
+    let mut world = World::new();
+    world.put(PLAIN, |_| ());
+    world.send(PLAIN, plain(1));
+    let (held, _) = world.receive(PLAIN, 1);
+    world.put(PLAIN, |attributes| attributes.paused = true);
+    world.send(PLAIN, plain(2));
+    world.checkpoint_and_crash();
+    assert_eq!(world.receive(PLAIN, 10), (Vec::new(), false));
+    assert_eq!(world.delete(&held, StaleHandle::Refuse), [Deleted::Done]);
+    world.put(PLAIN, |_| ());
+    assert_eq!(world.take(PLAIN, 10), [1, 2]);
+    world.finish();
+}
+
+#[test]
 fn a_message_waits_longer_after_each_receive() {
     for slot in [6, 7] {
         let mut world = World::new();

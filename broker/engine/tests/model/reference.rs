@@ -582,7 +582,7 @@ impl Model {
             Outcome::Received { deliveries, next_bytes, .. } => (deliveries, u64::from(*next_bytes)),
             other => panic!("a receive answered {other:?}"),
         };
-        let most = room.min(u64::from(max)) as usize;
+        let most = if queue.attributes.paused { 0 } else { room.min(u64::from(max)) as usize };
         assert!(deliveries.len() <= most);
         let bytes: u64 = deliveries.iter().map(|delivery| u64::from(delivery.bytes)).sum();
         assert!(bytes <= u64::from(max_bytes));

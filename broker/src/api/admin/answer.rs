@@ -94,6 +94,7 @@ pub(crate) struct Attributes {
     max_in_flight: u32,
     groups: Option<Groups>,
     max_delayed: u32,
+    paused: bool,
     content_based_deduplication: bool,
     deduplication_scope: Option<&'static str>,
 }
@@ -184,6 +185,7 @@ impl Attributes {
             max_in_flight: attributes.max_in_flight,
             groups: attributes.group_max_in_flight.map(|max_in_flight| Groups { max_in_flight }),
             max_delayed: attributes.max_delayed,
+            paused: attributes.paused,
             content_based_deduplication: attributes.content_based_deduplication,
             deduplication_scope,
         }

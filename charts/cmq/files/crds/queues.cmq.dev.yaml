@@ -51,6 +51,10 @@ spec:
       name: Broker
       priority: 1
       type: string
+    - jsonPath: .status.attributes.paused
+      name: Paused
+      priority: 1
+      type: boolean
     - jsonPath: .spec.deletionPolicy
       name: Deletion policy
       priority: 1
@@ -1957,6 +1961,13 @@ spec:
                 maximum: 1000000000
                 minimum: 1000000
                 type: integer
+              paused:
+                default: false
+                description: >-
+                  While this is true, receives get no message. Sends and deletes go on, and
+                  messages still expire. The pause ends when this object is deleted. No counterpart in
+                  CMQ and SQS.
+                type: boolean
               pollingWaitSeconds:
                 default: 0
                 description: "Seconds that a receive waits for a message, if the call does not say. CMQ: `pollingWaitSeconds`. SQS: `ReceiveMessageWaitTimeSeconds`."
@@ -2104,6 +2115,9 @@ spec:
                     description: "`spec.maxMessages` in force."
                     format: int64
                     type: integer
+                  paused:
+                    description: "`spec.paused` in force."
+                    type: boolean
                   pollingWaitSeconds:
                     description: "`spec.pollingWaitSeconds` in force."
                     format: int32

@@ -78,3 +78,15 @@ async fn a_shard_at_the_limit_leaves_receives_to_others() {
     queue.send("3").await;
     assert_eq!(queue.bodies().await, ["3"]);
 }
+
+#[tokio::test]
+async fn the_end_of_a_pause_wakes_long_polls() {
+    let broker = Broker::open().await;
+    let pause =
+        |paused| Queue::declare(&broker, "q", QueueAttributes { paused, ..QueueAttributes::default() });
+    let queue = pause(true).await;
+    queue.send("m").await;
+    assert!(queue.receive().await.is_empty());
+    assert_eq!(queue.attribute("ApproximateNumberOfMessages").await, "1");
+    assert_eq!(woken(queue.next(), pause(false)).await["Body"], "m");
+}
