@@ -433,22 +433,29 @@ impl<T: Token> Driver<T> {
             self.shared.woken.extend(self.shared.waiters.queues());
         }
         for queue in std::mem::take(&mut self.shared.woken) {
-            while self.shared.waiters.of(queue) > 0 {
-                let Some(at) = self.choose_for_receive(queue) else {
+            while let Some(waiter) = self.shared.waiters.pop(queue) {
+                let Some((at, unclaimed)) = self.offer(&waiter) else {
+                    // Its place is still free.
+                    _ = self.shared.waiters.push(waiter);
                     self.dismiss_if_removed(queue);
                     break;
                 };
-                let claimed = self.shared.claims.get(&queue).copied().unwrap_or(0);
-                let available = self.available(queue).max(u64::from(claimed == 0));
-                if available <= claimed {
-                    break;
-                }
-                let Some(waiter) = self.shared.waiters.pop(queue) else { break };
                 if !waiter.token.is_gone() {
-                    self.forward(waiter, at, available - claimed);
+                    self.forward(waiter, at, unclaimed);
                 }
             }
         }
+    }
+
+    /// The shard that has something for a waiter, and how many messages no other receive is about to take.
+    fn offer(&mut self, waiter: &Waiter<T>) -> Option<(usize, u64)> {
+        if let Some(at) = self.shard_of_attempt(waiter) {
+            return Some((at, 1));
+        }
+        let at = self.choose_for_receive(waiter.queue)?;
+        let claimed = self.shared.claims.get(&waiter.queue).copied().unwrap_or(0);
+        let available = self.available(waiter.queue).max(u64::from(claimed == 0));
+        (available > claimed).then(|| (at, available - claimed))
     }
 
     /// Nobody waits for a queue that is gone. The catalogue says so: a shard may not know the queue yet.

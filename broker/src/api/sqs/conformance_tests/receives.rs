@@ -90,3 +90,15 @@ async fn the_end_of_a_pause_wakes_long_polls() {
     assert_eq!(queue.attribute("ApproximateNumberOfMessages").await, "1");
     assert_eq!(woken(queue.next(), pause(false)).await["Body"], "m");
 }
+
+/// The broker may not know that the connection of the first one is broken.
+#[tokio::test]
+async fn a_long_poll_is_repeated_while_it_waits() {
+    let broker = Broker::start(Setup::default()).await;
+    let queue = Queue::create(&broker, "q.fifo", json!({"FifoQueue": "true"})).await;
+    let poll =
+        || queue.call("ReceiveMessage", json!({"WaitTimeSeconds": 20, "ReceiveRequestAttemptId": "!"}));
+    let (first, again) = woken(join(poll(), poll()), queue.send_to("g", "m")).await;
+    assert_eq!(first["Messages"][0]["Body"], "m");
+    assert_eq!(first, again);
+}
