@@ -502,8 +502,9 @@ async fn a_receive_is_repeated_by_its_attempt_id() {
         assert!(refused.starts_with("InvalidParameterValue: ") && refused.ends_with(text), "{refused}");
     }
     let plain = Queue::create(&broker, "plain", json!({})).await;
-    let refused = plain.refused("ReceiveMessage", attempt("!")).await;
-    assert!(refused.ends_with("that is not valid for this queue type."), "{refused}");
+    plain.send("m").await;
+    assert_eq!(messages(plain.call("ReceiveMessage", attempt("!")).await).len(), 1);
+    assert_eq!(plain.call("ReceiveMessage", attempt("!")).await, json!({}), "the id means nothing here");
 }
 
 #[tokio::test]

@@ -11,7 +11,7 @@ use super::error::Error;
 use super::few::Few;
 use super::message::{self, Values};
 use super::names::{self, ACCOUNT};
-use super::send::{NOT_FOR_THIS_KIND, checked_id, sequence_number};
+use super::send::{checked_id, sequence_number};
 use super::value::Integer;
 use super::{Context, digest};
 use crate::service::Service;
@@ -95,10 +95,7 @@ impl ReceiveMessage {
             "Must be >= 0 and <= 43200, if provided.",
         )?;
         let is_fifo = queue.attributes.kind != QueueKind::Standard;
-        let attempt_id = match self.receive_request_attempt_id {
-            Some(id) if !is_fifo => return Err(Error::invalid(id, ATTEMPT_ID, NOT_FOR_THIS_KIND)),
-            id => id.map(|id| checked_id(ATTEMPT_ID, id)).transpose()?,
-        };
+        let attempt_id = self.receive_request_attempt_id.map(|id| checked_id(ATTEMPT_ID, id)).transpose()?;
         let shown = Shown {
             system_names: [
                 read_names(self.attribute_names)?,

@@ -22,8 +22,7 @@ const DELAY_SECONDS_MAX: u64 = 900;
 const BATCH_BYTES_MAX: usize = 1 << 20;
 const ID_CHARS_MAX: usize = 128;
 const TRACE_NAME: &str = "AWSTraceHeader";
-pub(super) const NOT_FOR_THIS_KIND: &str =
-    "The request includes a parameter that is not valid for this queue type.";
+const NOT_FOR_THIS_KIND: &str = "The request includes a parameter that is not valid for this queue type.";
 
 /// A message to send, alone or as the entry of a batch.
 #[derive(Debug, Default, Deserialize)]

@@ -62,7 +62,7 @@ def repeated_receives(sqs):
     queue.delete(first[0])
     equal(queue.receive(2, ReceiveRequestAttemptId="one"), [], "messages after one of them was deleted")
     refused(BAD_VALUE, queue.receive_message, ReceiveRequestAttemptId="x" * 129)
-    refused(BAD_VALUE, sqs.queue().receive_message, ReceiveRequestAttemptId="one")
+    equal(sqs.queue().receive(ReceiveRequestAttemptId="one"), [], "messages of a standard queue")
 
 
 def handles_expire(sqs):
