@@ -1,4 +1,4 @@
-//! What all calls with several entries have in common: they succeed as a whole, and say of each entry what became of it.
+//! What all calls with several entries have in common: they say of each entry what became of it.
 
 use std::collections::HashSet;
 
@@ -93,7 +93,20 @@ pub(super) fn read<T, R>(
 
 impl Read {
     /// The answer, from what became of those that could be done, in order.
-    pub(super) fn answer<T>(self, outcomes: impl IntoIterator<Item = Result<T, Error>>) -> BatchAnswer<T> {
+    ///
+    /// # Errors
+    /// Nothing succeeded, and the broker is a reason. SDKs try a call again that failed, but not an entry.
+    pub(super) fn answer<T>(
+        self,
+        outcomes: impl IntoIterator<Item = Result<T, Error>>,
+    ) -> Result<BatchAnswer<T>, Error> {
+        let outcomes = Vec::from_iter(outcomes);
+        let mut errors = outcomes.iter().filter_map(|outcome| outcome.as_ref().err());
+        if outcomes.iter().all(Result::is_err)
+            && let Some(error) = errors.find(|error| !error.is_callers())
+        {
+            return Err(error.clone());
+        }
         let mut outcomes = outcomes.into_iter();
         let mut answer = BatchAnswer { successful: Vec::new(), failed: Vec::new() };
         for (id, read) in self.0 {
@@ -107,6 +120,6 @@ impl Read {
                 }),
             }
         }
-        answer
+        Ok(answer)
     }
 }

@@ -243,6 +243,20 @@ async fn batches_fail_by_entry() {
 }
 
 #[tokio::test]
+async fn a_batch_that_the_broker_cannot_take_fails_as_a_whole() {
+    let broker = Broker::start(Setup::default()).await;
+    let queue = Queue::create(&broker, "q", json!({})).await;
+    queue.send("m").await;
+    let handle = &queue.next().await["ReceiptHandle"];
+    let good = json!({"Id": "a", "MessageBody": "m", "ReceiptHandle": handle, "VisibilityTimeout": 0});
+    broker.node.handle.stop();
+    for action in ["SendMessageBatch", "DeleteMessageBatch", "ChangeMessageVisibilityBatch"] {
+        let refused = queue.refused(action, json!({"Entries": [{"Id": "bad"}, good]})).await;
+        assert!(refused.starts_with("ServiceUnavailable: "), "{action}: {refused}");
+    }
+}
+
+#[tokio::test]
 async fn a_queue_can_be_created_again() {
     let broker = Broker::open().await;
     let given = json!({"DelaySeconds": "5", "Policy": "{\"Statement\": []}"});

@@ -42,7 +42,7 @@ impl DeleteMessageBatch {
             |entry: DeleteMessage| entry.receipt_handle.ok_or_else(|| Error::lacking("ReceiptHandle"));
         let (read, handles) = batch::read(entries, handle);
         let outcomes = delete_all(context, &queue, &handles).await?;
-        Ok(read.answer(outcomes.into_iter().map(|outcome| outcome.map(|()| Done {}))))
+        read.answer(outcomes.into_iter().map(|outcome| outcome.map(|()| Done {})))
     }
 }
 

@@ -179,7 +179,7 @@ impl SendMessageBatch {
         });
         let (messages, digests): (Vec<_>, Vec<_>) = messages.into_iter().unzip();
         if messages.is_empty() {
-            return Ok(read.answer([]));
+            return read.answer([]);
         }
         let uuids = context.service.uuids().await?;
         let stored = context.service.send_each(&queue.name, messages).await?;
@@ -187,7 +187,7 @@ impl SendMessageBatch {
             let message = stored.map_err(of_entry)?;
             Ok(Sent::new(digests, message, &uuids, &queue))
         });
-        Ok(read.answer(sent))
+        read.answer(sent)
     }
 }
 

@@ -57,7 +57,7 @@ impl ChangeMessageVisibilityBatch {
         let entries = batch::check(self.entries, "ChangeMessageVisibility", |entry| entry.id.take())?;
         let (read, changes) = batch::read(entries, ChangeMessageVisibility::read);
         let outcomes = change_all(context, &queue.name, &changes).await?;
-        Ok(read.answer(outcomes.into_iter().map(|outcome| outcome.map(|()| Done {}))))
+        read.answer(outcomes.into_iter().map(|outcome| outcome.map(|()| Done {})))
     }
 }
 
