@@ -321,6 +321,9 @@ impl Shard {
         for message in std::mem::take(&mut self.prepared.moves) {
             let (from, to, body) = (message.source, message.target, message.slot.body);
             if message.is_redrive {
+                if !self.queues.contains_key(&to) {
+                    self.on_queue(from, &Pages::default(), |queue, _| queue.miss_target(to));
+                }
                 let is_taken = self.takes_redriven(from, to);
                 self.on_queue(from, &Pages::default(), |queue, context| match is_taken {
                     true => queue.count_redriven(context),

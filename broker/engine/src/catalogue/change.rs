@@ -74,17 +74,19 @@ pub struct PastRedrive {
     pub total: u64,
     /// Messages that went to another queue.
     pub moved: u64,
+    /// Messages that could not go.
+    pub kept: u64,
 }
 
 impl PastRedrive {
     pub(crate) fn encode(&self, out: &mut Writer) {
         Redrive::encode(Some(&self.order), out);
-        out.int(self.total).int(self.moved);
+        out.int(self.total).int(self.moved).int(self.kept);
     }
 
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let order = Redrive::decode(from)?.ok_or_else(|| from.error())?;
-        Ok(Self { order, total: from.int()?, moved: from.int()? })
+        Ok(Self { order, total: from.int()?, moved: from.int()?, kept: from.int()? })
     }
 }
 

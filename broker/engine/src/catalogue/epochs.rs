@@ -107,7 +107,12 @@ impl QueueEntry {
         if self.past_redrives.len() == REDRIVES_MAX - 1 {
             self.past_redrives.remove(0);
         }
-        self.past_redrives.push(PastRedrive { order, total: ended.total, moved: ended.moved });
+        self.past_redrives.push(PastRedrive {
+            order,
+            total: ended.total,
+            moved: ended.moved,
+            kept: ended.kept,
+        });
     }
 
     /// Appends a rewind; the oldest one goes into the next when there are too many. None reaches what was out of reach once,

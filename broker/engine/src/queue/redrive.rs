@@ -251,6 +251,13 @@ impl Queue {
         context.dirty.mark(RowKey::Queue(self.epoch));
     }
 
+    /// Lets a redrive to a queue that is gone end soon. It still puts each message behind the others, which keeps their order.
+    pub(crate) fn miss_target(&mut self, target: QueueId) {
+        if self.redrive.target == Some(target) {
+            self.redrive.pause_us = 0;
+        }
+    }
+
     /// Counts a message that went.
     pub(crate) fn count_redriven(&mut self, context: &mut Context<'_>) {
         self.redrive.moved += 1;

@@ -12,6 +12,9 @@ use crate::api::testing::{Broker, Setup};
 #[path = "conformance_tests/receives.rs"]
 mod receives;
 
+#[path = "conformance_tests/move_tasks.rs"]
+mod move_tasks;
+
 /// A queue as a test uses it.
 struct Queue<'a> {
     broker: &'a Broker,

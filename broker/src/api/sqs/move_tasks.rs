@@ -17,6 +17,8 @@ use crate::service::operator::{OperatorError, Redriven};
 use crate::service::types::ServiceError;
 
 const RATE_MAX: i64 = 500;
+const TARGET_GONE: &str = "AWS.SimpleQueueService.NonExistentQueue";
+const SOME_STAY: &str = "Some messages stay: their queue is unknown, deleted or full.";
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -64,6 +66,8 @@ struct Task {
     #[serde(skip_serializing_if = "Option::is_none")]
     task_handle: Option<String>,
     status: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failure_reason: Option<&'static str>,
     source_arn: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     destination_arn: Option<String>,
@@ -147,14 +151,16 @@ impl ListMessageMoveTasks {
 impl Task {
     fn new(task: Redriven, source: &str, names: &Names) -> Self {
         let source_arn = names.arn(source);
-        let status = match (task.progress.is_running, task.is_stopped) {
-            (true, _) => "RUNNING",
-            (false, true) => "CANCELLED",
-            (false, false) => "COMPLETED",
+        let (status, failure_reason) = match (task.progress.is_running, task.is_stopped, task.progress.kept) {
+            (true, ..) => ("RUNNING", None),
+            (false, true, _) => ("CANCELLED", None),
+            (false, false, 0) => ("COMPLETED", None),
+            (false, false, _) => ("FAILED", Some(if task.is_target_gone { TARGET_GONE } else { SOME_STAY })),
         };
         Self {
             task_handle: task.progress.is_running.then(|| handle(&task, &source_arn)),
             status,
+            failure_reason,
             destination_arn: task.to.as_deref().map(|to| names.arn(to)),
             max_number_of_messages_per_second: task.rate,
             approximate_number_of_messages_moved: task.progress.moved,

@@ -17,6 +17,8 @@ use crate::service::types::ServiceError;
 pub struct Redriven {
     /// Name of the queue that the messages go to; None: each goes to the queue that gave it up, or the queue is gone.
     pub to: Option<String>,
+    /// Whether a queue was named, and is gone.
+    pub is_target_gone: bool,
     /// Unix milliseconds of its begin; None: there was none.
     pub started_ms: Option<u64>,
     /// Messages a second that were asked for at most.
@@ -81,8 +83,11 @@ impl Service {
     }
 
     fn redriven(&self, order: Option<&Redrive>, progress: RedriveProgress) -> Redriven {
+        let target = order.and_then(|order| order.target);
+        let to = target.and_then(|target| self.name_of(target));
         Redriven {
-            to: order.and_then(|order| self.name_of(order.target?)),
+            is_target_gone: target.is_some() && to.is_none(),
+            to,
             started_ms: order.map(|order| order.started_ms),
             rate: order.and_then(|order| order.rate),
             is_stopped: order.is_some_and(|order| order.is_stopped),
@@ -97,9 +102,12 @@ impl Service {
     pub async fn redrives(&self, queue: &str) -> Result<Vec<Redriven>, OperatorError> {
         let latest = self.redrive_progress(queue).await?;
         let entry = self.find(queue).await?;
-        let past = entry.past_redrives.iter().rev().map(|PastRedrive { order, total, moved }| {
-            let (number, total, moved) = (order.number, *total, *moved);
-            self.redriven(Some(order), RedriveProgress { number, total, moved, ..RedriveProgress::default() })
+        let past = entry.past_redrives.iter().rev().map(|&PastRedrive { order, total, moved, kept }| {
+            let number = order.number;
+            self.redriven(
+                Some(&order),
+                RedriveProgress { number, total, moved, kept, ..RedriveProgress::default() },
+            )
         });
         Ok([latest].into_iter().filter(|latest| latest.started_ms.is_some()).chain(past).collect())
     }

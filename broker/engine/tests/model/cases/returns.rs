@@ -390,3 +390,19 @@ fn what_waits_again_moves_at_its_own_age() {
         world.finish();
     }
 }
+
+#[test]
+fn a_slow_redrive_ends_soon_after_its_target() {
+    let mut world = World::new();
+    let dead = dead_letter_slot(SOURCE).expect("a place with one");
+    world.put(dead, |_| ());
+    world.put(PLAIN, |_| ());
+    world.send(dead, plain(10));
+    world.run(&Op::Redrive { slot: dead, to: Some(PLAIN), rate: Some(1) });
+    world.run(&Op::Remove { slot: PLAIN });
+    world.now_ms += 1_000;
+    world.quiesce();
+    let progress = world.replica.shard.redrive_progress(world.queue(dead)).expect("the queue is there");
+    assert_eq!((progress.is_running, progress.kept), (false, 10));
+    world.finish();
+}

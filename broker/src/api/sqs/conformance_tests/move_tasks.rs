@@ -1,0 +1,55 @@
+//! Move tasks on several shards, and what they tell of themselves.
+
+use super::*;
+
+fn arn(name: &str) -> String {
+    format!("arn:aws:sqs:us-east-1:000000000000:{name}")
+}
+
+async fn three_shards() -> Broker {
+    Broker::start(Setup { shards: 3, ..Setup::default() }).await
+}
+
+/// The queue `dead` with ten messages on one shard, and its source `q`.
+async fn queues(broker: &Broker) -> (Queue<'_>, Queue<'_>) {
+    let dead = Queue::create(broker, "dead", json!({})).await;
+    let entries = Vec::from_iter((0..10).map(|id| json!({"Id": id.to_string(), "MessageBody": "m"})));
+    dead.call("SendMessageBatch", json!({"Entries": entries})).await;
+    let policy = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": 1});
+    (dead, Queue::create(broker, "q", json!({"RedrivePolicy": policy.to_string()})).await)
+}
+
+async fn start(broker: &Broker, rate: u16) -> Result<Value, String> {
+    let task =
+        json!({"SourceArn": arn("dead"), "DestinationArn": arn("q"), "MaxNumberOfMessagesPerSecond": rate});
+    broker.sqs("StartMessageMoveTask", task).await
+}
+
+/// All tasks, when the latest is over.
+async fn ended(broker: &Broker) -> Value {
+    let until = Instant::now() + Duration::from_secs(60);
+    loop {
+        let asked = json!({"SourceArn": arn("dead"), "MaxResults": 10});
+        let tasks = call(broker, "ListMessageMoveTasks", asked).await["Results"].take();
+        if tasks[0]["Status"] != "RUNNING" {
+            return tasks;
+        }
+        assert!(Instant::now() < until, "{tasks}");
+        sleep(Duration::from_millis(50)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_task_fails_when_messages_cannot_go() {
+    let broker = three_shards().await;
+    let (_, source) = queues(&broker).await;
+    call(&broker, "StartMessageMoveTask", json!({"SourceArn": arn("dead")})).await;
+    let without_source = ended(&broker).await[0].take();
+    assert_eq!(without_source["Status"], "FAILED");
+    start(&broker, 1).await.unwrap();
+    source.call("DeleteQueue", json!({})).await;
+    let tasks = ended(&broker).await;
+    assert_eq!(tasks[0]["Status"], "FAILED");
+    assert_eq!(tasks[0]["FailureReason"], "AWS.SimpleQueueService.NonExistentQueue");
+    assert_eq!(tasks[1], without_source);
+}
