@@ -88,13 +88,13 @@ fn rewind(name: &str, start_ms: u64) -> CatalogueCommand {
     CatalogueCommand::Rewind { name: name.into(), start_ms }
 }
 
-fn redrive(name: &str, target: Option<&str>) -> CatalogueCommand {
+fn redrive(name: &str, target: Option<&str>, before: u64) -> CatalogueCommand {
     CatalogueCommand::Redrive {
         name: name.into(),
         target: target.map(Into::into),
         rate: Some(7),
         shards: 3,
-        ended: None,
+        ended: (before > 0).then(|| RedriveProgress { number: before, ..RedriveProgress::default() }),
     }
 }
 
@@ -345,9 +345,9 @@ fn a_redrive_between_fifo_queues_only_goes_back() {
         catalogue.apply(&put.into(), 0).0.unwrap();
     }
     let refused = Err(CatalogueRefusal::RedriveKind);
-    assert_eq!(catalogue.apply(&redrive("dead", Some("other")), 0).0, refused);
-    assert_eq!(catalogue.apply(&redrive("dead", Some("source")), 0).0, queue(0));
-    assert_eq!(catalogue.apply(&redrive("dead", None), 9).0, queue(0));
+    assert_eq!(catalogue.apply(&redrive("dead", Some("other"), 0), 0).0, refused);
+    assert_eq!(catalogue.apply(&redrive("dead", Some("source"), 0), 0).0, queue(0));
+    assert_eq!(catalogue.apply(&redrive("dead", None, 1), 9).0, queue(0));
     // It is remembered as it was ordered, also when it is stopped.
     assert_eq!(catalogue.apply(&stop_redrive("dead"), 10).0, queue(0));
     let entry = restored(&catalogue).queues().find(|entry| &*entry.name == "dead").cloned();
@@ -361,14 +361,16 @@ fn the_last_redrives_are_remembered() {
     let mut catalogue = Catalogue::default();
     catalogue.apply(&create("dead").into(), 0).0.unwrap();
     for number in 0..=REDRIVES_MAX as u64 {
-        // One that began meanwhile was not counted.
-        let counted = if number == 5 { 4 } else { number };
-        let progress =
-            RedriveProgress { number: counted, total: 10 + number, moved: number, ..Default::default() };
+        let progress = RedriveProgress { number, total: 10 + number, moved: number, ..Default::default() };
         let ended = Some(progress).filter(|_| number > 0);
         let (name, target, rate) = ("dead".into(), None, None);
         let command = CatalogueCommand::Redrive { name, target, rate, shards: 1, ended };
         assert_eq!(catalogue.apply(&command, 100 + number).0, queue(0));
+        assert_eq!(
+            catalogue.apply(&command, 100 + number).0,
+            Err(CatalogueRefusal::Changed),
+            "one came first"
+        );
     }
     catalogue.apply(&stop_redrive("dead"), 200).0.unwrap();
     catalogue.apply(&purge("dead", 0), 200).0.unwrap();
@@ -376,11 +378,7 @@ fn the_last_redrives_are_remembered() {
     let entry = catalogue.queues().find(|entry| &*entry.name == "dead").expect("it is there");
     let past = entry.past_redrives.iter();
     let past = past.map(|past| (past.order.number, past.order.started_ms, past.total, past.moved));
-    let counts = |number: u64| if number == 5 { (0, 0) } else { (10 + number, number) };
-    let expected = (2..=REDRIVES_MAX as u64).map(|number| {
-        let (total, moved) = counts(number);
-        (number, 99 + number, total, moved)
-    });
+    let expected = (2..=REDRIVES_MAX as u64).map(|number| (number, 99 + number, 10 + number, number));
     assert_eq!(Vec::from_iter(past), Vec::from_iter(expected));
     assert_eq!(entry.redrive.map(|latest| latest.number), Some(REDRIVES_MAX as u64 + 1));
 }
@@ -763,7 +761,7 @@ fn command() -> impl Strategy<Value = CatalogueCommand> {
         2 => (name.clone(), owner()).prop_map(|(name, owner)| delete(name, owner)),
         1 => (name.clone(), 0_u64..200).prop_map(|(name, wait_ms)| purge(name, wait_ms)),
         2 => (name.clone(), 0_u64..1_500).prop_map(|(name, start_ms)| rewind(name, start_ms)),
-        1 => name.clone().prop_map(|name| redrive(name, None)),
+        1 => (name.clone(), 0_u64..2).prop_map(|(name, before)| redrive(name, None, before)),
         1 => name.clone().prop_map(stop_redrive),
         1 => name.clone().prop_map(|name| withdraw(name, "one")),
         1 => (name, 0_u64..40).prop_map(|(name, revision)| delete_closed(name, revision)),

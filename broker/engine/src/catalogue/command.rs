@@ -109,7 +109,7 @@ pub enum CatalogueCommand {
         rate: Option<u16>,
         /// Shards that the Broker has now, 1 or more.
         shards: u16,
-        /// What became of the one before, to be remembered.
+        /// What became of the one before, to be remembered. If another one began since, this one is refused.
         ended: Option<RedriveProgress>,
     },
     /// Ends the latest redrive: what has not gone yet stays.

@@ -66,11 +66,15 @@ impl Catalogue {
                 Some(found.id)
             }
         };
-        let number = old.redrive.map_or(0, |latest| latest.number) + 1;
+        let ended = ended.copied().unwrap_or_default();
+        if ended.number != old.redrive.map_or(0, |latest| latest.number) {
+            return Err(CatalogueRefusal::Changed);
+        }
+        let number = ended.number + 1;
         let started_ms = self.stamp_ms;
         let order = Redrive { number, target, is_stopped: false, started_ms, rate, shards };
         let mut entry = QueueEntry::clone(&old);
-        entry.note_redrive(ended);
+        entry.note_redrive(&ended);
         Ok(self.order_redrive(&entry, order))
     }
 
@@ -98,12 +102,10 @@ impl Catalogue {
 
 impl QueueEntry {
     /// Puts the latest redrive, which ended like this, to those of before. The oldest one is forgotten when there are too many.
-    fn note_redrive(&mut self, ended: Option<&RedriveProgress>) {
+    fn note_redrive(&mut self, ended: &RedriveProgress) {
         let Some(order) = self.redrive.filter(|_| !faults::is_active(Fault::RedrivesForgotten)) else {
             return;
         };
-        // Where another one began meanwhile, nobody counted.
-        let ended = ended.filter(|ended| ended.number == order.number).copied().unwrap_or_default();
         if self.past_redrives.len() == REDRIVES_MAX - 1 {
             self.past_redrives.remove(0);
         }

@@ -27,17 +27,19 @@ pub struct RedriveProgress {
     pub kept: u64,
     /// Whether there is more to do.
     pub is_running: bool,
+    /// Shards that have heard of it.
+    pub shards: u16,
 }
 
 impl RedriveProgress {
     pub(crate) fn encode(&self, out: &mut Writer) {
-        let Self { number, total, moved, kept, is_running } = self;
-        out.int(*number).int(*total).int(*moved).int(*kept).u8(u8::from(*is_running));
+        let Self { number, total, moved, kept, is_running, shards } = self;
+        out.int(*number).int(*total).int(*moved).int(*kept).u8(u8::from(*is_running)).int(u64::from(*shards));
     }
 
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let (number, total, moved, kept) = (from.int()?, from.int()?, from.int()?, from.int()?);
-        Ok(Self { number, total, moved, kept, is_running: from.flag()? })
+        Ok(Self { number, total, moved, kept, is_running: from.flag()?, shards: from.int16()? })
     }
 
     /// Both together, where they are of the same redrive; else the later one.
@@ -52,6 +54,7 @@ impl RedriveProgress {
             moved: self.moved + other.moved,
             kept: self.kept + other.kept,
             is_running: self.is_running || other.is_running,
+            shards: self.shards + other.shards,
         }
     }
 }
@@ -127,7 +130,7 @@ impl Task {
 impl Queue {
     pub(crate) fn redrive_progress(&self) -> RedriveProgress {
         let Task { number, total, moved, kept, lanes, .. } = self.redrive;
-        RedriveProgress { number, total, moved, kept, is_running: lanes > 0 }
+        RedriveProgress { number, total, moved, kept, is_running: lanes > 0, shards: 1 }
     }
 
     /// Begins a redrive that was not begun yet, or stops it.

@@ -127,7 +127,8 @@ impl World {
     }
 
     pub(super) fn request_arrives(&mut self, node: NodeId, id: OperationId) {
-        let request = request(&self.history, self.plan.shards, id);
+        let progress = |queue| Some(self.nodes[node as usize - 1].driver()?.redrive_progress(queue));
+        let request = request(&self.history, self.plan.shards, id, progress);
         // Clients reach a newcomer when it has data.
         let is_open = !self.node(node).is_new || self.node(node).driver().is_some_and(Driver::is_ready);
         if is_open && self.input(node, Input::Request(id, request)) {

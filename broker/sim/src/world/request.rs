@@ -6,6 +6,7 @@ use cmq_broker::replication::{GroupId, Receive, Request};
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueAttributes, QueueId};
 use cmq_engine::catalogue::{CatalogueCommand, Labels, ObjectRef, Owner, PutMode, Realm};
 use cmq_engine::command::NewMessage;
+use cmq_engine::shard::RedriveProgress;
 
 use crate::history::{Action, History, KnownQueue, OperationId, Origin, SentMessage, body, head};
 
@@ -56,8 +57,13 @@ fn new_message(origin: Origin, message: &SentMessage, is_fifo: bool) -> (NewMess
     (new, head.map_or_else(|| text.clone(), |head| Message::with_head(&head, &text)))
 }
 
-/// What is put to the node.
-pub(super) fn request(history: &History, shards: u16, id: OperationId) -> Request {
+/// What is put to the node. `progress` is what the node knows of the latest redrive of a queue.
+pub(super) fn request(
+    history: &History,
+    shards: u16,
+    id: OperationId,
+    progress: impl FnOnce(QueueId) -> Option<RedriveProgress>,
+) -> Request {
     let number = |queue: usize| history.queues[queue].id.unwrap_or(QueueId(u32::MAX));
     match &history.operation(id).action {
         Action::Create(queue) => {
@@ -125,7 +131,8 @@ pub(super) fn request(history: &History, shards: u16, id: OperationId) -> Reques
             let name = history.queues[*queue].name.as_str().into();
             // Half of the queues do it slowly.
             let rate = queue.is_multiple_of(2).then_some(REDRIVE_RATE);
-            Request::Catalogue(CatalogueCommand::Redrive { name, target: None, rate, shards, ended: None })
+            let ended = progress(number(*queue));
+            Request::Catalogue(CatalogueCommand::Redrive { name, target: None, rate, shards, ended })
         }
         Action::StopRedrive(queue) => {
             let name = history.queues[*queue].name.as_str().into();

@@ -335,7 +335,7 @@ pub(super) struct Redrive<'a> {
 
 impl<'a> Redrive<'a> {
     pub(super) fn new(queue: &'a str, redriven: Redriven) -> Self {
-        let RedriveProgress { number, total, moved, kept, is_running } = redriven.progress;
+        let RedriveProgress { number, total, moved, kept, is_running, .. } = redriven.progress;
         let state = match (number, is_running, redriven.is_stopped) {
             (0, ..) => "none",
             (_, true, _) => "running",

@@ -50,7 +50,10 @@ impl Service {
         let (name, target, shards) = (queue.into(), to.map(Into::into), self.inner.shards);
         let ended = Some(before).filter(|before| before.number > 0);
         let command = CatalogueCommand::Redrive { name, target, rate, shards, ended };
-        self.change_catalogue(command, queue, to.unwrap_or_default()).await?;
+        match self.change_catalogue(command, queue, to.unwrap_or_default()).await {
+            Err(ServiceError::QueueChanged(_)) => return Err(OperatorError::RedriveRunning),
+            other => other?,
+        };
         tracing::info!(queue, to, "redrive begun");
         self.redrive_progress(queue).await
     }
@@ -74,10 +77,12 @@ impl Service {
         let id = entry.id;
         let progress = self.inner.node.query(move |driver| driver.redrive_progress(id));
         let mut progress = progress.await.map_err(ServiceError::from)?;
-        if let Some(latest) = entry.redrive.filter(|latest| latest.number > progress.number) {
-            // The shards have yet to hear of it.
-            let (number, is_running) = (latest.number, !latest.is_stopped);
-            progress = RedriveProgress { number, is_running, ..RedriveProgress::default() };
+        if let Some(latest) = entry.redrive {
+            if latest.number > progress.number {
+                progress = RedriveProgress { number: latest.number, ..RedriveProgress::default() };
+            }
+            // Shards that have yet to hear of it may have messages.
+            progress.is_running |= progress.shards < self.inner.shards && !latest.is_stopped;
         }
         Ok(self.redriven(entry.redrive.as_ref(), progress))
     }

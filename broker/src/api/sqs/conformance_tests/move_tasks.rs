@@ -53,3 +53,13 @@ async fn a_task_fails_when_messages_cannot_go() {
     assert_eq!(tasks[0]["FailureReason"], "AWS.SimpleQueueService.NonExistentQueue");
     assert_eq!(tasks[1], without_source);
 }
+
+#[tokio::test]
+async fn one_of_several_starts_succeeds() {
+    let broker = three_shards().await;
+    queues(&broker).await;
+    let answers = join_all((0..6).map(|_| start(&broker, 1))).await;
+    let running = "InvalidParameterValue: There is already a task running. Only one active task is allowed for a source \
+                   queue arn at a given time.";
+    assert_eq!(Vec::from_iter(answers.into_iter().filter_map(Result::err)), [running; 5]);
+}
