@@ -172,10 +172,15 @@ impl Queue {
         }
     }
 
+    /// Goes on with what was counted before a purge.
+    pub(crate) fn inherit(&mut self, purged: &Self) {
+        (self.totals, self.redrive) = (purged.totals, purged.redrive);
+    }
+
     /// Takes rewinds and redrives as done: they were of what was there before.
     pub(crate) fn pass_orders(&mut self, rewinds: &[Rewind], redrive: Option<&Redrive>) {
         self.rewinds_done = rewinds.last().map_or(0, |latest| latest.number);
-        self.redrive = Task::passed(redrive.map_or(0, |latest| latest.number));
+        self.redrive = self.redrive.passed(redrive.map_or(0, |latest| latest.number));
     }
 
     pub(crate) fn is_fifo(&self) -> bool {

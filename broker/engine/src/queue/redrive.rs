@@ -77,9 +77,9 @@ pub(super) struct Task {
 }
 
 impl Task {
-    /// One that was over before the queue was there.
-    pub(super) fn passed(number: u64) -> Self {
-        Self { number, ..Self::default() }
+    /// The one of this number, with nothing left to do. If it is this one, its counts stay.
+    pub(super) fn passed(self, number: u64) -> Self {
+        if number == self.number { Self { lanes: 0, ..self } } else { Self { number, ..Self::default() } }
     }
 
     /// When the next messages go.

@@ -48,10 +48,11 @@ impl Shard {
         let target_before = self.queues.get(&id).and_then(Queue::dead_letter_queue);
         if known.is_none() {
             // A purge: the old epoch becomes remains, and the new one begins empty.
-            let totals = self.queues.get(&id).map(|queue| queue.totals).unwrap_or_default();
-            self.remove(id);
             let mut queue = Queue::new(epoch, attributes.clone());
-            queue.totals = totals;
+            if let Some(purged) = self.queues.get(&id) {
+                queue.inherit(purged);
+            }
+            self.remove(id);
             queue.pass_orders(rewinds, redrive);
             self.sizes = self.sizes.plus(&queue.sizes());
             self.dirty.mark(RowKey::Queue(queue.epoch));

@@ -63,3 +63,14 @@ async fn one_of_several_starts_succeeds() {
                    queue arn at a given time.";
     assert_eq!(Vec::from_iter(answers.into_iter().filter_map(Result::err)), [running; 5]);
 }
+
+#[tokio::test]
+async fn a_purge_leaves_the_counts_of_a_task() {
+    let broker = three_shards().await;
+    let (dead, _) = queues(&broker).await;
+    start(&broker, 500).await.unwrap();
+    let tasks = ended(&broker).await;
+    assert_eq!(tasks[0]["ApproximateNumberOfMessagesMoved"], 10);
+    dead.call("PurgeQueue", json!({})).await;
+    assert_eq!(ended(&broker).await, tasks);
+}
