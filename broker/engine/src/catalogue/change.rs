@@ -36,7 +36,7 @@ pub struct Redrive {
     pub started_ms: u64,
     /// Messages a second at most, of all shards together; None: as many as the broker can move.
     pub rate: Option<u16>,
-    /// Shards that the Broker had then. Each gives its part of the rate, whether or not the others have any messages.
+    /// Shards that had messages to give then. Each gives an equal part of the rate.
     pub shards: u16,
 }
 

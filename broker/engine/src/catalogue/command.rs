@@ -107,7 +107,7 @@ pub enum CatalogueCommand {
         target: Option<Box<str>>,
         /// Messages a second at most, 1 or more; None: as many as the broker can move.
         rate: Option<u16>,
-        /// Shards that the Broker has now, 1 or more.
+        /// Shards that have messages to give, 1 or more.
         shards: u16,
         /// What became of the one before, to be remembered. If another one began since, this one is refused.
         ended: Option<RedriveProgress>,

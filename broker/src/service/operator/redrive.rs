@@ -31,7 +31,7 @@ pub struct Redriven {
 
 impl Service {
     /// Sends the messages of a queue that are ready to `to`, or each to the queue that gave it up, `rate` messages a second at
-    /// most. Where they lie on few shards, it is slower. It goes on by itself after the answer; see [`Service::redrive_progress`].
+    /// most. It goes on by itself after the answer; see [`Service::redrive_progress`].
     ///
     /// # Errors
     /// A queue missing, closed or of another kind, a redrive that is not over, or the broker cannot take the call now.
@@ -47,7 +47,11 @@ impl Service {
         if before.is_running {
             return Err(OperatorError::RedriveRunning);
         }
-        let (name, target, shards) = (queue.into(), to.map(Into::into), self.inner.shards);
+        let id = self.find(queue).await?.id;
+        let counts = self.inner.node.query(move |driver| driver.counts_by_shard(id));
+        let counts = counts.await.map_err(ServiceError::from)?;
+        let shards = counts.iter().filter(|(_, counts)| counts.active > 0).count().max(1) as u16;
+        let (name, target) = (queue.into(), to.map(Into::into));
         let ended = Some(before).filter(|before| before.number > 0);
         let command = CatalogueCommand::Redrive { name, target, rate, shards, ended };
         match self.change_catalogue(command, queue, to.unwrap_or_default()).await {

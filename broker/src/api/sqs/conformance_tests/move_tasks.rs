@@ -74,3 +74,12 @@ async fn a_purge_leaves_the_counts_of_a_task() {
     dead.call("PurgeQueue", json!({})).await;
     assert_eq!(ended(&broker).await, tasks);
 }
+
+#[tokio::test]
+async fn shards_without_messages_take_no_part_of_the_rate() {
+    let broker = three_shards().await;
+    queues(&broker).await;
+    start(&broker, 10).await.unwrap();
+    let order = broker.service.find_latest("dead").await.unwrap().redrive.unwrap();
+    assert_eq!((order.rate, order.shards), (Some(10), 1));
+}
