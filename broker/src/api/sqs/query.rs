@@ -86,14 +86,17 @@ impl Node {
         members.map(|(name, node)| node.into_member(name)).collect()
     }
 
-    /// Some clients write an empty list under the name that JSON has for it.
+    /// Some clients write an empty list as its name alone, also as the one that JSON has for it.
     fn is_empty_list(&self, name: &str) -> bool {
-        let is_list = name == "Entries" || LISTS.iter().any(|(_, many, _)| *many == name);
+        let is_entries = name == "Entries" || name.ends_with("RequestEntry");
+        let is_list = is_entries
+            || name != "QueueUrl" && LISTS.iter().any(|(one, many, _)| [*one, *many].contains(&name));
         is_list && self.parts.is_empty() && self.text.is_empty()
     }
 
     fn into_member(self, name: String) -> (String, Value) {
-        if self.parts.is_empty() {
+        // Only answers have a list of these.
+        if name == "QueueUrl" {
             return (name, Value::String(self.text));
         }
         if name.ends_with("RequestEntry") {
@@ -114,10 +117,14 @@ impl Node {
         }
     }
 
-    /// The elements in the order of their numbers, which may begin anywhere and have gaps.
+    /// The elements in the order of their numbers, which may begin anywhere and have gaps. A single one needs no number.
     fn into_list(self) -> impl Iterator<Item = Self> {
-        let number = |name: &str| name.parse().unwrap_or(u64::MAX);
-        let mut elements: Vec<_> = self.parts.into_iter().collect();
+        let number = |name: &str| name.parse::<u64>().ok();
+        let mut elements = if self.parts.keys().any(|name| number(name).is_some()) {
+            Vec::from_iter(self.parts)
+        } else {
+            vec![(String::new(), self)]
+        };
         elements.sort_by_key(|(name, _)| number(name));
         elements.into_iter().map(|(_, node)| node)
     }
@@ -239,7 +246,14 @@ mod tests {
             "Attribute.1.Name=DelaySeconds&Attribute.1.Value=5&Tag.7.Key=k&Tag.7.Value=&AttributeName.10=b&AttributeName.2=a",
             json!({"Attributes": {"DelaySeconds": "5"}, "Tags": {"k": ""}, "AttributeNames": ["a", "b"]}),
         );
-        check("QueueUrl=&AttributeNames=&Entries=", json!({"QueueUrl": ""}));
+        check(
+            "QueueUrl=q&AttributeName=All&Attribute.Name=DelaySeconds&Attribute.Value=5",
+            json!({"QueueUrl": "q", "AttributeNames": ["All"], "Attributes": {"DelaySeconds": "5"}}),
+        );
+        check(
+            "QueueUrl=&AttributeNames=&Entries=&Tag=&SendMessageBatchRequestEntry=",
+            json!({"QueueUrl": ""}),
+        );
         check(
             "SendMessageBatchRequestEntry.0.Id=i&SendMessageBatchRequestEntry.0.MessageAttribute.1.Name=n\
              &SendMessageBatchRequestEntry.0.MessageAttribute.1.Value.DataType=String\
