@@ -94,6 +94,7 @@ struct Client {
 /// What serves a call.
 struct Context<'a> {
     service: &'a Service,
+    form: Form,
     client: Client,
     /// Memory for an answer with messages.
     share: &'a mut AnswerShare,
@@ -212,7 +213,7 @@ impl Request {
             Ok(call)
         });
         let outcome = match call {
-            Ok(call) => call.serve(asked, &mut Context { service, client, share }).await,
+            Ok(call) => call.serve(asked, &mut Context { service, form: asked.form, client, share }).await,
             Err(error) => Err(error),
         };
         match outcome {

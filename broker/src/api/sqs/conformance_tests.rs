@@ -15,6 +15,9 @@ mod receives;
 #[path = "conformance_tests/move_tasks.rs"]
 mod move_tasks;
 
+#[path = "conformance_tests/query.rs"]
+mod query;
+
 /// A queue as a test uses it.
 struct Queue<'a> {
     broker: &'a Broker,

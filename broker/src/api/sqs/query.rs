@@ -7,6 +7,7 @@ use memchr::memchr;
 use serde_json::{Map, Value};
 
 use super::error::{Error, Kind};
+use super::value::is_allowed;
 use crate::api::percent;
 
 /// Parameters of one request at most: ten messages with ten attributes each have 460.
@@ -201,13 +202,17 @@ fn element(name: &str, out: &mut String, write: impl FnOnce(&mut String)) {
     out.extend(["</", name, ">"]);
 }
 
+/// A text with U+FFFD for each character that XML cannot write, and CMQ clients may send; None: it has none.
+pub(super) fn mended(text: &str) -> Option<String> {
+    let is_foreign = |character: char| !is_allowed(character.encode_utf8(&mut [0; 4]));
+    (!is_allowed(text)).then(|| text.replace(is_foreign, "\u{fffd}"))
+}
+
 fn write_text(name: &str, text: &str, out: &mut String) {
     element(name, out, |out| {
-        let is_special = |character| {
-            matches!(character, '\0'..' ' | '&' | '<' | '>' | '"') && !matches!(character, '\t' | '\n')
-        };
-        let mut rest = text;
-        while let Some(at) = rest.find(is_special) {
+        let mended = mended(text);
+        let mut rest = mended.as_deref().unwrap_or(text);
+        while let Some(at) = rest.find(['&', '<', '>', '"', '\r']) {
             let (plain, special) = rest.split_at(at);
             out.push_str(plain);
             out.push_str(match special.as_bytes()[0] {
@@ -215,10 +220,8 @@ fn write_text(name: &str, text: &str, out: &mut String) {
                 b'<' => "&lt;",
                 b'>' => "&gt;",
                 b'"' => "&quot;",
-                // A parser makes a line feed of one that is not escaped.
-                b'\r' => "&#13;",
-                // XML has no way to write the other control characters, which CMQ clients may send.
-                _ => "\u{fffd}",
+                // A parser makes a line feed of a carriage return that is not escaped.
+                _ => "&#13;",
             });
             rest = &special[1..];
         }

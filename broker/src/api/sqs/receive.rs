@@ -13,7 +13,7 @@ use super::message::{self, Values};
 use super::names::{self, ACCOUNT};
 use super::send::{checked_id, sequence_number};
 use super::value::Integer;
-use super::{Context, digest};
+use super::{Context, Form, digest, query};
 use crate::service::Service;
 use crate::service::types::ReceivedMessage;
 
@@ -114,7 +114,15 @@ impl ReceiveMessage {
             attempt_id.as_deref(),
             context.share,
         );
-        let received = received.await?;
+        let mut received = received.await?;
+        if context.form == Form::Query {
+            // The digest must be that of the text which the receiver reads.
+            for message in &mut received {
+                if let Some(mended) = str::from_utf8(&message.body).ok().and_then(query::mended) {
+                    message.body = mended.into();
+                }
+            }
+        }
         let message = |received: ReceivedMessage| Message {
             message_id: uuids.of(received.id),
             attributes: shown.system_attributes(&received, is_fifo, context.service, &context.client.names),

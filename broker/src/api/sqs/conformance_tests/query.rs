@@ -1,0 +1,23 @@
+//! What only the Query form has.
+
+use super::*;
+use crate::api::sqs::digest;
+
+/// The whole answer to a GET of the URL of the queue `q`.
+async fn get(broker: &Broker, query: &str) -> String {
+    let request =
+        format!("GET /000000000000/q?{query} HTTP/1.1\r\nhost: mq.test\r\nconnection: close\r\n\r\n");
+    broker.raw(request.as_bytes()).await
+}
+
+#[tokio::test]
+async fn characters_that_xml_does_not_have() {
+    let broker = Broker::open().await;
+    let queue = Queue::create(&broker, "q", json!({"VisibilityTimeout": "0"})).await;
+    broker.post("Action=SendMessage&queueName=q&msgBody=a%01%ef%bf%bf").await;
+    let (answer, shown) = (get(&broker, "Action=ReceiveMessage").await, "a\u{fffd}\u{fffd}");
+    assert!(answer.contains(&format!("<Body>{shown}</Body>")), "{answer}");
+    assert!(answer.contains(&digest::of_body(shown.as_bytes())), "{answer}");
+    assert_eq!(queue.next().await["Body"], "a\u{1}\u{ffff}", "JSON has them");
+    assert!(get(&broker, "Action=a%01%ef%bf%bf").await.contains(shown));
+}
