@@ -149,8 +149,7 @@ fn is_number(text: &str) -> bool {
     let digits = mantissa.bytes().filter(u8::is_ascii_digit).count();
     let is_plain =
         text.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b'+' | b'-' | b'.' | b'e' | b'E'));
-    let significant =
-        mantissa.trim_start_matches(['+', '-', '0', '.']).bytes().filter(u8::is_ascii_digit).count();
+    let significant = mantissa.trim_matches(['+', '-', '0', '.']).bytes().filter(u8::is_ascii_digit).count();
     let is_zero = significant == 0;
     is_plain
         && digits > 0
@@ -218,7 +217,9 @@ mod tests {
 
     #[test]
     fn numbers() {
-        for good in ["0", "-0.0", "1", "+1.5", "007", "1e126", "-1E-128", &"9".repeat(38)] {
+        for good in
+            ["0", "-0.0", "1", "+1.5", "007", "1e126", "-1E-128", &"9".repeat(38), &format!("1{:040}.0", 0)]
+        {
             assert!(is_number(good), "{good}");
         }
         for bad in ["", ".", "-", "1,5", "0x10", "inf", "NaN", "1e127", "1e-129", "1 ", &"9".repeat(39)] {
