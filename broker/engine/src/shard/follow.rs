@@ -37,7 +37,7 @@ impl Shard {
 
     /// The answer where nothing changes: to a repetition, and to what cannot be done.
     fn answers_early(
-        &self,
+        &mut self,
         (finished, stale): (&DeliveryId, StaleHandle),
         to: QueueId,
         (message, content): (&NewMessage, u64),
@@ -51,6 +51,9 @@ impl Shard {
             None => Some(Deleted::Unknown),
         };
         if let Some(verdict) = refuses.filter(|_| !faults::is_active(Fault::FollowsStale)) {
+            if let Some(queue) = self.queues.get_mut(&finished.queue.queue) {
+                queue.note_refused(finished, verdict, self.stamp_ms);
+            }
             return Some(Outcome::Deleted(vec![verdict]));
         }
         self.refusal_of(target, &target.load_of_follower(message, finished)).map(Outcome::Refused)

@@ -479,3 +479,19 @@ fn one_message_ends_and_the_next_begins() {
     assert_eq!(follow(&mut world, taken[0], PLAIN), Outcome::Deleted(vec![Deleted::Gone]), "too late");
     world.end();
 }
+
+#[test]
+fn a_follower_that_comes_too_late_counts_for_the_advice() {
+    let mut world = World::new();
+    world.put(PLAIN, |_| ());
+    world.send(PLAIN, plain(3));
+    let (late, _) = world.receive(PLAIN, 3);
+    world.now_ms += 40_000;
+    world.receive(PLAIN, 3);
+    for Delivery { id: finished, .. } in late {
+        let (queue, message) = (world.queue(PLAIN), plain(1).remove(0));
+        world.apply(Command::Follow { finished, stale: StaleHandle::Accept, queue, message, content: 0 });
+    }
+    assert_eq!(world.counts(PLAIN).late_work_s, Some(45));
+    world.finish();
+}
