@@ -48,6 +48,7 @@ use crate::access::Access;
 use crate::replication::answers::AnswerShare;
 use crate::service::Service;
 use action::Call;
+use error::Kind;
 use names::Names;
 
 /// What the header `X-Amz-Target` says before the name of the action.
@@ -180,7 +181,9 @@ impl Request {
             }
         }
         if name.is_empty() {
-            return Err(Error::lacking("Action"));
+            let error = Error::lacking("Action");
+            let is_at_queue = names::of_path(head.uri.path()).is_some();
+            return Err(if is_at_queue { Error { kind: Kind::UnknownOperation, ..error } } else { error });
         }
         let action = self.action.ok_or_else(|| Error::unknown_action(&name))?;
         let Some(mut parameters) = parameters else {

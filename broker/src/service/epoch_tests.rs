@@ -66,7 +66,7 @@ async fn a_purge_is_seen_by_the_next_call() {
     assert_eq!(verdicts, [Err(ServiceError::MessageGone)]);
     service.send_all(&["f"]).await;
     assert_eq!(service.take_all(true).await, ["f"]);
-    assert_eq!(service.purge_queue("q").await, Err(ServiceError::PurgedTooSoon("q".into())));
+    assert_eq!(service.purge_queue("q").await, Err(ServiceError::PurgedTooSoon("q".into(), 60)));
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Lab
 use cmq_engine::limits::LABELS_BYTES_MAX;
 
 use super::types::{QueueDescription, QueuePage, ServiceError};
-use super::{Service, failure};
+use super::{Service, Waits, failure};
 use crate::replication::{Reply, Request};
 
 /// Bytes of the labels in one call: all that a queue has may go, and as many come.
@@ -115,7 +115,9 @@ impl Service {
         }
         match self.inner.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(Ok(id)) => Ok(id),
-            Reply::Catalogue(Err(refusal)) => Err(catalogue_error(refusal, name, dead_letter_queue)),
+            Reply::Catalogue(Err(refusal)) => {
+                Err(catalogue_error(refusal, name, dead_letter_queue, self.inner.rules.waits))
+            }
             other => Err(failure(other)),
         }
     }
@@ -221,7 +223,12 @@ fn names(entries: &[Arc<QueueEntry>]) -> Vec<String> {
     entries.iter().map(|entry| entry.name.to_string()).collect()
 }
 
-fn catalogue_error(refusal: CatalogueRefusal, name: &str, dead_letter_queue: &str) -> ServiceError {
+fn catalogue_error(
+    refusal: CatalogueRefusal,
+    name: &str,
+    dead_letter_queue: &str,
+    waits: Waits,
+) -> ServiceError {
     let (name, dead_letter_queue) = (name.to_owned(), dead_letter_queue.to_owned());
     match refusal {
         CatalogueRefusal::NameTaken => ServiceError::QueueExists(name),
@@ -240,7 +247,7 @@ fn catalogue_error(refusal: CatalogueRefusal, name: &str, dead_letter_queue: &st
             ServiceError::DeadLetterTooManySources(dead_letter_queue)
         }
         CatalogueRefusal::DeadLetterKind => ServiceError::DeadLetterKind(dead_letter_queue),
-        CatalogueRefusal::PurgedTooSoon => ServiceError::PurgedTooSoon(name),
+        CatalogueRefusal::PurgedTooSoon => ServiceError::PurgedTooSoon(name, waits.purge.as_secs()),
         CatalogueRefusal::RewindOff => ServiceError::RewindOff(name),
         CatalogueRefusal::RewindTime { earliest_ms } => {
             ServiceError::RewindTime { earliest: earliest_ms / 1_000 }

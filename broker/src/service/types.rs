@@ -152,9 +152,9 @@ pub enum ServiceError {
     /// The dead-letter queue is used by as many queues as allowed.
     #[error("dead-letter queue {0} is used by as many queues as allowed")]
     DeadLetterTooManySources(String),
-    /// The queue was purged a moment ago (`--purge-wait`).
+    /// The queue was purged less than so many seconds ago (`--purge-wait`).
     #[error("queue {0} was purged a moment ago")]
-    PurgedTooSoon(String),
+    PurgedTooSoon(String, u64),
     /// The queue keeps no deleted messages.
     #[error("queue {0} cannot be rewound: its rewind time is 0")]
     RewindOff(String),

@@ -203,7 +203,7 @@ impl From<ServiceError> for Error {
             | R::RewindFifo(_) => Self::REFUSED.because(&refusal),
             R::RewindOff(_) => Self::REWIND_OFF,
             R::RewindTime { .. } => Self::REWIND_TIME.because(&refusal),
-            R::PurgedTooSoon(_) => Self::retry(&refusal),
+            R::PurgedTooSoon(..) => Self::retry(&refusal),
             R::MessageTooLarge { limit, .. } => {
                 Self::MESSAGE_TOO_LARGE.because(&format_args!("the queue allows {limit} bytes"))
             }

@@ -18,6 +18,9 @@ mod move_tasks;
 #[path = "conformance_tests/query.rs"]
 mod query;
 
+#[path = "conformance_tests/texts.rs"]
+mod texts;
+
 /// A queue as a test uses it.
 struct Queue<'a> {
     broker: &'a Broker,
@@ -78,6 +81,10 @@ impl<'a> Queue<'a> {
 
 async fn call(broker: &Broker, action: &str, asked: Value) -> Value {
     broker.sqs(action, asked.clone()).await.unwrap_or_else(|error| panic!("{action} {asked}: {error}"))
+}
+
+fn arn(name: &str) -> String {
+    format!("arn:aws:sqs:us-east-1:000000000000:{name}")
 }
 
 fn messages(mut answer: Value) -> Vec<Value> {
@@ -216,6 +223,10 @@ async fn batches_fail_by_entry() {
         (&sent["Failed"][0]["Code"], &sent["Failed"][0]["SenderFault"]),
         (&json!("InvalidParameterValue"), &json!(true))
     );
+
+    let too_large =
+        "One or more parameters cannot be validated. Reason: Message must be shorter than 1024 bytes.";
+    assert_eq!(sent["Failed"][0]["Message"], too_large);
 
     let got = queue.receive().await;
     assert_eq!(got.len(), 2);

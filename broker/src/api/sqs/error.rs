@@ -49,6 +49,7 @@ pub(crate) enum Kind {
     ServiceUnavailable,
     SignatureDoesNotMatch,
     TooManyEntriesInBatchRequest,
+    UnknownOperation,
     UnsupportedOperation,
 }
 
@@ -70,7 +71,7 @@ const NOT_FOUND: StatusCode = StatusCode::NOT_FOUND;
 
 /// In the order of [`Kind`].
 #[rustfmt::skip]
-pub(super) const ROWS: [Row; 30] = [
+pub(super) const ROWS: [Row; 31] = [
     row(Kind::BatchEntryIdsNotDistinct, "BatchEntryIdsNotDistinct", "AWS.SimpleQueueService.BatchEntryIdsNotDistinct", BAD),
     row(Kind::BatchRequestTooLong, "BatchRequestTooLong", "AWS.SimpleQueueService.BatchRequestTooLong", BAD),
     row(Kind::EmptyBatchRequest, "EmptyBatchRequest", "AWS.SimpleQueueService.EmptyBatchRequest", BAD),
@@ -100,6 +101,7 @@ pub(super) const ROWS: [Row; 30] = [
     row(Kind::ServiceUnavailable, "ServiceUnavailable", "ServiceUnavailable", StatusCode::SERVICE_UNAVAILABLE),
     row(Kind::SignatureDoesNotMatch, "SignatureDoesNotMatch", "SignatureDoesNotMatch", FORBIDDEN),
     row(Kind::TooManyEntriesInBatchRequest, "TooManyEntriesInBatchRequest", "AWS.SimpleQueueService.TooManyEntriesInBatchRequest", BAD),
+    row(Kind::UnknownOperation, "UnknownOperationException", "UnknownOperationException", NOT_FOUND),
     row(Kind::UnsupportedOperation, "UnsupportedOperation", "AWS.SimpleQueueService.UnsupportedOperation", BAD),
 ];
 
@@ -229,7 +231,11 @@ impl From<ServiceError> for Error {
             R::Internal(_) => return Self::internal(),
             R::QueueExists(_) => Kind::QueueNameExists,
             R::RecreatedTooSoon(_) => Kind::QueueDeletedRecently,
-            R::PurgedTooSoon(_) => Kind::PurgeQueueInProgress,
+            R::PurgedTooSoon(queue, seconds) => {
+                let text =
+                    format!("Only one PurgeQueue operation on {queue} is allowed every {seconds} seconds.");
+                return Self::new(Kind::PurgeQueueInProgress, text);
+            }
             R::TooManyQueues(_) | R::LabelsTooLarge(_) | R::HeapFull | R::TooManyInFlightOrDelayed => {
                 Kind::OverLimit
             }

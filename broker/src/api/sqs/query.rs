@@ -148,6 +148,7 @@ pub(super) fn answer(action: &str, request_id: &str, result: &Value) -> Vec<u8> 
 pub(super) fn refusal(request_id: &str, error: &Error) -> Vec<u8> {
     let mut out = format!("<?xml version=\"1.0\"?><ErrorResponse xmlns=\"{NAMESPACE}\">");
     let text = match error.kind {
+        Kind::UnknownOperation => return b"<UnknownOperationException/>".to_vec(),
         Kind::QueueDoesNotExist => "The specified queue does not exist for this wsdl version.",
         _ => &error.text,
     };

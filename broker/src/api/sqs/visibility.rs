@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use cmq_engine::attributes::VISIBILITY_TIMEOUT_SECONDS;
+use cmq_engine::attributes::{QueueKind, VISIBILITY_TIMEOUT_SECONDS};
+use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::StaleHandle;
 use serde::Deserialize;
 
 use super::Context;
 use super::batch::{self, BatchAnswer, Done, Entries};
-use super::error::Error;
+use super::error::{Error, Kind};
 use super::value::Integer;
+use crate::service::types::ServiceError;
 
 /// A message to hide or show, alone or as the entry of a batch.
 #[derive(Debug, Default, Deserialize)]
@@ -32,7 +34,7 @@ impl ChangeMessageVisibility {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<(), Error> {
         let queue = context.queue(self.queue_url.as_deref()).await?;
         let change = self.read()?;
-        change_all(context, &queue.name, &[change]).await?.into_iter().collect()
+        change_all(context, &queue, &[change]).await?.into_iter().collect()
     }
 
     /// The handle, and for how long its message is to be hidden.
@@ -56,7 +58,7 @@ impl ChangeMessageVisibilityBatch {
         let queue = context.queue(self.queue_url.as_deref()).await?;
         let entries = batch::check(self.entries, "ChangeMessageVisibility", |entry| entry.id.take())?;
         let (read, changes) = batch::read(entries, ChangeMessageVisibility::read);
-        let outcomes = change_all(context, &queue.name, &changes).await?;
+        let outcomes = change_all(context, &queue, &changes).await?;
         read.answer(outcomes.into_iter().map(|outcome| outcome.map(|()| Done {})))
     }
 }
@@ -64,13 +66,17 @@ impl ChangeMessageVisibilityBatch {
 /// One outcome a change, in order.
 async fn change_all(
     context: &Context<'_>,
-    queue: &str,
+    queue: &QueueEntry,
     changes: &[(String, Duration)],
 ) -> Result<Vec<Result<(), Error>>, Error> {
     let borrowed: Vec<_> = changes.iter().map(|(handle, hidden)| (handle.as_str(), *hidden)).collect();
-    let outcomes = context.service.change_visibility(queue, &borrowed, StaleHandle::Accept).await?;
+    let outcomes = context.service.change_visibility(&queue.name, &borrowed, StaleHandle::Accept).await?;
+    let refused = |error, handle: &str| match error {
+        ServiceError::HandleStale if queue.attributes.kind == QueueKind::Standard => {
+            Error::new(Kind::MessageNotInflight, "The message referred to isn't in flight.")
+        }
+        other => Error::of_handle(other, handle),
+    };
     let outcomes = outcomes.into_iter().zip(changes);
-    Ok(outcomes
-        .map(|(outcome, (handle, _))| outcome.map_err(|error| Error::of_handle(error, handle)))
-        .collect())
+    Ok(outcomes.map(|(outcome, (handle, _))| outcome.map_err(|error| refused(error, handle))).collect())
 }

@@ -2,10 +2,6 @@
 
 use super::*;
 
-fn arn(name: &str) -> String {
-    format!("arn:aws:sqs:us-east-1:000000000000:{name}")
-}
-
 async fn three_shards() -> Broker {
     Broker::start(Setup { shards: 3, ..Setup::default() }).await
 }

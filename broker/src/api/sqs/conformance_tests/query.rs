@@ -21,3 +21,17 @@ async fn characters_that_xml_does_not_have() {
     assert_eq!(queue.next().await["Body"], "a\u{1}\u{ffff}", "JSON has them");
     assert!(get(&broker, "Action=a%01%ef%bf%bf").await.contains(shown));
 }
+
+#[tokio::test]
+async fn errors_at_the_url_of_a_queue() {
+    let broker = Broker::open().await;
+    for (query, status, text) in [
+        ("", 404, "<UnknownOperationException/>"),
+        ("Action=Fly", 400, "The action Fly is not valid for this endpoint."),
+        ("Action=ListQueues", 400, "The action ListQueues is not valid for this endpoint."),
+        ("Action=PurgeQueue", 400, "The specified queue does not exist for this wsdl version."),
+    ] {
+        let answer = get(&broker, query).await;
+        assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")) && answer.contains(text), "{answer}");
+    }
+}
