@@ -26,6 +26,10 @@ pub enum Fault {
     PriorityIgnored,
     /// Deduplication ids are forgotten after half their window.
     ShortDeduplication,
+    /// A deduplication id of a message group holds for the whole queue.
+    ScopeAlwaysQueue,
+    /// A deduplication id of a queue holds only for one message group.
+    ScopeAlwaysGroup,
     /// A checkpoint leaves out the records of messages in flight.
     CheckpointWithoutRecords,
     /// Bodies are deleted when their message is handed out.
@@ -104,6 +108,8 @@ impl Fault {
         Self::GroupUnlimited,
         Self::PriorityIgnored,
         Self::ShortDeduplication,
+        Self::ScopeAlwaysQueue,
+        Self::ScopeAlwaysGroup,
         Self::CheckpointWithoutRecords,
         Self::BodyDeletedEarly,
         Self::VoteBeforeSync,

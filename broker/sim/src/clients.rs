@@ -17,16 +17,13 @@ use handles::Handles;
 
 pub(crate) use queues::population;
 
-/// A deduplication id that was used: the message group and the hash.
-type UsedId = (Option<Box<str>>, u128);
-
 /// All clients of a broker. They share what they know, as clients of one application do.
 #[derive(Debug)]
 pub(crate) struct Clients {
     rng: Rng,
     handles: Handles,
     /// Deduplication ids that were used lately.
-    deduplication_ids: BTreeMap<QueueNumber, Vec<UsedId>>,
+    deduplication_ids: BTreeMap<QueueNumber, Vec<u128>>,
     next_deduplication_id: u64,
     drain_cursor: usize,
     has_bulk: bool,

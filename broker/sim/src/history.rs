@@ -108,7 +108,7 @@ pub struct Origin {
 pub struct SentMessage {
     /// Message group.
     pub group: Option<Box<str>>,
-    /// Hash of the deduplication id with its scope.
+    /// Hash of the deduplication id, which no other queue has.
     pub deduplication: Option<u128>,
     /// Delay of its own.
     pub delay_ms: Option<u64>,

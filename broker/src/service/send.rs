@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cmq_engine::attributes::{DeadLetterRule, DeduplicationScope, QueueKind};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::NewMessage;
+use cmq_engine::faults::{self, Fault};
 use cmq_engine::head::BESIDE_BYTES_MAX;
 use futures_util::future::join_all;
 use sha2::{Digest, Sha256};
@@ -148,10 +149,17 @@ fn deduplication_hash(entry: &QueueEntry, message: &Outgoing) -> Option<u128> {
         None => return None,
     };
     let group = message.head.as_ref().and_then(|head| head.group.as_deref());
-    Some(match (scope, group) {
-        (DeduplicationScope::MessageGroup, Some(group)) => {
-            xxh3_128(&[&hash.to_be_bytes()[..], group.as_bytes()].concat())
-        }
+    Some(in_scope(hash, scope, group))
+}
+
+/// What a queue remembers of the hash of a deduplication id: the same for two messages only if one repeats the other.
+pub fn in_scope(hash: u128, scope: DeduplicationScope, group: Option<&str>) -> u128 {
+    let is_by_group = match scope {
+        DeduplicationScope::Queue => faults::is_active(Fault::ScopeAlwaysGroup),
+        DeduplicationScope::MessageGroup => !faults::is_active(Fault::ScopeAlwaysQueue),
+    };
+    match group {
+        Some(group) if is_by_group => xxh3_128(&[&hash.to_be_bytes()[..], group.as_bytes()].concat()),
         _ => hash,
-    })
+    }
 }

@@ -1,13 +1,17 @@
-//! Inside the window a deduplication id stores one message, outside it stores another.
+//! Inside its window and its scope a deduplication id stores one message, outside it stores another.
 
 use std::collections::BTreeMap;
 
+use cmq_engine::attributes::{DeduplicationScope, QueueKind};
 use cmq_engine::limits::DEDUPLICATION_WINDOW_MS;
 
 use super::index::{BodyKey, Index};
 use crate::finding::{Finding, Verdict};
-use crate::history::Origin;
+use crate::history::{Action, History, Origin};
 use crate::tally::{Sight, Tally};
+
+/// A deduplication id, with the message group where that is its scope.
+type Scoped<'a> = (u128, Option<&'a str>);
 
 /// What is known of one stored message with a deduplication id.
 #[derive(Debug, Default)]
@@ -26,8 +30,13 @@ struct Id {
 }
 
 pub(super) fn check(index: &Index<'_>, tally: &mut Tally) -> Verdict {
+    let mut owners = BTreeMap::new();
     for (id, known) in collect(index) {
-        for stored in known.stored.values() {
+        for (body, stored) in &known.stored {
+            if let Some(other) = owners.insert(*body, id) {
+                let detail = format!("{other:x?} and {id:x?} name one message: {stored:?}");
+                return Err(Finding::new("deduplication keeps to its scope", detail));
+            }
             for _ in 1..stored.acknowledged.len() {
                 tally.sight(Sight::Duplicate);
             }
@@ -38,15 +47,21 @@ pub(super) fn check(index: &Index<'_>, tally: &mut Tally) -> Verdict {
     Ok(())
 }
 
-fn collect(index: &Index<'_>) -> BTreeMap<u128, Id> {
-    let mut ids: BTreeMap<u128, Id> = BTreeMap::new();
-    let id_of = |origin: Origin| index.history.sent(origin).and_then(|sent| sent.deduplication);
+fn scoped(history: &History, origin: Origin) -> Option<Scoped<'_>> {
+    let sent = history.sent(origin)?;
+    let Action::Send { queue, .. } = history.operation(origin.operation).action else { return None };
+    let by_group = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    let group = sent.group.as_deref().filter(|_| history.queues[queue].attributes.kind == by_group);
+    Some((sent.deduplication?, group))
+}
+
+fn collect<'a>(index: &Index<'a>) -> BTreeMap<Scoped<'a>, Id> {
+    let mut ids: BTreeMap<Scoped<'a>, Id> = BTreeMap::new();
+    let id_of = |origin| scoped(index.history, origin);
     for (operation, asked) in (0..).zip(&index.history.operations) {
-        for place in 0.. {
-            let Some(sent) = index.history.sent(Origin { operation, place }) else { break };
-            if let Some(id) = sent.deduplication {
-                ids.entry(id).or_default().first_asked_us.get_or_insert(asked.asked_us);
-            }
+        let origins = (0..).map(|place| Origin { operation, place });
+        for id in origins.take_while(|origin| index.history.sent(*origin).is_some()).filter_map(id_of) {
+            ids.entry(id).or_default().first_asked_us.get_or_insert(asked.asked_us);
         }
     }
     for one in &index.acknowledged {
@@ -67,7 +82,7 @@ fn collect(index: &Index<'_>) -> BTreeMap<u128, Id> {
 }
 
 /// Two messages with one id were surely stored a window apart.
-fn check_window(index: &Index<'_>, id: u128, known: &Id) -> Verdict {
+fn check_window(index: &Index<'_>, id: Scoped<'_>, known: &Id) -> Verdict {
     let earliest_ms = index.stamp_from(known.first_asked_us.unwrap_or(0));
     let stored: Vec<_> = known.stored.iter().collect();
     for pair in stored.windows(2) {
@@ -77,7 +92,7 @@ fn check_window(index: &Index<'_>, id: u128, known: &Id) -> Verdict {
             second.acknowledged.iter().map(|(_, _, answered_us)| index.stamp_until(*answered_us)).min();
         let Some(until_ms) = second.sent_ms.or(acknowledged_ms) else { continue };
         if until_ms < from_ms + DEDUPLICATION_WINDOW_MS {
-            let detail = format!("id {id:x}: {first_place:?} {first:?} and {second_place:?} {second:?}");
+            let detail = format!("id {id:x?}: {first_place:?} {first:?} and {second_place:?} {second:?}");
             return Err(Finding::new("deduplication inside its window", detail));
         }
     }
@@ -85,7 +100,7 @@ fn check_window(index: &Index<'_>, id: u128, known: &Id) -> Verdict {
 }
 
 /// A send after the window was not taken for a duplicate.
-fn check_forgotten(index: &Index<'_>, id: u128, stored: &Stored) -> Verdict {
+fn check_forgotten(index: &Index<'_>, id: Scoped<'_>, stored: &Stored) -> Verdict {
     let Some(sent_ms) = stored.sent_ms else { return Ok(()) };
     let late = stored
         .acknowledged
@@ -94,7 +109,7 @@ fn check_forgotten(index: &Index<'_>, id: u128, stored: &Stored) -> Verdict {
     match late {
         None => Ok(()),
         Some(late) => {
-            let detail = format!("id {id:x}: {late:?} was taken for a duplicate of {stored:?}");
+            let detail = format!("id {id:x?}: {late:?} was taken for a duplicate of {stored:?}");
             Err(Finding::new("deduplication ends with its window", detail))
         }
     }

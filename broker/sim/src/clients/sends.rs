@@ -97,7 +97,7 @@ impl Clients {
                     group = first_group;
                 }
                 if !is_bulk && self.rng.bool() {
-                    deduplication = Some(self.deduplication_id(queue, is_by_group, &mut group));
+                    deduplication = Some(self.deduplication_id(queue));
                 }
             }
         }
@@ -107,28 +107,18 @@ impl Clients {
         SentMessage { group, deduplication, delay_ms, bytes, priority }
     }
 
-    /// A new id, or one that was used before.
-    fn deduplication_id(
-        &mut self,
-        queue: QueueNumber,
-        is_by_group: bool,
-        group: &mut Option<Box<str>>,
-    ) -> u128 {
+    /// A new id, or one that was used before, in any message group.
+    fn deduplication_id(&mut self, queue: QueueNumber) -> u128 {
         let ids = self.deduplication_ids.entry(queue).or_default();
-        if self.rng.u8(..5) < 2 {
-            let suitable: Vec<u128> =
-                ids.iter().filter(|(of, _)| !is_by_group || of == group).map(|(_, hash)| *hash).collect();
-            if !suitable.is_empty() {
-                return *pick(&mut self.rng, &suitable);
-            }
+        if self.rng.u8(..5) < 2 && !ids.is_empty() {
+            return *pick(&mut self.rng, ids);
         }
         self.next_deduplication_id += 1;
-        let scope = if is_by_group { group.as_deref().unwrap_or_default() } else { "" };
-        let hash = xxh3_128(format!("{queue} {scope} {}", self.next_deduplication_id).as_bytes());
+        let hash = xxh3_128(format!("{queue} {}", self.next_deduplication_id).as_bytes());
         if ids.len() >= IDS_KEPT {
             ids.swap_remove(self.rng.usize(..ids.len()));
         }
-        ids.push((group.clone(), hash));
+        ids.push(hash);
         hash
     }
 }

@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use cmq_broker::replication::body::Message;
 use cmq_broker::replication::{GroupId, Receive, Request};
-use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueAttributes, QueueId};
+use cmq_broker::service::send::in_scope;
+use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{CatalogueCommand, Labels, ObjectRef, Owner, PutMode, Realm};
 use cmq_engine::command::NewMessage;
 use cmq_engine::shard::RedriveProgress;
@@ -44,14 +45,19 @@ fn put(
 }
 
 /// What the broker is told of a message, and its body.
-fn new_message(origin: Origin, message: &SentMessage, is_fifo: bool) -> (NewMessage, Bytes) {
+fn new_message(origin: Origin, message: &SentMessage, kind: QueueKind) -> (NewMessage, Bytes) {
     let (head, text) = (head(origin), body(origin, message.bytes));
     let new = NewMessage {
         has_head: head.is_some(),
         bytes: message.bytes,
         delay_ms: message.delay_ms,
         group: message.group.clone(),
-        deduplication: message.deduplication.filter(|_| is_fifo),
+        deduplication: match kind {
+            QueueKind::Standard => None,
+            QueueKind::Fifo { deduplication: scope } => {
+                message.deduplication.map(|hash| in_scope(hash, scope, message.group.as_deref()))
+            }
+        },
         priority: message.priority,
     };
     (new, head.map_or_else(|| text.clone(), |head| Message::with_head(&head, &text)))
@@ -90,8 +96,8 @@ pub(super) fn request(
             unbinds: false,
         }),
         Action::Send { queue, messages, home } => {
-            let is_fifo = history.queues[*queue].is_fifo();
-            let new = |(place, message)| new_message(Origin { operation: id, place }, message, is_fifo);
+            let kind = history.queues[*queue].attributes.kind;
+            let new = |(place, message)| new_message(Origin { operation: id, place }, message, kind);
             let (messages, bodies) = (0..).zip(messages).map(new).unzip();
             Request::Send {
                 queue: number(*queue),
@@ -117,7 +123,8 @@ pub(super) fn request(
         },
         Action::Follow { shard, handle, stale, queue, message } => {
             let content = u64::from(message.bytes);
-            let (message, body) = new_message(Origin { operation: id, place: 0 }, message, false);
+            let (message, body) =
+                new_message(Origin { operation: id, place: 0 }, message, QueueKind::Standard);
             let (shard, finished, stale, queue) = (*shard, handle.id, *stale, number(*queue));
             Request::Follow { shard, finished, stale, queue, message, content, body }
         }
