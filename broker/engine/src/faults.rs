@@ -30,6 +30,8 @@ pub enum Fault {
     ScopeAlwaysQueue,
     /// A deduplication id of a queue holds only for one message group.
     ScopeAlwaysGroup,
+    /// A message is tried again without its back-off.
+    BackoffIgnored,
     /// A checkpoint leaves out the records of messages in flight.
     CheckpointWithoutRecords,
     /// Bodies are deleted when their message is handed out.
@@ -110,6 +112,7 @@ impl Fault {
         Self::ShortDeduplication,
         Self::ScopeAlwaysQueue,
         Self::ScopeAlwaysGroup,
+        Self::BackoffIgnored,
         Self::CheckpointWithoutRecords,
         Self::BodyDeletedEarly,
         Self::VoteBeforeSync,

@@ -35,7 +35,8 @@ impl Queue {
     pub(super) fn end_lease(&mut self, id: LaneId, sequence: u64, end_ms: u64, context: &mut Context<'_>) {
         let Some(lane) = self.lanes.get(&id) else { return };
         let (role, Some(record)) = (lane.role, lane.records.get(&sequence).copied()) else { return };
-        match (self.attributes.retry_backoff, record.state) {
+        let backoff = self.attributes.retry_backoff.filter(|_| !faults::is_active(Fault::BackoffIgnored));
+        match (backoff, record.state) {
             (Some(backoff), State::Leased { .. }) if !self.is_received_too_often(&record.slot) => {
                 if let Some(due_ms) = self.timer_ms(&record, role) {
                     self.timers.remove(&(due_ms, id, sequence));

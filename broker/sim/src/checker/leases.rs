@@ -1,4 +1,4 @@
-//! No message is out under two live leases.
+//! No message is out under two live leases, or before its back-off is over.
 
 use cmq_engine::outcome::VisibilityChange;
 
@@ -50,6 +50,12 @@ fn check_pair(index: &Index<'_>, first: &Handed<'_>, second: &Handed<'_>) -> Ver
     let is_returned = index.may_be_returned(&first.key(), before.id.generation, second.answered_us);
     if first.until_ms() > second.stamp_ms && !is_returned {
         return wrong("handed out while a lease lasted");
+    }
+    if let Some(backoff) = index.queue(first.queue).attributes.retry_backoff {
+        let seconds = (backoff.min_seconds << (before.receive_count - 1).min(16)).min(backoff.max_seconds);
+        if first.until_ms() + u64::from(seconds) * 1_000 > second.stamp_ms && !is_returned {
+            return Err(Finding::new("a retry waits", format!("{seconds} s: {first:?} and {second:?}")));
+        }
     }
     // The same in the time that clients know, as far as the clocks agree.
     let lease_ms = first.until_ms() - first.stamp_ms;

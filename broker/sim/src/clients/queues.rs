@@ -1,7 +1,7 @@
 //! The queues that clients use.
 
 use cmq_engine::attributes::{
-    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind,
+    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff,
 };
 use cmq_engine::catalogue::DeletionPolicy;
 use fastrand::Rng;
@@ -100,6 +100,11 @@ pub(crate) fn population(rng: &mut Rng) -> Vec<KnownQueue> {
         let group_max_in_flight = Some(rng.u32(1..=3));
         let own = of_kind(QueueKind::Standard, rng);
         queues.push(queue("limited", QueueAttributes { group_max_in_flight, ..own }));
+    }
+    if rng.bool() {
+        let retry_backoff = Some(RetryBackoff { min_seconds: 1, max_seconds: 4 });
+        let own = of_kind(*pick(rng, &[QueueKind::Standard, BY_GROUP]), rng);
+        queues.push(queue("retried", QueueAttributes { retry_backoff, ..own }));
     }
     queues
 }

@@ -138,8 +138,13 @@ pub(super) fn request(
             let name = history.queues[*queue].name.as_str().into();
             // Half of the queues do it slowly.
             let rate = queue.is_multiple_of(2).then_some(REDRIVE_RATE);
+            // Where all dead letters are of one queue, every other order names it.
+            let sources =
+                Vec::from_iter(history.queues.iter().filter(|source| source.dead_letter == Some(*queue)));
+            let target =
+                (sources.len() == 1 && id.is_multiple_of(2)).then(|| sources[0].name.as_str().into());
             let ended = progress(number(*queue));
-            Request::Catalogue(CatalogueCommand::Redrive { name, target: None, rate, shards, ended })
+            Request::Catalogue(CatalogueCommand::Redrive { name, target, rate, shards, ended })
         }
         Action::StopRedrive(queue) => {
             let name = history.queues[*queue].name.as_str().into();
