@@ -266,7 +266,7 @@ impl<T: Token> Driver<T> {
                 }
             }
             _ if waits => self.shared.park(waiter),
-            _ if self.shards().any(|shard| shard.is_at_flight_limit(waiter.queue)) => {
+            _ if self.shard_machines().any(|shard| shard.is_at_flight_limit(waiter.queue)) => {
                 self.shared.out.replies.push((waiter.token, Reply::Refused(Refusal::TooManyInFlight)));
             }
             _ => self.shared.answer_empty(waiter),
@@ -393,12 +393,8 @@ impl<T: Token> Driver<T> {
         }
     }
 
-    fn shards(&self) -> impl Iterator<Item = &Shard> {
-        self.groups.iter().filter_map(|group| group.machine.shard())
-    }
-
     fn available(&self, queue: QueueId) -> u64 {
-        self.shards().map(|shard| shard.available(queue)).sum()
+        self.shard_machines().map(|shard| shard.available(queue)).sum()
     }
 
     /// Answers purges and rewinds that the shards have done, so that the next call sees them.
@@ -406,7 +402,7 @@ impl<T: Token> Driver<T> {
         if self.shared.epochs_waiting.is_empty() {
             return;
         }
-        let reached = self.shards().map(Shard::revision).min().unwrap_or(u64::MAX);
+        let reached = self.shard_machines().map(Shard::revision).min().unwrap_or(u64::MAX);
         let (now_ms, is_stopping) = (self.shared.world.monotonic_ms, self.shared.is_stopping);
         let is_over = |first: &mut EpochWaiting<T>| {
             first.revision <= reached || first.until_ms <= now_ms || is_stopping

@@ -86,7 +86,7 @@ impl<T: Token> Driver<T> {
         group.is_some_and(|group| group.is_serving() && group.has_vote(node))
     }
 
-    fn shard_machines(&self) -> impl Iterator<Item = &Shard> {
+    pub(super) fn shard_machines(&self) -> impl Iterator<Item = &Shard> {
         self.groups.iter().filter_map(|group| group.machine.shard())
     }
 
