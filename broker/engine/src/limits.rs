@@ -23,6 +23,8 @@ pub const HOLES_MAX: usize = 250_000;
 pub const RETURNED_MAX: usize = 1_024;
 /// Messages of a shard that have state in memory and are not delayed, at which a lease that ends adds to it no more.
 pub const RECORDS_CROWDED: usize = HIDDEN_MAX / 2;
+/// Messages of a queue on one shard that are leased or wait for their retry. So one queue alone never makes a shard crowded.
+pub const OUT_MAX: usize = RECORDS_CROWDED / 2;
 /// Message groups of one shard that hold messages; about 500 bytes of memory each. Shared like [`HIDDEN_MAX`].
 pub const LANES_MAX: usize = 250_000;
 /// Deduplication ids of one shard that are inside their window; about 100 bytes of memory each. Shared like [`HIDDEN_MAX`].

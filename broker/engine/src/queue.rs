@@ -26,7 +26,7 @@ use crate::chunk::{ChunkKey, NamedPages};
 use crate::deduplication::Deduplication;
 use crate::faults::{self, Fault};
 use crate::lane::{Lane, ReadyKey};
-use crate::limits::{LANES_TOUCHED_MAX, PRIORITY_MAX};
+use crate::limits::{LANES_TOUCHED_MAX, OUT_MAX, PRIORITY_MAX};
 use crate::message::{DEFAULT_LANE, LaneId, QueueEpoch, Slot};
 use crate::outcome::{Effects, Totals};
 use crate::row::Dirty;
@@ -273,7 +273,8 @@ impl Queue {
         if self.attributes.paused {
             return 0;
         }
-        self.attributes.max_in_flight.saturating_sub(self.leased).into()
+        let leases = self.attributes.max_in_flight.saturating_sub(self.leased);
+        u64::from(leases).min((OUT_MAX as u64).saturating_sub(self.in_flight))
     }
 
     /// See [`crate::shard::Shard::is_at_flight_limit`].

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff};
 use cmq_engine::catalogue::Change;
 use cmq_engine::chunk::{Chunk, Pages};
 use cmq_engine::command::{Command, NewMessage, StaleHandle};
 use cmq_engine::limits::{
-    ATTEMPTS_MAX, DEDUPLICATION_IDS_MAX, HIDDEN_MAX, LANES_MAX, RECORDS_CROWDED, RETURNED_MAX, STEPS_MAX,
+    ATTEMPTS_MAX, DEDUPLICATION_IDS_MAX, HIDDEN_MAX, LANES_MAX, OUT_MAX, RECORDS_CROWDED, RETURNED_MAX,
+    STEPS_MAX,
 };
 use cmq_engine::message::{BodyRef, DeliveryId};
 use cmq_engine::outcome::{Deleted, Effects, Outcome, Refusal};
@@ -255,6 +256,30 @@ fn leases_that_ended() {
     bench.expire();
     assert_eq!((bench.shard.sizes().hidden, bench.shard.sizes().records), (0, RETURNED_MAX));
     assert_eq!(bench.receive(STANDARD, 16), 16);
+}
+
+#[test]
+fn messages_that_wait_for_their_retry() {
+    let mut bench = Bench::new();
+    let retry_backoff = Some(RetryBackoff { min_seconds: 3_600, max_seconds: 3_600 });
+    let attributes =
+        QueueAttributes { retry_backoff, visibility_timeout_seconds: 1, ..QueueAttributes::default() };
+    let changes =
+        vec![Change::Put { queue: STANDARD, epoch: 0, attributes, rewinds: Vec::new(), redrive: None }];
+    bench.apply(&Command::Catalogue { revision: 2, is_complete: false, changes });
+    for _ in 0..=OUT_MAX / BATCH {
+        assert!(matches!(bench.send(STANDARD, vec![PLAIN; BATCH]), Outcome::Sent(_)));
+    }
+    let mut deliveries = Vec::new();
+    while bench.receive(STANDARD, 500) > 0 {
+        deliveries = vec![bench.deliveries[0]];
+        bench.now_ms += 1_000;
+        bench.expire();
+    }
+    assert_eq!(bench.shard.sizes().hidden, OUT_MAX);
+    let (_, effects) = bench.apply(&Command::Delete { deliveries, stale: StaleHandle::Accept });
+    assert!(effects.woken.contains(&STANDARD));
+    assert_eq!(bench.receive(STANDARD, 16), 1);
 }
 
 #[test]

@@ -25,12 +25,13 @@ impl Queue {
             }
         };
         self.note_work(id, &record, context.stamp_ms);
+        let was_full = self.room() == 0;
         self.finish(id.lane, id.sequence, context);
         self.let_go(record.slot, context);
         self.totals.deleted += 1;
         self.settle(id.lane, false, context);
-        if self.locks_groups() {
-            // The group may be unlocked now.
+        if self.locks_groups() || was_full {
+            // The group may be unlocked now, or the queue below its limit.
             context.effects.wake(self.epoch.queue);
         }
         Deleted::Done
