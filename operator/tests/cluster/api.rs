@@ -92,7 +92,7 @@ impl Server {
 
     /// Whether a write would change anything that is kept.
     pub(crate) fn would_change(&self, request: Request<Bytes>) -> bool {
-        let copy = Self::without(self.read().clone(), &self.absent);
+        let copy = Self::without(self.read().snapshot().resumed(), &self.absent);
         copy.answer(request);
         let (before, after) = (self.read().revision_of_state(), copy.read().revision_of_state());
         before != after

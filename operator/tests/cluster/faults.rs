@@ -1,6 +1,5 @@
 //! Every write that an operator makes, and what can go wrong with it.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -64,62 +63,49 @@ pub(crate) struct Faults {
 
 #[derive(Default)]
 struct State {
-    made: BTreeMap<Write, usize>,
-    order: Vec<Write>,
+    writes: Vec<Write>,
+    /// The fault that is still to come.
     plan: Option<Plan>,
-    happened: bool,
 }
 
 impl Faults {
-    pub(crate) fn planned(plan: Plan) -> Self {
-        let faults = Self::default();
-        faults.state().plan = Some(plan);
-        faults
+    /// Forgets the writes so far, and lets one of those to come go wrong.
+    pub(crate) fn plan(&self, plan: Plan) {
+        *self.state() = State { writes: Vec::new(), plan: Some(plan) };
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("no holder panics")
     }
 
-    /// Notes a write, if it would change anything; what goes wrong with it.
-    pub(crate) fn note(&self, write: &str, changes: impl FnOnce() -> bool) -> Option<Fault> {
-        let mut state = self.state();
-        let awaited = state.plan.as_ref().is_none_or(|plan| plan.write == write && !state.happened);
-        if !awaited || !changes() {
-            return None;
-        }
-        let made = state.made.entry(write.to_owned()).or_default();
-        let nth = *made;
-        *made += 1;
-        state.order.push(write.to_owned());
-        let fault = state.plan.as_ref().filter(|plan| plan.nth == nth).map(|plan| plan.fault);
-        state.happened |= fault.is_some();
-        fault
+    /// What goes wrong with a write that is about to be made. Nothing does with one that changes nothing.
+    pub(crate) fn at(&self, write: &str, changes: impl FnOnce() -> bool) -> Option<Fault> {
+        let State { writes, plan } = &mut *self.state();
+        let nth = || writes.iter().filter(|made| *made == write).count();
+        plan.take_if(|plan| plan.write == write && plan.nth == nth() && changes()).map(|plan| plan.fault)
     }
 
-    /// Whether the planned fault came about.
-    pub(crate) fn happened(&self) -> bool {
-        self.state().happened
+    /// Notes a write that changed something.
+    pub(crate) fn note(&self, write: Write) {
+        self.state().writes.push(write);
     }
 
-    /// Every write that changed anything, in order; with a plan, only those of its name.
-    pub(crate) fn writes(&self) -> Vec<Write> {
-        self.state().order.clone()
+    /// Whether no fault is still to come.
+    pub(crate) fn are_over(&self) -> bool {
+        self.state().plan.is_none()
     }
 
-    /// How often each write changed anything.
-    pub(crate) fn made(&self) -> BTreeMap<Write, usize> {
-        self.state().made.clone()
+    /// Every write since the last time that changed anything, in order.
+    pub(crate) fn take_writes(&self) -> Vec<Write> {
+        std::mem::take(&mut self.state().writes)
     }
+}
 
-    /// Every fault at every write that was made.
-    pub(crate) fn plans(&self) -> Vec<Plan> {
-        let mut plans = Vec::new();
-        for (write, times) in self.made() {
-            for nth in 0..times {
-                plans.extend(Fault::ALL.map(|fault| Plan { write: write.clone(), nth, fault }));
-            }
-        }
-        plans
-    }
+/// Every fault at each of these writes.
+pub(crate) fn plans(mut writes: Vec<Write>) -> Vec<Plan> {
+    writes.sort();
+    let numbered = writes.chunk_by(PartialEq::eq).flat_map(|same| same.iter().enumerate());
+    numbered
+        .flat_map(|(nth, write)| Fault::ALL.map(|fault| Plan { write: write.clone(), nth, fault }))
+        .collect()
 }

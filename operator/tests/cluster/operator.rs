@@ -21,7 +21,7 @@ use tokio::task::JoinHandle;
 use crate::api::refusal::Refusal;
 use crate::api::{Body, Call, Server, refused};
 use crate::broker::Brokers;
-use crate::end;
+use crate::end::{self, End};
 use crate::faults::{Fault, Faults};
 use crate::world::World;
 
@@ -95,7 +95,18 @@ pub(crate) fn settings() -> Settings {
 ///
 /// When the cluster does not come to rest.
 pub(crate) async fn run_to_rest(world: &World, faults: &Faults, operator: &mut Operator) {
-    /// Longer than any wait after which the operator may go on by itself: the longest are five minutes.
+    run_until(world, faults, operator, || false).await;
+}
+
+/// The same, but the wait is short in a state that is known to be one of rest.
+pub(crate) async fn run_to(known: &End, world: &World, faults: &Faults, operator: &mut Operator) {
+    run_until(world, faults, operator, || faults.are_over() && end::of(world) == *known).await;
+}
+
+async fn run_until(world: &World, faults: &Faults, operator: &mut Operator, is_known: impl Fn() -> bool) {
+    /// Longer than a change takes to wake the operator, and than it waits after a call that failed.
+    const QUIET: Duration = Duration::from_secs(6);
+    /// Longer than any wait after which the operator may go on by itself: the longest are ten minutes.
     const REST: Duration = Duration::from_secs(13 * 60);
     /// No scenario takes longer.
     const LONGEST: Duration = Duration::from_secs(4 * 60 * 60);
@@ -103,18 +114,14 @@ pub(crate) async fn run_to_rest(world: &World, faults: &Faults, operator: &mut O
     if operator.image != world.image() {
         *operator = Operator::start(world, faults);
     }
-    loop {
+    let mut quiet = Duration::ZERO;
+    while quiet < REST && !(quiet == QUIET && is_known()) {
         let before = state(world);
-        tokio::select! {
-            () = faults.stop.notified() => {
-                *operator = Operator::start(world, faults);
-                continue;
-            }
-            () = tokio::time::sleep(REST) => {}
+        let stopped = tokio::time::timeout(QUIET, faults.stop.notified()).await.is_ok();
+        if stopped {
+            *operator = Operator::start(world, faults);
         }
-        if state(world) == before {
-            return;
-        }
+        quiet = if stopped || state(world) != before { Duration::ZERO } else { quiet + QUIET };
         assert!(
             started.elapsed() < LONGEST,
             "no rest; what changed last:\n{}",
@@ -140,6 +147,16 @@ impl Life {
         std::future::pending().await
     }
 
+    /// Makes a write, and notes it if it changed anything.
+    fn noted<T>(&self, write: String, make: impl FnOnce() -> T) -> T {
+        let before = state(&self.world);
+        let answer = make();
+        if state(&self.world) != before {
+            self.faults.note(write);
+        }
+        answer
+    }
+
     async fn api_call(
         self,
         server: Arc<Server>,
@@ -151,9 +168,9 @@ impl Life {
         if request.uri().path().contains(&format!("/namespaces/{CLOSED}/")) {
             return Ok(refused(&Refusal::forbidden("the operator cannot do that there")));
         }
-        let noted = |write: String| self.faults.note(&write, || server.would_change(copy(&request)));
-        let Some(fault) = write(&request).and_then(noted) else {
-            return Ok(server.answer(request));
+        let Some(write) = write(&request) else { return Ok(server.answer(request)) };
+        let Some(fault) = self.faults.at(&write, || server.would_change(copy(&request))) else {
+            return Ok(self.noted(write, || server.answer(request)));
         };
         let lost = || -> tower::BoxError { std::io::Error::from(std::io::ErrorKind::TimedOut).into() };
         match fault {
@@ -200,8 +217,9 @@ impl Life {
             copy.revision != before
         };
         let call = |world: &World| world.tell(tried);
-        match write.and_then(|write| self.faults.note(&write, changes)) {
-            None => call(&self.world),
+        let Some(write) = write else { return call(&self.world) };
+        match self.faults.at(&write, changes) {
+            None => self.noted(write, || call(&self.world)),
             Some(Fault::StopBefore) => self.end().await,
             Some(Fault::StopAfter) => {
                 drop(call(&self.world));
@@ -228,9 +246,10 @@ fn copy(request: &Request<Bytes>) -> Request<Bytes> {
 
 /// The name of a write; nothing for reads, and for events, which nothing depends on.
 fn write(request: &Request<Bytes>) -> Option<String> {
-    let call = Call::parse(copy(request), &[])
-        .ok()
-        .filter(|call| call.verb.writes() && call.kind.name != "Event")?;
+    if request.method().is_safe() {
+        return None;
+    }
+    let call = Call::parse(copy(request), &[]).ok().filter(|call| call.kind.name != "Event")?;
     let name = if call.name.is_empty() {
         let body: serde_json::Value = serde_json::from_slice(request.body()).unwrap_or_default();
         body["metadata"]["name"].as_str().unwrap_or_default().to_owned()

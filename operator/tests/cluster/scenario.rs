@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::end::{self, End};
-use crate::faults::{Faults, Plan};
-use crate::operator::{Operator, run_to_rest};
+use crate::faults::{self, Faults, Plan};
+use crate::operator::{Operator, run_to, run_to_rest};
 use crate::truth;
 use crate::world::{Snapshot, World};
 
@@ -47,83 +47,86 @@ impl Scenario {
         Self { robs: true, ..self }
     }
 
-    /// Does what comes before, and sees that an operator that starts then has nothing to do.
-    pub(crate) fn prepare(&self) -> Snapshot {
-        let before = simulated(async {
-            let world = World::start(Snapshot::empty(), self.absent);
-            let faults = Faults::default();
+    /// Runs without faults, and sees that it leads to what it should; a stage for each act.
+    pub(crate) fn record(&self) -> Vec<Stage> {
+        simulated(async {
+            let (world, faults) = (World::start(Snapshot::empty(), self.absent), Faults::default());
             let mut operator = Operator::start(&world, &faults);
             for act in self.before {
                 act(&world);
                 run_to_rest(&world, &faults, &mut operator).await;
                 truth::check(&world);
             }
-            world.snapshot()
-        });
-        let again = before.clone();
-        simulated(async {
-            let world = World::start(again, self.absent);
-            let faults = Faults::default();
-            let mut operator = Operator::start(&world, &faults);
+            faults.take_writes();
+            operator = Operator::start(&world, &faults);
             run_to_rest(&world, &faults, &mut operator).await;
-            assert_eq!(
-                faults.writes(),
-                [""; 0],
-                "{}: an operator that starts at rest writes nothing",
-                self.name
-            );
-        });
-        before
-    }
-
-    /// Does the acts, each to rest; what became of the cluster.
-    pub(crate) fn run(&self, before: Snapshot, faults: &Faults) -> Outcome {
-        simulated(async {
-            let world = World::start(before, self.absent);
-            let mut operator = Operator::start(&world, faults);
-            // Its watches open before anything happens, as in a cluster where it has been running.
-            tokio::time::sleep(Duration::from_secs(5)).await;
+            assert_eq!(faults.take_writes(), [""; 0], "an operator that starts at rest writes nothing");
+            let mut stages = Vec::new();
             for act in self.acts {
+                let before = world.snapshot();
                 act(&world);
-                run_to_rest(&world, faults, &mut operator).await;
+                run_to_rest(&world, &faults, &mut operator).await;
                 truth::check(&world);
+                stages.push(Stage {
+                    before,
+                    plans: faults::plans(faults.take_writes()),
+                    end: end::of(&world),
+                });
             }
-            let (lost, untrusted) = {
-                let brokers = world.brokers();
-                (brokers.lost.clone(), if self.robs { Vec::new() } else { brokers.untrusted.clone() })
-            };
-            Outcome { end: end::of(&world), lost, untrusted, world }
+            (self.holds)(&world);
+            assert_eq!(self.harm(&world), [""; 0]);
+            stages
         })
     }
 
-    /// Runs with a fault at one write. Says whether the write was made: two that are made at once may become one.
+    /// Runs from the act `first` on, with a fault at one of its writes. Says whether the write was made: two that are made at once may
+    /// become one.
     ///
     /// # Errors
     ///
     /// What is wrong with the end.
-    pub(crate) fn survives(&self, before: Snapshot, expected: &End, plan: &Plan) -> Result<bool, String> {
-        let faults = Faults::planned(plan.clone());
-        let outcome = self.run(before, &faults);
-        let mut problems = end::differences(expected, &outcome.end);
-        if !self.loses {
-            problems.extend(outcome.lost.iter().map(|what| format!("lost: {what}")));
-        }
-        problems
-            .extend(outcome.untrusted.iter().map(|call| format!("a call failed for a certificate: {call}")));
-        problems.truncate(12);
-        match problems.is_empty() {
-            true => Ok(faults.happened()),
-            false => Err(problems.join("\n    ")),
-        }
+    pub(crate) fn survives(&self, stages: &[Stage], first: usize, plan: &Plan) -> Result<bool, String> {
+        simulated(async {
+            let (world, faults) =
+                (World::start(stages[first].before.clone(), self.absent), Faults::default());
+            let mut operator = Operator::start(&world, &faults);
+            // It has seen everything before anything happens, as in a cluster where it has been running.
+            match stages[..first].last() {
+                Some(last) => run_to(&last.end, &world, &faults, &mut operator).await,
+                None => tokio::time::sleep(Duration::from_secs(5)).await,
+            }
+            faults.plan(plan.clone());
+            for (act, stage) in self.acts.iter().zip(stages).skip(first) {
+                act(&world);
+                run_to(&stage.end, &world, &faults, &mut operator).await;
+                truth::check(&world);
+            }
+            let expected = &stages.last().expect("a scenario has an act").end;
+            let mut problems = [self.harm(&world), end::differences(expected, &end::of(&world))].concat();
+            problems.truncate(12);
+            match problems.is_empty() {
+                true => Ok(faults.are_over()),
+                false => Err(problems.join("\n    ")),
+            }
+        })
+    }
+
+    /// What happened on the way, and never may.
+    fn harm(&self, world: &World) -> Vec<String> {
+        let brokers = world.brokers();
+        let lost = brokers.lost.iter().filter(|_| !self.loses).map(|what| format!("lost: {what}"));
+        let untrusted = brokers.untrusted.iter().filter(|_| !self.robs);
+        lost.chain(untrusted.map(|call| format!("a call failed for a certificate: {call}"))).collect()
     }
 }
 
-/// What a run led to.
-pub(crate) struct Outcome {
-    pub(crate) end: End,
-    pub(crate) lost: Vec<String>,
-    pub(crate) untrusted: Vec<String>,
-    pub(crate) world: World,
+/// How an act went without faults.
+pub(crate) struct Stage {
+    before: Snapshot,
+    /// What could have gone wrong.
+    pub(crate) plans: Vec<Plan>,
+    /// Where the cluster came to rest.
+    end: End,
 }
 
 /// Runs in a runtime of its own whose clock jumps to the next timer whenever nothing else is to be done.

@@ -7,18 +7,24 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use crate::end::End;
-use crate::faults::{Faults, Plan};
-use crate::scenario::Scenario;
+use crate::faults::Plan;
+use crate::scenario::{Scenario, Stage};
 use crate::scenarios;
-use crate::world::Snapshot;
 
 /// A scenario with what a faultless run of it gave.
 struct Recorded {
     scenario: Scenario,
-    before: Snapshot,
-    end: End,
-    plans: Vec<Plan>,
+    stages: Vec<Stage>,
+}
+
+impl Recorded {
+    /// Every fault, with the number of its act.
+    fn plans(&self) -> impl Iterator<Item = (usize, &Plan)> {
+        self.stages
+            .iter()
+            .enumerate()
+            .flat_map(|(act, stage)| stage.plans.iter().map(move |plan| (act, plan)))
+    }
 }
 
 /// One variant in so many is tried unless `CMQ_SWEEP` is `all`: fewer than there are faults, so that every write has its turn, and
@@ -29,20 +35,20 @@ const SAMPLE: usize = 6;
 fn every_scenario_survives_every_fault_at_every_write() {
     crate::log();
     let (recorded, mut findings) = sort(on_all_cores(&chosen(), record));
-    let variants: Vec<(&Recorded, &Plan)> = recorded
+    let variants: Vec<(&Recorded, usize, &Plan)> = recorded
         .iter()
-        .flat_map(|recorded| recorded.plans.iter().map(move |plan| (recorded, plan)))
-        .filter(|(_, plan)| is_chosen(&plan.to_string(), "CMQ_FAULT"))
+        .flat_map(|recorded| recorded.plans().map(move |(act, plan)| (recorded, act, plan)))
+        .filter(|(_, _, plan)| is_chosen(&plan.to_string(), "CMQ_FAULT"))
         .step_by(if std::env::var("CMQ_SWEEP").is_ok_and(|part| part == "all") { 1 } else { SAMPLE })
         .collect();
-    let results = on_all_cores(&variants, |(recorded, plan)| {
-        without_panic(|| recorded.scenario.survives(recorded.before.clone(), &recorded.end, plan))
-            .map_err(|problem| format!("{}: {plan}\n    {problem}", recorded.scenario.name))
+    let results = on_all_cores(&variants, |(recorded, act, plan)| {
+        without_panic(|| recorded.scenario.survives(&recorded.stages, *act, plan))
+            .map_err(|problem| format!("{}, act {act}: {plan}\n    {problem}", recorded.scenario.name))
     });
     let (happened, more) = sort(results);
     findings.extend(more);
     for recorded in &recorded {
-        println!("{}: {} variants", recorded.scenario.name, recorded.plans.len());
+        println!("{}: {} variants", recorded.scenario.name, recorded.plans().count());
     }
     let missed = happened.iter().filter(|happened| !**happened).count();
     println!("{} scenarios, {} variants, {missed} of them without the write", recorded.len(), variants.len());
@@ -59,17 +65,8 @@ fn is_chosen(name: &str, by: &str) -> bool {
     std::env::var(by).map_or(true, |text| name.contains(&text))
 }
 
-/// Runs a scenario without faults, and sees that it led to what it should.
 fn record(scenario: &Scenario) -> Result<Recorded, String> {
-    let recorded = without_panic(|| {
-        let before = scenario.prepare();
-        let faults = Faults::default();
-        let outcome = scenario.run(before.clone(), &faults);
-        (scenario.holds)(&outcome.world);
-        assert!(scenario.loses || outcome.lost.is_empty(), "lost {:?}", outcome.lost);
-        assert_eq!(outcome.untrusted, [""; 0], "calls failed for a certificate");
-        Ok(Recorded { scenario: *scenario, before, end: outcome.end, plans: faults.plans() })
-    });
+    let recorded = without_panic(|| Ok(Recorded { scenario: *scenario, stages: scenario.record() }));
     recorded.map_err(|problem| format!("{}, without a fault: {problem}", scenario.name))
 }
 

@@ -46,12 +46,6 @@ pub(crate) enum Patch {
     Json,
 }
 
-impl Verb {
-    pub(crate) fn writes(self) -> bool {
-        !matches!(self, Verb::Get | Verb::List | Verb::Watch)
-    }
-}
-
 impl Call {
     /// Reads a request; nothing of the store is looked at.
     pub(crate) fn parse(request: Request<Bytes>, absent: &[&str]) -> Result<Self, Refusal> {

@@ -87,9 +87,9 @@ impl Store {
         self
     }
 
-    /// Fixes the present time for a later [`resumed`](Self::resumed).
+    /// The objects and the present time, for a later [`resumed`](Self::resumed).
     pub(crate) fn snapshot(&self) -> Self {
-        Self { epoch: self.now(), ..self.clone() }
+        Self { objects: self.objects.clone(), log: VecDeque::new(), epoch: self.now(), ..*self }
     }
 
     pub(crate) fn now(&self) -> Timestamp {
