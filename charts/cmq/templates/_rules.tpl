@@ -70,3 +70,20 @@
   resourceNames: [brokers.cmq.dev, queues.cmq.dev]
   verbs: [get]
 {{- end -}}
+
+{{/* What users need to see their Brokers and Queues. */}}
+{{- define "cmq.rules.view" -}}
+- apiGroups: [cmq.dev]
+  resources: [brokers, queues]
+  verbs: [get, list, watch]
+{{- end -}}
+
+{{/* What they need beside that to change them. */}}
+{{- define "cmq.rules.edit" -}}
+- apiGroups: [cmq.dev]
+  resources: [brokers, queues]
+  verbs: [create, update, patch, delete, deletecollection]
+- apiGroups: [cmq.dev]
+  resources: [brokers/scale, queues/scale]
+  verbs: [get, update, patch]
+{{- end -}}

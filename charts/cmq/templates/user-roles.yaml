@@ -11,9 +11,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     servicebinding.io/controller: "true"
 rules:
-  - apiGroups: [cmq.dev]
-    resources: [brokers, queues]
-    verbs: [get, list, watch]
+  {{- include "cmq.rules.view" . | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -24,10 +22,24 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
-  - apiGroups: [cmq.dev]
-    resources: [brokers, queues]
-    verbs: [create, update, patch, delete, deletecollection]
-  - apiGroups: [cmq.dev]
-    resources: [brokers/scale, queues/scale]
-    verbs: [get, update, patch]
+  {{- include "cmq.rules.edit" . | nindent 2 }}
+{{- end }}
+{{- if .Values.rbac.create }}
+{{- /* Roles cannot be a part of those of the cluster: the owner of a namespace binds them. */}}
+{{- range $namespace := .Values.watchNamespaces }}
+{{- range list "view" "edit" }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ include "cmq.fullname" $ }}-{{ . }}
+  namespace: {{ $namespace }}
+  labels: {{- include "cmq.labels" $ | nindent 4 }}
+rules:
+  {{- include "cmq.rules.view" $ | nindent 2 }}
+  {{- if eq . "edit" }}
+  {{- include "cmq.rules.edit" $ | nindent 2 }}
+  {{- end }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -260,6 +260,50 @@ spec:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
+  name: cmq-edit
+  namespace: billing
+  labels:
+    app.kubernetes.io/name: cmq-operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cmq
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: cmq-0.1.0
+rules:
+- apiGroups:
+  - cmq.dev
+  resources:
+  - brokers
+  - queues
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - cmq.dev
+  resources:
+  - brokers
+  - queues
+  verbs:
+  - create
+  - update
+  - patch
+  - delete
+  - deletecollection
+- apiGroups:
+  - cmq.dev
+  resources:
+  - brokers/scale
+  - queues/scale
+  verbs:
+  - get
+  - update
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
   name: cmq-operator
   namespace: billing
   labels:
@@ -427,6 +471,30 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
+  name: cmq-view
+  namespace: billing
+  labels:
+    app.kubernetes.io/name: cmq-operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cmq
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: cmq-0.1.0
+rules:
+- apiGroups:
+  - cmq.dev
+  resources:
+  - brokers
+  - queues
+  verbs:
+  - get
+  - list
+  - watch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
   name: cmq-operator-lease
   namespace: cmq-system
   labels:
@@ -453,6 +521,50 @@ rules:
   - leases
   verbs:
   - create
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: cmq-edit
+  namespace: shop
+  labels:
+    app.kubernetes.io/name: cmq-operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cmq
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: cmq-0.1.0
+rules:
+- apiGroups:
+  - cmq.dev
+  resources:
+  - brokers
+  - queues
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - cmq.dev
+  resources:
+  - brokers
+  - queues
+  verbs:
+  - create
+  - update
+  - patch
+  - delete
+  - deletecollection
+- apiGroups:
+  - cmq.dev
+  resources:
+  - brokers/scale
+  - queues/scale
+  verbs:
+  - get
+  - update
+  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -620,6 +732,30 @@ rules:
   - shop
   verbs:
   - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: cmq-view
+  namespace: shop
+  labels:
+    app.kubernetes.io/name: cmq-operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cmq
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: cmq-0.1.0
+rules:
+- apiGroups:
+  - cmq.dev
+  resources:
+  - brokers
+  - queues
+  verbs:
+  - get
+  - list
+  - watch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
