@@ -39,9 +39,10 @@ impl Fault {
     ];
 }
 
-/// One fault at one write: the n-th of its name that changes anything, counted from 0.
+/// One fault at one write: the n-th of its name that changes anything in an act, counted from 0.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Plan {
+    pub(crate) act: usize,
     pub(crate) write: Write,
     pub(crate) nth: usize,
     pub(crate) fault: Fault,
@@ -49,11 +50,11 @@ pub(crate) struct Plan {
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} at {} #{}", self.fault, self.write, self.nth)
+        write!(f, "{:?} at {} #{} of act {}", self.fault, self.write, self.nth, self.act)
     }
 }
 
-/// Notes writes, and lets the planned one go wrong; shared by all operators of a cluster.
+/// Notes writes, and lets the planned ones go wrong; shared by all operators of a cluster.
 #[derive(Clone, Default)]
 pub(crate) struct Faults {
     state: Arc<Mutex<State>>,
@@ -64,14 +65,14 @@ pub(crate) struct Faults {
 #[derive(Default)]
 struct State {
     writes: Vec<Write>,
-    /// The fault that is still to come.
-    plan: Option<Plan>,
+    /// The faults that are still to come.
+    plans: Vec<Plan>,
 }
 
 impl Faults {
-    /// Forgets the writes so far, and lets one of those to come go wrong.
-    pub(crate) fn plan(&self, plan: Plan) {
-        *self.state() = State { writes: Vec::new(), plan: Some(plan) };
+    /// Forgets the writes so far, and lets some of those to come go wrong.
+    pub(crate) fn plan(&self, plans: Vec<Plan>) {
+        *self.state() = State { writes: Vec::new(), plans };
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -80,9 +81,10 @@ impl Faults {
 
     /// What goes wrong with a write that is about to be made. Nothing does with one that changes nothing.
     pub(crate) fn at(&self, write: &str, changes: impl FnOnce() -> bool) -> Option<Fault> {
-        let State { writes, plan } = &mut *self.state();
+        let State { writes, plans } = &mut *self.state();
         let nth = || writes.iter().filter(|made| *made == write).count();
-        plan.take_if(|plan| plan.write == write && plan.nth == nth() && changes()).map(|plan| plan.fault)
+        let due = plans.iter().position(|plan| plan.write == write && plan.nth == nth())?;
+        changes().then(|| plans.remove(due).fault)
     }
 
     /// Notes a write that changed something.
@@ -90,9 +92,9 @@ impl Faults {
         self.state().writes.push(write);
     }
 
-    /// Whether no fault is still to come.
-    pub(crate) fn are_over(&self) -> bool {
-        self.state().plan.is_none()
+    /// The faults that have not come about.
+    pub(crate) fn left(&self) -> Vec<Plan> {
+        self.state().plans.clone()
     }
 
     /// Every write since the last time that changed anything, in order.
@@ -101,11 +103,11 @@ impl Faults {
     }
 }
 
-/// Every fault at each of these writes.
-pub(crate) fn plans(mut writes: Vec<Write>) -> Vec<Plan> {
-    writes.sort();
-    let numbered = writes.chunk_by(PartialEq::eq).flat_map(|same| same.iter().enumerate());
-    numbered
-        .flat_map(|(nth, write)| Fault::ALL.map(|fault| Plan { write: write.clone(), nth, fault }))
-        .collect()
+/// Every fault at each write of an act.
+pub(crate) fn plans(act: usize, writes: &[Write]) -> Vec<Plan> {
+    let faults = |(at, write): (usize, &Write)| {
+        let nth = writes[..at].iter().filter(|before| *before == write).count();
+        Fault::ALL.map(|fault| Plan { act, write: write.clone(), nth, fault })
+    };
+    writes.iter().enumerate().flat_map(faults).collect()
 }

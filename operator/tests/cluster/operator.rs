@@ -100,7 +100,7 @@ pub(crate) async fn run_to_rest(world: &World, faults: &Faults, operator: &mut O
 
 /// The same, but the wait is short in a state that is known to be one of rest.
 pub(crate) async fn run_to(known: &End, world: &World, faults: &Faults, operator: &mut Operator) {
-    run_until(world, faults, operator, || faults.are_over() && end::of(world) == *known).await;
+    run_until(world, faults, operator, || faults.left().is_empty() && end::of(world) == *known).await;
 }
 
 async fn run_until(world: &World, faults: &Faults, operator: &mut Operator, is_known: impl Fn() -> bool) {
@@ -176,7 +176,7 @@ impl Life {
         match fault {
             Fault::StopBefore => self.end().await,
             Fault::StopAfter => {
-                drop(server.answer(request));
+                drop(self.noted(write, || server.answer(request)));
                 self.end().await
             }
             Fault::Conflict => {
@@ -184,7 +184,7 @@ impl Life {
             }
             Fault::LostCall => Err(lost()),
             Fault::LostAnswer => {
-                drop(server.answer(request));
+                drop(self.noted(write, || server.answer(request)));
                 Err(lost())
             }
             Fault::Forbidden => Ok(refused(&Refusal::forbidden("cannot do that: a fault of the test"))),
@@ -222,12 +222,12 @@ impl Life {
             None => self.noted(write, || call(&self.world)),
             Some(Fault::StopBefore) => self.end().await,
             Some(Fault::StopAfter) => {
-                drop(call(&self.world));
+                drop(self.noted(write, || call(&self.world)));
                 self.end().await
             }
             Some(Fault::LostCall) => Err(lost()),
             Some(Fault::LostAnswer) => {
-                drop(call(&self.world));
+                drop(self.noted(write, || call(&self.world)));
                 Err(lost())
             }
             Some(Fault::Conflict) => Err(refused(503, "busy")),

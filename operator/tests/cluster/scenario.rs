@@ -67,11 +67,8 @@ impl Scenario {
                 act(&world);
                 run_to_rest(&world, &faults, &mut operator).await;
                 truth::check(&world);
-                stages.push(Stage {
-                    before,
-                    plans: faults::plans(faults.take_writes()),
-                    end: end::of(&world),
-                });
+                let plans = faults::plans(stages.len(), &faults.take_writes());
+                stages.push(Stage { before, plans, end: end::of(&world) });
             }
             (self.holds)(&world);
             assert_eq!(self.harm(&world), [""; 0]);
@@ -79,13 +76,14 @@ impl Scenario {
         })
     }
 
-    /// Runs from the act `first` on, with a fault at one of its writes. Says whether the write was made: two that are made at once may
+    /// Runs with faults, from the act of the first one on. Answers those whose writes were not made: two that are made at once may
     /// become one.
     ///
     /// # Errors
     ///
     /// What is wrong with the end.
-    pub(crate) fn survives(&self, stages: &[Stage], first: usize, plan: &Plan) -> Result<bool, String> {
+    pub(crate) fn survives(&self, stages: &[Stage], plans: &[Plan]) -> Result<Vec<Plan>, String> {
+        let first = plans[0].act;
         simulated(async {
             let (world, faults) =
                 (World::start(stages[first].before.clone(), self.absent), Faults::default());
@@ -95,17 +93,19 @@ impl Scenario {
                 Some(last) => run_to(&last.end, &world, &faults, &mut operator).await,
                 None => tokio::time::sleep(Duration::from_secs(5)).await,
             }
-            faults.plan(plan.clone());
-            for (act, stage) in self.acts.iter().zip(stages).skip(first) {
+            let mut missed = Vec::new();
+            for (number, (act, stage)) in self.acts.iter().zip(stages).enumerate().skip(first) {
+                faults.plan(plans.iter().filter(|plan| plan.act == number).cloned().collect());
                 act(&world);
                 run_to(&stage.end, &world, &faults, &mut operator).await;
                 truth::check(&world);
+                missed.extend(faults.left());
             }
             let expected = &stages.last().expect("a scenario has an act").end;
             let mut problems = [self.harm(&world), end::differences(expected, &end::of(&world))].concat();
             problems.truncate(12);
             match problems.is_empty() {
-                true => Ok(faults.are_over()),
+                true => Ok(missed),
                 false => Err(problems.join("\n    ")),
             }
         })

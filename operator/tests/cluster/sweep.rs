@@ -1,4 +1,4 @@
-//! The fault sweep: every scenario again and again, each time with one fault at one of the writes that a faultless run made. The
+//! The fault sweep: every scenario again and again, each time with faults at some of the writes that a faultless run made. The
 //! end must be that of the faultless run, and nothing that holds messages may be deleted.
 
 use std::any::Any;
@@ -18,42 +18,56 @@ struct Recorded {
 }
 
 impl Recorded {
-    /// Every fault, with the number of its act.
-    fn plans(&self) -> impl Iterator<Item = (usize, &Plan)> {
-        self.stages
-            .iter()
-            .enumerate()
-            .flat_map(|(act, stage)| stage.plans.iter().map(move |plan| (act, plan)))
+    /// The faults of each run: every fault alone if `CMQ_SWEEP` is `all`, and else a sample in a few runs.
+    fn runs(&self) -> Vec<Vec<Plan>> {
+        let plans = self.stages.iter().flat_map(|stage| &stage.plans);
+        let plans = plans.filter(|plan| is_chosen(&plan.to_string(), "CMQ_FAULT"));
+        if std::env::var("CMQ_SWEEP").is_ok_and(|part| part == "all") {
+            return plans.map(|plan| vec![plan.clone()]).collect();
+        }
+        let sample: Vec<&Plan> = plans.skip(self.scenario.name.len() % SAMPLE).step_by(SAMPLE).collect();
+        let run = |first: usize| sample[first..].iter().step_by(RUNS).copied().cloned().collect();
+        (0..RUNS.min(sample.len())).map(run).collect()
+    }
+
+    /// Runs with faults, and says how many did not come about. One that the others kept from it is tried alone.
+    fn run(&self, plans: &[Plan]) -> Result<usize, String> {
+        let missed = without_panic(|| self.scenario.survives(&self.stages, plans)).map_err(|problem| {
+            let plans: Vec<String> = plans.iter().map(Plan::to_string).collect();
+            format!("{}: {}\n    {problem}", self.scenario.name, plans.join(", "))
+        })?;
+        match plans {
+            [_] => Ok(missed.len()),
+            _ => missed.chunks(1).map(|alone| self.run(alone)).sum(),
+        }
     }
 }
 
-/// One variant in so many is tried unless `CMQ_SWEEP` is `all`: fewer than there are faults, so that every write has its turn, and
-/// no divisor of their number, so that the faults change.
+/// The sample has one fault in so many: fewer than there are kinds, so that every write has its turn, and no divisor of their number,
+/// so that the kinds change. The name of a scenario decides which one is first.
 const SAMPLE: usize = 6;
+/// Runs of a scenario that share the sample: not one, because a write may be in it twice.
+const RUNS: usize = 2;
 
 #[test]
 fn every_scenario_survives_every_fault_at_every_write() {
     crate::log();
     let (recorded, mut findings) = sort(on_all_cores(&chosen(), record));
-    let variants: Vec<(&Recorded, usize, &Plan)> = recorded
+    let runs: Vec<(&Recorded, Vec<Plan>)> = recorded
         .iter()
-        .flat_map(|recorded| recorded.plans().map(move |(act, plan)| (recorded, act, plan)))
-        .filter(|(_, _, plan)| is_chosen(&plan.to_string(), "CMQ_FAULT"))
-        .step_by(if std::env::var("CMQ_SWEEP").is_ok_and(|part| part == "all") { 1 } else { SAMPLE })
+        .flat_map(|recorded| recorded.runs().into_iter().map(move |plans| (recorded, plans)))
         .collect();
-    let results = on_all_cores(&variants, |(recorded, act, plan)| {
-        without_panic(|| recorded.scenario.survives(&recorded.stages, *act, plan))
-            .map_err(|problem| format!("{}, act {act}: {plan}\n    {problem}", recorded.scenario.name))
-    });
-    let (happened, more) = sort(results);
+    let (missed, more) = sort(on_all_cores(&runs, |(recorded, plans)| recorded.run(plans)));
     findings.extend(more);
-    for recorded in &recorded {
-        println!("{}: {} variants", recorded.scenario.name, recorded.plans().count());
-    }
-    let missed = happened.iter().filter(|happened| !**happened).count();
-    println!("{} scenarios, {} variants, {missed} of them without the write", recorded.len(), variants.len());
-    assert!(missed * 50 <= variants.len(), "too many faults did not come about");
+    let faults: usize = runs.iter().map(|(_, plans)| plans.len()).sum();
+    let missed: usize = missed.iter().sum();
+    println!(
+        "{} scenarios, {} runs, {faults} faults, {missed} of them without the write",
+        recorded.len(),
+        runs.len()
+    );
     assert!(findings.is_empty(), "{} findings:\n{}", findings.len(), findings.join("\n"));
+    assert!(missed * 50 <= faults, "too many faults did not come about");
 }
 
 /// The scenarios whose names contain what `CMQ_SCENARIO` says; all without it.
