@@ -105,11 +105,11 @@ impl Server {
                 let store = self.read();
                 let found = store.get(call.kind, &call.namespace, &call.name);
                 let object = found.ok_or_else(|| Refusal::not_found(call.kind, &call.name))?;
-                Ok(whole(200, Bytes::from(view::object(object, call.metadata_only).to_string())))
+                Ok(whole(200, Bytes::from(view::object(object, call.metadata_only))))
             }
             Verb::List => {
                 let list = view::list(&self.read(), &call)?;
-                Ok(whole(200, Bytes::from(list.to_string())))
+                Ok(whole(200, Bytes::from(list)))
             }
             Verb::Evict => {
                 self.write(|store| patch::execute(store, call))?;
@@ -119,10 +119,7 @@ impl Server {
                 let existed = call.verb != Verb::Create;
                 let metadata_only = call.metadata_only;
                 let object = self.write(|store| patch::execute(store, call))?;
-                Ok(whole(
-                    if existed { 200 } else { 201 },
-                    Bytes::from(view::object(&object, metadata_only).to_string()),
-                ))
+                Ok(whole(if existed { 200 } else { 201 }, Bytes::from(view::object(&object, metadata_only))))
             }
         }
     }

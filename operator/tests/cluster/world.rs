@@ -191,6 +191,13 @@ fn change(store: &mut Store, object: &Value, status: bool, change: impl FnOnce(&
     result.expect("a controller of the cluster writes what is right");
 }
 
+/// Writes the status of an object, which mostly has it already.
+fn report(store: &mut Store, object: &Value, status: Value) {
+    if object["status"] != status {
+        change(store, object, true, |object| object["status"] = status);
+    }
+}
+
 fn ends(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
 }

@@ -90,6 +90,8 @@ fn ours(kind: definition::Kind, old: Option<&Value>, new: &Value) -> Option<Stri
         return Some(format!("{path}: Invalid value: \"null\": {path} in body must not be null"));
     }
     let mut problems = kind.check(new.clone()).err().unwrap_or_default();
+    // No rule is against a spec that stays.
+    let old = old.filter(|old| old["spec"] != new["spec"]);
     problems.extend(old.iter().flat_map(|old| kind.check_change(old, new)));
     said(problems.iter().map(ToString::to_string))
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use json_patch::PatchOperation;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::apply::Applier;
@@ -46,7 +45,7 @@ pub(super) fn execute(store: &mut Store, call: Call) -> Result<Arc<Value>, Refus
             })
         }
         Verb::Patch(Patch::Json) => {
-            let patch: json_patch::Patch = read(&call)?;
+            let patch: json_patch::Patch = serde_json::from_slice(&call.body).map_err(unreadable)?;
             store.change(kind, &call.namespace, &call.name, manager, status, |object| {
                 let patched = patch.0.iter().try_for_each(|operation| operate(object, operation));
                 patched.map_err(|error| Refusal::invalid(kind, &call.name, error.to_string()))
@@ -84,9 +83,13 @@ fn operate(object: &mut Value, operation: &PatchOperation) -> Result<(), json_pa
     }
 }
 
-fn read<T: DeserializeOwned>(call: &Call) -> Result<T, Refusal> {
-    serde_json::from_slice(&call.body)
-        .map_err(|error| Refusal::bad_request(format!("cannot read the body: {error}")))
+/// By `parse`, whose code is in serde_json, and so is optimized.
+fn read(call: &Call) -> Result<Value, Refusal> {
+    String::from_utf8_lossy(&call.body).parse().map_err(unreadable)
+}
+
+fn unreadable(error: serde_json::Error) -> Refusal {
+    Refusal::bad_request(format!("cannot read the body: {error}"))
 }
 
 /// The object of a body, which may not say anything else of itself than the path does.

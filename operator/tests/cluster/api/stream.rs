@@ -90,7 +90,7 @@ impl Watch {
         let store: &Store = &server.read();
         let Some(changes) = store.since(self.seen) else {
             self.over = true;
-            return event("ERROR", &Refusal::expired().status());
+            return event("ERROR", &Refusal::expired().status().to_string());
         };
         let mut text = String::new();
         for (revision, change) in changes {
@@ -114,17 +114,17 @@ impl Watch {
             (Some(_), Some(after)) => ("MODIFIED", after),
             (Some(before), None) => ("DELETED", before),
         };
-        let mut object = view::object(object, call.metadata_only);
+        let mut object = Value::clone(object);
         object["metadata"]["resourceVersion"] = json!(revision.to_string());
-        event(kind, &object)
+        event(kind, &view::object(&object, call.metadata_only))
     }
 }
 
-fn event(kind: &str, object: &Value) -> String {
-    format!("{}\n", json!({ "type": kind, "object": object }))
+fn event(kind: &str, object: &str) -> String {
+    format!(r#"{{"type":"{kind}","object":{object}}}"#) + "\n"
 }
 
-fn bookmark(call: &Call, revision: u64, annotations: Value) -> Value {
+fn bookmark(call: &Call, revision: u64, annotations: Value) -> String {
     let metadata = json!({ "resourceVersion": revision.to_string(), "annotations": annotations });
     let object =
         json!({ "apiVersion": call.kind.api_version(), "kind": call.kind.name, "metadata": metadata });

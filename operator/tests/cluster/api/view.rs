@@ -1,4 +1,4 @@
-//! What readers get to see: objects, their metadata alone, lists in pages.
+//! What readers get to see: objects, their metadata alone, lists in pages. As text, because copies of objects are slow.
 
 use serde_json::{Value, json};
 
@@ -7,18 +7,17 @@ use super::route::Call;
 use super::store::{Store, place};
 
 /// An object, or what the real server makes of it for who asks only for metadata.
-pub(super) fn object(object: &Value, metadata_only: bool) -> Value {
+pub(super) fn object(object: &Value, metadata_only: bool) -> String {
     if !metadata_only {
-        return object.clone();
+        return object.to_string();
     }
-    json!({
-        "apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata", "metadata": object["metadata"],
-    })
+    let metadata = &object["metadata"];
+    format!(r#"{{"apiVersion":"meta.k8s.io/v1","kind":"PartialObjectMetadata","metadata":{metadata}}}"#)
 }
 
 /// A list, or a page of it. A page after the first may show newer objects than the first did; its revision stays that of the
 /// first, so that a watch from there makes up for it.
-pub(super) fn list(store: &Store, call: &Call) -> Result<Value, Refusal> {
+pub(super) fn list(store: &Store, call: &Call) -> Result<String, Refusal> {
     let limit = call.parameter("limit").parse().ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
     let (revision, after) = match call.parameter("continue").split_once(':') {
         Some((revision, after)) => (revision.parse().map_err(|_| Refusal::bad_request("continue"))?, after),
@@ -47,6 +46,7 @@ pub(super) fn list(store: &Store, call: &Call) -> Result<Value, Refusal> {
         true => ("meta.k8s.io/v1".into(), "PartialObjectMetadataList".into()),
         false => (call.kind.api_version(), format!("{}List", call.kind.name)),
     };
-    let items: Vec<Value> = found.into_iter().map(|found| object(found, call.metadata_only)).collect();
-    Ok(json!({ "apiVersion": version, "kind": kind, "metadata": metadata, "items": items }))
+    let items: Vec<String> = found.into_iter().map(|found| object(found, call.metadata_only)).collect();
+    let items = items.join(",");
+    Ok(format!(r#"{{"apiVersion":"{version}","kind":"{kind}","metadata":{metadata},"items":[{items}]}}"#))
 }

@@ -8,7 +8,7 @@ use crate::api::store::{Store, place};
 use crate::broker::{Brokers, Launch};
 
 use super::claims::{claim_of, mounted};
-use super::{Timers, all, change, ends, uid};
+use super::{Timers, all, ends, report, uid};
 
 /// Seconds until a changed Secret has reached the files in a pod, and the process has read them.
 const SECRET_SECONDS: i64 = 5;
@@ -34,8 +34,7 @@ pub(super) fn step(store: &mut Store, brokers: &mut Brokers, timers: &mut Timers
         if matches!(state, State::Running | State::Serving) {
             reload(store, brokers, timers, &pod);
         }
-        let status = status(&pod, &state);
-        change(store, &pod, true, |pod| pod["status"] = status);
+        report(store, &pod, status(&pod, &state));
     }
 }
 

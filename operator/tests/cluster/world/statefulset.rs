@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use crate::api::kinds::named;
 use crate::api::store::{Deletion, Store, owners, place};
 
-use super::{all, change, ends, uid};
+use super::{all, change, ends, report, uid};
 
 pub(super) fn step(store: &mut Store) {
     for set in all(store, "StatefulSet").into_iter().filter(|set| !ends(set)) {
@@ -219,7 +219,7 @@ impl<'a> Set<'a> {
             "currentReplicas": count(&|pod| revision_of(pod) == current && !ends(pod)),
             "currentRevision": current, "updateRevision": update, "collisionCount": 0,
         });
-        change(store, self.object, true, |set| set["status"] = status);
+        report(store, self.object, status);
     }
 }
 
