@@ -60,6 +60,21 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     })
     .after(THREE),
     Scenario::new(
+        "scale to five and back",
+        &[
+            |world| scale(world, 5),
+            |world| {
+                orders_have_pods(world, 5);
+                scale(world, 3);
+            },
+        ],
+        |world| {
+            orders_have_pods(world, 3);
+            assert!((0..3).all(|pod| same_pod(world, &format!("orders-cmq-{pod}"))));
+        },
+    )
+    .after(THREE),
+    Scenario::new(
         "scale down, and up again meanwhile",
         &[|world| {
             set(world, "Broker", "bus", "/spec/replicas", json!(1));

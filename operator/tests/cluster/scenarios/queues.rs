@@ -1,9 +1,25 @@
 //! Queues come, change, and find each other.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{broker, condition, get, messages, orders, queue, ready, remember_pods, same_pod, set, shared};
+use super::{
+    SHOP, annotate, broker, condition, delete, get, messages, orders, queue, ready, remember_pods, same_pod,
+    set, shared,
+};
+use crate::api::kinds::named;
 use crate::scenario::Scenario;
+use crate::world::World;
+
+/// The status of the Queue `invoices` of another team.
+fn theirs(world: &World) -> Value {
+    world.server.read().get(named("Queue"), "default", "invoices").unwrap()["status"].clone()
+}
+
+/// Sees that the other team is refused, and learns nothing of the messages.
+fn they_are_refused(world: &World, reason: &str) {
+    let status = theirs(world);
+    assert_eq!((&status["conditions"][0]["reason"], &status["backlog"]), (&json!(reason), &Value::Null));
+}
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new("create with own pods", &[orders], |world| {
@@ -59,7 +75,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         &[
             |world| queue(world, "found", json!({ "brokerRef": { "name": "bus" } })),
             |world| {
-                super::annotate(world, "Queue", "found", "cmq.dev/adopt", json!("true"));
+                annotate(world, "Queue", "found", "cmq.dev/adopt", json!("true"));
             },
         ],
         |world| {
@@ -93,4 +109,37 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[shared]),
+    Scenario::new(
+        "another team wants a queue that was kept",
+        &[
+            |world| {
+                let annotations = json!({ "cmq.dev/adopt": "true" });
+                let queue = json!({
+                    "apiVersion": "cmq.dev/v1alpha1", "kind": "Queue",
+                    "metadata": { "name": "invoices", "namespace": "default", "annotations": annotations },
+                    "spec": { "brokerRef": { "name": "bus", "namespace": SHOP } },
+                });
+                world.server.write(|store| crate::api::created(store, queue));
+            },
+            |world| {
+                they_are_refused(world, "OtherQueueDeclares");
+                delete(world, "Queue", "invoices");
+            },
+            |world| {
+                they_are_refused(world, "AdoptionNotAllowed");
+                annotate(world, "Broker", "bus", "cmq.dev/may-adopt", json!("default/invoices"));
+            },
+        ],
+        |world| {
+            assert_eq!(theirs(world)["conditions"][0]["reason"], "Declared");
+            assert_eq!(messages(world, "invoices"), Some(7));
+        },
+    )
+    .after(&[
+        |world| {
+            broker(world, "bus", json!({ "allowedNamespaces": { "names": ["default"] } }));
+            queue(world, "invoices", json!({ "brokerRef": { "name": "bus" }, "deletionPolicy": "Retain" }));
+        },
+        |world| world.brokers().put_messages("invoices", 7),
+    ]),
 ];
