@@ -74,18 +74,47 @@ fn broker(world: &World, object: &Value) -> Vec<String> {
         let api_queues = if spec.api_queues == ApiQueues::Deny { "deny" } else { "allow" };
         compare(format!("API queues of {pod_name}"), api_queues.into(), setting("CMQ_API_QUEUES"));
         compare(format!("shards of {pod_name}"), spec.shards.to_string().into(), setting("CMQ_SHARDS"));
+        let memory = spec.memory.as_deref().map(|memory| bytes(&memory.into()).to_string());
+        compare(format!("memory budget of {pod_name}"), memory.into(), setting("CMQ_MEMORY"));
         let signed = !setting("CMQ_ACCESS_KEYS").is_null();
         compare(format!("signed calls of {pod_name}"), spec.access.is_some().into(), signed.into());
         let encrypted = !setting("CMQ_CLIENT_TLS").is_null();
         compare(format!("TLS of {pod_name}"), spec.tls.client.is_some().into(), encrypted.into());
         let claim = get("PersistentVolumeClaim", &format!("data-{pod_name}"));
-        let (wanted, found) =
-            (Value::from(spec.storage.size.as_str()), &claim["status"]["capacity"]["storage"]);
-        compare(format!("whether the volume of {pod_name} is large enough"), true.into(), {
-            (bytes(found) >= bytes(&wanted)).into()
-        });
+        let size = bytes(&spec.storage.size.as_str().into());
+        compare(
+            format!("bytes of {pod_name}"),
+            size.into(),
+            bytes(&claim["status"]["capacity"]["storage"]).into(),
+        );
+        if let Some(class) = spec.storage.storage_class_name.as_deref() {
+            compare(
+                format!("storage class of {pod_name}"),
+                class.into(),
+                claim["spec"]["storageClassName"].clone(),
+            );
+        }
+    }
+    let child = |kind: &str| get(kind, &format!("{name}-cmq"));
+    for (what, wanted, found) in network(&object["spec"], &child("Service"), &child("NetworkPolicy")) {
+        compare(what.into(), wanted, found);
     }
     lies
+}
+
+/// Who reaches the pods: what is compared, what the spec wants, and what there is.
+fn network(spec: &Value, service: &Value, policy: &Value) -> [(&'static str, Value, Value); 4] {
+    let entries = |map: &Value| Value::from(map.as_object().cloned().unwrap_or_default());
+    let kind = spec["service"]["type"].as_str().unwrap_or("ClusterIP");
+    let (asked, annotations) = (&spec["service"]["annotations"], &service["metadata"]["annotations"]);
+    let clients =
+        &policy["spec"]["ingress"][0]["from"][1]["namespaceSelector"]["matchExpressions"][0]["values"];
+    [
+        ("type of the Service", kind.into(), service["spec"]["type"].clone()),
+        ("annotations of the Service", entries(asked), entries(annotations)),
+        ("NetworkPolicy", spec["networkPolicy"].is_object().into(), policy.is_object().into()),
+        ("namespaces of clients", spec["networkPolicy"]["clients"]["names"].clone(), clients.clone()),
+    ]
 }
 
 fn queue(world: &World, object: &Value) -> Vec<String> {

@@ -40,7 +40,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "change the template",
         &[|world| {
-            set(world, "Queue", "orders", "/spec/broker/resources", json!({ "requests": { "cpu": "2" } }))
+            set(world, "Queue", "orders", "/spec/broker/resources", json!({ "requests": { "cpu": "2" } }));
+            set(world, "Queue", "orders", "/spec/broker/memory", json!("256Mi"));
+            set(world, "Queue", "orders", "/spec/broker/service/type", json!("NodePort"));
         }],
         |world| {
             ready(world, "Queue", &["orders"]);
