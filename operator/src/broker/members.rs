@@ -15,7 +15,7 @@ use super::advance::restart_pods;
 use super::model::Model;
 use super::observe::Observed;
 use super::refusal::Refusal;
-use super::volumes::ClaimView;
+use super::volumes::{ClaimView, REPLACING_PODS};
 use super::{Error, cluster};
 use crate::admin::{CallError, Member, MemberStatus, MembersAnswer, MembersRequest};
 use crate::context::Context;
@@ -122,8 +122,13 @@ impl<'a> Seen<'a> {
 
     /// As many pods as there are, or more. Any volume may have what the others lack.
     fn all_pods(&self) -> i32 {
+        self.pods_beside(self.pods_with_claims().max(self.pods))
+    }
+
+    /// Pods up to the last one whose claim stays.
+    fn pods_with_claims(&self) -> i32 {
         let kept = self.claims.iter().filter(|claim| !claim.ending);
-        self.pods_beside(kept.map(|claim| claim.ordinal + 1).max().unwrap_or(0).max(self.pods))
+        kept.map(|claim| claim.ordinal + 1).max().unwrap_or(0)
     }
 
     fn member(&self, ordinal: i32, volume: &str) -> Member {
@@ -143,7 +148,9 @@ pub(super) fn plan(seen: &Seen<'_>) -> Plan {
     }
     // Whoever names members hears from a majority of them.
     match seen.said.iter().find(|(_, said)| !said.members.is_empty()) {
-        Some((speaker, cluster)) => change(seen, *speaker, cluster),
+        Some((speaker, cluster)) => {
+            hold(seen, *speaker, cluster).unwrap_or_else(|| change(seen, *speaker, cluster))
+        }
         None => {
             // Nobody takes in more pods now, and they may be of an old revision, whose brokers run alone.
             let replicas = if seen.is_founded { 1 } else { seen.replicas };
@@ -217,6 +224,24 @@ fn wanted(seen: &Seen<'_>, cluster: &MembersAnswer) -> Wanted {
 fn needed(cluster: &MembersAnswer) -> i32 {
     let needed = cluster.members.iter().filter(|seat| seat.wanted || seat.votes > 0);
     needed.map(|seat| i32::from(seat.slot)).max().unwrap_or(0)
+}
+
+/// Keeps all members where the few that are to stay would lose the data with a claim that is being deleted.
+fn hold(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan> {
+    let ending = seen.claims.iter().find(|claim| claim.ending && claim.ordinal < seen.replicas)?;
+    let replicas = seen.pods_with_claims();
+    if seen.replicas >= replicas.min(REPLACING_PODS) {
+        return None;
+    }
+    let mut plan = change(&Seen { replicas, ..*seen }, speaker, cluster);
+    if plan.step == Step::Settled {
+        let message = format!(
+            "{} is being deleted, so no pod leaves: scale to 3 pods until it is replaced",
+            ending.name
+        );
+        plan.step = Step::Blocked(Refusal::waiting(Reason::VolumeDeleted, message));
+    }
+    Some(plan)
 }
 
 /// What to do about a cluster that works, as one of its members describes it.

@@ -147,7 +147,7 @@ pub(super) enum Growth {
 }
 
 /// Pods that it takes to replace a volume: the others give the data, and go on if one of them fails meanwhile.
-const REPLACING_PODS: i32 = 3;
+pub(super) const REPLACING_PODS: i32 = 3;
 
 /// What to do next. `template` is nothing without a StatefulSet; `grows` says whether the storage class of a claim can grow volumes, as
 /// far as that is known.

@@ -178,4 +178,20 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(THREE_SHARED),
+    Scenario::new(
+        "scale down to a pod whose claim is being deleted",
+        &[
+            |world| {
+                delete(world, "PersistentVolumeClaim", "data-bus-cmq-0");
+                set(world, "Broker", "bus", "/spec/replicas", json!(1));
+            },
+            |world| {
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "True VolumeDeleted");
+                assert_eq!(world.brokers().contents().len(), 3, "nobody left");
+                set(world, "Broker", "bus", "/spec/replicas", json!(3));
+            },
+        ],
+        |world| has_pods(world, "bus", 3),
+    )
+    .after(THREE_SHARED),
 ];
