@@ -26,17 +26,19 @@ pub struct RestoreArgs {
     /// Do nothing if the directory has data, instead of failing: for what runs before every start of a broker.
     #[arg(long)]
     pub if_empty: bool,
-    /// Do nothing on a machine of another name: for pods of one template, the first of which brings the data to the others.
-    #[arg(long, value_name = "HOST")]
+    /// Do nothing in a pod of another name: for pods of one template, the first of which brings the data to the others.
+    #[arg(long, value_name = "NAME", requires = "pod")]
     pub only_on: Option<String>,
+    /// Name of this pod, for --only-on.
+    #[arg(long, env = "CMQ_POD", value_name = "NAME")]
+    pub pod: Option<String>,
 }
 
 /// Restores, and says what. Fails when nothing was restored and something should have been.
 pub fn run(args: &RestoreArgs) -> ExitCode {
     let dir = args.data_dir.display();
-    let host = rustix::system::uname();
-    if args.only_on.as_ref().is_some_and(|wanted| wanted.as_bytes() != host.nodename().to_bytes()) {
-        println!("this is {}; nothing was restored", host.nodename().to_string_lossy());
+    if let Some(wanted) = args.only_on.as_ref().filter(|_| args.only_on != args.pod) {
+        println!("this is not {wanted}; nothing was restored");
         return ExitCode::SUCCESS;
     }
     match is_free(&args.data_dir) {

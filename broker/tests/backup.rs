@@ -186,6 +186,17 @@ async fn a_backup_that_is_not_whole_is_refused() {
     start(&new, &[]).await.stop().await.unwrap();
 }
 
+#[test]
+fn a_pod_goes_by_its_own_name_and_not_by_that_of_its_host() {
+    let place = tempfile::tempdir().unwrap();
+    let tries = |pod: &str| {
+        let arguments = ["restore", "--from=missing", "--data-dir", text(place.path()), "--only-on=first"];
+        let output = Command::new(BROKER).args(arguments).env("CMQ_POD", pod).output().unwrap();
+        String::from_utf8(output.stderr).unwrap().contains("open the backup")
+    };
+    assert!(tries("first") && !tries("second"));
+}
+
 #[tokio::test]
 async fn a_clock_that_is_turned_goes_on_where_it_stood() {
     let place = tempfile::tempdir().unwrap();

@@ -7,10 +7,10 @@ use cmq_crds::broker::placement::Spread;
 use cmq_crds::broker::pods::{self, Resources};
 use k8s_openapi::api::core::v1::{
     Affinity, Capabilities, ConfigMapEnvSource, Container, ContainerPort, EnvFromSource, EnvVar,
-    HTTPGetAction, KeyToPath, Lifecycle, LifecycleHandler, LocalObjectReference,
-    PersistentVolumeClaimVolumeSource, PodAffinityTerm, PodSecurityContext, PodSpec, PodTemplateSpec, Probe,
-    ResourceRequirements, SeccompProfile, SecretVolumeSource, SecurityContext, SleepAction,
-    TopologySpreadConstraint, Volume, VolumeMount,
+    EnvVarSource, HTTPGetAction, KeyToPath, Lifecycle, LifecycleHandler, LocalObjectReference,
+    ObjectFieldSelector, PersistentVolumeClaimVolumeSource, PodAffinityTerm, PodSecurityContext, PodSpec,
+    PodTemplateSpec, Probe, ResourceRequirements, SeccompProfile, SecretVolumeSource, SecurityContext,
+    SleepAction, TopologySpreadConstraint, Volume, VolumeMount,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -184,8 +184,12 @@ fn restore(model: &Model<'_>) -> Option<Container> {
         read_only,
         ..VolumeMount::default()
     };
+    // The name of its host may be another one.
+    let name = ObjectFieldSelector { field_path: "metadata.name".into(), api_version: Some("v1".into()) };
+    let name = EnvVarSource { field_ref: Some(name), ..EnvVarSource::default() };
     Some(Container {
         name: RESTORE.into(),
+        env: Some(vec![EnvVar { name: "CMQ_POD".into(), value: None, value_from: Some(name) }]),
         args: Some(vec![
             "restore".into(),
             format!("--from={BACKUP_DIR}/{}", restore.path),
