@@ -23,6 +23,9 @@ pub struct RestoreArgs {
     /// Directory for the data: empty, or made.
     #[arg(long, env = "CMQ_DATA_DIR", value_name = "DIR", default_value = "cmq-data")]
     pub data_dir: PathBuf,
+    /// Number of shards that the broker will have. A backup with more is refused.
+    #[arg(long, env = "CMQ_SHARDS", value_name = "N")]
+    pub shards: Option<u16>,
     /// Do nothing if the directory has data, instead of failing: for what runs before every start of a broker.
     #[arg(long)]
     pub if_empty: bool,
@@ -56,7 +59,7 @@ pub fn run(args: &RestoreArgs) -> ExitCode {
             return ExitCode::FAILURE;
         }
     }
-    match open(&args.from).and_then(|from| restore_into(&args.data_dir, from)) {
+    match open(&args.from).and_then(|from| restore_into(&args.data_dir, from, args.shards)) {
         Ok((Beginning { written_by, made_ms, cluster_id, shards, .. }, bytes)) => {
             let made = OffsetDateTime::from_unix_timestamp((made_ms / 1_000) as i64).ok();
             let made = made.and_then(|made| made.format(&Rfc3339).ok()).unwrap_or_default();
@@ -98,7 +101,7 @@ fn is_free(dir: &Path) -> Result<bool, StoreError> {
 }
 
 /// Writes the volume beside its place, and puts it there when it is complete. Answers how many bytes the backup has.
-fn restore_into(dir: &Path, from: impl Read) -> Result<(Beginning, u64), StoreError> {
+fn restore_into(dir: &Path, from: impl Read, shards: Option<u16>) -> Result<(Beginning, u64), StoreError> {
     let fresh = restoring(dir);
     if fresh.exists() {
         drop(Guard::take(&fresh)?);
@@ -106,7 +109,7 @@ fn restore_into(dir: &Path, from: impl Read) -> Result<(Beginning, u64), StoreEr
     }
     std::fs::create_dir_all(&fresh).map_err(|error| failure("make a directory", &fresh, &error))?;
     sync_names(dir)?;
-    let restored = write(&fresh, from).and_then(|restored| {
+    let restored = write(&fresh, from, shards).and_then(|restored| {
         for name in [database(Path::new("")), PathBuf::from("durable")] {
             let path = dir.join(&name);
             std::fs::rename(fresh.join(&name), &path)
@@ -129,7 +132,7 @@ fn restore_into(dir: &Path, from: impl Read) -> Result<(Beginning, u64), StoreEr
     }
 }
 
-fn write(fresh: &Path, from: impl Read) -> Result<(Beginning, u64), StoreError> {
+fn write(fresh: &Path, from: impl Read, shards: Option<u16>) -> Result<(Beginning, u64), StoreError> {
     let mut entropy = [0; 48];
     getrandom::fill(&mut entropy).map_err(|error| StoreError::Io("get random bytes", error.to_string()))?;
     let (id, key) = entropy.split_first_chunk().expect("it is longer");
@@ -137,6 +140,10 @@ fn write(fresh: &Path, from: impl Read) -> Result<(Beginning, u64), StoreError> 
     let mut blocks = BlockReader::new(from);
     let mut volume = FreshVolume::create(fresh)?;
     let beginning = restore(&mut blocks, (u128::from_be_bytes(*id), key), &mut |write| volume.put(write))?;
+    if shards.is_some_and(|shards| shards < beginning.shards) {
+        let problem = format!("it has {0} shards; set shards to {0} or more", beginning.shards);
+        return Err(StoreError::Io("restore the backup", problem));
+    }
     volume.finish()?;
     Ok((beginning, blocks.bytes()))
 }

@@ -198,6 +198,21 @@ fn a_pod_goes_by_its_own_name_and_not_by_that_of_its_host() {
 }
 
 #[tokio::test]
+async fn a_backup_with_more_shards_than_the_broker_is_refused() {
+    let place = tempfile::tempdir().unwrap();
+    let (old, new, file) = (place.path().join("old"), place.path().join("new"), place.path().join("backup"));
+    let broker = start(&old, &["--shards", "3"]).await;
+    let from = format!("http://{}", broker.admin.unwrap());
+    assert!(tool(&["backup", "--from", &from, "--to", text(&file)]).status.success());
+    let restore = |shards: &str| {
+        let arguments = ["restore", "--from", text(&file), "--data-dir", text(&new)];
+        Command::new(BROKER).args(arguments).env("CMQ_SHARDS", shards).output().unwrap()
+    };
+    assert!(String::from_utf8(restore("2").stderr).unwrap().contains("set shards to 3 or more"));
+    assert!(restore("3").status.success());
+}
+
+#[tokio::test]
 async fn a_clock_that_is_turned_goes_on_where_it_stood() {
     let place = tempfile::tempdir().unwrap();
     let (old, new, file) = (place.path().join("old"), place.path().join("new"), place.path().join("backup"));

@@ -194,6 +194,7 @@ fn restore(model: &Model<'_>) -> Option<Container> {
             "restore".into(),
             format!("--from={BACKUP_DIR}/{}", restore.path),
             format!("--data-dir={DATA_DIR}"),
+            format!("--shards={}", model.spec.shards),
             "--if-empty".into(),
             format!("--only-on={}", names::pod(model.name, 0)),
         ]),

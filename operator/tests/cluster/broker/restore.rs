@@ -17,7 +17,7 @@ impl Brokers {
         claim: &str,
         arguments: &[&str],
     ) -> Result<(), String> {
-        let [command, from, to, if_empty, only_on] = arguments else {
+        let [command, from, to, _shards, if_empty, only_on] = arguments else {
             return Err(format!("{arguments:?} are other arguments than are known here"));
         };
         assert_eq!((*command, *to, *if_empty), ("restore", "--data-dir=/data", "--if-empty"));
