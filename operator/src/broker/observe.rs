@@ -68,6 +68,12 @@ impl Observed {
         (0..pods).all(|ordinal| Some(ordinal) == except || serves(ordinal))
     }
 
+    /// Whether the first pods, so many, have volumes that stay.
+    pub(super) fn have_volumes(&self, pods: i32) -> bool {
+        let stays = |claim: &&ClaimView| claim.bound && !claim.ending;
+        (0..pods).all(|ordinal| self.claims.iter().filter(stays).any(|claim| claim.ordinal == ordinal))
+    }
+
     /// The most bytes that are in use on a volume, as pods say; nothing while none does. A volume that is a part of a larger disk tells
     /// nothing of itself.
     pub(super) fn used_bytes(&self) -> Option<u64> {

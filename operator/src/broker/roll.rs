@@ -69,6 +69,11 @@ impl Memory {
 }
 
 impl SetView {
+    /// Whether no change of the pods is under way, or was taken back.
+    pub(super) fn is_at_rest(&self) -> bool {
+        self.observed && self.current == self.update && self.memory.refused.is_none() && !self.memory.upgrade
+    }
+
     /// What is seen of a StatefulSet.
     pub(super) fn of(set: &StatefulSet) -> Self {
         let note = |key: &str| set.annotations().get(key).cloned();

@@ -83,7 +83,9 @@ pub(super) async fn ensure(
         return Ok(Done::waiting());
     }
     let sets: Api<StatefulSet> = Api::namespaced(context.client.clone(), model.namespace);
-    if *growth == Growth::Recreate {
+    let mut view = SetView::of(set);
+    // A new one knows nothing of a roll. So it waits for the end of that, unless a pod waits for a new volume.
+    if *growth == Growth::Recreate && (view.is_at_rest() || !observed.have_volumes(pods)) {
         tracing::info!(
             namespace = model.namespace,
             broker = model.name,
@@ -94,7 +96,6 @@ pub(super) async fn ensure(
         return Ok(Done::waiting());
     }
     keep_restarted_at(&mut template, set);
-    let mut view = SetView::of(set);
     let mut memory = view.memory.clone();
     // An image that nobody could pull is not tried again because something else changed.
     if let Some((refused, _)) =

@@ -12,6 +12,7 @@ use crate::world::World;
 mod bindings;
 mod children;
 mod deletion;
+mod guards;
 mod members;
 mod queues;
 mod refused;
@@ -27,6 +28,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         refused::SCENARIOS,
         members::SCENARIOS,
         storage::SCENARIOS,
+        guards::SCENARIOS,
         trust::SCENARIOS,
         bindings::SCENARIOS,
         children::SCENARIOS,
