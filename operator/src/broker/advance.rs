@@ -86,7 +86,7 @@ pub(super) async fn advance(
         // A claim that somebody deletes waits for no roll, for the roll waits for it; nor for its own pod, which may be broken.
         let (is_its_turn, except) = if claim.ending { (true, Some(claim.ordinal)) } else { (in_force, None) };
         let is_settled = outcome.members == Some(members::Step::Settled);
-        if claim.is_new || (is_its_turn && is_settled && observed.others_serve(pods, except)) {
+        if claim.is_new || (may_start && is_its_turn && is_settled && observed.others_serve(pods, except)) {
             replace(context, broker, &model, observed, claim).await?;
         }
     }

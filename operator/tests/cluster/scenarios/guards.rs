@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{broker, condition, get, ready, remember_pods, same_pod, set};
+use super::{broker, condition, get, ready, remember_pods, same_pod, secret, set};
 use crate::scenario::Scenario;
 use crate::world::World;
 
@@ -10,21 +10,44 @@ fn one(world: &World) {
     broker(world, "bus", json!({}));
 }
 
+fn three_with_keys(world: &World) {
+    secret(world, "keys", &[("keys.yaml", "- {id: a, secret: b}")]);
+    let access = json!({ "keysSecretRef": { "name": "keys", "key": "keys.yaml" } });
+    broker(world, "bus", json!({ "replicas": 3, "access": access }));
+}
+
 fn change(world: &World, field: &str, value: &str) {
     set(world, "Broker", "bus", &format!("/spec/{field}"), json!(value));
 }
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario::new(
-    "a volume grows after a bad image",
-    &[
-        |world| change(world, "storage/size", "20Gi"),
-        |world| {
-            assert!(same_pod(world, "bus-cmq-0"), "the image is not tried again");
-            assert_eq!(condition(world, "Broker", "bus", "Ready"), "True RolloutStuck");
-            assert_eq!(get(world, "Broker", "bus")["status"]["storage"]["smallestCapacity"], "20Gi");
-            change(world, "image", crate::operator::IMAGE);
-        },
-    ],
-    |world| ready(world, "Broker", &["bus"]),
-)
-.after(&[one, |world| change(world, "image", "registry.test/cmq-broker:bad"), remember_pods])];
+/// Sees that three pods serve on, and that their Broker says why nothing changes.
+fn all_stay(world: &World, reason: &str) {
+    assert!((0..3).all(|pod| same_pod(world, &format!("bus-cmq-{pod}"))), "all pods stay");
+    assert_eq!(condition(world, "Broker", "bus", "Ready"), format!("True {reason}"));
+}
+
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario::new(
+        "a volume grows after a bad image",
+        &[
+            |world| change(world, "storage/size", "20Gi"),
+            |world| {
+                assert!(same_pod(world, "bus-cmq-0"), "the image is not tried again");
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "True RolloutStuck");
+                assert_eq!(get(world, "Broker", "bus")["status"]["storage"]["smallestCapacity"], "20Gi");
+                change(world, "image", crate::operator::IMAGE);
+            },
+        ],
+        |world| ready(world, "Broker", &["bus"]),
+    )
+    .after(&[one, |world| change(world, "image", "registry.test/cmq-broker:bad"), remember_pods]),
+    Scenario::new(
+        "a claim is deleted while the keys are broken",
+        &[|world| {
+            secret(world, "keys", &[("keys.yaml", "[]")]);
+            super::delete(world, "PersistentVolumeClaim", "data-bus-cmq-1");
+        }],
+        |world| all_stay(world, "SecretInvalid"),
+    )
+    .after(&[three_with_keys, remember_pods]),
+];
