@@ -43,6 +43,11 @@ pub const FINALIZER: &str = "cmq.dev/cleanup";
 /// On the pod template: the number of shards, which pods read at their start.
 pub const SHARDS: &str = "cmq.dev/shards";
 
+/// On a claim: the bytes that the operator asked for last. Others may have changed the claim since.
+pub const ASKED_BYTES: &str = "cmq.dev/asked-bytes";
+/// On a claim: the storage class that the operator asked for, if it named one.
+pub const ASKED_CLASS: &str = "cmq.dev/asked-class";
+
 /// Field manager of what the operator applies.
 pub const FIELD_MANAGER: &str = "cmq-operator";
 /// Field manager of status.

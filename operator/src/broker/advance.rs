@@ -5,7 +5,6 @@ use std::time::Duration;
 use cmq_crds::broker::storage::Storage;
 use cmq_crds::broker::{Broker, DisruptionBudget};
 use cmq_crds::reference::SecretKeyRef;
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::Eviction;
@@ -29,7 +28,7 @@ use super::volumes::{self, ClaimView, Growth, Ownership, Template, Wanted};
 use super::{Error, certificates, members, set};
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
-use crate::labels::{ADOPT, ADOPTED, BROKER_UID, FIELD_MANAGER, REPLACE_VOLUME, VOLUME};
+use crate::labels::{ADOPT, ADOPTED, ASKED_BYTES, BROKER_UID, FIELD_MANAGER, REPLACE_VOLUME, VOLUME};
 use crate::names;
 use crate::queue::binding::access_keys;
 use crate::reason::Reason;
@@ -329,11 +328,8 @@ async fn grow(
         used: observed.used_bytes(),
     };
     let class = observed.set.as_ref().and_then(set::claim_class);
-    let template = observed.set.as_ref().map(|set| Template {
-        bytes: set::claim_size(set).1,
-        class: class.as_deref(),
-        made: set.creation_timestamp().map_or(Timestamp::UNIX_EPOCH, |time| time.0),
-    });
+    let template =
+        observed.set.as_ref().map(|set| Template { bytes: set::claim_size(set).1, class: class.as_deref() });
     let classes = growing_classes(context, wanted.bytes, &observed.claims).await?;
     let grows = |claim: &ClaimView| {
         classes.iter().find(|(class, _)| Some(class) == claim.class.as_ref()).and_then(|(_, grows)| *grows)
@@ -343,7 +339,10 @@ async fn grow(
         Growth::Claims(claims) => {
             let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), model.namespace);
             for name in claims {
-                let body = json!({ "spec": { "resources": { "requests": { "storage": size } } } });
+                let body = json!({
+                    "metadata": { "annotations": { ASKED_BYTES: wanted.bytes.to_string() } },
+                    "spec": { "resources": { "requests": { "storage": size } } },
+                });
                 match patch(&api, name, body).await {
                     Err(kube::Error::Api(status)) if is_policy(&status) => {
                         context.metrics.resize("refused");

@@ -5,12 +5,11 @@
 //! others. Each step is decided from what is there: a stop between two of them does no harm.
 
 use cmq_admin::byte_size;
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 
 use super::refusal::Refusal;
-use crate::labels::{ADOPTED, BROKER_UID, VOLUME};
+use crate::labels::{ADOPTED, ASKED_BYTES, ASKED_CLASS, BROKER_UID, VOLUME};
 use crate::names;
 use crate::reason::Reason;
 
@@ -33,8 +32,10 @@ pub(super) struct ClaimView {
     pub(super) bound: bool,
     /// Whether it never had one, nor gets one with data.
     pub(super) is_new: bool,
-    /// When it was made.
-    pub(super) made: Timestamp,
+    /// Bytes that the operator asked for last; 0 for a claim that somebody else made.
+    pub(super) asked_bytes: u64,
+    /// The storage class that the operator asked for.
+    pub(super) asked_class: Option<String>,
     /// Whether it is being deleted.
     pub(super) ending: bool,
     /// Bytes asked for.
@@ -65,7 +66,8 @@ pub(super) fn view(broker: &str, claim: &PersistentVolumeClaim) -> Option<ClaimV
         broker_uid: claim.labels().get(BROKER_UID).cloned(),
         adopted: claim.labels().get(VOLUME).is_some_and(|state| state == ADOPTED),
         is_new: spec.volume_name.is_none() && spec.data_source.is_none() && spec.data_source_ref.is_none(),
-        made: claim.creation_timestamp().map_or(Timestamp::UNIX_EPOCH, |time| time.0),
+        asked_bytes: claim.annotations().get(ASKED_BYTES).and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
+        asked_class: claim.annotations().get(ASKED_CLASS).cloned(),
         bound: status.phase.as_deref() == Some("Bound"),
         ending: claim.metadata.deletion_timestamp.is_some(),
         request: bytes(request.get("storage").map(|quantity| quantity.0.as_str())),
@@ -127,8 +129,6 @@ pub(super) struct Template<'a> {
     pub(super) bytes: u64,
     /// The storage class.
     pub(super) class: Option<&'a str>,
-    /// When the StatefulSet was made.
-    pub(super) made: Timestamp,
 }
 
 /// The next step towards the volumes that are wanted.
@@ -197,17 +197,26 @@ pub(super) fn growth(
         let is_at_risk = !can_replace && used().any(|claim| claim.ending);
         return if is_at_risk { Growth::Settled } else { Growth::Recreate };
     }
-    // Another new volume would be the same again.
-    let is_changed = |(claim, _): &&(&ClaimView, _)| !claim.ending && claim.made > template.made;
-    match misfits.iter().find(is_changed) {
+    // Somebody wants it so, or another new volume would be the same again.
+    let by_others = misfits.iter().find(|(claim, (reason, _))| !claim.is_outdated(wanted, *reason));
+    match by_others.filter(|_| !replaced.is_some_and(|claim| claim.ending)) {
         Some((_, (reason, problem))) => {
-            refused(*reason, format!("{problem}; it was changed after it was made as the spec asks"))
+            refused(*reason, format!("{problem}, or delete the claim; somebody else changed it"))
         }
         None => replace(),
     }
 }
 
 impl ClaimView {
+    /// Whether a change of the spec is why it does not fit for this reason.
+    fn is_outdated(&self, wanted: &Wanted<'_>, reason: Reason) -> bool {
+        match reason {
+            Reason::ClassRefused => self.asked_class.as_deref() != wanted.class,
+            Reason::ShrinkRefused => self.asked_bytes > wanted.bytes,
+            _ => self.asked_bytes != wanted.bytes,
+        }
+    }
+
     /// Whether its volume has more than so many bytes, and was asked for with more: providers round up.
     fn would_shrink(&self, bytes: u64) -> bool {
         self.capacity > bytes && self.request > bytes
@@ -252,6 +261,7 @@ mod tests {
             name: format!("data-orders-cmq-{ordinal}"),
             broker_uid: Some("uid".into()),
             bound: true,
+            asked_bytes: request * GI,
             request: request * GI,
             capacity: capacity * GI,
             capacity_text: format!("{capacity}Gi"),
@@ -265,9 +275,9 @@ mod tests {
         Wanted { pods, bytes: gib * GI, class: None, used: Some(GI) }
     }
 
-    /// What a StatefulSet asks for that was made after these claims.
+    /// What a StatefulSet asks for.
     fn template(gib: u64, class: Option<&str>) -> Option<Template<'_>> {
-        Some(Template { bytes: gib * GI, class, made: Timestamp::UNIX_EPOCH })
+        Some(Template { bytes: gib * GI, class })
     }
 
     #[test]
@@ -329,21 +339,21 @@ mod tests {
     #[test]
     fn what_cannot_be_is_refused() {
         let refusal = |wanted: &Wanted<'_>, claim: ClaimView| {
-            let template = Template { bytes: wanted.bytes, class: wanted.class, made: Timestamp::UNIX_EPOCH };
+            let template = Template { bytes: wanted.bytes, class: wanted.class };
             match growth(wanted, Some(template), &[claim], |_| Some(false)) {
                 Growth::Refused(refusal) => (refusal.reason, refusal.message),
                 other => panic!("{other:?}"),
             }
         };
         let other_class = Wanted { class: Some("fast"), ..wanted(1, 4) };
-        let made_since = ClaimView { made: Timestamp::MAX, ..claim(0, 8, 8) };
+        let by_hand = ClaimView { asked_bytes: 4 * GI, ..claim(0, 8, 8) };
         let small = Wanted { used: Some(3 * GI), ..wanted(3, 4) };
         for (wanted, claim, reason, help) in [
             (wanted(1, 2), claim(0, 4, 4), Reason::ShrinkRefused, "has 4Gi"),
             (wanted(1, 4), claim(0, 2, 2), Reason::ResizeRefused, "back to 2Gi, or scale to 3 pods"),
             (other_class, claim(0, 4, 4), Reason::ClassRefused, "storageClassName back, or scale to 3 pods"),
             (small, claim(0, 8, 8), Reason::ShrinkRefused, "allowed is 6Gi or more"),
-            (wanted(3, 4), made_since, Reason::ShrinkRefused, "it was changed after it was made"),
+            (wanted(3, 4), by_hand, Reason::ShrinkRefused, "somebody else changed it"),
         ] {
             let (seen, message) = refusal(&wanted, claim);
             assert_eq!(seen, reason);

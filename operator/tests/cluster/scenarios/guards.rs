@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{broker, condition, get, ready, remember_pods, same_pod, secret, set};
+use super::{broker, condition, get, ready, remember_pods, same_pod, secret, set, three};
 use crate::scenario::Scenario;
 use crate::world::World;
 
@@ -50,4 +50,13 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| all_stay(world, "SecretInvalid"),
     )
     .after(&[three_with_keys, remember_pods]),
+    Scenario::new(
+        "a claim is grown by hand",
+        &[|world| {
+            let size = "/spec/resources/requests/storage";
+            set(world, "PersistentVolumeClaim", "data-bus-cmq-1", size, json!("50Gi"));
+        }],
+        |world| all_stay(world, "ShrinkRefused"),
+    )
+    .after(&[three, |world| change(world, "storage/size", "20Gi"), remember_pods]),
 ];
