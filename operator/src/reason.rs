@@ -80,6 +80,8 @@ reasons! {
         => "Set spec.storage.size to what the message says, or scale to 3 pods: then each gets a new volume.",
     ClassRefused: "The volumes are of another storage class than the spec asks for."
         => "Set spec.storage.storageClassName back, or scale to 3 pods: then each gets a new volume.",
+    ClassMissing: "The storage class that the spec asks for does not exist. The volumes stay as they are."
+        => "Correct spec.storage.storageClassName, or create the StorageClass.",
     VolumePending: "A PersistentVolumeClaim has no volume yet."
         => "Wait. If this lasts, the events of the PersistentVolumeClaim say why.",
     VolumeDeleted: "A PersistentVolumeClaim that a pod uses is being deleted. Its data goes when the pod ends."

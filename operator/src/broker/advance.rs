@@ -327,6 +327,13 @@ async fn grow(
         class: storage_class_name.as_deref(),
         used: observed.used_bytes(),
     };
+    if let Some(class) = wanted.class
+        && observed.claims.iter().any(|claim| claim.bound && claim.class.as_deref() != Some(class))
+        && is_missing(context, class).await?
+    {
+        let message = format!("storage class {class} does not exist");
+        return Ok(Growth::Refused(Refusal::new(Reason::ClassMissing, message)));
+    }
     let class = observed.set.as_ref().and_then(set::claim_class);
     let template =
         observed.set.as_ref().map(|set| Template { bytes: set::claim_size(set).1, class: class.as_deref() });
@@ -372,6 +379,17 @@ fn is_policy(status: &kube::core::Status) -> bool {
     status.is_invalid()
         || (status.is_forbidden() && status.message.contains("persistentvolumeclaims are forbidden"))
         || (status.is_forbidden() && status.message.contains("storageclass"))
+}
+
+/// Whether a storage class is known not to exist. The empty name asks for a volume without a class.
+async fn is_missing(context: &Context, class: &str) -> kube::Result<bool> {
+    if class.is_empty() {
+        return Ok(false);
+    }
+    match Api::<StorageClass>::all(context.client.clone()).get_opt(class).await {
+        Err(kube::Error::Api(status)) if status.is_forbidden() => Ok(false),
+        found => Ok(found?.is_none()),
+    }
 }
 
 /// Whether the classes of claims that would grow can do so, as far as they may be read.

@@ -227,7 +227,9 @@ impl ClaimView {
 fn misfit(wanted: &Wanted<'_>, claim: &ClaimView, grows: Option<bool>) -> Option<(Reason, String)> {
     let ClaimView { name, capacity_text, .. } = claim;
     let class = claim.class.as_deref().unwrap_or_default();
-    if wanted.class.is_some_and(|wanted| wanted != class) {
+    // A class that is no longer asked for may never give a volume.
+    let is_taken_back = claim.is_new && claim.asked_class.is_some();
+    if wanted.class.map_or(is_taken_back, |wanted| wanted != class) {
         let message = format!("{name} has the storage class {class}: set spec.storage.storageClassName back");
         return Some((Reason::ClassRefused, message));
     }

@@ -37,6 +37,8 @@ struct Life {
     world: World,
     faults: Faults,
     ended: Arc<AtomicBool>,
+    /// Whether it has rights in namespaces only.
+    is_confined: bool,
 }
 
 /// A running operator.
@@ -53,7 +55,8 @@ impl Operator {
     }
 
     pub(crate) fn start_with(world: &World, faults: &Faults, settings: Settings) -> Self {
-        let life = Life { world: world.clone(), faults: faults.clone(), ended: Arc::default() };
+        let is_confined = settings.scope != Scope::Cluster;
+        let life = Life { world: world.clone(), faults: faults.clone(), ended: Arc::default(), is_confined };
         let calls = life.clone();
         let client = world.server.client(move |server, request| calls.clone().api_call(server, request));
         let connector = Arc::new(life.clone());
@@ -165,7 +168,10 @@ impl Life {
         if self.ended() {
             return std::future::pending().await;
         }
-        if request.uri().path().contains(&format!("/namespaces/{CLOSED}/")) {
+        let path = request.uri().path();
+        if self.is_confined
+            && (!path.contains("/namespaces/") || path.contains(&format!("/namespaces/{CLOSED}/")))
+        {
             return Ok(refused(&Refusal::forbidden("the operator cannot do that there")));
         }
         let Some(write) = write(&request) else { return Ok(server.answer(request)) };

@@ -59,4 +59,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| all_stay(world, "ShrinkRefused"),
     )
     .after(&[three, |world| change(world, "storage/size", "20Gi"), remember_pods]),
+    Scenario::new(
+        "a storage class that does not exist",
+        &[|world| change(world, "storage/storageClassName", "slip")],
+        |world| all_stay(world, "ClassMissing"),
+    )
+    .after(&[three, remember_pods]),
 ];

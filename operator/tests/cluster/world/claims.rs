@@ -1,4 +1,4 @@
-//! Volumes: bound after a second, grown after three, gone with their claim once no pod uses it.
+//! Volumes: bound after a second if their class exists, grown after three, gone with their claim once no pod uses it.
 
 use serde_json::{Value, json};
 
@@ -18,7 +18,9 @@ pub(super) fn step(store: &mut Store, brokers: &mut Brokers, timers: &mut Timers
                 change(store, &claim, false, |claim| claim["metadata"]["finalizers"] = json!([]));
             }
         } else if capacity.is_null() {
-            if timers.over(format!("bind {}", uid(&claim)), 1) {
+            let class = claim["spec"]["storageClassName"].as_str().unwrap_or_default();
+            let exists = store.get(named("StorageClass"), "", class).is_some();
+            if exists && timers.over(format!("bind {}", uid(&claim)), 1) {
                 let name = format!("pv-{}", uid(&claim));
                 change(store, &claim, false, |claim| claim["spec"]["volumeName"] = json!(name));
                 change(store, &claim, true, |claim| {
