@@ -55,14 +55,18 @@ impl Observed {
         (id.map(String::as_str), map.annotations().get(REPLACE_VOLUME).map(String::as_str))
     }
 
+    /// Whether a pod that is called ready has answered.
+    pub(super) fn answers(&self, ordinal: i32) -> bool {
+        self.infos.iter().any(|(of, info)| *of == ordinal && info.is_ok())
+    }
+
     /// Whether the first pods serve with their data, so many, except one. Each has said so itself: the cluster calls a pod ready for a
     /// while after its node died.
     pub(super) fn others_serve(&self, pods: i32, except: Option<i32>) -> bool {
         let serves = |ordinal: i32| {
             let is_ready = |pod: &PodView| pod.ordinal == ordinal && pod.ready && !pod.ending;
-            let answers = |(of, info): &(i32, Result<BrokerInfo, String>)| *of == ordinal && info.is_ok();
             self.pods.iter().any(is_ready)
-                && self.infos.iter().any(answers)
+                && self.answers(ordinal)
                 && self.said.get(&ordinal).is_some_and(|said| said.node != 0)
         };
         (0..pods).all(|ordinal| Some(ordinal) == except || serves(ordinal))

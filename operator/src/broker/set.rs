@@ -153,11 +153,14 @@ pub(super) async fn ensure(
     }
     if let Step::Lower(partition) = step {
         let restarting = staying.iter().filter(|pod| pod.ordinal >= partition && pod.revision != view.update);
+        // The cluster calls a pod ready for a while after its node died.
+        let one_is_silent = staying.iter().any(|pod| pod.ready && !observed.answers(pod.ordinal));
         // While another one does not serve, no eviction is allowed, and this change may mend that.
         let alone = |pod: &PodView| staying.iter().all(|other| other.ready || other.ordinal == pod.ordinal);
-        for pod in restarting.filter(|pod| !pod.ending && absent.is_none() && alone(pod)) {
+        for pod in restarting.filter(|pod| !pod.ending) {
+            let is_needed = one_is_silent && observed.answers(pod.ordinal);
             // The StatefulSet creates it anew when it has ended: by then it is told the new revision.
-            if !end_pod(context, model, pod).await? {
+            if is_needed || (absent.is_none() && alone(pod) && !end_pod(context, model, pod).await?) {
                 step = Step::Wait;
             }
         }

@@ -199,13 +199,15 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
     if let Some(pending) = &outcome.certificates.pending {
         return reconciling(pending.reason, pending.message.clone());
     }
+    let silent = outcome.infos.iter().find_map(|(_, info)| info.as_ref().err());
+    let silent = silent.and_then(|error| reconciling(Reason::BrokerUnreachable, bounded(error)));
     if let Some(step) = outcome.roll.as_ref().filter(|step| **step != roll::Step::Settled) {
         let changing =
             outcome.set.as_ref().is_some_and(|set| !set.update.is_empty() && set.current != set.update);
         let changing =
             changing || matches!(step, roll::Step::Begin | roll::Step::Lower(_) | roll::Step::GoBack(_));
         if changing {
-            return reconciling(Reason::RollingOut, Reason::RollingOut.meaning().into());
+            return silent.or_else(|| reconciling(Reason::RollingOut, Reason::RollingOut.meaning().into()));
         }
         let (reason, message) = waiting(name, spec, outcome);
         return reconciling(reason, message);
@@ -221,8 +223,7 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
     if outcome.certificates.rotating {
         return reconciling(Reason::CertificatesRotating, Reason::CertificatesRotating.meaning().into());
     }
-    let silent = outcome.infos.iter().find_map(|(_, info)| info.as_ref().err())?;
-    reconciling(Reason::BrokerUnreachable, bounded(silent))
+    silent
 }
 
 /// What becomes of volumes that are not as the spec asks.

@@ -65,4 +65,13 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| all_stay(world, "ClassMissing"),
     )
     .after(&[three, remember_pods]),
+    Scenario::new(
+        "a roll beside a pod that is called ready, and is silent",
+        &[|world| {
+            world.brokers().unreachable.insert("shop/bus-cmq-0".into());
+            change(world, "image", "registry.test/cmq-broker:2");
+        }],
+        |world| all_stay(world, "BrokerUnreachable"),
+    )
+    .after(&[three, remember_pods]),
 ];
