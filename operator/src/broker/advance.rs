@@ -35,8 +35,8 @@ use crate::reason::Reason;
 
 /// Answer to an eviction that the disruption budget does not allow now.
 const TOO_MANY_REQUESTS: u16 = 429;
-/// Answer to an eviction of a pod that several disruption budgets cover.
-const SEVERAL_BUDGETS: u16 = 500;
+/// In the answer to an eviction of a pod that several disruption budgets cover.
+const SEVERAL_BUDGETS: &str = "more than one PodDisruptionBudget";
 /// In the answer to a growth that the storage class does not allow.
 const NEVER_GROWS: &str = "must support resize";
 /// Time for an eviction.
@@ -284,8 +284,8 @@ async fn replace(
     Ok(())
 }
 
-/// Ends a pod that has to restart, unless a drain takes another one at the same time; says whether it ends. Where the disruption budget
-/// cannot be asked, or never lets a pod go, it is deleted: that was asked for.
+/// Ends a pod that has to restart, unless a drain takes another one at the same time; says whether it ends. Where disruption budgets
+/// never let a pod go, it is deleted: that was asked for.
 pub(super) async fn end_pod(context: &Context, model: &Model<'_>, pod: &PodView) -> Result<bool, Error> {
     let api: Api<Pod> = Api::namespaced(context.client.clone(), model.namespace);
     if model.spec.disruption_budget == DisruptionBudget::Block {
@@ -304,8 +304,7 @@ pub(super) async fn end_pod(context: &Context, model: &Model<'_>, pod: &PodView)
         Err(_) => return Ok(false),
         Ok(Ok(_)) => return Ok(true),
         Ok(Err(kube::Error::Api(status))) if status.code == TOO_MANY_REQUESTS => return Ok(false),
-        // No right to do it, or several budgets for one pod.
-        Ok(Err(kube::Error::Api(status))) if status.is_forbidden() || status.code == SEVERAL_BUDGETS => {}
+        Ok(Err(kube::Error::Api(status))) if status.message.contains(SEVERAL_BUDGETS) => {}
         Ok(Err(error)) if apply::is_absent(&error) => return Ok(true),
         Ok(Err(error)) => return Err(error.into()),
     }

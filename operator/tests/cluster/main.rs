@@ -6,6 +6,7 @@
 mod api;
 mod broker;
 mod end;
+mod eviction;
 mod faults;
 mod lease;
 mod operator;

@@ -13,7 +13,12 @@ pub(super) fn check(store: &Store, namespace: &str, pod: &str) -> Result<(), Ref
         return Ok(());
     }
     let budgets = store.list(named("PodDisruptionBudget"), Some(namespace));
-    for budget in budgets.filter(|budget| covers(budget, pod)) {
+    let budgets: Vec<_> = budgets.filter(|budget| covers(budget, pod)).collect();
+    if budgets.len() > 1 {
+        let message = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
+        return Err(Refusal { message: message.into(), ..Refusal::internal() });
+    }
+    for budget in budgets {
         let serving =
             store.list(named("Pod"), Some(namespace)).filter(|other| covers(budget, other) && serves(other));
         let set = pod["metadata"]["ownerReferences"][0]["name"].as_str().unwrap_or_default();
