@@ -111,6 +111,7 @@ impl BrokerFacts {
             certificates.map(|certificates| &certificates.reason),
             serves,
             ready.filter(|_| !serves).map(said),
+            status::volume_trouble(broker).map(|(_, message)| message),
         ]);
         let own = serde_json::json!([
             broker.metadata.generation,

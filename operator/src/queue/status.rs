@@ -155,6 +155,10 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Findi
         }
         Kind::UserError | Kind::Refused => findings.push(finding(ConditionType::Stalled, State::True)),
         Kind::Settled => {
+            if let Some((reason, detail)) = found.broker.and_then(volume_trouble) {
+                findings[0] =
+                    Finding::new(ConditionType::Ready, State::True, reason, of_broker(queue, reason, detail));
+            }
             if let Some(pods) = found.broker.and_then(|broker| of_own_pods(queue, broker)) {
                 if pods.reason.needs_a_person() {
                     findings[0] = Finding { condition: ConditionType::Ready, ..pods.clone() };
@@ -200,6 +204,13 @@ fn bind(found: &Found<'_>, findings: &mut Vec<Finding>) {
         _ => ConditionType::Reconciling,
     };
     findings.push(Finding::new(condition, State::True, trouble.reason, message));
+}
+
+/// What is wrong with the volumes of a Broker that serves, if it concerns every queue on it.
+pub(super) fn volume_trouble(broker: &Broker) -> Option<(Reason, &str)> {
+    let said = condition::find(&broker.status.as_ref()?.conditions, ConditionType::StorageReady)?;
+    let reason = Reason::named(&said.reason)?;
+    matches!(reason, Reason::DiskFull | Reason::VolumeDeleted).then_some((reason, &said.message))
 }
 
 /// Why the pods of a Queue with a Broker of its own are not yet as the spec says, of which they are a part.

@@ -42,6 +42,8 @@ pub(crate) struct Brokers {
     pub(crate) untrusted: Vec<String>,
     /// Pods, `namespace/name`, that no call reaches.
     pub(crate) unreachable: BTreeSet<String>,
+    /// Whether the volumes have no room for sends.
+    pub(crate) are_full: bool,
 }
 
 /// What a volume knows of its cluster.
@@ -249,7 +251,7 @@ impl Brokers {
             version: "0.1.0".into(),
             shards: 1,
             ready: true,
-            takes_sends: true,
+            takes_sends: !self.are_full,
             queues: self.clusters[&cluster_id].queues.len() as u64,
             cluster_id,
             free_bytes: 5 << 30,

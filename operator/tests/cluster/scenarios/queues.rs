@@ -142,4 +142,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
         |world| world.brokers().put_messages("invoices", 7),
     ]),
+    Scenario::new(
+        "the volume of a shared broker is full for some time",
+        &[
+            |world| world.brokers().are_full = true,
+            |world| {
+                assert_eq!(condition(world, "Queue", "work", "Ready"), "True DiskFull");
+                world.brokers().are_full = false;
+            },
+        ],
+        |world| assert_eq!(condition(world, "Queue", "work", "Ready"), "True Declared"),
+    )
+    .after(&[shared]),
 ];

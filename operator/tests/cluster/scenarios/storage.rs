@@ -165,6 +165,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         &[|world| delete(world, "PersistentVolumeClaim", "data-orders-cmq-0")],
         |world| {
             assert_eq!(condition(world, "Broker", "orders", "Ready"), "True VolumeDeleted");
+            assert_eq!(condition(world, "Queue", "orders", "Ready"), "True VolumeDeleted");
             assert!(same_pod(world, "orders-cmq-0"), "its data would go with it");
             assert_eq!(messages(world, "orders"), Some(7));
         },
