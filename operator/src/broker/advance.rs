@@ -349,20 +349,17 @@ async fn grow(
                     "metadata": { "annotations": { ASKED_BYTES: wanted.bytes.to_string() } },
                     "spec": { "resources": { "requests": { "storage": size } } },
                 });
-                match patch(&api, name, body).await {
-                    Err(kube::Error::Api(status)) if is_policy(&status) => {
-                        context.metrics.resize("refused");
-                        if status.message.contains(NEVER_GROWS)
-                            && let growth @ (Growth::Replace(_) | Growth::Recreate) =
-                                volumes::growth(&wanted, template, &observed.claims, |_| Some(false))
-                        {
-                            return Ok(growth);
-                        }
-                        let message = format!("{name}: {}", status.message);
-                        return Ok(Growth::Refused(Refusal::new(Reason::ResizeRefused, message)));
+                let Err(error) = patch(&api, name, body).await else { continue };
+                let refusal = Refusal::of_api(&error).ok_or(error)?;
+                context.metrics.resize("refused");
+                return Ok(if refusal.message.contains(NEVER_GROWS) {
+                    match volumes::growth(&wanted, template, &observed.claims, |_| Some(false)) {
+                        growth @ (Growth::Replace(_) | Growth::Recreate) => growth,
+                        _ => Growth::Refused(Refusal { reason: Reason::ResizeRefused, ..refusal }),
                     }
-                    result => result?,
-                }
+                } else {
+                    Growth::Refused(refusal)
+                });
             }
             context.metrics.resize("begun");
             let note = format!("{} to {size}", claims.join(", "));
@@ -371,13 +368,6 @@ async fn grow(
         Growth::Refused(_) | Growth::Settled | Growth::Recreate | Growth::Replace(_) => {}
     }
     Ok(growth)
-}
-
-/// Whether a refusal is about the volume and not about the operator's rights.
-fn is_policy(status: &kube::core::Status) -> bool {
-    status.is_invalid()
-        || (status.is_forbidden() && status.message.contains("persistentvolumeclaims are forbidden"))
-        || (status.is_forbidden() && status.message.contains("storageclass"))
 }
 
 /// Whether a storage class is known not to exist. The empty name asks for a volume without a class.

@@ -50,7 +50,7 @@ pub(super) fn admit(store: &Store, kind: &Kind, old: Option<&Value>, new: &Value
     }
 }
 
-/// A ConfigMap of this name stands for a quota that leaves no room for a pod.
+/// A ConfigMap of this name stands for a quota that leaves no room for a pod, or for a larger claim.
 pub(crate) const QUOTA: &str = "quota";
 
 /// A pod is refused for what the server accepts in a StatefulSet: a quota, or a priority class, of which there is one.
@@ -177,6 +177,11 @@ fn claim(store: &Store, kind: &Kind, old: &Value, new: &Value) -> Result<(), Ref
             &name,
             "spec.resources.requests.storage: can not be less than status.capacity",
         ));
+    }
+    if after > before && store.get(kinds::named("ConfigMap"), &place(new).0, QUOTA).is_some() {
+        return Err(Refusal::forbidden(format!(
+            "persistentvolumeclaims \"{name}\" is forbidden: exceeded quota: all"
+        )));
     }
     let class = new["spec"]["storageClassName"].as_str().unwrap_or_default();
     let grows =

@@ -15,6 +15,13 @@ fn unknown_class() -> Value {
     json!({ "priorityClassName": "missing" })
 }
 
+/// A quota that is used up.
+fn quota(world: &World) {
+    let metadata = json!({ "name": QUOTA, "namespace": super::SHOP });
+    let quota = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
+    world.server.write(|store| crate::api::created(store, quota));
+}
+
 /// The message of a condition.
 fn message(world: &World, name: &str, condition: &str) -> String {
     let conditions = get(world, "Broker", name)["status"]["conditions"].clone();
@@ -70,9 +77,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         "a new version of the operator leaves a Broker alone that lacks a pod",
         &[
             |world| {
-                let metadata = json!({ "name": QUOTA, "namespace": super::SHOP });
-                let quota = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
-                world.server.write(|store| crate::api::created(store, quota));
+                quota(world);
                 delete(world, "Pod", "bus-cmq-1");
             },
             |world| {
@@ -109,4 +114,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| ready(world, "Broker", &["bus"]),
     )
     .after(&[shared]),
+    Scenario::new(
+        "a quota refuses larger volumes",
+        &[
+            |world| broker(world, "bus", json!({ "replicas": 1, "storage": { "size": "20Gi" } })),
+            |world| {
+                assert_eq!(pod(world, "bus-cmq-1"), "", "the rest goes on");
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "True QuotaExceeded");
+                delete(world, "ConfigMap", QUOTA);
+            },
+        ],
+        |world| ready(world, "Broker", &["bus"]),
+    )
+    .after(&[three, quota]),
 ];
