@@ -17,8 +17,6 @@ pub const COMPONENT: &str = "app.kubernetes.io/component";
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// The whole that an object is a part of.
 pub const PART_OF: &str = "app.kubernetes.io/part-of";
-/// Version of the operator that wrote the object last. Not on pods: an upgrade must not restart them.
-pub const VERSION: &str = "app.kubernetes.io/version";
 /// On a claim: the UID of the Broker whose data it holds.
 pub const BROKER_UID: &str = "cmq.dev/broker-uid";
 /// On a claim that outlived its Broker: [`KEPT`], or [`ADOPTED`] once another one goes on with it.
@@ -70,18 +68,11 @@ pub fn selector_text(broker: &str) -> String {
     selector(broker).iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",")
 }
 
-/// Labels of pods: as constant as the selector, for a change restarts them.
-pub fn of_pods(broker: &str) -> BTreeMap<String, String> {
+/// Labels of all that the operator makes: as constant as the selector, for a change restarts pods.
+pub fn of_children(broker: &str) -> BTreeMap<String, String> {
     let mut labels = selector(broker);
     labels.insert(PART_OF.into(), PART_OF_VALUE.into());
     labels.insert(MANAGED_BY.into(), MANAGED_BY_VALUE.into());
-    labels
-}
-
-/// Labels of every other child.
-pub fn of_children(broker: &str) -> BTreeMap<String, String> {
-    let mut labels = of_pods(broker);
-    labels.insert(VERSION.into(), env!("CARGO_PKG_VERSION").into());
     labels
 }
 

@@ -56,8 +56,7 @@ fn children(broker: &Broker) -> String {
     texts.extend(all.pod_monitor.iter().map(yaml));
     texts.extend(all.certificates.iter().map(yaml));
     texts.push(yaml(&stateful_set::stateful_set(&model, form)));
-    // The version of the operator is on every child but the pods; it is no part of the comparison.
-    texts.join("---\n").replace(env!("CARGO_PKG_VERSION"), "VERSION")
+    texts.join("---\n")
 }
 
 fn yaml<T: Serialize>(object: &T) -> String {

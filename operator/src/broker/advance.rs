@@ -119,7 +119,7 @@ async fn claims_are_ours(
         Ownership::Retained(refusal) => Ok(Some(refusal)),
         Ownership::Adopt(names) => {
             let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), model.namespace);
-            let mut labels = crate::labels::of_pods(model.name);
+            let mut labels = crate::labels::of_children(model.name);
             labels.insert(BROKER_UID.into(), model.uid.into());
             labels.insert(VOLUME.into(), ADOPTED.into());
             for name in &names {

@@ -61,7 +61,7 @@ where
         let secret = Secret {
             metadata: ObjectMeta {
                 name: Some(wanted.name),
-                labels: Some(labels::of_pods(broker)),
+                labels: Some(labels::of_children(broker)),
                 annotations: Some(annotations),
                 owner_references: Some(vec![owner_reference(owner)]),
                 ..ObjectMeta::default()
@@ -88,7 +88,7 @@ fn bytes(data: BTreeMap<String, String>) -> BTreeMap<String, ByteString> {
 fn difference(read: &Secret, broker: &str, wanted: &Wanted) -> Option<Value> {
     let data = bytes(wanted.data.clone());
     let before = read.data.clone().unwrap_or_default();
-    let labels = labels::of_pods(broker);
+    let labels = labels::of_children(broker);
     let same_labels = labels.iter().all(|(key, value)| read.labels().get(key) == Some(value));
     let same_notes =
         wanted.annotations.iter().all(|(key, value)| read.annotations().get(key) == value.as_ref());
@@ -122,7 +122,7 @@ mod tests {
         let mut secret = Secret {
             data: Some(bytes(wanted(&[("a", "1"), ("b", "2")]).data)),
             metadata: ObjectMeta {
-                labels: Some(labels::of_pods("orders")),
+                labels: Some(labels::of_children("orders")),
                 annotations: Some([("note".to_owned(), "1".to_owned())].into()),
                 resource_version: Some("7".into()),
                 ..ObjectMeta::default()

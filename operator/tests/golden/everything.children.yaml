@@ -8,7 +8,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 ---
@@ -24,7 +23,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 ---
@@ -37,7 +35,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq-pods
   namespace: shop
 spec:
@@ -72,7 +69,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 spec:
@@ -99,7 +95,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 spec:
@@ -120,7 +115,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 spec:
@@ -187,7 +181,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
     release: prometheus
   name: orders-cmq
   namespace: shop
@@ -218,7 +211,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 spec:

@@ -8,7 +8,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 ---
@@ -23,7 +22,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 ---
@@ -36,7 +34,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq-pods
   namespace: shop
 spec:
@@ -69,7 +66,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 spec:
@@ -93,7 +89,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 spec:
@@ -115,7 +110,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 spec:

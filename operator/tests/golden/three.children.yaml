@@ -8,7 +8,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 ---
@@ -24,7 +23,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 ---
@@ -37,7 +35,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq-pods
   namespace: shop
 spec:
@@ -70,7 +67,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 spec:
@@ -94,7 +90,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 spec:
@@ -116,7 +111,6 @@ metadata:
     app.kubernetes.io/managed-by: cmq-operator
     app.kubernetes.io/name: cmq-broker
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: "VERSION"
   name: orders-cmq
   namespace: shop
 spec:

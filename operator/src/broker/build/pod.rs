@@ -127,7 +127,7 @@ fn metadata(model: &Model<'_>) -> ObjectMeta {
     let overrides = model.spec.pod_template.as_ref().and_then(|template| template.metadata.clone());
     let overrides = overrides.unwrap_or_default();
     let (mut labels, mut annotations) = (overrides.labels, overrides.annotations);
-    labels.extend(labels::of_pods(model.name));
+    labels.extend(labels::of_children(model.name));
     annotations.insert(SHARDS.into(), model.spec.shards.to_string());
     annotations.extend(model.restart_at.map(|order| (RESTART_AT.to_owned(), order.to_owned())));
     ObjectMeta { labels: Some(labels), annotations: Some(annotations), ..ObjectMeta::default() }

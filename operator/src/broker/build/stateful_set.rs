@@ -73,7 +73,7 @@ pub fn stateful_set(model: &Model<'_>, form: Form) -> StatefulSet {
 }
 
 fn claim(model: &Model<'_>, size: String, class: Option<String>) -> PersistentVolumeClaim {
-    let mut labels = labels::of_pods(model.name);
+    let mut labels = labels::of_children(model.name);
     labels.insert(labels::BROKER_UID.into(), model.uid.into());
     let bytes = cmq_admin::byte_size(&size).unwrap_or_default();
     let mut asked = BTreeMap::from([(labels::ASKED_BYTES.to_owned(), bytes.to_string())]);
