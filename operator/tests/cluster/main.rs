@@ -18,6 +18,11 @@ mod sweep;
 mod truth;
 mod world;
 
+/// Faster than that of the system, which the operator has, and so [`scale`] must have in a release.
+#[cfg(debug_assertions)]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Shows what the operator logs, where `RUST_LOG` asks for it.
 fn log() {
     let filter = tracing_subscriber::EnvFilter::from_default_env();
