@@ -396,6 +396,9 @@ spec:
   - apiVersion: v1
     kind: PersistentVolumeClaim
     metadata:
+      annotations:
+        cmq.dev/asked-bytes: "53687091200"
+        cmq.dev/asked-class: fast
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders

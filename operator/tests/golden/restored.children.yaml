@@ -226,8 +226,15 @@ spec:
         - restore
         - --from=/backup/monday/orders
         - --data-dir=/data
+        - --shards=1
         - --if-empty
         - --only-on=orders-cmq-0
+        env:
+        - name: CMQ_POD
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
         image: registry.example/cmq-broker:2.0.0
         name: restore
         resources:
@@ -292,6 +299,8 @@ spec:
   - apiVersion: v1
     kind: PersistentVolumeClaim
     metadata:
+      annotations:
+        cmq.dev/asked-bytes: "10737418240"
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders

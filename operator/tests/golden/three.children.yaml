@@ -271,6 +271,8 @@ spec:
   - apiVersion: v1
     kind: PersistentVolumeClaim
     metadata:
+      annotations:
+        cmq.dev/asked-bytes: "10737418240"
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
