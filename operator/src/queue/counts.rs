@@ -19,7 +19,7 @@ use crate::wakes::Key;
 /// Time between two walks over the queues of a Broker.
 const INTERVAL: Duration = Duration::from_secs(60);
 /// How often it is looked whether a walk is due.
-const TICK: Duration = Duration::from_secs(1);
+const TICK: Duration = Duration::from_secs(5);
 /// Brokers that are walked at once.
 const BROKERS_AT_ONCE: usize = 4;
 /// Pages of one walk at most: ten times the queues that a broker is made for.
