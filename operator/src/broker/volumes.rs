@@ -185,7 +185,7 @@ pub(super) fn growth(
     }
     // A request above the capacity is taken back by the same patch as a growth: the last one failed or is under way.
     let fits = |claim: &&ClaimView| !misfits.iter().any(|(misfit, _)| misfit.ordinal == claim.ordinal);
-    let due = claims.iter().filter(fits).filter(|claim| claim.request != wanted.bytes);
+    let due = claims.iter().filter(fits).filter(|claim| claim.is_to_ask_for(wanted.bytes));
     let due = due.filter(|claim| claim.bound && !claim.ending && !claim.would_shrink(wanted.bytes));
     let due: Vec<_> = due.map(|claim| claim.name.clone()).collect();
     if !due.is_empty() {
@@ -214,6 +214,15 @@ impl ClaimView {
             Reason::ClassRefused => self.asked_class.as_deref() != wanted.class,
             Reason::ShrinkRefused => self.asked_bytes > wanted.bytes,
             _ => self.asked_bytes != wanted.bytes,
+        }
+    }
+
+    /// Whether the operator has yet to ask for so many bytes. It takes back only its own requests.
+    fn is_to_ask_for(&self, bytes: u64) -> bool {
+        if self.request > bytes {
+            self.asked_bytes > bytes
+        } else {
+            (self.request, self.asked_bytes) != (bytes, bytes)
         }
     }
 
@@ -286,6 +295,7 @@ mod tests {
     fn claims_grow_before_the_template() {
         let name = |ordinal| format!("data-orders-cmq-{ordinal}");
         let new = ClaimView { bound: false, is_new: true, ..claim(0, 2, 0) };
+        let by_hand = |capacity| ClaimView { asked_bytes: 2 * GI, ..claim(0, 4, capacity) };
         for (what, size, template, claims, expected) in [
             ("new", 2, None, vec![], Growth::Settled),
             ("as it should be", 2, Some(2), vec![claim(0, 2, 2)], Growth::Settled),
@@ -298,6 +308,8 @@ mod tests {
             ("set missing", 4, None, vec![claim(0, 4, 4)], Growth::Settled),
             ("taken back", 2, Some(4), vec![claim(0, 4, 2)], Growth::Claims(vec![name(0)])),
             ("taken back later", 2, Some(4), vec![claim(0, 2, 2)], Growth::Recreate),
+            ("grows by hand", 2, Some(2), vec![by_hand(2)], Growth::Settled),
+            ("the spec follows", 4, Some(2), vec![by_hand(4)], Growth::Claims(vec![name(0)])),
             ("no volume yet", 4, Some(2), vec![new.clone()], Growth::Recreate),
             ("never had a volume", 4, Some(4), vec![new.clone()], Growth::Replace(new.clone())),
         ] {
