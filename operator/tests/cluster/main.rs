@@ -28,3 +28,8 @@ fn log() {
     let filter = tracing_subscriber::EnvFilter::from_default_env();
     let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
 }
+
+/// Whether the sweep is to take no short cut.
+fn sweeps_all() -> bool {
+    std::env::var("CMQ_SWEEP").is_ok_and(|part| part == "all")
+}

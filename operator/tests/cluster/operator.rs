@@ -103,7 +103,8 @@ pub(crate) async fn run_to_rest(world: &World, faults: &Faults, operator: &mut O
 
 /// The same, but the wait is short in a state that is known to be one of rest.
 pub(crate) async fn run_to(known: &End, world: &World, faults: &Faults, operator: &mut Operator) {
-    run_until(world, faults, operator, || faults.left().is_empty() && end::of(world) == *known).await;
+    let is_known = || !crate::sweeps_all() && faults.left().is_empty() && end::of(world) == *known;
+    run_until(world, faults, operator, is_known).await;
 }
 
 async fn run_until(world: &World, faults: &Faults, operator: &mut Operator, is_known: impl Fn() -> bool) {

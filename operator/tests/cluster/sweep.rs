@@ -22,7 +22,7 @@ impl Recorded {
     fn runs(&self) -> Vec<Vec<Plan>> {
         let plans = self.stages.iter().flat_map(|stage| &stage.plans);
         let plans = plans.filter(|plan| is_chosen(&plan.to_string(), "CMQ_FAULT"));
-        if std::env::var("CMQ_SWEEP").is_ok_and(|part| part == "all") {
+        if crate::sweeps_all() {
             return plans.map(|plan| vec![plan.clone()]).collect();
         }
         let sample: Vec<&Plan> = plans.skip(self.scenario.name.len() % SAMPLE).step_by(SAMPLE).collect();
