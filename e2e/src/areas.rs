@@ -14,6 +14,7 @@ mod operator;
 mod pods;
 mod roll;
 mod smoke;
+mod three_pods;
 pub(crate) mod uninstall;
 mod volumes;
 
@@ -76,6 +77,12 @@ pub(crate) const AREAS: &[Area] = &[
         "the node of a pod is off the network and comes back",
         false,
         nodes::partitioned,
+    ),
+    area(
+        "three-pods",
+        "a killed pod, a bad image, a partition and drains stop sends to three pods for less than 3 s",
+        false,
+        three_pods::disturbed,
     ),
     area(
         "node-lost",

@@ -17,9 +17,9 @@ use super::pods;
 
 /// Until the cluster calls the node lost, it sends some of the new connections to the dead pod, where a client waits in vain. With so
 /// many clients there is always one that has reached another pod, and the gap is that of the brokers.
-const CLIENTS: &str = "12";
+pub(super) const CLIENTS: &str = "12";
 /// The longest gap between sends: the others must notice that a leader is gone, and choose another.
-const SEND_GAP_MAX_SECONDS: f64 = 3.0;
+pub(super) const SEND_GAP_MAX_SECONDS: f64 = 3.0;
 /// What tells Kubernetes that the node is off for good.
 const TAINT: &str = "node.kubernetes.io/out-of-service";
 
