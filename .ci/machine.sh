@@ -2,6 +2,7 @@
 
 step_machine() {
     TRIED=0
+    if ! command -v faketime >/dev/null && command -v apt-get >/dev/null; then install_packages faketime; fi
     cargo build --locked --release -p cmq-broker
     try_on_machine "full disk" e2e/machine/full_disk.py
     try_on_machine "damaged files" e2e/machine/damage.py
