@@ -64,6 +64,8 @@ skip() {
 
 finish() {
     local code=$? process
+    # Once it has ended, its number may be that of another program.
+    grep -qx "$AHEAD" <<<"$(jobs -rp)" || AHEAD=""
     for process in "${LEFT_RUNNING[@]}" ${AHEAD:+"-$AHEAD"}; do
         kill -9 -- "$process" 2>/dev/null || true
     done
