@@ -1,7 +1,13 @@
 # The crash loops in a short form; CONTRIBUTING.md has the long one.
 
+# Several brokers under harm; then the simulator's checker judges what their clients saw.
+cluster_loop() {
+    target/debug/cluster-loop --broker target/release/cmq-broker --history target/history.jsonl "$@"
+    target/debug/check-history target/history.jsonl
+}
+
 step_crash() {
-    local loop=target/debug/kill-loop cluster_loop=target/debug/cluster-loop
+    local loop=target/debug/kill-loop
     local harm=(--kills 2 --pauses 1 --stops 1 --outages 2 --acks 300 --fifo-groups 1000)
     # The tests were built with planted faults, so this builds nothing after `test`.
     cargo test --locked --workspace --no-run --quiet
@@ -10,17 +16,17 @@ step_crash() {
     echo "--- killed under load"
     "$loop" --broker target/release/cmq-broker --kills 10
     echo "--- one broker becomes one of three, of five, and is alone again, with kills in between"
-    "$cluster_loop" --broker target/release/cmq-broker --members 1 --acks 100 --down 0
+    cluster_loop --members 1 --acks 100 --down 0
     if [[ ! -w /dev/fuse ]]; then
         echo "--- three brokers, killed, paused and stopped under load"
-        "$cluster_loop" --broker target/release/cmq-broker "${harm[@]}"
+        cluster_loop "${harm[@]}"
         leave_out "loss of power: there is no /dev/fuse"
         return
     fi
     echo "--- power cut under load"
     "$loop" --broker target/release/cmq-broker --forget --kills 5
     echo "--- three brokers, killed with their power, paused and stopped under load"
-    "$cluster_loop" --broker target/release/cmq-broker --forget "${harm[@]}"
+    cluster_loop --forget "${harm[@]}"
     echo "--- the same without the commit's sync: the loop must find the loss"
     CMQ_TEST_COMMIT_SYNC=off "$loop" --broker target/debug/cmq-broker --forget --kills 5 --expect-loss
 }

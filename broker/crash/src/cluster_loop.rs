@@ -17,6 +17,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use cmq_harness::error::{Error, Result};
+use cmq_harness::history::{Call, Recorder};
 use cmq_harness::ledger::Finding;
 use cmq_harness::process::Program;
 use cmq_harness::session::Book;
@@ -118,6 +119,8 @@ pub struct Plan {
     pub visibility_s: Vec<u64>,
     /// Message groups of a FIFO queue with 200 consumers beside the other load; 0: there is none.
     pub fifo_groups: usize,
+    /// The file that gets every call with its answer.
+    pub history: Option<PathBuf>,
     /// Seed of all choices of the test; what brokers and the machine do is not seeded.
     pub seed: u64,
 }
@@ -125,9 +128,11 @@ pub struct Plan {
 /// Runs the plan; `progress` gets a line per fault.
 ///
 /// # Errors
-/// The volumes cannot be made, or not be removed. What brokers do wrong is in the report. Must run in a `LocalSet`.
+/// The volumes cannot be made, or not be removed, or the history not be written.
+/// What brokers do wrong is in the report. Must run in a `LocalSet`.
 pub async fn run(plan: &Plan, mut progress: impl FnMut(&str)) -> io::Result<Report> {
     let book = queues::book(&plan.visibility_s, LATE, plan.seed);
+    book.recorder.replace(plan.history.as_deref().map(Recorder::create).transpose()?);
     let mut run = Run {
         plan,
         fleet: Fleet::new(plan)?,
@@ -145,6 +150,7 @@ pub async fn run(plan: &Plan, mut progress: impl FnMut(&str)) -> io::Result<Repo
     let all = run.fleet.all();
     run.fleet.kill(&all).await.map_err(io::Error::other)?;
     run.fleet.close()?;
+    run.book.recorder.take().map_or(Ok(()), Recorder::close)?;
     run.report.close(&run.book);
     Ok(run.report)
 }
@@ -194,6 +200,7 @@ impl Run<'_> {
         drained?;
         self.fleet.check()?;
         self.report.drained();
+        self.book.record("", self.book.now(), || Call::Drained);
         Ok(())
     }
 
@@ -249,7 +256,7 @@ impl Run<'_> {
             }
             Fault::Change { to, is_harmed, .. } => return self.change_members(to, is_harmed).await,
             Fault::Absence => return self.be_away(leader).await,
-            Fault::Stop => self.fleet.stop(leader).await?,
+            Fault::Stop => self.stop(leader).await?,
             Fault::Kill | Fault::Outage => self.kill(&harmed, false).await?,
         }
         tokio::time::sleep(self.plan.down_max.mul_f64(self.random.f64())).await;
@@ -263,6 +270,13 @@ impl Run<'_> {
         let after = self.fleet.ready(&harmed).await?;
         self.report.restarted(after);
         Ok(())
+    }
+
+    async fn stop(&mut self, at: usize) -> Result<()> {
+        let start = self.book.now();
+        let stopped = self.fleet.stop(at).await;
+        self.book.record("", start, || Call::Stop);
+        stopped
     }
 
     async fn kill(&mut self, which: &[usize], is_recovering: bool) -> Result<()> {

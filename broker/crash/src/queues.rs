@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cmq_harness::cmq::{self, Client};
 use cmq_harness::error::{Error, Result};
+use cmq_harness::history::Call;
 use cmq_harness::ledger::{Ledger, Rules};
 use cmq_harness::session::{Book, Queue};
 
@@ -32,6 +33,7 @@ pub(crate) async fn create(book: &Book, visibility_s: &[u64], address: SocketAdd
             let answer = format!("{} {}", reply.code, reply.message);
             return Err(Error::Refused { call: "CreateQueue", answer });
         }
+        book.record(&queue.name, Duration::ZERO, || Call::Create { visibility_s: *visibility_s });
     }
     Ok(())
 }

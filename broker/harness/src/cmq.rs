@@ -71,6 +71,12 @@ pub struct Message {
     pub msg_body: String,
     /// How often it was handed out.
     pub dequeue_count: u64,
+    /// When it was sent, Unix seconds.
+    pub enqueue_time: u64,
+    /// When it was handed out first.
+    pub first_dequeue_time: u64,
+    /// When its lease ends.
+    pub next_visible_time: u64,
 }
 
 /// One delete of a batch that failed.

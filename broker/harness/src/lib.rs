@@ -5,6 +5,7 @@
 pub mod blocking;
 pub mod cmq;
 pub mod error;
+pub mod history;
 pub mod http;
 pub mod ledger;
 pub mod process;

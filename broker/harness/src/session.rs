@@ -3,10 +3,11 @@
 use std::cell::{RefCell, RefMut};
 use std::net::SocketAddr;
 use std::rc::Rc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use crate::cmq::{self, Client, Reply, numbered};
 use crate::error::Result;
+use crate::history::{Call, Deletion, Delivered, Line, Recorder, digest};
 use crate::ledger::{Answer, Counts, Event, Finding, Findings, Held, Ledger, Place, Span};
 use crate::tally::Tally;
 
@@ -37,20 +38,33 @@ impl Queue {
 pub struct Book {
     /// The queues.
     pub queues: Vec<Queue>,
+    /// Where calls are written down, if anywhere.
+    pub recorder: RefCell<Option<Recorder>>,
     began: Instant,
+    began_unix: Duration,
 }
 
 impl Book {
     /// A book whose clock starts now.
     #[must_use]
     pub fn new(queues: Vec<Queue>) -> Book {
-        Book { queues, began: Instant::now() }
+        let began_unix = UNIX_EPOCH.elapsed().unwrap_or_default();
+        Book { queues, recorder: RefCell::default(), began: Instant::now(), began_unix }
     }
 
     /// Time since the start of the run.
     #[must_use]
     pub fn now(&self) -> Duration {
         self.began.elapsed()
+    }
+
+    /// Writes down a call that began at `start` and is over now.
+    pub fn record(&self, queue: &str, start: Duration, call: impl FnOnce() -> Call) {
+        if let Some(recorder) = &mut *self.recorder.borrow_mut() {
+            let [asked_us, answered_us] =
+                [start, self.now()].map(|time| (self.began_unix + time).as_micros() as u64);
+            recorder.write(&Line { asked_us, answered_us, queue: queue.to_owned(), call: call() });
+        }
     }
 
     /// The sums of all queues.
@@ -131,6 +145,7 @@ impl Session {
                 _ => Answer::Refused,
             };
             ledger.sent(number, end, answer);
+            book.record(name, start, || sent(&bodies[at], delay, answer));
         }
         error.map_or(Ok(()), Err)
     }
@@ -157,11 +172,15 @@ impl Session {
         let reply = self.call(queue, name(&book, queue, place), action, parameters).await;
         let span = Span { start, end: book.now() };
         let mut ledger = book.queues[queue].ledger();
-        if !reply.as_ref().is_ok_and(|reply| [cmq::OK, cmq::NO_MESSAGE].contains(&reply.code)) {
+        let is_certain = reply.as_ref().is_ok_and(|reply| [cmq::OK, cmq::NO_MESSAGE].contains(&reply.code));
+        if !is_certain {
             ledger.receive_in_doubt(span.end, messages_max as u64);
         }
-        let messages = reply?.messages().into_iter();
-        Ok(messages.filter_map(|message| ledger.received(place, span, message)).collect())
+        let messages = reply.map(Reply::messages);
+        book.record(name(&book, queue, place), start, || {
+            Call::Receive(is_certain.then(|| messages.iter().flatten().map(delivered).collect()))
+        });
+        Ok(messages?.into_iter().filter_map(|message| ledger.received(place, span, message)).collect())
     }
 
     /// Deletes deliveries of one queue, at most [`cmq::BATCH_MESSAGES_MAX`].
@@ -181,7 +200,14 @@ impl Session {
         let span = Span { start, end: book.now() };
         let mut ledger = book.queues[queue].ledger();
         for held in held {
-            ledger.deleted(held, span, deletion(reply.as_ref().ok(), &held.handle));
+            let answer = deletion(reply.as_ref().ok(), &held.handle);
+            ledger.deleted(held, span, answer);
+            let deletion = match answer {
+                Answer::Done(_) => Some(Deletion::Done),
+                Answer::Refused => Some(Deletion::Refused),
+                Answer::InDoubt => None,
+            };
+            book.record(name(&book, queue, place), start, || Call::Delete(digest(&held.handle), deletion));
         }
         reply.map(drop)
     }
@@ -233,6 +259,26 @@ fn name(book: &Book, queue: usize, place: Place) -> &str {
     match place {
         Place::Queue => &queue.name,
         Place::DeadLetterQueue => queue.dead_letter_queue.as_deref().unwrap_or(&queue.name),
+    }
+}
+
+/// A send to a standard queue, as the history has it.
+#[must_use]
+pub fn sent(body: &str, delay: Duration, answer: Answer<'_>) -> Call {
+    let id = if let Answer::Done(id) = answer { Some(id.parse().unwrap_or_default()) } else { None };
+    Call::Send { body: digest(body), group: None, delay_s: delay.as_secs(), id }
+}
+
+fn delivered(message: &cmq::Message) -> Delivered {
+    let visible_again_ms = message.next_visible_time * 1_000;
+    Delivered {
+        id: message.msg_id.parse().unwrap_or_default(),
+        body: digest(&message.msg_body),
+        handle: digest(&message.receipt_handle),
+        receive_count: message.dequeue_count,
+        sent_ms: message.enqueue_time * 1_000,
+        first_received_ms: message.first_dequeue_time * 1_000,
+        visible_again_ms: Some((visible_again_ms, visible_again_ms + 999)),
     }
 }
 

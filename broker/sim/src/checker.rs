@@ -24,16 +24,16 @@ mod times;
 
 use crate::finding::Verdict;
 use crate::history::History;
-use crate::plan::Plan;
 use crate::tally::Tally;
 use index::Index;
 
-/// Checks all rules. In the end of a run that `is_complete` nothing is left in the queues.
+/// Checks all rules, for clocks that are wrong by up to `skew_ms`.
+/// In the end of a run that `is_complete` nothing is left in the queues.
 ///
 /// # Errors
 /// The first rule that was broken.
-pub fn check(history: &History, plan: &Plan, is_complete: bool, tally: &mut Tally) -> Verdict {
-    let index = Index::new(history, plan.skew_ms);
+pub fn check(history: &History, skew_ms: u64, is_complete: bool, tally: &mut Tally) -> Verdict {
+    let index = Index::new(history, skew_ms);
     bodies::check(&index)?;
     leases::check(&index)?;
     emptiness::check(&index)?;
@@ -46,7 +46,7 @@ pub fn check(history: &History, plan: &Plan, is_complete: bool, tally: &mut Tall
     deduplication::check(&index, tally)?;
     dead_letters::check(&index)?;
     times::check(&index)?;
-    purges::check(&index, plan.replicas)?;
+    purges::check(&index)?;
     operator::check(&index)?;
     rewinds::check(&index, tally)?;
     if is_complete {

@@ -1,5 +1,7 @@
 //! What clients asked and what the broker answered: all that the checker goes by.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use cmq_broker::replication::{GroupId, NodeId, Reply};
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueId, QueueKind};
@@ -280,6 +282,9 @@ pub struct History {
     pub rest_us: Option<u64>,
     /// Deleted messages in reach that were counted then, by queue.
     pub rewindable: Vec<(QueueNumber, u64)>,
+    /// Receives of real clients, who are not told exactly when a lease ends: by how many milliseconds it may end later than the
+    /// reply here says.
+    pub margins_ms: BTreeMap<OperationId, u64>,
 }
 
 impl History {

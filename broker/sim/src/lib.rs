@@ -13,6 +13,7 @@ mod guard;
 pub mod history;
 mod network;
 pub mod plan;
+pub mod recorded;
 pub mod tally;
 mod trace;
 mod world;

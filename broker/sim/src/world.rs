@@ -178,7 +178,7 @@ impl World {
     /// What clients saw is judged also when the run was cut short, and says more than what cut it short.
     fn run(&mut self) -> Verdict {
         let verdict = self.live();
-        crate::checker::check(&self.history, &self.plan, verdict.is_ok(), &mut self.tally)?;
+        crate::checker::check(&self.history, self.plan.skew_ms, verdict.is_ok(), &mut self.tally)?;
         verdict
     }
 

@@ -1,5 +1,6 @@
 //! Does harm to three brokers under load, and proves that together they keep what they acknowledged.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -49,14 +50,29 @@ struct Flags {
     /// between. Every second time brokers are also killed while the members change, and one is away for 10 seconds.
     #[arg(long, default_value_t = 0, conflicts_with = "fifo_groups")]
     members: usize,
+    /// Writes every call with its answer to this file, for the simulator's `check-history`.
+    #[arg(long)]
+    history: Option<PathBuf>,
     #[command(flatten)]
     common: Common,
 }
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    let Flags { kills, pauses, stops, cuts, hangs, full, outages, down, fifo_groups, members, common } =
-        Flags::parse();
+    let Flags {
+        kills,
+        pauses,
+        stops,
+        cuts,
+        hangs,
+        full,
+        outages,
+        down,
+        fifo_groups,
+        members,
+        history,
+        common,
+    } = Flags::parse();
     let counts = [
         (Fault::Kill, kills),
         (Fault::Pause, pauses),
@@ -84,6 +100,7 @@ async fn main() -> ExitCode {
             connections: common.connections,
             visibility_s: VISIBILITY_S.to_vec(),
             fifo_groups,
+            history,
             seed: common.seed(),
         };
         println!("{} faults of {}, seed {}", plan.faults.len(), plan.program.path.display(), plan.seed);

@@ -4,6 +4,7 @@
 //! One producer sends a group's messages, and repeats a call until it is acknowledged. The deduplication ids make one message
 //! of it. So the order of the group is known, without a gap.
 
+mod history;
 mod record;
 
 use std::cell::{Cell, RefCell};
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use cmq_harness::cmq::Client;
 use cmq_harness::error::{Error, Result};
+use cmq_harness::history::Call;
 use cmq_harness::ledger::{Finding, Span};
 use cmq_harness::session::Book;
 use cmq_harness::sqs::{self, BATCH_MESSAGES_MAX, Refusal};
@@ -71,6 +73,7 @@ impl Groups {
         sqs::call(&mut fleet.client(0, ANSWER_WITHIN), "CreateQueue", &create)
             .await?
             .map_err(|refusal| Error::Refused { call: "CreateQueue", answer: refusal.answer })?;
+        book.record(QUEUE, Duration::ZERO, || Call::Create { visibility_s: VISIBILITY.as_secs() });
         let record = RefCell::new(Record::new(groups, VISIBILITY));
         let queue = Rc::new(Groups { book: book.clone(), groups, record, is_closing: Cell::default() });
         let mut tasks = JoinSet::new();
@@ -124,7 +127,10 @@ impl Groups {
     async fn consume(&self, mut client: Client, mut random: fastrand::Rng) {
         while !self.is_closing.get() || !self.record.borrow().is_over(self.book.now()) {
             let most = random.usize(1..=BATCH_MESSAGES_MAX);
-            let receive = json!({ "QueueUrl": QUEUE, "MaxNumberOfMessages": most, "WaitTimeSeconds": 1 });
+            let receive = json!({
+                "QueueUrl": QUEUE, "MaxNumberOfMessages": most, "WaitTimeSeconds": 1,
+                "MessageSystemAttributeNames": ["All"],
+            });
             let start = self.book.now();
             let Some(answer) = self.call(&mut client, "ReceiveMessage", &receive).await else {
                 tokio::time::sleep(PAUSE).await;
@@ -158,7 +164,12 @@ impl Groups {
     /// The answer to a call; none if it was refused or may not have happened. A refusal that no load should bring about is a
     /// finding.
     async fn call(&self, client: &mut Client, action: &str, parameters: &Value) -> Option<Value> {
-        match sqs::call(client, action, parameters).await.ok()? {
+        let start = self.book.now();
+        let answer = sqs::call(client, action, parameters).await.ok();
+        for call in history::calls(action, parameters, answer.as_ref()) {
+            self.book.record(QUEUE, start, || call);
+        }
+        match answer? {
             Ok(answer) => Some(answer),
             Err(Refusal { status, answer }) => {
                 // A lease may end before its delete arrives.

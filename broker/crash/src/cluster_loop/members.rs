@@ -49,7 +49,7 @@ impl Run<'_> {
         self.fleet.ready(&newcomers).await?;
         self.fleet.without_votes(&leavers).await?;
         for at in leavers {
-            self.fleet.stop(at).await?;
+            self.stop(at).await?;
         }
         self.fleet.members = members;
         self.fleet.settled().await

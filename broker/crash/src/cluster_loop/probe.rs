@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cmq_harness::cmq::{self, Client};
 use cmq_harness::ledger::{Answer, Finding};
-use cmq_harness::session::Book;
+use cmq_harness::session::{Book, sent};
 use tokio::task::JoinHandle;
 
 use super::fleet::{Door, Health};
@@ -74,7 +74,8 @@ impl Probe {
     /// Sends one message; whether it was acknowledged.
     async fn send(&self, client: &mut Client, at: usize) -> bool {
         let queue = &self.book.queues[QUEUE];
-        let (number, body) = queue.ledger().sending(self.book.now(), Duration::ZERO, BODY_BYTES);
+        let start = self.book.now();
+        let (number, body) = queue.ledger().sending(start, Duration::ZERO, BODY_BYTES);
         let reply = tokio::select! {
             reply = client.call("SendMessage", &queue.name, [("msgBody", &body)]) => reply.ok(),
             () = self.gone(at) => None,
@@ -90,6 +91,7 @@ impl Probe {
             _ => Answer::InDoubt,
         };
         ledger.sent(number, now, answer);
+        self.book.record(&queue.name, start, || sent(&body, Duration::ZERO, answer));
         let is_done = matches!(answer, Answer::Done(_));
         if is_done {
             let gap = self.last.replace(Some(now)).map_or(Duration::ZERO, |last| now - last);

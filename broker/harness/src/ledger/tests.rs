@@ -37,7 +37,13 @@ fn send(ledger: &mut Ledger, second: u64, answer: Answer<'_>) -> Sent {
 
 fn handed(body: &str, count: u64) -> cmq::Message {
     let (msg_id, receipt_handle) = ("7".to_owned(), format!("h{count}"));
-    cmq::Message { msg_id, receipt_handle, msg_body: body.to_owned(), dequeue_count: count }
+    cmq::Message {
+        msg_id,
+        receipt_handle,
+        msg_body: body.to_owned(),
+        dequeue_count: count,
+        ..Default::default()
+    }
 }
 
 impl Sent {

@@ -38,7 +38,7 @@ fn check_attempt(index: &Index<'_>, key: &MessageKey, attempt: &Attempt, all: &[
             }
             if let Some(delivery) = delivery
                 && attempt.stale == StaleHandle::Refuse
-                && index.stamp_from(attempt.asked_us) >= delivery.until_ms()
+                && index.stamp_from(attempt.asked_us) >= delivery.until_ms() + delivery.margin_ms
                 && !index.may_be_returned(key, attempt.generation, attempt.answered_us)
             {
                 let detail = format!("{attempt:?} of {delivery:?}");

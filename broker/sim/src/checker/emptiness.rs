@@ -23,16 +23,20 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
             ready.entry(one.queue).or_default().push(message);
         }
     }
+    for ready in ready.values_mut() {
+        // Only those count that stayed longer than all before them.
+        ready.sort_by_key(|message| message.from_us);
+        ready.dedup_by(|later, earlier| later.until_us <= earlier.until_us);
+    }
     for (id, operation) in index.history.operations.iter().enumerate() {
         let (Action::Receive { queue, .. }, Some(Reply::Received(received))) =
             (&operation.action, &operation.reply)
         else {
             continue;
         };
-        let is_missed = |message: &&Ready| {
-            message.from_us < operation.asked_us && operation.answered_us < message.until_us
-        };
-        let missed = ready.get(queue).and_then(|ready| ready.iter().find(is_missed));
+        let ready = ready.get(queue).map_or(&[][..], Vec::as_slice);
+        let before = &ready[..ready.partition_point(|message| message.from_us < operation.asked_us)];
+        let missed = before.last().filter(|message| operation.answered_us < message.until_us);
         if received.is_empty()
             && let Some(missed) = missed
         {

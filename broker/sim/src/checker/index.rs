@@ -33,8 +33,10 @@ pub(super) struct Handed<'a> {
     pub(super) head: &'a Bytes,
     pub(super) body: &'a Bytes,
     pub(super) origin: Option<Origin>,
-    /// Stamp of the receive.
+    /// Stamp of the receive, at the latest.
     pub(super) stamp_ms: u64,
+    /// By how much it may be earlier.
+    pub(super) margin_ms: u64,
     pub(super) asked_us: u64,
     pub(super) answered_us: u64,
     /// From when on the message may have been deleted, or be ready again.
@@ -50,6 +52,11 @@ impl Handed<'_> {
         (self.shard.0, self.delivery.body)
     }
 
+    pub(super) fn earliest_stamp_ms(&self) -> u64 {
+        self.stamp_ms - self.margin_ms
+    }
+
+    /// When the lease ends, at the earliest.
     pub(super) fn until_ms(&self) -> u64 {
         self.delivery.visible_again_ms
     }
@@ -227,6 +234,7 @@ impl<'a> Index<'a> {
                 let attributes = &self.history.queues[*queue].attributes;
                 let visibility_ms =
                     visibility_ms.unwrap_or(u64::from(attributes.visibility_timeout_seconds) * 1_000);
+                let margin_ms = self.history.margins_ms.get(&id).copied().unwrap_or(0);
                 let mut attempted =
                     attempt.map(|attempt| self.by_attempt.entry((*queue, attempt)).or_default());
                 for (place, one) in received.iter().enumerate() {
@@ -243,7 +251,8 @@ impl<'a> Index<'a> {
                         head: &one.head,
                         body: &one.body,
                         origin: origin_of(&one.body),
-                        stamp_ms: one.delivery.visible_again_ms.saturating_sub(visibility_ms),
+                        stamp_ms: one.delivery.visible_again_ms.saturating_sub(visibility_ms) + margin_ms,
+                        margin_ms,
                         asked_us,
                         answered_us,
                         free_from_us: u64::MAX,

@@ -58,7 +58,7 @@ fn check_pair(index: &Index<'_>, first: &Handed<'_>, second: &Handed<'_>) -> Ver
         }
     }
     // The same in the time that clients know, as far as the clocks agree.
-    let lease_ms = first.until_ms() - first.stamp_ms;
+    let lease_ms = first.until_ms() - first.earliest_stamp_ms();
     if index.stamp_until(second.answered_us) < index.stamp_from(first.asked_us) + lease_ms && !is_returned {
         return wrong("handed out before the time of a lease had passed");
     }

@@ -26,11 +26,11 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
     Ok(())
 }
 
-/// Of two receives with one stamp either may have been the first, if its messages were free again for the other.
+/// Of two receives that may have one stamp either may have been the first, if its messages were free again for the other.
 pub(super) fn may_be_reversed(first: &Handed<'_>, second: &Handed<'_>) -> bool {
     first.operation != second.operation
-        && first.stamp_ms == second.stamp_ms
-        && (second.until_ms() == second.stamp_ms || second.free_from_us < first.answered_us)
+        && second.earliest_stamp_ms() <= first.stamp_ms
+        && (second.until_ms() <= first.stamp_ms || second.free_from_us < first.answered_us)
 }
 
 /// While a message of a group is out, none behind it is handed out.

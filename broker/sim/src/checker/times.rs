@@ -8,7 +8,7 @@ use crate::finding::{Finding, Verdict};
 pub(super) fn check(index: &Index<'_>) -> Verdict {
     for handed in &index.handed {
         let is_on_time = index.stamp_from(handed.asked_us) <= handed.stamp_ms
-            && handed.stamp_ms <= index.stamp_until(handed.answered_us);
+            && handed.earliest_stamp_ms() <= index.stamp_until(handed.answered_us);
         if !is_on_time {
             return Err(Finding::new("stamps keep to the clock", format!("{handed:?}")));
         }
@@ -24,7 +24,7 @@ fn check_age(index: &Index<'_>, handed: &Handed<'_>) -> Verdict {
         Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => seconds.min(attributes.retention_seconds),
         _ => attributes.retention_seconds,
     };
-    if handed.stamp_ms >= handed.delivery.sent_ms + u64::from(seconds) * 1_000 {
+    if handed.earliest_stamp_ms() >= handed.delivery.sent_ms + u64::from(seconds) * 1_000 {
         return Err(Finding::new("nothing comes out after its time", format!("{seconds} s: {handed:?}")));
     }
     Ok(())

@@ -25,7 +25,8 @@ const DELETIONS: [DeletionPolicy; 4] = [
 const BY_QUEUE: QueueKind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
 const BY_GROUP: QueueKind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
 
-fn queue(name: &str, attributes: QueueAttributes) -> KnownQueue {
+/// A queue that nobody has created yet.
+pub(crate) fn queue(name: &str, attributes: QueueAttributes) -> KnownQueue {
     KnownQueue {
         name: name.into(),
         attributes,
