@@ -88,6 +88,36 @@ pub enum Fault {
     CallRepeatedEarly,
     /// A node that lost its data comes back under its old number.
     NumberUsedAgain,
+    /// While voters change, a checkpoint leaves out those of before.
+    OutgoingVotersForgotten,
+    /// A replica keeps its old members when it takes a snapshot.
+    SnapshotWithOldMembers,
+    /// A newcomer gets its vote before it has any data.
+    PromotedEarly,
+    /// A change of voters is begun and never ended.
+    JointForEver,
+    /// How far the log is committed is not written with the entries.
+    CommitWrittenLate,
+    /// A newcomer founds a cluster of its own.
+    FoundedTwice,
+    /// A round of reads is over when one shard is through with it.
+    ShardUnasked,
+    /// A leader says how far the log is committed without asking whether it still leads.
+    LeadUnconfirmed,
+    /// A round of reads is not put to the next leader.
+    RoundAskedOnce,
+    /// Messages that were set aside for a receive are never given to others that wait.
+    ClaimKept,
+    /// A queue is looked up in what one node knows.
+    NameUnconfirmed,
+    /// A purge or a deletion is answered before the shards did it.
+    PurgeAnsweredEarly,
+    /// A shard takes calls when it has only a part of the changes of the catalogue.
+    CatalogueInParts,
+    /// A node whose disk hangs goes on leading.
+    HungLeaderStays,
+    /// The log keeps nothing for a member that is away.
+    LogCutShort,
     /// A replica stops when one other has another state, and not a majority.
     OneWordStops,
     /// A new engine version comes into force as soon as one member knows it.
@@ -141,6 +171,21 @@ impl Fault {
         Self::CallUnnamed,
         Self::CallRepeatedEarly,
         Self::NumberUsedAgain,
+        Self::OutgoingVotersForgotten,
+        Self::SnapshotWithOldMembers,
+        Self::PromotedEarly,
+        Self::JointForEver,
+        Self::CommitWrittenLate,
+        Self::FoundedTwice,
+        Self::ShardUnasked,
+        Self::LeadUnconfirmed,
+        Self::RoundAskedOnce,
+        Self::ClaimKept,
+        Self::NameUnconfirmed,
+        Self::PurgeAnsweredEarly,
+        Self::CatalogueInParts,
+        Self::HungLeaderStays,
+        Self::LogCutShort,
         Self::OneWordStops,
         Self::EngineRaisedEarly,
         Self::EngineForgotten,

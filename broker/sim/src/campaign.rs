@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use cmq_engine::faults::Fault;
 
 use crate::finding::Finding;
+use crate::plan::Plan;
 use crate::tally::Tally;
 use crate::{Report, run};
 
@@ -27,7 +28,7 @@ impl Campaign {
 }
 
 /// Runs seeds on `threads` threads, with a bug switched on if one is given. `progress` sees every report; when it answers
-/// `false`, no more seeds are begun.
+/// `false`, no more seeds are begun. Seeds that cannot show the bug are left out.
 pub fn run_all(
     seeds: std::ops::Range<u64>,
     threads: usize,
@@ -44,6 +45,9 @@ pub fn run_all(
                     let seed = next.fetch_add(1, Ordering::Relaxed);
                     if seed >= seeds.end {
                         return;
+                    }
+                    if fault.is_some_and(|fault| !Plan::new(seed).may_show(fault)) {
+                        continue;
                     }
                     let report = run(seed, fault, false);
                     if !progress(&report) {

@@ -47,7 +47,8 @@ impl Clients {
         let action = match self.rng.u32(..1_000) {
             0..420 => self.send(history),
             420..760 => self.receive(history),
-            760..940 => self.delete(),
+            760..935 => self.delete(),
+            935..940 => Some(Action::LookUp),
             940..955 => self.follow(history),
             955..970 => self.handles.next_change(&mut self.rng),
             970..978 => {

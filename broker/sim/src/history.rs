@@ -211,6 +211,8 @@ pub enum Action {
     },
     /// Count messages.
     Count(QueueNumber),
+    /// Look a queue up by its name.
+    LookUp,
     /// Change the attributes of a queue.
     Change(QueueNumber, QueueAttributes),
     /// Drop all messages of a queue.

@@ -1,6 +1,6 @@
 //! A seeded simulator of whole brokers, and the checker of what they did.
 //!
-//! Up to five brokers run the driver in one thread, with a virtual clock, network and disk. Clients use them at
+//! Up to nine brokers run the driver in one thread, with a virtual clock, network and disk. Clients use them at
 //! random, things go wrong at random, and all of it comes from one seed: [`run`] with the same seed is always the same
 //! run. In the end the [`checker`] goes through everything that clients were told.
 

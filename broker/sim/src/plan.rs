@@ -3,6 +3,7 @@
 use cmq_broker::replication::NodeId;
 use cmq_broker::replication::driver::Config;
 use cmq_engine::catalogue::Member;
+use cmq_engine::faults::{self, Fault};
 use fastrand::Rng;
 
 use crate::tally::Blow;
@@ -12,6 +13,10 @@ use crate::tally::Blow;
 const BUSY_SEEDS: u64 = 16;
 /// Kinds of faults in a run at least.
 const KINDS_MIN: usize = 2;
+
+/// What may keep a node away.
+const ABSENCES: &[Blow] =
+    &[Blow::Kill, Blow::PowerCut, Blow::Pause, Blow::HungSync, Blow::Partition, Blow::AsymmetricPartition];
 
 /// One link between two nodes, in one direction.
 #[derive(Clone, Copy, Debug)]
@@ -64,6 +69,8 @@ pub struct Plan {
     pub silence_ms: Option<u64>,
     /// Whether nodes are upgraded in the middle, and sometimes set back, to programs of two engine versions.
     pub has_upgrade: bool,
+    /// What keeps one node away for 10 seconds, while all others are well.
+    pub absence: Option<Blow>,
     /// What the driver is told, but for the node.
     pub config: Config,
 }
@@ -85,7 +92,7 @@ impl Plan {
         let faults = rng.u64(3..=60);
         // Alone is how a laptop runs it: the same code, with a quorum of one.
         let replicas = if rng.u8(..8) == 0 { 1 } else { 3 };
-        let machines = if rng.u8(..4) == 0 { 5 } else { replicas };
+        let machines = if rng.u8(..4) == 0 { *pick(&mut rng, &[5, 5, 5, 9]) } else { replicas };
         let mut blows = draw_blows(replicas, &mut rng);
         if machines > replicas {
             // One loss at a time: volumes get lost by order.
@@ -113,6 +120,11 @@ impl Plan {
             // Snapshots are larger, and each page of one takes the way there and back.
             config.snapshot_page_bytes = config.snapshot_page_bytes.max(30_000);
         }
+        let absence = (replicas > 1 && load == 1 && rng.u8(..4) == 0).then(|| *pick(&mut rng, ABSENCES));
+        if absence.is_some() {
+            // As the product has it.
+            config.log_keep = Config::standalone(shards, config.entropy).log_keep;
+        }
         Self {
             seed,
             shards,
@@ -131,6 +143,7 @@ impl Plan {
             fault_us: rng.u64(10_000_000..30_000_000) / faults,
             silence_ms: is_silent.then(|| rng.u64(155_000..330_000)),
             has_upgrade: rng.u8(..3) == 0,
+            absence,
             config,
         }
     }
@@ -138,7 +151,32 @@ impl Plan {
     /// The configuration of a process of a node, whose program knows the engine versions up to one.
     pub fn config_of(&self, node: NodeId, engine: u32, rng: &mut Rng) -> Config {
         let entropy = (rng.u128(1..), [rng.u8(..); 32]);
-        Config { node, entropy, engines: 1..=engine, seed: rng.u64(1..), ..self.config.clone() }
+        let mut config =
+            Config { node, entropy, engines: 1..=engine, seed: rng.u64(1..), ..self.config.clone() };
+        if faults::is_active(Fault::FoundedTwice) && !config.founders.contains(&node) {
+            config.founders = vec![node];
+        }
+        config
+    }
+
+    /// Whether the run has what a planted bug needs to show. Other seeds would be spent in vain.
+    pub fn may_show(&self, fault: Fault) -> bool {
+        let has = |kind| self.replicas > 1 && self.blows.contains(&kind);
+        match fault {
+            Fault::OutgoingVotersForgotten
+            | Fault::SnapshotWithOldMembers
+            | Fault::PromotedEarly
+            | Fault::JointForEver
+            | Fault::FoundedTwice => self.machines > self.replicas,
+            Fault::HungLeaderStays => self.absence == Some(Blow::HungSync),
+            Fault::LogCutShort => self.absence.is_some(),
+            Fault::LeadUnconfirmed => self.absence == Some(Blow::Pause),
+            Fault::VoteAfterLostDisk => has(Blow::LostSynced),
+            Fault::OneWordStops => has(Blow::WrongState),
+            Fault::EngineRaisedEarly | Fault::EngineForgotten => self.has_upgrade,
+            Fault::RedriveLoses | Fault::RedrivesForgotten => self.has_redrives,
+            _ => true,
+        }
     }
 }
 

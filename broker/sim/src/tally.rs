@@ -42,6 +42,8 @@ kinds! {
         LostSynced => "synced writes lost",
         /// Syncs take long for a while.
         SlowSync => "slow sync",
+        /// No write comes to its end for a while.
+        HungSync => "disk hangs",
         /// A page of the disk cannot be read any more. Whoever reads it begins anew.
         DamagedPage => "damaged page",
         /// The state of a replica is another one than that of the others. It begins anew once it knows.
@@ -80,7 +82,7 @@ impl Blow {
             Self::Loss | Self::Duplication | Self::Reordering | Self::Delay => true,
             Self::Kill | Self::PowerCut | Self::TornWrite | Self::MidTurn | Self::PowerCutAll => false,
             Self::Stop | Self::SlowSync | Self::DiskFull | Self::OutOfSpace | Self::Pause => false,
-            Self::ClockForward | Self::ClockBackward => false,
+            Self::HungSync | Self::ClockForward | Self::ClockBackward => false,
         }
     }
 }
@@ -132,6 +134,8 @@ kinds! {
         Follow => "finish a message and send the next",
         /// Counts are asked for.
         Count => "count",
+        /// A name is looked up.
+        LookUp => "look a queue up",
         /// Attributes of a queue that holds messages are changed.
         Change => "change attributes",
         /// All messages of a queue are dropped.
@@ -176,6 +180,8 @@ kinds! {
         Doubt => "outcome in doubt",
         /// A node began to lead a group.
         Election => "leader elected",
+        /// The others served while one node was away for 10 seconds.
+        Absence => "one away for 10 s",
         /// A node recovered from its disk.
         Restart => "node restarted",
         /// The last page of a snapshot arrived.

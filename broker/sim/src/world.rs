@@ -1,17 +1,21 @@
-//! The simulated world: one queue of events, one virtual clock, three nodes, their disks, the network and the clients.
+//! The simulated world: one queue of events, one virtual clock, the nodes, their disks, the network and the clients.
 //!
 //! Everything happens in the order of its virtual time, and everything random comes from the seed, so that a seed always
 //! gives the same run.
 
+mod absence;
 mod calls;
 mod ending;
 mod fairness;
 mod faults;
+mod forwards;
+mod freshness;
 mod members;
 mod node;
 mod operator;
 mod output;
 mod process;
+mod replicas;
 mod request;
 mod sights;
 mod turn;
@@ -80,6 +84,8 @@ enum Phase {
     Storm,
     /// Clients work, and nothing goes wrong: what is asked must be done at once.
     Fair,
+    /// Clients work, and one node is away.
+    Absence,
     /// Removals of queues whose outcome is in doubt are asked for again.
     Clearing,
     /// Nothing new is asked.
@@ -130,6 +136,12 @@ pub(crate) struct World {
     members: Vec<NodeId>,
     /// State hashes at applied indexes, and who had them first.
     hashes: BTreeMap<(GroupId, u64), (u64, NodeId)>,
+    replicas: replicas::Replicas,
+    forwards: forwards::Forwards,
+    /// What was true when a call came that is not answered yet.
+    arrivals: BTreeMap<OperationId, freshness::Arrival>,
+    /// The node that is away while all others are well, and since when.
+    absent: Option<(NodeId, u64)>,
 }
 
 /// Runs a seed, with a bug switched on if one is given; prints what happens if `prints`.
@@ -172,6 +184,10 @@ impl World {
             led: BTreeMap::new(),
             members: Vec::new(),
             hashes: BTreeMap::new(),
+            replicas: replicas::Replicas::default(),
+            arrivals: BTreeMap::new(),
+            absent: None,
+            forwards: forwards::Forwards::default(),
         }
     }
 

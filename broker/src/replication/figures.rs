@@ -3,6 +3,7 @@
 use cmq_engine::attributes::QueueId;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::{Counts, Sizes};
+use raft::eraftpb::ConfState;
 
 use crate::storage::pressure::{Histogram, HistogramFigures};
 
@@ -37,6 +38,19 @@ impl Counters {
         figures.entry_requests = self.entry_requests.figures();
         figures.entry_bytes = self.entry_bytes.figures();
     }
+}
+
+/// How far one group is on one node, for comparing replicas.
+#[derive(Clone, Copy, Debug)]
+pub struct Replica<'a> {
+    /// The newest entry that it knows to be committed.
+    pub committed: u64,
+    /// The newest entry that is applied.
+    pub applied: u64,
+    /// The members at that entry.
+    pub members: &'a ConfState,
+    /// The revision of the catalogue that a shard has; None: it is the catalogue.
+    pub revision: Option<u64>,
 }
 
 /// One look at a driver.

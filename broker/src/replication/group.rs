@@ -17,6 +17,7 @@ use cmq_engine::faults::{self, Fault};
 use cmq_engine::message::BodyRef;
 use cmq_engine::row::RowKey;
 use cmq_engine::version::EngineVersion;
+use raft::ReadOnlyOption::{LeaseBased, Safe};
 use raft::eraftpb::{self, Message, MessageType};
 use raft::{RawNode, StateRole};
 
@@ -180,6 +181,7 @@ impl<T: Token> Group<T> {
             max_inflight_msgs: 64,
             check_quorum: true,
             pre_vote: true,
+            read_only_option: if faults::is_active(Fault::LeadUnconfirmed) { LeaseBased } else { Safe },
             max_uncommitted_size: 64 << 20,
             max_committed_size_per_ready: 4 << 20,
             ..raft::Config::default()
@@ -423,7 +425,9 @@ impl<T: Token> Group<T> {
                 if self.raw.mut_store().set_hard_state(state) {
                     self.vote_durable_at = ready.number();
                 }
-                shared.put(Tree::Meta, keys::hard_state(self.id), encode_hard_state(state));
+                if !faults::is_active(Fault::CommitWrittenLate) || self.vote_durable_at == ready.number() {
+                    shared.put(Tree::Meta, keys::hard_state(self.id), encode_hard_state(state));
+                }
             }
             let number = ready.number();
             let is_vote_durable = self.vote_durable_at <= self.persisted_ready;

@@ -46,6 +46,8 @@ impl Progress {
         out.int(u64::from(self.incarnation)).int(u64::from(self.clean_from));
         out.int(self.applied.0).int(self.applied.1).int(self.truncated.0).int(self.truncated.1);
         let ConfState { voters, learners, voters_outgoing, learners_next, auto_leave, .. } = &self.members;
+        let voters_outgoing =
+            if faults::is_active(Fault::OutgoingVotersForgotten) { &Vec::new() } else { voters_outgoing };
         for nodes in [voters, learners, voters_outgoing, learners_next] {
             out.int(nodes.len() as u64);
             nodes.iter().for_each(|node| _ = out.int(*node));
@@ -282,7 +284,9 @@ impl GroupLog {
     pub(crate) fn install(&mut self, progress: Progress) {
         self.applied = progress.applied;
         self.last = progress.applied;
-        self.members = progress.members.clone();
+        if !faults::is_active(Fault::SnapshotWithOldMembers) {
+            self.members = progress.members.clone();
+        }
         self.progress = progress;
         self.window.clear();
         self.window_bytes = 0;
@@ -327,6 +331,7 @@ impl GroupLog {
     /// When the storage fails.
     pub(crate) fn truncate(&mut self, keep: u64, rows: &mut Vec<Write>) -> Result<(), StoreError> {
         let truncated = self.progress.truncated.0;
+        let keep = if faults::is_active(Fault::LogCutShort) { 0 } else { keep };
         let target = self.applied.0.saturating_sub(keep).min(truncated + TRUNCATED_MAX);
         if target <= truncated {
             return Ok(());

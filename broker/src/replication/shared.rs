@@ -189,7 +189,9 @@ impl<T> Shared<T> {
     /// What was set aside for a receive may go to others that wait.
     pub(crate) fn release_claim(&mut self, waiter: &Waiter<T>) {
         self.woken.insert(waiter.queue);
-        if let Some(claimed) = self.claims.get_mut(&waiter.queue) {
+        if let Some(claimed) = self.claims.get_mut(&waiter.queue)
+            && !faults::is_active(Fault::ClaimKept)
+        {
             *claimed -= waiter.claim;
             if *claimed == 0 {
                 self.claims.remove(&waiter.queue);

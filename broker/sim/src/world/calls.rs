@@ -41,7 +41,7 @@ impl World {
                     None => return self.at(100_000, Event::Client(client)),
                 }
             }
-            Phase::Storm | Phase::Fair => match self.operate() {
+            Phase::Storm | Phase::Fair | Phase::Absence => match self.operate() {
                 Some(action) => action,
                 None => self.clients.next(&mut self.history, self.now_us),
             },
@@ -67,7 +67,7 @@ impl World {
     }
 
     /// Whom a client asks: any node takes any call. What is asked for the last time goes to one that runs.
-    fn whom(&mut self) -> NodeId {
+    pub(super) fn whom(&mut self) -> NodeId {
         let running = self.running();
         let is_patient = self.phase == Phase::Drain || self.plan.machines > self.plan.replicas;
         if is_patient && !running.is_empty() {
@@ -132,6 +132,7 @@ impl World {
         // Clients reach a newcomer when it has data.
         let is_open = !self.node(node).is_new || self.node(node).driver().is_some_and(Driver::is_ready);
         if is_open && self.input(node, Input::Request(id, request)) {
+            self.note_arrival(node, id);
             if let Some(process) = self.node(node).process() {
                 process.pending.insert(id);
             }
@@ -156,6 +157,9 @@ impl World {
         if reply == Reply::Refused(Refusal::QueueMissing) {
             self.check_missing(id);
         }
+        self.check_fresh(node, id, &reply);
+        self.check_served(node, id, &reply);
+        self.use_at_once(node, id, &reply);
         self.check_returned(node, id, &reply);
         if is_heard && let Reply::Received(received) = &reply {
             self.at(delay_us, Event::Heard(received.clone()));

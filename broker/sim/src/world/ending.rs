@@ -36,6 +36,8 @@ impl World {
         self.note_closed();
         self.phase = Phase::Fair;
         self.run_for(FAIR_US)?;
+        self.be_away()?;
+        self.create_many();
         self.phase = Phase::Clearing;
         self.run_until("queues are removed", |world| world.half_removed().is_none())?;
         self.phase = Phase::Calm;
@@ -98,14 +100,16 @@ impl World {
     fn is_level(&mut self) -> bool {
         let running = self.running();
         let members = self.nodes.iter().filter(|node| self.is_member(node));
-        if members.count() > running.len() || !self.has_settled() {
+        let now_us = self.now_us;
+        let hangs = self.nodes.iter().any(|node| node.hangs_until_us > now_us);
+        if members.count() > running.len() || !self.has_settled() || hangs {
             return false;
         }
         for group in (0..=self.plan.shards).map(GroupId) {
             let mut positions = BTreeSet::new();
             for id in &running {
                 let Some(process) = self.node(*id).process() else { return false };
-                if !process.driver.is_ready() || process.is_stopping {
+                if !process.driver.is_ready() || process.is_stopping || process.paused_until_us > now_us {
                     return false;
                 }
                 positions.insert(process.driver.hash(group));
@@ -118,7 +122,7 @@ impl World {
     }
 
     /// Waits until all replicas have applied the same entries, and everything is on disk.
-    fn come_level(&mut self) -> Verdict {
+    pub(super) fn come_level(&mut self) -> Verdict {
         let limit_us = self.now_us + LEVEL_US;
         loop {
             if self.is_level() {

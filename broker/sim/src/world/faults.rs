@@ -50,7 +50,7 @@ impl World {
     }
 
     /// Any node, or one that leads: there it hurts most.
-    fn victim(&mut self) -> NodeId {
+    pub(super) fn victim(&mut self) -> NodeId {
         let leaders: Vec<NodeId> = self.leaders().into_iter().flatten().collect();
         if leaders.is_empty() || self.rng.bool() {
             self.rng.u64(1..=self.plan.machines)
@@ -81,6 +81,10 @@ impl World {
                 self.end_later(Relief::Sync(node));
                 true
             }
+            Blow::HungSync => {
+                self.node(node).hangs_until_us = self.now_us + self.rng.u64(500_000..5_000_000);
+                true
+            }
             Blow::DiskFull => {
                 self.node(node).has_room = false;
                 self.end_later(Relief::Room(node));
@@ -96,6 +100,7 @@ impl World {
             Blow::ClockForward | Blow::ClockBackward => self.jump(node, kind == Blow::ClockForward),
             Blow::Partition | Blow::AsymmetricPartition => {
                 self.partition(node, kind == Blow::AsymmetricPartition);
+                self.end_later(Relief::Heal);
                 true
             }
             Blow::Loss | Blow::Duplication | Blow::Reordering | Blow::Delay => {
@@ -114,7 +119,7 @@ impl World {
         self.at(delay_us, Event::Relief(relief));
     }
 
-    fn may_mark(&self) -> bool {
+    pub(super) fn may_mark(&self) -> bool {
         self.nodes.iter().all(|node| !node.is_marked)
     }
 
@@ -184,7 +189,7 @@ impl World {
         true
     }
 
-    fn partition(&mut self, node: NodeId, is_one_way: bool) {
+    pub(super) fn partition(&mut self, node: NodeId, is_one_way: bool) {
         let is_deaf = self.rng.bool();
         for other in (1..=self.plan.machines).filter(|other| *other != node) {
             if !is_one_way || is_deaf {
@@ -194,7 +199,6 @@ impl World {
                 self.network.block(node, other);
             }
         }
-        self.end_later(Relief::Heal);
     }
 
     fn begin_spell(&mut self, kind: Blow) {

@@ -64,6 +64,9 @@ impl World {
             let node = self.node(machine);
             if !node.is_invited {
                 node.is_invited = true;
+                // Its machine may have to be found first.
+                self.node(machine).down_until_us =
+                    self.now_us + self.rng.u64(..8_000_000).saturating_sub(3_000_000);
                 self.renew(machine);
                 self.at(1, Event::Start(machine));
             }

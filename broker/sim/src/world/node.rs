@@ -83,6 +83,10 @@ pub(super) struct Node {
     pub(super) skew_ms: i64,
     /// Extra time that a sync takes, microseconds.
     pub(super) sync_delay_us: u64,
+    /// Before this time no write comes to its end.
+    pub(super) hangs_until_us: u64,
+    /// Before this time no process starts.
+    pub(super) down_until_us: u64,
     pub(super) has_room: bool,
     /// Whether writes fail for lack of room.
     pub(super) is_full: bool,
@@ -111,6 +115,8 @@ impl Node {
             running: Running::No,
             skew_ms: rng.i64(-skew_ms..=skew_ms),
             sync_delay_us: 0,
+            hangs_until_us: 0,
+            down_until_us: 0,
             has_room: true,
             is_full: false,
             is_marked: false,

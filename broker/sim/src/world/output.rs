@@ -63,6 +63,7 @@ impl World {
         is_doomed: bool,
     ) {
         let number = batch.number;
+        self.note_batch(id, number);
         self.trace.mix(&[3, number, batch.writes.len() as u64, u64::from(is_synced)]);
         self.trace.note(self.now_us, || format!("node {id} writes batch {number}"));
         for write in &batch.writes {
@@ -94,6 +95,9 @@ impl World {
         if !node.is_process(process) {
             return;
         }
+        if let Some(left_us @ 1..) = node.hangs_until_us.checked_sub(now_us) {
+            return self.at(left_us, Event::Written { node: id, process, number, is_synced });
+        }
         node.disk.complete(is_synced);
         if node.side_file_us + SIDE_FILE_US <= now_us {
             node.side_file_us = now_us;
@@ -109,6 +113,7 @@ impl World {
         }
         if let PeerBody::Raft(raft) = &message.body {
             self.trace.mix(&[4, to, u64::from(message.group.0), raft.msg_type as u64, raft.term, raft.index]);
+            self.replicas.hear(message.group, raft);
             let speaks_as_leader = matches!(
                 raft.get_msg_type(),
                 MessageType::MsgAppend | MessageType::MsgHeartbeat | MessageType::MsgSnapshot
@@ -123,6 +128,7 @@ impl World {
             self.tally.sight(Sight::Snapshot);
         }
         let number = self.node(from).number;
+        self.check_forward(number, to, &message);
         for at_us in self.network.arrivals(from, machine(to), self.now_us) {
             let message = message.clone();
             self.at(at_us - self.now_us, Event::Peer { from: number, to, message });
@@ -131,7 +137,10 @@ impl World {
 
     fn check_election(&mut self, from: NodeId, group: GroupId, term: u64) {
         match self.led.insert((group, term), from) {
-            None => self.tally.sight(Sight::Election),
+            None => {
+                self.tally.sight(Sight::Election);
+                self.forward_again(from, group);
+            }
             Some(before) if before != from => {
                 let detail = format!("nodes {before} and {from} both lead group {} in term {term}", group.0);
                 self.find("two leaders in one term", detail);

@@ -26,7 +26,7 @@ impl World {
         if node.is_running() || node.is_out() || !node.is_invited {
             return;
         }
-        if node.is_full {
+        if node.is_full || now_us < node.down_until_us {
             self.at(200_000, Event::Start(id));
             return;
         }
@@ -67,6 +67,7 @@ impl World {
                     doom: None,
                     compared: vec![None; usize::from(self.plan.shards) + 1],
                 }));
+                self.check_start(id, last_batch);
                 self.carry_out(id, output);
                 self.wake(id, now_us);
             }

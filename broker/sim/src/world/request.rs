@@ -156,6 +156,7 @@ pub(super) fn request(
         Action::Replace { node, volume } => {
             Request::Catalogue(CatalogueCommand::ReplaceVolume { node: *node, volume: *volume })
         }
+        Action::LookUp => Request::Refresh,
         Action::Count(queue) => Request::Count(number(*queue)),
         Action::RemoveOne(meant) => Request::Remove { shard: meant.shard, message: meant.message },
         Action::ReturnOne(meant) => Request::Return { shard: meant.shard, message: meant.message },

@@ -58,6 +58,7 @@ impl World {
                 });
             }
             Action::Follow { .. } => deeds.push(Deed::Follow),
+            Action::LookUp => deeds.push(Deed::LookUp),
             Action::Count(_) => deeds.push(Deed::Count),
             Action::Change(..) => deeds.push(Deed::Change),
             Action::Purge(_) => deeds.push(Deed::Purge),

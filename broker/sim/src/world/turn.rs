@@ -130,6 +130,7 @@ impl World {
             if process.compared[usize::from(group.0)].replace((index, hash)) == Some((index, hash)) {
                 continue;
             }
+            self.compare_members(id, group);
             let (first, by) = *self.hashes.entry((group, index)).or_insert((hash, id));
             if first != hash {
                 let detail = format!("nodes {by} and {id} differ in group {} at entry {index}", group.0);

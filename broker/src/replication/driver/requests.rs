@@ -4,6 +4,7 @@ use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::CatalogueRefusal;
 use cmq_engine::command::{Command, NewMessage};
+use cmq_engine::faults::{self, Fault};
 use cmq_engine::limits::RECEIVE_BYTES_MAX;
 use cmq_engine::outcome::{Deleted, Handled, Refusal, VisibilityChange};
 use cmq_engine::shard::Shard;
@@ -93,6 +94,9 @@ impl<T: Token> Driver<T> {
             Request::Count(queue) => {
                 let until_ms = self.shared.patience_ms();
                 self.shared.reads.wait(Read::Count(token, queue), until_ms);
+            }
+            Request::Refresh if faults::is_active(Fault::NameUnconfirmed) => {
+                self.shared.out.replies.push((token, Reply::Refreshed));
             }
             Request::Refresh => {
                 let until_ms = self.shared.patience_ms();
@@ -324,7 +328,9 @@ impl<T: Token> Driver<T> {
     }
 
     fn round_of_shards(&self) -> u64 {
-        self.groups[1..].iter().map(Group::round).min().unwrap_or(u64::MAX)
+        let rounds = self.groups[1..].iter().map(Group::round);
+        let round = if faults::is_active(Fault::ShardUnasked) { rounds.max() } else { rounds.min() };
+        round.unwrap_or(u64::MAX)
     }
 
     /// What waits for other nodes is tried again, or its time is over.
@@ -351,7 +357,9 @@ impl<T: Token> Driver<T> {
         if let Some(round) = self.shared.refreshes.current(self.groups[0].round()) {
             self.groups[0].begin_round(round, &mut self.shared);
         }
-        if let Some(round) = self.shared.reads.current(self.round_of_shards()) {
+        if let Some(round) = self.shared.reads.current(self.round_of_shards())
+            && !faults::is_active(Fault::RoundAskedOnce)
+        {
             let behind = self.groups[1..].iter_mut().filter(|group| group.round() < round);
             behind.for_each(|group| group.begin_round(round, &mut self.shared));
         }

@@ -6,7 +6,7 @@ use cmq_engine::faults::{self, Fault};
 use cmq_engine::shard::{Counts, RedriveProgress, Shard};
 
 use super::{DISK_HANGS_MS, Driver, GroupState};
-use crate::replication::figures::{DriverFigures, SURVEY_QUEUES, SurveyCursor, SurveyPage};
+use crate::replication::figures::{DriverFigures, Replica, SURVEY_QUEUES, SurveyCursor, SurveyPage};
 use crate::replication::group::Group;
 use crate::replication::pulse::DiskState;
 use crate::replication::upgrade::EngineWait;
@@ -21,7 +21,7 @@ impl<T: Token> Driver<T> {
     /// Whether the disk keeps this node from answering, while others could.
     pub fn disk_hangs(&self) -> bool {
         let is_late = self.left_ms + DISK_HANGS_MS <= self.shared.world.monotonic_ms;
-        self.outstanding && is_late && !self.shared.is_alone
+        self.outstanding && is_late && !self.shared.is_alone && !faults::is_active(Fault::HungLeaderStays)
     }
 
     /// Whether everything is done that was due at `now_ms` of a clock that is turned, and the clock is on disk.
@@ -119,6 +119,11 @@ impl<T: Token> Driver<T> {
             let is_level = shard.revision() >= revision || faults::is_active(Fault::ClosingUnfenced);
             is_level && counts.active + counts.in_flight + counts.delayed == 0
         })
+    }
+
+    /// How far each group is on this node.
+    pub fn replicas(&self) -> impl Iterator<Item = Replica<'_>> {
+        self.groups.iter().map(Group::replica)
     }
 
     /// One look at the driver and its groups.

@@ -138,7 +138,7 @@ impl<T: Token> Group<T> {
                     | CatalogueCommand::Redrive { .. }
                     | CatalogueCommand::StopRedrive { .. },
                     Ok(queue),
-                ) => {
+                ) if !faults::is_active(Fault::PurgeAnsweredEarly) => {
                     let (revision, until_ms) = (catalogue.revision(), shared.patience_ms());
                     shared.epochs_waiting.push_back(EpochWaiting { revision, token, queue, until_ms });
                 }

@@ -2,9 +2,18 @@
 
 use super::Group;
 use crate::replication::Token;
-use crate::replication::figures::GroupFigures;
+use crate::replication::figures::{GroupFigures, Replica};
 
 impl<T: Token> Group<T> {
+    pub(crate) fn replica(&self) -> Replica<'_> {
+        Replica {
+            committed: self.raw.raft.raft_log.committed,
+            applied: self.applied().0,
+            members: &self.raw.store().members,
+            revision: self.machine.shard().map(|shard| shard.revision()),
+        }
+    }
+
     /// One look at the group.
     pub(crate) fn figures(&self) -> GroupFigures {
         let applied = self.applied().0;

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cmq_engine::faults::{self, Fault};
 use protobuf::Message as _;
 use raft::Progress;
 use raft::eraftpb::{
@@ -125,7 +126,7 @@ impl<T: Token> Group<T> {
             self.hand_over(shared);
             return Ok(());
         }
-        if !members.voters_outgoing.is_empty() {
+        if !members.voters_outgoing.is_empty() && !faults::is_active(Fault::JointForEver) {
             return self.propose_members(ConfChangeV2::default(), shared);
         }
         let voters: BTreeSet<NodeId> = members.voters.iter().copied().collect();
@@ -145,7 +146,9 @@ impl<T: Token> Group<T> {
                 .propose_members(changes([change(ConfChangeType::AddLearnerNode, *newcomer)]), shared);
         }
         if next != voters {
-            if !next.iter().all(|node| self.is_level(*node, level)) {
+            if !next.iter().all(|node| self.is_level(*node, level))
+                && !faults::is_active(Fault::PromotedEarly)
+            {
                 return Ok(());
             }
             if !next.contains(&raft.id) {

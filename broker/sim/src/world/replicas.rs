@@ -1,0 +1,93 @@
+//! What makes a change of members safe. Clients would see it broken only after several more faults at the worst moments.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cmq_broker::replication::{GroupId, NodeId};
+use raft::eraftpb::{ConfState, Message, MessageType};
+
+use super::{Event, Phase, World};
+use crate::tally::Blow;
+
+/// Time within which a node may be killed that sees a change of voters begin, microseconds: about as long as the change takes.
+const JOINT_US: u64 = 1_200_000;
+
+/// What was seen of all replicas.
+#[derive(Debug, Default)]
+pub(super) struct Replicas {
+    /// The members of each group at applied entries.
+    members: BTreeMap<GroupId, BTreeMap<u64, ConfState>>,
+    /// Nodes that told a leader that they have data of a group.
+    with_data: BTreeSet<(GroupId, NodeId)>,
+    /// What a machine had applied of each group when a batch left.
+    batches: BTreeMap<(NodeId, u64), Vec<u64>>,
+}
+
+impl Replicas {
+    /// The newest entry of each group that any node has applied.
+    pub(super) fn applied(&self) -> Vec<u64> {
+        self.members.values().map(|members| members.last_key_value().map_or(0, |(index, _)| *index)).collect()
+    }
+
+    /// Looks at a message that a node sends.
+    pub(super) fn hear(&mut self, group: GroupId, message: &Message) {
+        if message.get_msg_type() == MessageType::MsgAppendResponse && !message.reject && message.index > 0 {
+            self.with_data.insert((group, message.from));
+        }
+    }
+}
+
+fn sorted(mut members: ConfState) -> ConfState {
+    let ConfState { voters, learners, voters_outgoing, learners_next, .. } = &mut members;
+    [voters, learners, voters_outgoing, learners_next].into_iter().for_each(|nodes| nodes.sort_unstable());
+    members
+}
+
+impl World {
+    /// Replicas have the same members after the same entry, and nobody gets a vote who has no data.
+    pub(super) fn compare_members(&mut self, id: NodeId, group: GroupId) {
+        let driver = self.nodes[id as usize - 1].driver();
+        let Some(replica) = driver.and_then(|driver| driver.replicas().nth(usize::from(group.0))) else {
+            return;
+        };
+        let (index, own) = (replica.applied, sorted(replica.members.clone()));
+        let known = self.replicas.members.entry(group).or_default();
+        if index == 0 {
+            return;
+        }
+        let before = known.range(..index).next_back().map_or(&own, |(_, before)| before);
+        let is_empty = |node: &NodeId| !self.replicas.with_data.contains(&(group, *node));
+        let is_early = own.voters.iter().filter(|node| !before.voters.contains(node)).any(is_empty);
+        let begins_change = before.voters_outgoing.is_empty() && !own.voters_outgoing.is_empty();
+        let detail = || format!("node {id}, group {}, entry {index}: {own:?}", group.0);
+        if *known.entry(index).or_insert_with(|| own.clone()) != own {
+            self.find("replicas have other members", detail());
+        } else if is_early {
+            self.find("a vote without data", detail());
+        } else if begins_change && self.phase == Phase::Storm && self.rng.u8(..8) == 0 {
+            // Faults at random seldom meet this moment.
+            let (process, delay_us) = (self.node(id).processes, self.rng.u64(..JOINT_US));
+            self.at(delay_us, Event::End { node: id, process });
+            self.tally.blow(Blow::Kill);
+        }
+    }
+
+    pub(super) fn note_batch(&mut self, id: NodeId, batch: u64) {
+        let Some(driver) = self.nodes[id as usize - 1].driver() else { return };
+        self.replicas.batches.insert((id, batch), driver.replicas().map(|replica| replica.applied).collect());
+    }
+
+    /// A process knows as committed what the one before had applied at its last batch. Members change when an entry is applied,
+    /// so it could otherwise be two changes behind its own log, and be elected by voters that are no majority any more.
+    pub(super) fn check_start(&mut self, id: NodeId, last_batch: u64) {
+        let Some(driver) = self.nodes[id as usize - 1].driver() else { return };
+        let committed = Vec::from_iter(driver.replicas().map(|replica| replica.committed));
+        let applied = self.replicas.batches.get(&(id, last_batch)).cloned().unwrap_or_default();
+        if committed.iter().zip(&applied).any(|(committed, applied)| committed < applied) {
+            self.find(
+                "a restart forgets what is committed",
+                format!("node {id}: {committed:?} of {applied:?}"),
+            );
+        }
+        (0..committed.len() as u16).for_each(|group| self.compare_members(id, GroupId(group)));
+    }
+}
