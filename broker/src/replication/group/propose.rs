@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand};
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
-use cmq_engine::limits::LOG_INDEX_MAX;
+use cmq_engine::limits::{CHANGES_MAX, LOG_INDEX_MAX};
 use cmq_engine::version::EngineVersion;
 use raft::StateRole;
 
@@ -22,8 +22,6 @@ use crate::replication::{Fatal, GroupId, NodeId, PeerBody, Reply, Token};
 
 /// Milliseconds between two proposals to do what is due: the resolution of delays when nobody receives.
 const EXPIRE_INTERVAL_MS: u64 = 50;
-/// Changes of the catalogue in one entry of a shard.
-const CHANGES_PER_ENTRY: usize = 4_096;
 /// Bytes of entries that wait for other nodes, at which no more are proposed.
 const UNCOMMITTED_BYTES_MAX: usize = 32 << 20;
 
@@ -317,7 +315,9 @@ impl<T: Token> Group<T> {
                 if known < shared.catalogue_revision
                     && let Some(catalogue) = catalogue
                 {
-                    let (revision, is_complete, changes) = catalogue.changes_since(known, CHANGES_PER_ENTRY);
+                    // All at once: the calls behind it may name any queue.
+                    let limit = if faults::is_active(Fault::CatalogueInParts) { 1 } else { CHANGES_MAX };
+                    let (revision, is_complete, changes) = catalogue.changes_since(known, limit);
                     self.proposed_revision = revision;
                     self.pending.push_own(Command::Catalogue { revision, is_complete, changes });
                 }

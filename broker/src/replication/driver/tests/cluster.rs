@@ -164,6 +164,20 @@ fn a_node_that_lacks_shards_of_the_others_ends() {
 }
 
 #[test]
+fn a_shard_that_is_far_behind_the_catalogue_refuses_no_queue() {
+    const QUEUES: u32 = 5_000;
+    let mut bench = Bench::new(1);
+    let create = |number| Input::Request(0, Request::Catalogue(creation(&format!("q{number}"), 1)));
+    let mut inputs = Vec::from_iter((0..QUEUES).map(create));
+    // As if the shard had no leader meanwhile.
+    let shard = bench.driver.groups.pop().unwrap();
+    bench.settle(inputs.split_off(QUEUES as usize / 2));
+    bench.settle(inputs);
+    bench.driver.groups.push(shard);
+    bench.send(QueueId(QUEUES - 1), 1, 0);
+}
+
+#[test]
 fn one_wrong_clock_lets_no_message_expire() {
     let mut cluster = Cluster::new(3, &[1; 3]);
     assert!(cluster.takes(creation("q", 1)));
