@@ -281,7 +281,7 @@ impl<T: Token> Group<T> {
     /// Asks the leader how far the log is committed, for answers that wait for this round. Asking again does no harm.
     pub(crate) fn begin_round(&mut self, round: u64, shared: &mut Shared<T>) {
         self.rounds.ask(round);
-        let context = context_of(round, shared.config.node);
+        let context = unique(&context_of(round, shared.config.node), shared);
         self.with_raft(shared, |raw| raw.read_index(context));
     }
 
@@ -368,6 +368,12 @@ impl<T: Token> Group<T> {
         if message.get_msg_type() == MessageType::MsgTimeoutNow && !self.may_stand() {
             // Whoever wanted to hand over the lead keeps it.
             return Ok(());
+        }
+        if message.get_msg_type() == MessageType::MsgReadIndex {
+            message
+                .entries
+                .iter_mut()
+                .for_each(|context| context.data = unique(&context.data, shared).into());
         }
         let brings_entries = message.get_msg_type() == MessageType::MsgAppend && !message.entries.is_empty();
         if brings_entries && shared.is_batch_full() {
@@ -570,9 +576,15 @@ fn context_of(round: u64, node: NodeId) -> Vec<u8> {
     [node.to_be_bytes(), round.to_be_bytes()].concat()
 }
 
+/// A context that Raft has never seen. Were one used again, a late confirmation of its first use would count for the second, and
+/// for all reads that came in between: a leader that was replaced meanwhile would answer them.
+fn unique<T>(context: &[u8], shared: &mut Shared<T>) -> Vec<u8> {
+    [context, &shared.random().to_be_bytes()].concat()
+}
+
 fn round_of(context: &[u8], node: NodeId) -> Option<u64> {
     let (of, round) = context.split_first_chunk::<8>()?;
-    (*of == node.to_be_bytes()).then_some(u64::from_be_bytes(round.try_into().ok()?))
+    (*of == node.to_be_bytes()).then_some(u64::from_be_bytes(*round.first_chunk()?))
 }
 
 /// What is wrong with what another node sent says nothing about the data of this one.
