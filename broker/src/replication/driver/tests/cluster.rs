@@ -166,26 +166,25 @@ fn a_node_that_lacks_shards_of_the_others_ends() {
 #[test]
 fn late_messages_do_not_confirm_a_leader_that_was_replaced() {
     let mut cluster = Cluster::new(3, &[1; 3]);
-    assert!(cluster.takes(creation("q", 1)));
-    let leader = cluster.leader();
+    let leader = cluster.node(1).driver.leaders()[0].unwrap();
     let (asker, slow) = (leader % 3 + 1, (leader + 1) % 3 + 1);
-    let count = || vec![Input::Request(0, Request::Count(QueueId(0)))];
+    let look = || vec![Input::Request(0, Request::Refresh)];
     let to = |node: NodeId, from: NodeId, output: &Output<u64>| {
         let sent = output.messages.iter().filter(|(to, _)| *to == node);
         Vec::from_iter(sent.map(|(_, message)| Input::Peer(from, message.clone())))
     };
     // One follower confirms a round. The word of the other is late, and so is a repetition of the question.
-    let question = cluster.node(asker).turn(count());
+    let question = cluster.node(asker).turn(look());
     let heartbeats = cluster.node(leader).turn(to(leader, asker, &question));
     let [timely, late] = [asker, slow].map(|node| cluster.node(node).turn(to(node, leader, &heartbeats)));
     to(leader, asker, &timely).into_iter().for_each(|input| cluster.settle(leader, Some(input)));
-    assert!(matches!(cluster.replies.pop(), Some(Reply::Counted(_))));
+    assert_eq!(cluster.replies.pop(), Some(Reply::Refreshed));
 
     let mut paused = cluster.nodes.remove(&leader).unwrap();
     cluster.pass(5_000);
-    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
-    for inputs in [count(), to(leader, asker, &question), to(leader, slow, &late)] {
-        assert_eq!(paused.settle(inputs), [], "it does not know of the message");
+    assert!(cluster.takes(creation("q", 1)));
+    for inputs in [look(), to(leader, asker, &question), to(leader, slow, &late)] {
+        assert_eq!(paused.settle(inputs), [], "it does not know of the queue");
     }
 }
 
