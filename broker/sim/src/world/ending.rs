@@ -12,6 +12,7 @@ use cmq_engine::row::RowKey;
 
 use super::node::Node;
 use super::request::labels;
+use super::turn::machine;
 use super::{Event, Phase, World};
 use crate::finding::{Finding, Verdict};
 use crate::history::{Action, KnownQueue, QueueNumber};
@@ -156,15 +157,17 @@ impl World {
         let led = |id: &NodeId| leaders[1..].iter().filter(|leaders| leaders.contains(id)).count();
         let running = self.running();
         let driver = running.first().and_then(|id| self.nodes[*id as usize - 1].driver());
-        let (members, _) = driver.map(Driver::membership).unwrap_or_default();
-        // Who has no vote cannot lead.
-        let votes = |id: &&NodeId| {
-            members.iter().any(|(seat, votes, _)| NodeId::from(seat.member.slot) == **id && *votes > 0)
-        };
-        let led: Vec<usize> = running.iter().filter(votes).map(led).collect();
-        let is_even = led.iter().max() <= led.iter().min().map(|least| least + 1).as_ref();
-        let uneven = || Finding::new("leads are not shared out", format!("{led:?} shards by node"));
-        if is_even { Ok(()) } else { Err(uneven()) }
+        // Only voters can lead, and shards may have different ones.
+        for (shard, leaders) in driver.into_iter().flat_map(Driver::replicas).zip(&leaders).skip(1) {
+            let of_voters = Vec::from_iter(shard.members.voters.iter().map(|node| led(&machine(*node))));
+            if leaders.iter().any(|leader| of_voters.iter().any(|other| other + 1 < led(leader))) {
+                return Err(Finding::new(
+                    "leads are not shared out",
+                    format!("{of_voters:?} shards by voter"),
+                ));
+            }
+        }
+        Ok(())
     }
 
     fn check_all_answered(&mut self) -> Verdict {
