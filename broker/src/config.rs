@@ -121,7 +121,7 @@ pub struct Config {
     /// without a restart.
     #[arg(long, env = "CMQ_MANIFESTS", value_name = "PATH")]
     pub manifests: Option<PathBuf>,
-    /// Number of shards, over which the messages of a queue are spread. Can grow, never shrink.
+    /// Number of shards, over which the messages of a queue are spread. Never shrinks. A cluster begins with so many, and grows by an order.
     #[arg(long, env = "CMQ_SHARDS", value_name = "N", default_value_t = 1, value_parser = whole(1..=SHARDS_MAX))]
     pub shards: u16,
     /// Memory for buffers and caches, such as 512MiB; at least 64MiB. Default: half of the cgroup's limit, at most 512MiB.

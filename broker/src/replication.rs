@@ -28,7 +28,7 @@ pub mod runtime;
 mod share;
 mod shared;
 mod sizes;
-mod snapshot;
+pub mod snapshot;
 pub mod upgrade;
 pub mod waiters;
 
@@ -365,31 +365,6 @@ pub enum Fatal {
         "the data was made by a clock for tests: start with --clock manual, or on an empty data directory"
     )]
     ManualClock,
-    /// Shards cannot be taken away.
-    #[error("the volume has {stored} shards, which cannot become {wanted}: start with --shards {stored}")]
-    FewerShards {
-        /// Shards on the volume.
-        stored: u16,
-        /// Shards that were asked for.
-        wanted: u16,
-    },
-    /// Every member needs all shards.
-    #[error("the other brokers have {others} shards, and this one has {own}: start with --shards {others}")]
-    ShardsLacking {
-        /// Shards that are in use.
-        others: u16,
-        /// Shards that were asked for.
-        own: u16,
-    },
-    /// New shards begin with the nodes that founded the cluster.
-    #[error(
-        "the volume has {stored} shards, and more need the brokers that the cluster began with, most of which were replaced: \
-         start with --shards {stored}"
-    )]
-    FoundersGone {
-        /// Shards on the volume.
-        stored: u16,
-    },
     /// The Raft library refused.
     #[error("group {group}: {detail}")]
     Raft {

@@ -64,8 +64,8 @@ pub fn run(args: &RestoreArgs) -> ExitCode {
             let made = OffsetDateTime::from_unix_timestamp((made_ms / 1_000) as i64).ok();
             let made = made.and_then(|made| made.format(&Rfc3339).ok()).unwrap_or_default();
             println!(
-                "restored {bytes} bytes into {dir}: made at {made} by version {written_by}, of cluster {cluster_id:032x}. Start \
-                 the broker with --shards {shards} or more"
+                "restored {bytes} bytes into {dir}: made at {made} by version {written_by}, of cluster {cluster_id:032x}, with \
+                 {shards} shards"
             );
             ExitCode::SUCCESS
         }

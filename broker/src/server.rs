@@ -283,7 +283,7 @@ impl Parts {
         let (recovered, has_recovered) = watch::channel(false);
         let (budget, feed) = (memory(config), Feed::default());
         let (node, store) = node::start(config, budget, peers, feed.clone(), recovered).await?;
-        let service = Service::new(node.handle(), feed, config.shards, config.rules());
+        let service = Service::new(node.handle(), feed, config.rules());
         if DiskStore::has_aside(&config.data_dir) {
             let forget = node::forget_replaced(node.handle(), config.data_dir.clone());
             self.tasks.push(tokio::spawn(forget));
@@ -352,7 +352,7 @@ impl Parts {
             client,
             admin,
             data_dir = %self.config.data_dir.display(),
-            shards = self.config.shards,
+            shards = service.shards(),
             queues = service.queue_count(),
             version = env!("CARGO_PKG_VERSION"),
             "cmq-broker serves"

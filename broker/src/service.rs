@@ -96,7 +96,6 @@ struct Inner {
     node: NodeHandle,
     directory: Directory,
     rules: Rules,
-    shards: u16,
     limiter: Limiter,
     handles: OnceCell<Handles>,
     /// Places for walks over messages.
@@ -105,12 +104,12 @@ struct Inner {
 }
 
 impl Service {
-    /// The service of a node of `shards` shards whose catalogue `feed` follows.
-    pub fn new(node: NodeHandle, feed: Feed, shards: u16, rules: Rules) -> Self {
+    /// The service of a node whose catalogue `feed` follows.
+    pub fn new(node: NodeHandle, feed: Feed, rules: Rules) -> Self {
         let (limiter, handles) = (Limiter::new(rules.rates), OnceCell::new());
         let (directory, walks) = (feed.directory, Semaphore::new(WALKS_MAX));
         let is_leaving = AtomicBool::new(false);
-        let inner = Inner { node, directory, rules, shards, limiter, handles, walks, is_leaving };
+        let inner = Inner { node, directory, rules, limiter, handles, walks, is_leaving };
         Self { inner: Arc::new(inner), sources_max: DEAD_LETTER_SOURCES_MAX }
     }
 
@@ -140,9 +139,9 @@ impl Service {
         self.inner.is_leaving.load(Ordering::Relaxed)
     }
 
-    /// Shards of the broker.
+    /// Shards of the broker, as far as this node has heard.
     pub fn shards(&self) -> u16 {
-        self.inner.shards
+        self.inner.directory.shards()
     }
 
     /// The time of queues, in Unix milliseconds, and whether it only moves when it is turned.

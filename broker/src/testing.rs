@@ -117,7 +117,7 @@ impl TestNode {
         let node =
             Node::start(config, store, budget.inbound as usize, Outlets::alone(on_event), recovered).unwrap();
         timeout(SOON, has_recovered.wait_for(|recovered| *recovered)).await.unwrap().unwrap();
-        Self::serve(node, feed, shards, rules).await
+        Self::serve(node, feed, rules).await
     }
 
     /// Starts so many that found a cluster together, and waits until all are ready.
@@ -139,15 +139,15 @@ impl TestNode {
             let peers = Some(meeting.join().await);
             let (node, _) = node::start(&config, budget, peers, feed.clone(), recovered).await.unwrap();
             timeout(SOON, has_recovered.wait_for(|recovered| *recovered)).await.unwrap().unwrap();
-            let node = Self::serve(node, feed, config.shards, rules).await;
+            let node = Self::serve(node, feed, rules).await;
             Self { dir: Some(dir), _stop: Some(stop), ..node }
         };
         join_all(listeners.into_iter().zip(&addresses).map(start)).await
     }
 
-    async fn serve(node: Node, feed: Feed, shards: u16, rules: Rules) -> Self {
+    async fn serve(node: Node, feed: Feed, rules: Rules) -> Self {
         let handle = node.handle();
-        let service = Service::new(handle.clone(), feed, shards, rules);
+        let service = Service::new(handle.clone(), feed, rules);
         let founded = async {
             while service.cluster_id().await.is_err() {
                 sleep(Duration::from_millis(1)).await;

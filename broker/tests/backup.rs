@@ -135,7 +135,7 @@ async fn back_up_under_load() {
     let again = tool(&["restore", "--from", text(&file), "--data-dir", text(&new), "--if-empty"]);
     assert!(again.status.success());
 
-    let broker = start(&new, &["--shards", "3"]).await;
+    let broker = start(&new, &[]).await;
     let handle = &held.messages()[0].receipt_handle;
     let stale = Client::new(broker.client).call("DeleteMessage", "orders", [("receiptHandle", handle)]).await;
     assert_ne!(stale.unwrap().code, 0, "it names another message here");

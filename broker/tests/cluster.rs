@@ -2,10 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cmq_broker::replication::keys::message_place;
 use cmq_harness::cmq::Client;
 use cmq_harness::http::{self, Connection};
 use cmq_harness::process::{Ports, Program, Server};
@@ -102,7 +104,7 @@ async fn clients_go_to_others_before_a_broker_ends() {
 /// Asks a broker for its members, or orders some.
 async fn members(ports: &Ports, order: Option<Value>) -> Value {
     let (method, body) = match order {
-        Some(members) => ("PUT", json!({ "members": members }).to_string()),
+        Some(order) => ("PUT", order.to_string()),
         None => ("GET", String::new()),
     };
     let head = "Host: localhost\r\nx-requested-by: test";
@@ -148,7 +150,7 @@ async fn a_broker_that_ran_alone_becomes_the_first_of_three() {
         order.push(json!({"slot": slot, "volume": volume, "address": ports.peer.to_string()}));
     }
     brokers[0].ready().await.unwrap();
-    members(&ports[0], Some(order.into())).await;
+    members(&ports[0], Some(json!({ "members": order }))).await;
     while members(&ports[0], None).await["settled"] != true {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
@@ -204,6 +206,51 @@ async fn a_broker_whose_data_is_useless_gets_that_of_the_others() {
 }
 
 #[tokio::test]
+async fn shards_grow_while_clients_send_and_a_broker_is_away() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut brokers = start(dir.path()).await;
+    let all: Vec<Ports> = brokers.iter().map(|(ports, _)| *ports).collect();
+    let mut clients = [0, 1].map(|at| Client::new(all[at].client));
+    assert_eq!(clients[0].call("CreateQueue", "orders", NONE).await.unwrap().code, 0);
+    let known = members(&all[0], None).await;
+    let same = |it: &Value| json!({"slot": it["slot"], "volume": it["volume"], "address": it["address"]});
+    let same: Vec<Value> = known["members"].as_array().unwrap().iter().map(same).collect();
+    brokers.pop().unwrap().1.kill();
+
+    let growing = tokio::spawn({
+        let first = all[0];
+        async move { members(&first, Some(json!({"members": same, "shards": 4}))).await }
+    });
+    let (mut sent, mut afterwards) = (BTreeSet::new(), 0);
+    while afterwards < 40 {
+        afterwards += usize::from(growing.is_finished());
+        let body = sent.len().to_string();
+        let answer =
+            clients[sent.len() % 2].call("SendMessage", "orders", [("msgBody", &*body)]).await.unwrap();
+        assert_eq!(answer.code, 0, "{}", answer.message);
+        sent.insert(body);
+    }
+    assert_eq!(growing.await.unwrap()["shards"], 4);
+
+    // By the same command as ever.
+    let mut third = spawn(dir.path(), &one_of(&all), &all[2]);
+    third.ready().await.unwrap();
+    brokers.remove(0).1.kill();
+    let now = members(&all[2], None).await;
+    assert!(now["shards"] == 4 && now["settled"] == true && now["members"][2]["votes"] == 5, "{now}");
+    let (mut client, mut shards) = (Client::new(third.client), BTreeSet::new());
+    while !sent.is_empty() {
+        let answer = client.call("BatchReceiveMessage", "orders", [("numOfMsg", "16")]).await.unwrap();
+        assert_eq!(answer.code, 0, "{}", answer.message);
+        for message in answer.messages() {
+            sent.remove(&*message.msg_body);
+            shards.insert(message_place(message.msg_id.parse().unwrap()).0);
+        }
+    }
+    assert_eq!(shards.len(), 4);
+}
+
+#[tokio::test]
 async fn clients_are_told_that_a_cluster_has_not_begun() {
     let dir = tempfile::tempdir().unwrap();
     let ports = Ports::reserve(2).unwrap();
@@ -229,7 +276,8 @@ async fn who_leaves_serves_until_it_ends() {
     let first = brokers.remove(0);
     let known = members(&first.0, None).await;
     let stays = ["slot", "volume", "address"].map(|key| (key.to_owned(), known["members"][0][key].clone()));
-    let mut now = members(&first.0, Some(json!([Value::Object(stays.into_iter().collect())]))).await;
+    let mut now =
+        members(&first.0, Some(json!({ "members": [Value::Object(stays.into_iter().collect())] }))).await;
     while (1..3).any(|at| now["members"][at]["votes"] != 0) {
         tokio::time::sleep(Duration::from_millis(50)).await;
         now = members(&first.0, None).await;

@@ -1687,7 +1687,8 @@ spec:
                     default: 1
                     description: >-
                       Number of shards, over which the messages of a standard queue are spread. Each
-                      is a Raft group, which one pod leads. Cannot be changed.
+                      is a Raft group, which one pod leads. Can grow while the pods serve, and never
+                      shrinks.
                     format: int32
                     maximum: 64
                     minimum: 1
@@ -1814,9 +1815,9 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .shards
-                  message: shards cannot be changed
+                  message: shards can only grow
                   reason: FieldValueInvalid
-                  rule: self.shards == oldSelf.shards
+                  rule: self.shards >= oldSelf.shards
                 - fieldPath: .image
                   message: image names a version or a digest, not latest
                   reason: FieldValueInvalid

@@ -86,7 +86,7 @@ pub use status::BrokerStatus;
     validation = broker_name(),
     validation = restore_before_data()
 )]
-#[schemars(extend("x-kubernetes-validations" = [shards_kept(), no_latest_image(), outside_reaches_pods()]))]
+#[schemars(extend("x-kubernetes-validations" = [shards_only_grow(), no_latest_image(), outside_reaches_pods()]))]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerSpec {
     /// Number of pods. With three or more, messages survive the loss of a pod and its volume, and calls are still
@@ -94,7 +94,7 @@ pub struct BrokerSpec {
     #[schemars(range(min = REPLICAS.min, max = REPLICAS.max))]
     pub replicas: i32,
     /// Number of shards, over which the messages of a standard queue are spread. Each is a Raft group, which one pod
-    /// leads. Cannot be changed.
+    /// leads. Can grow while the pods serve, and never shrinks.
     #[schemars(range(min = SHARDS.min, max = SHARDS.max))]
     pub shards: i32,
     /// The volume of each pod.
@@ -233,9 +233,9 @@ fn restore_before_data() -> Rule {
     .field_path(".spec.restore")
 }
 
-/// A cluster gets more shards only when all its brokers start again together, which a change pod by pod cannot give.
-fn shards_kept() -> Rule {
-    rule("self.shards == oldSelf.shards", "shards cannot be changed").field_path(".shards")
+/// Messages never leave their shard.
+fn shards_only_grow() -> Rule {
+    rule("self.shards >= oldSelf.shards", "shards can only grow").field_path(".shards")
 }
 
 fn no_latest_image() -> Rule {

@@ -38,9 +38,6 @@ pub const MANAGED_BY_VALUE: &str = "cmq-operator";
 /// Finalizer of Brokers and Queues.
 pub const FINALIZER: &str = "cmq.dev/cleanup";
 
-/// On the pod template: the number of shards, which pods read at their start.
-pub const SHARDS: &str = "cmq.dev/shards";
-
 /// On a claim: the bytes that the operator asked for last. Others may have changed the claim since.
 pub const ASKED_BYTES: &str = "cmq.dev/asked-bytes";
 /// On a claim: the storage class that the operator asked for, if it named one.

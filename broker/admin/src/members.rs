@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 pub struct MembersRequest<M = Member> {
     /// One at least is there already.
     pub members: Vec<M>,
+    /// Shards that the cluster is to have at least; None: as many as it has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shards: Option<u16>,
 }
 
 /// One broker of a cluster.
@@ -32,6 +35,8 @@ pub struct MembersAnswer {
     pub node: u64,
     /// Whether every shard has the members that were ordered, and nothing is on its way.
     pub settled: bool,
+    /// Shards of the cluster; 0 before this broker serves.
+    pub shards: u16,
     /// Those that were ordered, and those that have not left yet.
     pub members: Vec<MemberStatus>,
 }

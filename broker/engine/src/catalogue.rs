@@ -10,6 +10,7 @@ mod owner;
 mod patch;
 mod rows;
 mod salvage;
+mod shards;
 mod tables;
 
 use std::collections::{BTreeMap, HashMap};
@@ -30,6 +31,7 @@ pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, PutMode}
 pub use labels::{LabelChange, Labels};
 pub use members::{MEMBERS_MAX, Member, Seat};
 pub use owner::{DeletionPolicy, ObjectRef, Owner, Realm};
+pub use shards::Growth;
 
 /// Milliseconds for which a deleted name may be closed at most.
 pub const RECREATE_WAIT_MS_MAX: u64 = 60_000;
@@ -102,6 +104,8 @@ pub enum CatalogueEvent {
     Removed(Arc<QueueEntry>),
     /// These are the nodes that the Broker wants.
     Members(Vec<Seat>),
+    /// The Broker has so many shards.
+    Shards(u16),
 }
 
 /// What a command did: the queue, and what readers must know.
@@ -144,6 +148,7 @@ pub struct Catalogue {
     cluster_id: u128,
     handle_key: [u8; 32],
     seats: Vec<Seat>,
+    growths: Vec<Growth>,
     dirty: Dirty,
 }
 
@@ -165,6 +170,7 @@ impl Catalogue {
             }
             CatalogueCommand::SetMembers { members } => self.set_members(members),
             CatalogueCommand::ReplaceVolume { node, volume } => self.replace_volume(*node, *volume),
+            CatalogueCommand::Grow(growth) => self.grow(growth),
             CatalogueCommand::Put { .. } => self.put(command),
             CatalogueCommand::Patch { name, patch, labels, sources_max } => {
                 self.patch(name, patch, labels, *sources_max)
@@ -205,7 +211,6 @@ impl Catalogue {
             sources_max,
             owner,
             recreate_wait_ms,
-            shards,
         } = command
         else {
             return Ok((None, None));
@@ -276,7 +281,7 @@ impl Catalogue {
             attributes,
             labels,
             owner: owner.clone(),
-            shards: existing.as_ref().map_or(*shards, |existing| existing.shards).max(1),
+            shards: existing.as_ref().map_or(self.shards(), |existing| existing.shards),
             created_ms: existing.as_ref().map_or(self.stamp_ms, |existing| existing.created_ms),
             modified_ms: self.stamp_ms,
             epoch: existing.as_ref().map_or(0, |existing| existing.epoch),

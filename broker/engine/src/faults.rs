@@ -80,6 +80,10 @@ pub enum Fault {
     RetainDeletes,
     /// A receive is answered empty by what one node knows.
     EmptyUnconfirmed,
+    /// A receive is answered empty by the shards that one node knows.
+    NewShardsUnasked,
+    /// A new shard begins with the founders of the cluster.
+    NewShardsOfFounders,
     /// A leader does what was asked of it in an earlier term.
     CallOfOtherTerm,
     /// The log does not say which calls of other nodes an entry holds.
@@ -167,6 +171,8 @@ impl Fault {
         Self::ClosingUnfenced,
         Self::RetainDeletes,
         Self::EmptyUnconfirmed,
+        Self::NewShardsUnasked,
+        Self::NewShardsOfFounders,
         Self::CallOfOtherTerm,
         Self::CallUnnamed,
         Self::CallRepeatedEarly,

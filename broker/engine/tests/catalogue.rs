@@ -8,7 +8,7 @@ use cmq_engine::attributes::{
 };
 use cmq_engine::catalogue::{
     Catalogue, CatalogueCommand, CatalogueEvent, CatalogueOutcome, CatalogueRefusal, Change, DeletionPolicy,
-    Labels, Member, ObjectRef, Owner, PutMode, Realm, Redrive, Rewind, Seat,
+    Growth, Labels, Member, ObjectRef, Owner, PutMode, Realm, Redrive, Rewind, Seat,
 };
 use cmq_engine::limits::{QUEUES_MAX, REDRIVES_MAX, REMOVALS_MAX, REWINDS_MAX};
 use cmq_engine::shard::RedriveProgress;
@@ -66,7 +66,6 @@ impl From<Put> for CatalogueCommand {
             sources_max: put.sources_max,
             owner: put.owner.map(|name| Owner { object: object(name), deletion: put.deletion }),
             recreate_wait_ms: put.recreate_wait_ms,
-            shards: 1,
         }
     }
 }
@@ -526,7 +525,6 @@ fn a_broker_takes_so_many_queues() {
         sources_max: 1,
         owner: None,
         recreate_wait_ms: 0,
-        shards: 1,
     };
     for at in 0..QUEUES_MAX {
         catalogue.apply(&put(format!("queue-{at}")), 0).0.unwrap();
@@ -556,6 +554,7 @@ fn only_the_latest_removals_are_remembered() {
 #[test]
 fn what_must_be_on_one_shard_stays_there() {
     let mut catalogue = Catalogue::default();
+    catalogue.apply(&CatalogueCommand::Grow(Growth::to(3)), 0).0.unwrap();
     let all = BTreeSet::from([Some(1), Some(2), Some(3)]);
     for (name, kind, group_max_in_flight, due) in [
         ("standard", QueueKind::Standard, None, BTreeSet::from([None])),
@@ -564,7 +563,7 @@ fn what_must_be_on_one_shard_stays_there() {
         ("by-group", FIFO_BY_GROUP, None, all),
     ] {
         let attributes = QueueAttributes { kind, group_max_in_flight, ..QueueAttributes::default() };
-        let put = |shards, delay_seconds| CatalogueCommand::Put {
+        let put = |delay_seconds| CatalogueCommand::Put {
             name: name.into(),
             mode: PutMode::Declare,
             attributes: QueueAttributes { delay_seconds, ..attributes.clone() },
@@ -573,19 +572,35 @@ fn what_must_be_on_one_shard_stays_there() {
             sources_max: 1,
             owner: None,
             recreate_wait_ms: 0,
-            shards,
         };
         let homes = |catalogue: &Catalogue| -> Vec<Option<u16>> {
             let entry = catalogue.queues().find(|entry| &*entry.name == name).expect("it was just put");
             (0..5_000).map(|group| entry.home(Some(group))).collect()
         };
-        catalogue.apply(&put(3, 0), 0).0.unwrap();
+        catalogue.apply(&put(0), 0).0.unwrap();
         let before = homes(&catalogue);
-        catalogue.apply(&put(7, 1), 0).0.unwrap();
-        assert_eq!(homes(&restored(&catalogue)), before);
+        let mut grown = catalogue.clone();
+        grown.apply(&CatalogueCommand::Grow(Growth::to(7)), 0).0.unwrap();
+        grown.apply(&put(1), 0).0.unwrap();
+        assert_eq!(homes(&restored(&grown)), before);
         let used: BTreeSet<Option<u16>> = before.into_iter().collect();
         assert_eq!(used, due, "{name}");
     }
+}
+
+#[test]
+fn shards_only_grow_and_keep_their_first_members() {
+    let mut catalogue = Catalogue::default();
+    for (shards, voter) in [(3, 7), (3, 8), (2, 8), (4, 9)] {
+        let growth = Growth { shards, voters: vec![voter], learners: vec![5] };
+        catalogue.apply(&CatalogueCommand::Grow(growth), 0).0.unwrap();
+    }
+    let voters =
+        |catalogue: &Catalogue| [1, 2, 3, 4].map(|had| Some(catalogue.growth_beyond(had)?.voters[0]));
+    assert_eq!(voters(&restored(&catalogue)), [Some(7), Some(7), Some(9), None]);
+    assert!(catalogue.changes_since(0, 1).1, "a new shard gets the whole catalogue at once");
+    catalogue.begin_elsewhere(1, [0; 32]);
+    assert_eq!(voters(&catalogue), [Some(1), Some(1), Some(1), None], "the nodes of a backup are gone");
 }
 
 #[test]

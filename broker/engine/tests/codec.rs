@@ -5,8 +5,8 @@ use cmq_engine::attributes::{
     QueueId, QueueKind, RetryBackoff,
 };
 use cmq_engine::catalogue::{
-    Catalogue, CatalogueCommand, Change, DeletionPolicy, Labels, Member, ObjectRef, Owner, PutMode, Realm,
-    Redrive, Rewind,
+    Catalogue, CatalogueCommand, Change, DeletionPolicy, Growth, Labels, Member, ObjectRef, Owner, PutMode,
+    Realm, Redrive, Rewind,
 };
 use cmq_engine::chunk::{Chunk, ChunkKey, Pages};
 use cmq_engine::codec::{Reader, Writer};
@@ -163,6 +163,9 @@ fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
             CatalogueCommand::Found { cluster_id, handle_key, members }
         }),
         members().prop_map(|members| CatalogueCommand::SetMembers { members }),
+        (1..512_u16, any::<Vec<u64>>(), any::<Vec<u64>>()).prop_map(|(shards, voters, learners)| {
+            CatalogueCommand::Grow(Growth { shards, voters, learners })
+        }),
         (any::<u64>(), any::<u128>())
             .prop_map(|(node, volume)| CatalogueCommand::ReplaceVolume { node, volume }),
         put.prop_map(|(name, mode, attributes, labels, dead_letter_queue, owner, recreate_wait_ms)| {
@@ -175,7 +178,6 @@ fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
                 sources_max: 300,
                 owner,
                 recreate_wait_ms,
-                shards: 3,
             }
         }),
         (text(), patch(), changes).prop_map(|(name, patch, labels)| CatalogueCommand::Patch {

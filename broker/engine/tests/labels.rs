@@ -25,7 +25,6 @@ fn put(name: &str, mode: PutMode, labels: Labels) -> CatalogueCommand {
         sources_max: 1,
         owner,
         recreate_wait_ms: 0,
-        shards: 1,
     }
 }
 

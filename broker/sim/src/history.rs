@@ -39,6 +39,8 @@ pub struct KnownQueue {
     pub id: Option<QueueId>,
     /// When its creation was answered.
     pub created_us: u64,
+    /// Shards that there were at its creation.
+    pub shards: u16,
     /// When somebody first asked for its removal.
     pub removal_asked_us: Option<u64>,
     /// Whether the removal was answered.
@@ -145,6 +147,8 @@ pub enum HandleSource {
 pub enum Action {
     /// Other members are ordered.
     Members(Vec<Member>),
+    /// Order so many shards.
+    Grow(u16),
     /// A node whose data cannot be trusted asks to be taken in anew.
     Replace {
         /// The number that it had.

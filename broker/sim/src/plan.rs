@@ -11,6 +11,8 @@ use crate::tally::Blow;
 /// One seed in so many has many more clients than the others. A run of it takes ten times as long, and has twenty times the
 /// operations.
 const BUSY_SEEDS: u64 = 16;
+/// Shards at the end of a run in which they grow.
+const SHARDS_MAX: u16 = 4;
 /// Kinds of faults in a run at least.
 const KINDS_MIN: usize = 2;
 
@@ -40,7 +42,7 @@ pub struct Plan {
     pub replicas: u64,
     /// Machines that there are. Where they are more than nodes, members come, go, and lose their volumes.
     pub machines: u64,
-    /// Shards of the broker.
+    /// Shards that the broker may grow to.
     pub shards: u16,
     /// Operations that must be answered for certain.
     pub operations: u64,
@@ -105,6 +107,7 @@ impl Plan {
             page_bytes: *pick(&mut rng, &[0, 40_000]),
             cached_backlog_max: *pick(&mut rng, &[0, 10, 4_096]),
             log_keep: rng.u64(0..200),
+            log_bytes: [3_000, 3_000, 10_000, 100_000, 1 << 30][(seed % 5) as usize],
             checkpoint_interval_ms: *pick(&mut rng, &[20, 200, 1_000]),
             checkpoint_entries: *pick(&mut rng, &[5, 50, 1_000]),
             checkpoint_bytes: *pick(&mut rng, &[10_000, 1 << 20]),
@@ -123,11 +126,12 @@ impl Plan {
         let absence = (replicas > 1 && load == 1 && rng.u8(..4) == 0).then(|| *pick(&mut rng, ABSENCES));
         if absence.is_some() {
             // As the product has it.
-            config.log_keep = Config::standalone(shards, config.entropy).log_keep;
+            let product = Config::standalone(shards, config.entropy);
+            (config.log_keep, config.log_bytes) = (product.log_keep, product.log_bytes);
         }
         Self {
             seed,
-            shards,
+            shards: if seed.is_multiple_of(3) || machines > replicas { SHARDS_MAX } else { shards },
             operations: load * rng.u64(1_000..1_200),
             faults,
             clients: load as usize * rng.usize(6..=20),
@@ -167,7 +171,9 @@ impl Plan {
             | Fault::SnapshotWithOldMembers
             | Fault::PromotedEarly
             | Fault::JointForEver
+            | Fault::NewShardsOfFounders
             | Fault::FoundedTwice => self.machines > self.replicas,
+            Fault::NewShardsUnasked => self.shards > self.config.shards,
             Fault::HungLeaderStays => self.absence == Some(Blow::HungSync),
             Fault::LogCutShort => self.absence.is_some(),
             Fault::LeadUnconfirmed => self.absence == Some(Blow::Pause),

@@ -154,6 +154,8 @@ kinds! {
         Redrive => "send all dead letters back",
         /// Other members are ordered.
         Members => "change the members",
+        /// An order of more shards.
+        Grow => "add shards",
         /// An operator ends that.
         StopRedrive => "stop a redrive",
     }

@@ -17,6 +17,7 @@ mod output;
 mod process;
 mod replicas;
 mod request;
+mod shards;
 mod sights;
 mod turn;
 mod upgrade;
@@ -134,6 +135,10 @@ pub(crate) struct World {
     led: BTreeMap<(GroupId, u64), NodeId>,
     /// The nodes that the broker is to have, as of the latest visit.
     members: Vec<NodeId>,
+    /// The most shards that any node ever had.
+    shards: u16,
+    /// A machine that hears nothing of the catalogue, and until when.
+    uninformed: (NodeId, u64),
     /// State hashes at applied indexes, and who had them first.
     hashes: BTreeMap<(GroupId, u64), (u64, NodeId)>,
     replicas: replicas::Replicas,
@@ -183,6 +188,8 @@ impl World {
             finding: None,
             led: BTreeMap::new(),
             members: Vec::new(),
+            shards: 1,
+            uninformed: (0, 0),
             hashes: BTreeMap::new(),
             replicas: replicas::Replicas::default(),
             arrivals: BTreeMap::new(),
@@ -302,7 +309,7 @@ impl World {
             let serving = self.nodes.iter().filter(|node| node.serves(GroupId(group)));
             serving.map(|node| node.id).collect()
         };
-        (0..=self.plan.shards).map(group).collect()
+        (0..=self.shards).map(group).collect()
     }
 
     /// Whether every group has a leader.

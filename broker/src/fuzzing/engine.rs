@@ -7,7 +7,8 @@ use cmq_engine::attributes::{
     QueueId, QueueKind,
 };
 use cmq_engine::catalogue::{
-    Catalogue, CatalogueCommand, Change, DeletionPolicy, Member, Owner, PutMode, Realm, Redrive, Rewind,
+    Catalogue, CatalogueCommand, Change, DeletionPolicy, Growth, Member, Owner, PutMode, Realm, Redrive,
+    Rewind,
 };
 use cmq_engine::chunk::{Chunk, Pages};
 use cmq_engine::codec::{Reader, Writer};
@@ -268,7 +269,6 @@ pub(crate) fn catalogue_commands() -> Vec<CatalogueCommand> {
         sources_max: 6,
         owner: Some(Owner { object: owner(), deletion: DeletionPolicy::DeleteIfEmpty }),
         recreate_wait_ms: 0,
-        shards: 1,
     };
     let members = vec![Member { slot: 1, volume: 3 << 100, address: "127.0.0.1:9325".into() }];
     vec![
@@ -310,6 +310,7 @@ pub(crate) fn catalogue_commands() -> Vec<CatalogueCommand> {
         CatalogueCommand::Withdraw { name: "orders".into(), owner: owner() },
         CatalogueCommand::Delete { name: "brief".into(), owner: Some(owner()), unbinds: true },
         CatalogueCommand::ReplaceVolume { node: 3, volume: 1 << 100 },
+        CatalogueCommand::Grow(Growth { shards: 3, voters: vec![1, 2, 259], learners: vec![4] }),
         CatalogueCommand::Raise(EngineVersion { number: 1, program: "0.1.0".into() }),
     ]
 }

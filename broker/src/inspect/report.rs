@@ -164,6 +164,7 @@ fn catalogue_line(command: &CatalogueCommand) -> String {
         // Its handle key is a secret, and what is shown here gets into reports.
         CatalogueCommand::Found { .. } => "Found".to_owned(),
         CatalogueCommand::SetMembers { members } => format!("SetMembers of {}", members.len()),
+        CatalogueCommand::Grow(growth) => format!("Grow to {} shards", growth.shards),
         CatalogueCommand::ReplaceVolume { node, .. } => format!("ReplaceVolume of node {node}"),
         command => format!("{command:?}"),
     }

@@ -73,8 +73,8 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
                 Rejection::DiskFull => 1,
             });
         }
-        PeerBody::Pulse(Pulse { engine, shards, wall_ms, disk, hears_you }) => {
-            out.u8(7).int(group).int(u64::from(engine)).int(u64::from(shards)).int(wall_ms).u8(match disk {
+        PeerBody::Pulse(Pulse { engine, wall_ms, disk, hears_you }) => {
+            out.u8(7).int(group).int(u64::from(engine)).int(wall_ms).u8(match disk {
                 DiskState::HasRoom => 0,
                 DiskState::Full => 1,
                 DiskState::Stuck => 2,
@@ -185,7 +185,6 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
         },
         7 => PeerBody::Pulse(Pulse {
             engine: from.int32()?,
-            shards: u16::try_from(from.int()?).map_err(|_| from.error())?,
             wall_ms: from.int()?,
             disk: match from.u8()? {
                 0 => DiskState::HasRoom,

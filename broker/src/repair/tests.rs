@@ -68,7 +68,6 @@ fn fill(dir: &Path) -> Vec<BodyRef> {
         sources_max: 1,
         owner: None,
         recreate_wait_ms: 0,
-        shards: 1,
     };
     let reply = ask(node.handle().request(Request::Catalogue(put)));
     assert!(matches!(reply, Reply::Catalogue(Ok(Some(QUEUE)))), "{reply:?}");

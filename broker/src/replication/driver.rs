@@ -9,11 +9,13 @@ mod leads;
 mod orders;
 mod pulses;
 mod requests;
+mod shards;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use cmq_engine::catalogue::{Catalogue, Member, Seat};
@@ -47,17 +49,21 @@ const TICKS_MAX: u64 = 3;
 const FLUSH_MS: u64 = 1_000;
 /// Bytes of entries that one batch for the disk may have, about.
 pub(super) const BATCH_BYTES: usize = 64 << 20;
+/// Bytes of log that the shards of a node keep for members that are behind.
+pub const KEPT_LOG_BYTES_MAX: u64 = 1 << 30;
+/// Bytes of entries that one turn reads from the disk for them, about.
+pub const CATCH_UP_BYTES_MAX: usize = 4 << 20;
 
 /// What a driver is, fixed for its life.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// This member.
     pub node: NodeId,
-    /// The nodes that the Broker was founded with: the members of a group before its first entry.
+    /// The nodes that the Broker was founded with: the members of the catalogue and of the first shard before their first entry.
     pub founders: Vec<NodeId>,
     /// The same, as the catalogue will know them, should this node found the cluster. None: it runs alone.
     pub members: Vec<Member>,
-    /// Shards of the Broker.
+    /// Shards of a cluster that this node founds. A broker that runs alone also grows to so many.
     pub shards: u16,
     /// Cluster id and handle key, should this node found the cluster. Random.
     pub entropy: (u128, [u8; 32]),
@@ -67,12 +73,14 @@ pub struct Config {
     pub seed: u64,
     /// Memory for bodies, bytes.
     pub body_bytes: usize,
-    /// Memory for chunk pages of a group, bytes.
+    /// Memory for chunk pages of all shards, bytes.
     pub page_bytes: usize,
     /// Bodies of queues with a longer backlog are not cached when they are sent.
     pub cached_backlog_max: u64,
     /// Applied entries whose header rows are kept for followers.
     pub log_keep: u64,
+    /// Bytes of header rows that all shards keep at most, in equal parts. The catalogue may keep as much as a shard.
+    pub log_bytes: u64,
     /// Milliseconds between a change and the checkpoint that holds it.
     pub checkpoint_interval_ms: u64,
     /// Entries after which a checkpoint is due.
@@ -114,6 +122,7 @@ impl Config {
             page_bytes: 8 << 20,
             cached_backlog_max: 4_096,
             log_keep: 4_096,
+            log_bytes: KEPT_LOG_BYTES_MAX,
             checkpoint_interval_ms: 1_000,
             checkpoint_entries: 8_192,
             checkpoint_bytes: 16 << 20,
@@ -144,6 +153,8 @@ pub struct Driver<T> {
     /// When the oldest row that nobody waits for was written into the batch.
     lazy_since_ms: Option<u64>,
     next_shard: usize,
+    /// The round of the catalogue that belongs to the newest round of the shards.
+    catalogue_round: u64,
     leads: Leads,
     /// What a clock showed that is turned, and the batch with which that is on disk.
     clock_kept: Option<(u64, u64)>,
@@ -159,7 +170,7 @@ impl<T: Token> Driver<T> {
     /// Opens all groups on a volume whose newest batch is `last_batch`. The first output holds the catalogue as events.
     ///
     /// # Errors
-    /// When the storage fails, what it holds does not fit together, or it has more shards than `config`.
+    /// When the storage fails, or what it holds does not fit together.
     pub fn open(
         config: Config,
         store: Arc<dyn Store + Send + Sync>,
@@ -176,6 +187,7 @@ impl<T: Token> Driver<T> {
             out: Output::default(),
             pulses: Pulses::default(),
             snapshot_refused_ms: None,
+            read_bytes: Arc::default(),
             writes: Vec::new(),
             entry_bytes: 0,
             must_sync: false,
@@ -190,6 +202,7 @@ impl<T: Token> Driver<T> {
             reads: Reads::new(first_round),
             refreshes: Reads::new(first_round),
             catalogue_revision: 0,
+            shards: 0,
             epochs_waiting: VecDeque::new(),
             emptied: Vec::new(),
             upgrade: Upgrade::default(),
@@ -207,21 +220,7 @@ impl<T: Token> Driver<T> {
         if let Some(row) = shared.store.get(Tree::Meta, keys::UPGRADE)? {
             shared.upgrade.go_on(&row);
         }
-        let (stored, shards) = Self::settle_shards(&mut shared)?;
-        let mut groups = Vec::with_capacity(usize::from(shards) + 1);
-        for id in 0..=shards {
-            groups.push(Group::open(GroupId(id), &mut shared)?);
-        }
-        if (1..shards).contains(&stored) {
-            // New shards begin with the founders, who have to be there for it.
-            let members = groups[0].machine.catalogue().into_iter().flat_map(Catalogue::members);
-            let members: BTreeSet<NodeId> = members.map(Seat::node).collect();
-            let founders = &shared.config.founders;
-            let present = founders.iter().filter(|node| members.contains(node)).count();
-            if !members.is_empty() && 2 * present <= founders.len() {
-                return Err(Fatal::FoundersGone { stored });
-            }
-        }
+        let groups = Self::open_groups(&mut shared)?;
         if let Some(catalogue) = groups[0].machine.catalogue() {
             shared.reload_catalogue(catalogue);
         }
@@ -235,34 +234,17 @@ impl<T: Token> Driver<T> {
             left_ms: 0,
             lazy_since_ms: None,
             next_shard: 0,
+            catalogue_round: first_round,
             leads: Leads::default(),
             clock_kept: None,
         };
         Ok((driver, out))
     }
 
-    /// Shards that the volume had, and those that it has from now on.
-    fn settle_shards(shared: &mut Shared<T>) -> Result<(u16, u16), Fatal> {
-        let wanted = shared.config.shards;
-        let stored = shared.store.get(Tree::Meta, keys::SHARDS)?.and_then(|row| row[..].try_into().ok());
-        let stored = stored.map_or(0, u16::from_be_bytes);
-        if stored > wanted {
-            return Err(Fatal::FewerShards { stored, wanted });
-        }
-        if stored < wanted {
-            shared.put(
-                Tree::Meta,
-                Bytes::from_static(keys::SHARDS),
-                Bytes::copy_from_slice(&wanted.to_be_bytes()),
-            );
-            shared.must_sync = true;
-        }
-        Ok((stored, wanted))
-    }
-
     /// Takes inputs and says what has to be done about them.
     pub fn turn(&mut self, inputs: impl IntoIterator<Item = Input<T>>, world: World) -> Output<T> {
         self.shared.world = world;
+        self.shared.read_bytes.store(0, Ordering::Relaxed);
         if let Err(fatal) = self.try_turn(inputs) {
             return Output { fatal: Some(fatal), ..Output::default() };
         }
@@ -276,7 +258,7 @@ impl<T: Token> Driver<T> {
                 Input::Request(token, request) => self.request(token, request),
                 Input::Left(queue, ticket) => self.shared.waiters.leave(queue, ticket),
                 Input::Peer(from, message) => {
-                    self.hear(from, &message.body)?;
+                    self.hear(from, &message.body);
                     if let Some(group) = self.groups.get_mut(usize::from(message.group.0)) {
                         group.step(from, message.body, &mut self.shared)?;
                     }
@@ -293,10 +275,12 @@ impl<T: Token> Driver<T> {
             self.shared.answer_empty(waiter);
         }
         self.pass()?;
+        let snapshots = self.groups.iter().map(Group::snapshots).sum();
         for group in &mut self.groups {
+            group.send_snapshots(snapshots, &mut self.shared)?;
             group.housework(&mut self.shared)?;
-            group.drain_ready(&mut self.shared)?;
         }
+        self.drain_ready()?;
         self.count_empty_receives();
         self.emit();
         if faults::is_active(Fault::AnswerBeforeSync)
@@ -314,9 +298,7 @@ impl<T: Token> Driver<T> {
     /// Moves everything on as far as it goes without the disk: what is committed is applied, who can be served is woken,
     /// what waits is proposed.
     fn pass(&mut self) -> Result<(), Fatal> {
-        for group in &mut self.groups {
-            group.drain_ready(&mut self.shared)?;
-        }
+        self.drain_ready()?;
         if std::mem::take(&mut self.shared.members_changed) {
             let own = self.shared.config.node;
             let is_only = self.groups.iter().all(|group| group.is_only(own));
@@ -337,10 +319,7 @@ impl<T: Token> Driver<T> {
             return Ok(());
         }
         self.propose()?;
-        for group in &mut self.groups {
-            group.drain_ready(&mut self.shared)?;
-        }
-        Ok(())
+        self.drain_ready()
     }
 
     /// Has every group that this node leads make entries of what waits.

@@ -133,6 +133,7 @@ fn progresses() -> Vec<Vec<u8>> {
         clean_from: 1,
         applied: (1 << 40, 7),
         truncated: (5, 6),
+        spans: Default::default(),
         members: ConfState {
             voters: vec![1, 2, u64::MAX],
             learners: vec![3],

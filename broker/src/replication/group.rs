@@ -8,6 +8,7 @@ mod housework;
 mod members;
 mod propose;
 mod snapshots;
+mod spent;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -18,7 +19,7 @@ use cmq_engine::message::BodyRef;
 use cmq_engine::row::RowKey;
 use cmq_engine::version::EngineVersion;
 use raft::ReadOnlyOption::{LeaseBased, Safe};
-use raft::eraftpb::{self, Message, MessageType};
+use raft::eraftpb::{self, ConfState, Message, MessageType};
 use raft::{RawNode, StateRole};
 
 use super::calls::{PeerCall, SeenCalls};
@@ -94,6 +95,9 @@ pub(crate) struct Group<T> {
     proposed_revision: u64,
     proposed_engine: u32,
     founding: bool,
+    proposed_shards: u16,
+    /// The newest entry of this leader that adds shards.
+    growth_index: u64,
     expire_in_flight: bool,
     last_expire_ms: u64,
     hashes: Hashes,
@@ -102,6 +106,10 @@ pub(crate) struct Group<T> {
     bytes_since_checkpoint: usize,
     entries_since_checkpoint: u64,
     sending: BTreeMap<NodeId, Sending>,
+    /// Keys of chunk rows that stay for those, each with the entry from which on the state does without it.
+    spent: VecDeque<(u64, Bytes)>,
+    /// Bytes of log that were written during a snapshot. They stay on top of the bound, until its receiver has caught up.
+    snapshot_log_bytes: u64,
     receiving: Option<Receiving>,
     /// From this entry on, the state has the bodies of all its messages. Those that others had finished before came without.
     whole_from: u64,
@@ -138,10 +146,15 @@ impl<T> std::fmt::Debug for Group<T> {
 }
 
 impl<T: Token> Group<T> {
-    /// Opens a group: reads its state at the checkpoint and the log behind it.
-    pub(crate) fn open(id: GroupId, shared: &mut Shared<T>) -> Result<Self, Fatal> {
-        let log =
-            GroupLog::open(shared.store.clone(), id, &shared.config.founders, shared.config.body_bytes)?;
+    /// Opens a group: reads its state at the checkpoint and the log behind it. Without a checkpoint it has the `first` members.
+    pub(crate) fn open(id: GroupId, first: &ConfState, shared: &mut Shared<T>) -> Result<Self, Fatal> {
+        let log = GroupLog::open(
+            shared.store.clone(),
+            id,
+            first,
+            shared.config.body_bytes,
+            shared.read_bytes.clone(),
+        )?;
         let space = log.space();
         let progress = log.progress.clone();
         let mut machine = Machine::new(id);
@@ -206,6 +219,8 @@ impl<T: Token> Group<T> {
             proposed_revision: 0,
             proposed_engine: 0,
             founding: false,
+            proposed_shards: 0,
+            growth_index: 0,
             expire_in_flight: false,
             last_expire_ms: 0,
             hashes: Hashes::default(),
@@ -213,6 +228,8 @@ impl<T: Token> Group<T> {
             bytes_since_checkpoint: 0,
             entries_since_checkpoint: 0,
             sending: BTreeMap::new(),
+            spent: VecDeque::new(),
+            snapshot_log_bytes: 0,
             receiving: None,
             whole_from: 0,
             hold: None,
@@ -228,9 +245,22 @@ impl<T: Token> Group<T> {
             page_acks: VecDeque::new(),
         };
         group.find_remains();
+        group.find_spent(shared)?;
         group.randomize_election(shared);
         if group.is_only(shared.config.node) {
             group.raw.campaign().map_err(|error| raft_failure(id, &error))?;
+        }
+        Ok(group)
+    }
+
+    /// Opens a shard that is new on this volume.
+    pub(crate) fn begin(id: GroupId, first: &ConfState, shared: &mut Shared<T>) -> Result<Self, Fatal> {
+        let mut group = Self::open(id, first, shared)?;
+        shared.put(Tree::Meta, keys::progress(id), group.raw.store().progress.encode());
+        // Empty answers wait for its leader. So the voters take turns to stand as soon as the others have the shard too.
+        if first.voters.iter().cycle().nth(usize::from(id.0)) == Some(&shared.config.node) && !group.leads() {
+            let raft = &mut group.raw.raft;
+            raft.election_elapsed = raft.randomized_election_timeout() - HEARTBEAT_TICKS;
         }
         Ok(group)
     }
@@ -297,6 +327,11 @@ impl<T: Token> Group<T> {
     /// A chunk page that is in memory.
     pub(crate) fn peek_page(&self, key: &ChunkKey) -> Option<Peeked> {
         self.pages.peek(key)
+    }
+
+    /// Lets go of pages beyond the share of this group.
+    pub(crate) fn shrink_pages(&mut self, shared: &Shared<T>) {
+        self.pages.shrink(shared.page_bytes());
     }
 
     pub(crate) fn space(&self) -> KeyPrefix {

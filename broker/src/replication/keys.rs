@@ -5,8 +5,9 @@
 //! | log | group, incarnation, index, 0 | header row of an entry |
 //! | log | group, incarnation, index, position + 1 | body row |
 //! | state | group, incarnation, row key of the engine | row of the engine |
+//! | meta | key of a chunk row, which begins with no letter | nothing: that row is to be deleted when no snapshot reads it |
 //! | meta | `g`, group, `h` | hard state: term, vote, commit |
-//! | meta | `g`, group, `p` | progress: incarnation, applied entry, truncated entry, voters |
+//! | meta | `g`, group, `p` | progress: incarnation, applied entry, truncated entry, members, bytes of the log |
 //! | meta | `s` | number of shards |
 //! | meta | `t` | what the clock of queues shows, where it only moves when it is turned |
 //! | meta | `u` | a newer engine version, and for how many milliseconds all members knew it |

@@ -1,9 +1,13 @@
 //! One group's log as the `raft` crate sees it: recent entries in memory, older ones on disk.
 
+mod spans;
+mod stored;
+
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use cmq_engine::codec::{Reader, Writer};
@@ -12,15 +16,19 @@ use cmq_engine::message::BodyRef;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, StorageError};
 
+use super::driver::CATCH_UP_BYTES_MAX;
 use super::keys::{self, KeyPrefix};
 use super::{GroupId, entry};
-use crate::storage::{ScanLimit, Store, StoreError, Tree, Write};
+use crate::storage::{Store, StoreError, Tree, Write};
+use spans::Spans;
+use stored::Stored;
 
-const FORMAT: u8 = 1;
-const SCAN: ScanLimit = ScanLimit { rows: 1_024, bytes: 1 << 20 };
+const FORMAT: u8 = 2;
 
 /// Applied entries that stay in memory for followers, in bytes of their data.
 const WINDOW_BYTES: usize = 1 << 20;
+/// What a row takes beside its value, about.
+const ROW_BYTES: usize = 32;
 /// Entries that one checkpoint cuts off at most: all that somebody lacked for an hour may go at once.
 const TRUNCATED_MAX: u64 = 65_536;
 
@@ -37,6 +45,8 @@ pub(crate) struct Progress {
     pub truncated: (u64, u64),
     /// The members at the applied entry.
     pub members: ConfState,
+    /// Bytes of the entries between the truncated and the applied one.
+    pub spans: Spans,
 }
 
 impl Progress {
@@ -53,6 +63,7 @@ impl Progress {
             nodes.iter().for_each(|node| _ = out.int(*node));
         }
         out.u8(u8::from(*auto_leave));
+        self.spans.encode(&mut out);
         out.bytes.into()
     }
 
@@ -72,7 +83,8 @@ impl Progress {
             auto_leave,
             ..ConfState::default()
         };
-        Ok(Self { incarnation, clean_from, applied, truncated, members })
+        let spans = Spans::decode(&mut from, row.len())?;
+        Ok(Self { incarnation, clean_from, applied, truncated, members, spans })
     }
 }
 
@@ -103,6 +115,10 @@ pub(crate) struct GroupLog {
     window: VecDeque<Entry>,
     window_bytes: usize,
     last: (u64, u64),
+    /// Bytes of the header rows that were written since the checkpoint.
+    unmeasured: usize,
+    /// Bytes of entries that all groups of the node have read from the disk in this turn.
+    read_bytes: Arc<AtomicUsize>,
     /// Why a read for Raft failed. Raft only understands that entries are gone, and takes other errors for bugs.
     failure: Cell<Option<StoreError>>,
 }
@@ -118,15 +134,16 @@ impl fmt::Debug for GroupLog {
 
 impl GroupLog {
     /// Opens the log of a group; a new one begins with these members. At most `window_bytes` of its entries stay in memory, and the
-    /// last one: while a snapshot leaves there is no checkpoint, and a restart finds a long log.
+    /// last one: while a backup is made there is no checkpoint, and a restart finds a long log.
     ///
     /// # Errors
     /// When the storage fails or what it holds does not fit together.
     pub(crate) fn open(
         store: Arc<dyn Store + Send + Sync>,
         group: GroupId,
-        founders: &[u64],
+        first: &ConfState,
         window_bytes: usize,
+        read_bytes: Arc<AtomicUsize>,
     ) -> Result<Self, StoreError> {
         let damaged = |detail: String| StoreError::Damaged { place: format!("group {}", group.0), detail };
         let progress = match store.get(Tree::Meta, &keys::progress(group))? {
@@ -136,7 +153,8 @@ impl GroupLog {
                 clean_from: 0,
                 applied: (0, 0),
                 truncated: (0, 0),
-                members: ConfState { voters: founders.to_vec(), ..ConfState::default() },
+                members: first.clone(),
+                spans: Spans::default(),
             },
         };
         let mut hard_state = match store.get(Tree::Meta, &keys::hard_state(group))? {
@@ -157,6 +175,8 @@ impl GroupLog {
             hard_state: HardState::default(),
             window: VecDeque::new(),
             window_bytes: 0,
+            unmeasured: 0,
+            read_bytes,
             failure: Cell::new(None),
         };
         log.load_tail(window_bytes)?;
@@ -173,53 +193,15 @@ impl GroupLog {
 
     /// Reads every entry behind the checkpoint.
     fn load_tail(&mut self, window_bytes: usize) -> Result<(), StoreError> {
-        let space = self.space();
-        let mut from = space.header(self.applied.0 + 1);
-        let mut header: Option<(u64, Bytes)> = None;
-        let mut bodies: VecDeque<(u16, Bytes)> = VecDeque::new();
-        loop {
-            let rows = self.store.scan(Tree::Log, &from, &space.end(), SCAN)?;
-            let Some((last, _)) = rows.last() else { break };
-            from = keys::after(last);
-            for (key, value) in rows {
-                let Some((index, position)) = KeyPrefix::log_position(&key) else {
-                    return Err(self.damaged("a key of the log is too short".into()));
-                };
-                if position > 0 {
-                    bodies.push_back((position - 1, value));
-                } else if let Some((index, row)) = header.replace((index, value)) {
-                    self.load_entry(index, &row, &mut bodies)?;
-                    while self.window_bytes > window_bytes && self.window.len() > 1 {
-                        self.shorten_window();
-                    }
-                }
-                if let Some((at, _)) = &header
-                    && *at != index
-                {
-                    return Err(self.damaged(format!("entry {index} has bodies and no header")));
-                }
+        let store = self.store.clone();
+        let mut tail = Stored::new(&*store, self.space(), self.applied.0 + 1..u64::MAX);
+        while let Some((entry, header_bytes)) = tail.next_entry()? {
+            self.unmeasured += ROW_BYTES + header_bytes;
+            self.push(entry);
+            while self.window_bytes > window_bytes && self.window.len() > 1 {
+                self.shorten_window();
             }
         }
-        if let Some((index, row)) = header {
-            self.load_entry(index, &row, &mut bodies)?;
-        }
-        Ok(())
-    }
-
-    fn load_entry(
-        &mut self,
-        index: u64,
-        row: &Bytes,
-        bodies: &mut VecDeque<(u16, Bytes)>,
-    ) -> Result<(), StoreError> {
-        if index != self.last.0 + 1 {
-            return Err(self.damaged(format!("entry {} is missing, {index} is there", self.last.0 + 1)));
-        }
-        let loaded = entry::from_rows(row, self.group, index, |position| {
-            Ok(bodies.pop_front_if(|(at, _)| *at == position).map(|(_, body)| body))
-        })?;
-        bodies.clear();
-        self.push(loaded);
         Ok(())
     }
 
@@ -263,6 +245,7 @@ impl GroupLog {
                 }));
             }
             let (header, bodies) = entry::rows(&entry, self.group)?;
+            self.unmeasured += ROW_BYTES + header.len();
             rows.push(Write::Put(Tree::Log, space.header(entry.index), header));
             // Empty ones too: they tell a message that is finished from a row that is lost.
             for (position, body) in (0_u16..).zip(bodies) {
@@ -289,6 +272,7 @@ impl GroupLog {
         }
         self.progress = progress;
         self.window.clear();
+        self.unmeasured = 0;
         self.window_bytes = 0;
     }
 
@@ -324,15 +308,20 @@ impl GroupLog {
         Ok(())
     }
 
-    /// Truncates the log for a checkpoint at the applied entry: all but the newest `keep` applied entries lose their
+    /// Notes for a checkpoint how long the log has become, which should have `bytes_max` at most.
+    pub(crate) fn measure(&mut self, bytes_max: u64) {
+        self.progress.spans.add(self.applied.0, std::mem::take(&mut self.unmeasured) as u64, bytes_max);
+    }
+
+    /// Truncates the log for a checkpoint at the applied entry: the entries up to `floor` lose their
     /// header rows, as many as one checkpoint may delete. `rows` gets the deletions.
     ///
     /// # Errors
     /// When the storage fails.
-    pub(crate) fn truncate(&mut self, keep: u64, rows: &mut Vec<Write>) -> Result<(), StoreError> {
+    pub(crate) fn truncate(&mut self, floor: u64, rows: &mut Vec<Write>) -> Result<(), StoreError> {
         let truncated = self.progress.truncated.0;
-        let keep = if faults::is_active(Fault::LogCutShort) { 0 } else { keep };
-        let target = self.applied.0.saturating_sub(keep).min(truncated + TRUNCATED_MAX);
+        let floor = if faults::is_active(Fault::LogCutShort) { u64::MAX } else { floor };
+        let target = floor.min(self.applied.0).min(truncated + TRUNCATED_MAX);
         if target <= truncated {
             return Ok(());
         }
@@ -341,6 +330,7 @@ impl GroupLog {
         let gone = truncated + 1..=target;
         rows.extend(gone.map(|index| Write::Delete(Tree::Log, space.header(index))));
         self.progress.truncated = (target, term);
+        self.progress.spans.truncate(target);
         Ok(())
     }
 
@@ -366,17 +356,15 @@ impl GroupLog {
 
     /// Reads entries that are on disk only. Bodies that are not needed any more come out empty.
     fn read_entries(&self, low: u64, high: u64, max_bytes: u64) -> Result<Vec<Entry>, StoreError> {
-        let space = self.space();
+        let mut stored = Stored::new(&*self.store, self.space(), low..high);
         let mut entries = Vec::new();
         let mut bytes = 0;
         for index in low..high {
-            let Some(row) = self.store.get(Tree::Log, &space.header(index))? else {
+            let Some((read, _)) = stored.next_entry()? else {
                 return Err(self.damaged(format!("entry {index} is missing")));
             };
-            let read = entry::from_rows(&row, self.group, index, |position| {
-                self.store.get(Tree::Log, &space.body(BodyRef { index, position }))
-            })?;
-            bytes += read.data.len() as u64;
+            self.read_bytes.fetch_add(ROW_BYTES + read.data.len(), Ordering::Relaxed);
+            bytes += (ROW_BYTES + read.data.len()) as u64;
             if bytes > max_bytes && !entries.is_empty() {
                 break;
             }
@@ -412,7 +400,7 @@ impl raft::Storage for GroupLog {
         low: u64,
         high: u64,
         max_size: impl Into<Option<u64>>,
-        _: GetEntriesContext,
+        context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
         if low <= self.progress.truncated.0 {
             return Err(raft::Error::Store(StorageError::Compacted));
@@ -420,6 +408,10 @@ impl raft::Storage for GroupLog {
         let max_bytes = max_size.into().unwrap_or(u64::MAX);
         let first = self.window.front().map_or(self.last.0 + 1, |entry| entry.index);
         if low < first {
+            if context.can_async() && self.read_bytes.load(Ordering::Relaxed) >= CATCH_UP_BYTES_MAX {
+                // They are for a follower. Raft asks again with each answer of it, also to a heartbeat.
+                return Err(raft::Error::Store(StorageError::LogTemporarilyUnavailable));
+            }
             return self.read_entries(low, high.min(first), max_bytes).map_err(|error| self.gone(error));
         }
         let mut bytes = 0;

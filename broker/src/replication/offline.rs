@@ -115,6 +115,7 @@ impl GroupImage {
             clean_from: 0,
             applied: (0, 0),
             truncated: (0, 0),
+            spans: Default::default(),
             members: ConfState { voters: vec![1], ..ConfState::default() },
         });
         let hard_state = match image.get(Tree::Meta, &keys::hard_state(id)) {

@@ -67,12 +67,17 @@ impl PageCache {
             };
             pages.insert(*key, chunk);
         }
+        self.shrink(budget);
+        Ok(())
+    }
+
+    /// Keeps at most `budget` bytes.
+    pub(crate) fn shrink(&mut self, budget: usize) {
         while (self.bytes > budget || self.order.len() > 2 * self.pages.len() + ORDER_SLACK)
             && let Some(oldest) = self.order.pop_front()
         {
             self.forget(&oldest);
         }
-        Ok(())
     }
 
     /// Lets go of a page whose messages were all handed out: it is never asked for again.

@@ -16,8 +16,6 @@ pub const CLOCK_ERROR_MS_MAX: u64 = 10_000;
 pub struct Pulse {
     /// The newest engine version that it knows.
     pub engine: u32,
-    /// The highest shard that a majority has written to.
-    pub shards: u16,
     /// What its clock shows, Unix milliseconds.
     pub wall_ms: u64,
     /// How its disk is.
@@ -123,7 +121,7 @@ mod tests {
             let mut pulses = Pulses::default();
             for (member, &wall_ms) in (2..).zip(others) {
                 let disk = DiskState::HasRoom;
-                pulses.hear(member, Pulse { engine: 1, shards: 1, wall_ms, disk, hears_you: true }, 0);
+                pulses.hear(member, Pulse { engine: 1, wall_ms, disk, hears_you: true }, 0);
             }
             let world = World { monotonic_ms: 0, wall_ms: own, has_room: true };
             assert_eq!(pulses.wall_ms(world, right - 60_000), right, "{own} beside {others:?}");

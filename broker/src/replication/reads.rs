@@ -20,13 +20,15 @@ struct Waiting<A> {
 pub(crate) struct Reads<A> {
     /// Newest round that was begun.
     begun: u64,
+    /// A round that is needed, whether an answer waits here or not.
+    ordered: u64,
     waiting: VecDeque<Waiting<A>>,
 }
 
 impl<A> Reads<A> {
     /// None yet. Rounds are numbered from `first` on, another number for each process of a node.
     pub(crate) fn new(first: u64) -> Self {
-        Self { begun: first, waiting: VecDeque::new() }
+        Self { begun: first, ordered: first, waiting: VecDeque::new() }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -39,10 +41,17 @@ impl<A> Reads<A> {
         self.waiting.push_back(Waiting { answer, round: self.begun + 1, until_ms });
     }
 
+    /// Has a round begin after this call, and says which.
+    pub(crate) fn order(&mut self) -> u64 {
+        self.ordered = self.begun + 1;
+        self.ordered
+    }
+
     /// Begins a round if anybody waits for one that has not begun. `over` is the last one that all groups are through with:
     /// what comes while one is on its way shares the next.
     pub(crate) fn begin(&mut self, over: u64) -> Option<u64> {
-        let is_wanted = self.waiting.back().is_some_and(|last| last.round > self.begun);
+        let is_wanted =
+            self.ordered > self.begun || self.waiting.back().is_some_and(|last| last.round > self.begun);
         if !is_wanted || over < self.begun {
             return None;
         }

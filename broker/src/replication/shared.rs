@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
@@ -9,7 +10,7 @@ use cmq_engine::catalogue::{Catalogue, CatalogueEvent};
 use cmq_engine::faults::{self, Fault};
 
 use super::bodies::BodyCache;
-use super::calls::{CALL_WITHIN_MS, Call, Calls};
+use super::calls::{CALL_WITHIN_MS, Call, Calls, Work};
 use super::driver::{BATCH_BYTES, Config, next_random};
 use super::figures::Counters;
 use super::pending::Caller;
@@ -35,6 +36,16 @@ pub(crate) enum Read<T> {
     Count(T, QueueId),
 }
 
+/// What is done when the catalogue of this node is new enough.
+#[derive(Debug)]
+pub(crate) struct Refresh<T> {
+    pub(crate) token: T,
+    /// What a shard has to do that this node did not have when the call came.
+    pub(crate) work: Option<(GroupId, Work)>,
+    /// The answer where there is no work, or no such shard.
+    pub(crate) otherwise: Reply,
+}
+
 /// A purge or a rewind that the catalogue did.
 #[derive(Debug)]
 pub(crate) struct EpochWaiting<T> {
@@ -55,6 +66,8 @@ pub(crate) struct Shared<T> {
     pub(crate) pulses: Pulses,
     /// When this node last had no room for a snapshot that it needs, while the others could do without it, monotonic milliseconds.
     pub(crate) snapshot_refused_ms: Option<u64>,
+    /// Bytes of entries that were read from the disk in this turn. Raft owns the logs that count them.
+    pub(crate) read_bytes: Arc<AtomicUsize>,
     /// The batch that is being built.
     pub(crate) writes: Vec<Write>,
     /// Bytes of the log's entries in it.
@@ -76,8 +89,10 @@ pub(crate) struct Shared<T> {
     /// What may be said when the shards of this node are as new as the call.
     pub(super) reads: Reads<Read<T>>,
     /// Who waits for the catalogue of this node to be as new as the call.
-    pub(super) refreshes: Reads<T>,
+    pub(super) refreshes: Reads<Refresh<T>>,
     pub(crate) catalogue_revision: u64,
+    /// Shards that this node has.
+    pub(crate) shards: u16,
     /// Purges and rewinds that the catalogue did, to be answered when the shards did them, too.
     pub(super) epochs_waiting: VecDeque<EpochWaiting<T>>,
     /// Queues of receives that were answered empty in this turn.
@@ -122,6 +137,19 @@ impl<T> Shared<T> {
             Some(refused_ms) if self.world.monotonic_ms < refused_ms + PRESENT_MS => DiskState::Stuck,
             _ => DiskState::Full,
         }
+    }
+
+    /// Memory for the chunk pages of one shard, bytes.
+    pub(crate) fn page_bytes(&self) -> usize {
+        self.config.page_bytes / usize::from(self.shards)
+    }
+
+    /// The shards that a catalogue is to grow to without an order: those that it begins with, or lost by a repair.
+    pub(crate) fn shards_due(&self, catalogue: &Catalogue) -> Option<u16> {
+        let decides =
+            if catalogue.is_founded() { self.config.members.is_empty() } else { self.config.founds };
+        let shards = if decides { self.shards.max(self.config.shards) } else { self.shards };
+        (shards > catalogue.shards()).then_some(shards)
     }
 
     /// Whether the batch that is being built has all that it may have.
@@ -254,6 +282,7 @@ impl<T> Shared<T> {
         self.ordered_ms = self.world.monotonic_ms;
         self.woken.extend(self.waiters.queues());
         self.out.events.push(CatalogueEvent::Members(catalogue.seats().to_vec()));
+        self.out.events.push(CatalogueEvent::Shards(catalogue.shards()));
         self.out.events.push(CatalogueEvent::Reloaded(catalogue.queues().cloned().collect()));
     }
 }

@@ -1,13 +1,14 @@
 //! Snapshots: how a replica that is too far behind gets the state of a group, page by page.
 //!
 //! The sender captures the rows of the state machine at one applied index, then streams what never changes, chunk rows and
-//! bodies, in key order without a view of its own: it takes no checkpoint meanwhile, so no chunk row is deleted. Chunk rows
+//! bodies, in key order without a view of its own: deletes of chunk rows wait meanwhile (`group/spent.rs`). Chunk rows
 //! that the state does not need, used up before or closed after it, are left out by the receiver. A body that is deleted
 //! meanwhile belongs to a message that the receiver will find finished when it replays the log. The receiver fills the
-//! next incarnation of the group and switches to it with one row. A page that got lost is sent again; nothing before it
-//! is. What was received is given up when the log was quicker, or the sender falls silent.
+//! next incarnation of the group and switches to it with one row. Some pages are on their way at once, and each is
+//! acknowledged when it is durable. One that got lost is sent again; nothing before it is. It may take any time:
+//! what was received is given up when the log was quicker, or the sender falls silent.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
@@ -19,7 +20,7 @@ use raft::eraftpb::Message;
 use super::keys::{KeyPrefix, after};
 use super::machine::Machine;
 use super::upgrade::check_engine;
-use super::{GroupId, NodeId, World};
+use super::{GroupId, NodeId};
 use crate::storage::{ScanLimit, Store, StoreError, Tree, Write};
 
 /// Rows of one page.
@@ -27,9 +28,11 @@ const PAGE_ROWS: usize = 4_096;
 /// Milliseconds after which a page is sent again.
 const RESEND_MS: u64 = 1_000;
 /// Milliseconds without a sign of the other side after which either gives up.
-const SILENCE_MS: u64 = 30_000;
-/// Milliseconds after which a snapshot ends if the disk is nearly full: it holds up checkpoints, and so the truncation of the log.
-const DURATION_MS_MAX: u64 = 600_000;
+pub const SILENCE_MS: u64 = 30_000;
+/// Pages that wait for their acknowledgement. The snapshots of a node share them; each has one at least.
+pub const PAGES_AHEAD: usize = 4;
+/// Bytes of header rows that are passed over for one page. They lie between the bodies.
+const PASSED_BYTES: usize = 1 << 20;
 
 /// Names a snapshot on its way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,6 +83,8 @@ enum Phase {
     State,
     Chunks(Bytes),
     Bodies(Bytes),
+    /// The last page has left.
+    Sent,
     Done,
     Refused,
 }
@@ -87,17 +92,19 @@ enum Phase {
 /// A snapshot on its way out.
 #[derive(Debug)]
 pub(crate) struct Sending {
-    id: SnapshotId,
+    pub(crate) id: SnapshotId,
     space: KeyPrefix,
     message: Message,
     rows: VecDeque<(RowKey, Vec<u8>)>,
     phase: Phase,
-    /// The page that waits for its acknowledgement.
-    page: Option<Page>,
+    /// The pages that wait for their acknowledgement.
+    ahead: VecDeque<Page>,
     next_number: u64,
-    sent_ms: u64,
+    /// When the oldest of them is sent again.
+    resend_ms: u64,
+    /// Pages below this one were on their way when one got lost. Those that the next acknowledgement leaves out are lost too.
+    doubted_below: u64,
     heard_ms: u64,
-    started_ms: u64,
     /// The storage has everything that belongs to the snapshot when this batch is durable.
     after_batch: u64,
     page_bytes: usize,
@@ -128,11 +135,11 @@ impl Sending {
             message,
             rows: machine.export().into(),
             phase: Phase::State,
-            page: None,
+            ahead: VecDeque::new(),
             next_number: 0,
-            sent_ms: 0,
+            resend_ms: 0,
+            doubted_below: 0,
             heard_ms: now_ms,
-            started_ms: now_ms,
             after_batch,
             page_bytes,
         }
@@ -145,9 +152,12 @@ impl Sending {
         self.heard_ms = now_ms;
         match ack.receipt {
             Receipt::Page(number) => {
-                let acknowledged = self.page.take_if(|page| page.number == number);
-                if acknowledged.is_some_and(|page| page.last.is_some()) {
-                    self.phase = Phase::Done;
+                while let Some(page) = self.ahead.pop_front_if(|page| page.number <= number) {
+                    self.resend_ms =
+                        if page.number + 1 < self.doubted_below { now_ms } else { now_ms + RESEND_MS };
+                    if page.last.is_some() {
+                        self.phase = Phase::Done;
+                    }
                 }
             }
             Receipt::Enough => self.phase = Phase::Done,
@@ -155,43 +165,49 @@ impl Sending {
         }
     }
 
+    /// What to do next, where so many pages may wait for their acknowledgement.
     pub(crate) fn step(
         &mut self,
         store: &dyn Store,
-        world: &World,
+        now_ms: u64,
         persisted_batch: u64,
+        ahead_max: usize,
     ) -> Result<Step, StoreError> {
-        let now_ms = world.monotonic_ms;
-        let is_in_the_way = !world.has_room && self.started_ms + DURATION_MS_MAX <= now_ms;
-        if self.heard_ms + SILENCE_MS <= now_ms || is_in_the_way {
+        if self.heard_ms + SILENCE_MS <= now_ms {
             return Ok(Step::GiveUp);
         }
-        match self.phase {
+        let has_more = match self.phase {
             Phase::Done => return Ok(Step::Done),
             Phase::Refused => return Ok(Step::GiveUp),
-            Phase::State | Phase::Chunks(_) | Phase::Bodies(_) => {}
+            Phase::Sent => false,
+            Phase::State | Phase::Chunks(_) | Phase::Bodies(_) => true,
+        };
+        match self.ahead.front() {
+            None => self.resend_ms = now_ms + RESEND_MS,
+            Some(oldest) if self.resend_ms <= now_ms => {
+                self.resend_ms = now_ms + RESEND_MS;
+                if oldest.number >= self.doubted_below {
+                    self.doubted_below = self.next_number;
+                }
+                return Ok(Step::Send(Box::new(oldest.clone())));
+            }
+            // The first page goes alone: one that overtook it would be refused.
+            Some(oldest) if oldest.number == 0 => return Ok(Step::Wait),
+            Some(_) => {}
         }
-        if persisted_batch < self.after_batch {
+        if !has_more || self.ahead.len() >= ahead_max || persisted_batch < self.after_batch {
             return Ok(Step::Wait);
         }
-        if let Some(page) = &self.page {
-            if self.sent_ms + RESEND_MS > now_ms {
-                return Ok(Step::Wait);
-            }
-            self.sent_ms = now_ms;
-            return Ok(Step::Send(Box::new(page.clone())));
-        }
         let page = self.next_page(store)?;
-        self.page = Some(page.clone());
-        self.sent_ms = now_ms;
+        self.ahead.push_back(page.clone());
         Ok(Step::Send(Box::new(page)))
     }
 
     fn next_page(&mut self, store: &dyn Store) -> Result<Page, StoreError> {
         let mut rows = Vec::new();
-        let mut bytes = 0;
+        let (mut bytes, mut passed) = (0, 0);
         let mut last = None;
-        while rows.len() < PAGE_ROWS && bytes < self.page_bytes {
+        while rows.len() < PAGE_ROWS && bytes < self.page_bytes && passed < PASSED_BYTES {
             let limit = ScanLimit { rows: PAGE_ROWS - rows.len(), bytes: self.page_bytes - bytes };
             match &self.phase {
                 Phase::State => match self.rows.pop_front() {
@@ -219,10 +235,11 @@ impl Sending {
                     let found = store.scan(Tree::Log, from, &end, limit)?;
                     let next = found.last().map(|(key, _)| after(key));
                     let is_short = faults::is_active(Fault::ShortSnapshot);
-                    let bodies = found
-                        .into_iter()
-                        .filter(|(key, _)| KeyPrefix::log_position(key).is_some_and(|(_, at)| at > 0));
-                    for (key, row) in bodies.filter(|_| !is_short) {
+                    for (key, row) in found {
+                        if is_short || KeyPrefix::log_position(&key).is_none_or(|(_, at)| at == 0) {
+                            passed += key.len() + row.len();
+                            continue;
+                        }
                         bytes += key.len() + row.len();
                         rows.push((Tree::Log, Bytes::copy_from_slice(KeyPrefix::strip(&key)), row));
                     }
@@ -230,11 +247,11 @@ impl Sending {
                         Some(next) => self.phase = Phase::Bodies(next),
                         None => {
                             last = Some(self.message.clone());
-                            break;
+                            self.phase = Phase::Sent;
                         }
                     }
                 }
-                Phase::Done | Phase::Refused => break,
+                Phase::Sent | Phase::Done | Phase::Refused => break,
             }
         }
         let number = self.next_number;
@@ -251,24 +268,23 @@ pub(crate) struct Receiving {
     pub(crate) space: KeyPrefix,
     pub(crate) machine: Machine,
     next_number: u64,
+    /// Pages that overtook the next one.
+    early: BTreeMap<u64, Page>,
     heard_ms: u64,
-}
-
-/// What came of a page.
-#[derive(Debug)]
-pub(crate) enum Taken {
-    /// It is written, or was before: acknowledge it.
-    Acknowledge,
-    /// It is not the next one.
-    Ignore,
-    /// It was the last one: Raft has to decide.
-    Complete(Box<Message>),
 }
 
 impl Receiving {
     pub(crate) fn new(group: GroupId, incarnation: u32, from: NodeId, id: SnapshotId) -> Self {
         let space = KeyPrefix { group, incarnation };
-        Self { id, from, space, machine: Machine::new(group), next_number: 0, heard_ms: 0 }
+        Self {
+            id,
+            from,
+            space,
+            machine: Machine::new(group),
+            next_number: 0,
+            early: BTreeMap::new(),
+            heard_ms: 0,
+        }
     }
 
     /// Whether nothing will come of it: the log is there already, or the sender is gone.
@@ -276,23 +292,41 @@ impl Receiving {
         self.id.index <= applied || self.heard_ms + SILENCE_MS <= now_ms
     }
 
-    /// Takes a page; `writes` gets its rows.
+    /// What to say when all that was taken is durable.
+    pub(crate) fn ack(&self) -> Ack {
+        Ack { id: self.id, receipt: self.next_number.checked_sub(1).map_or(Receipt::Nothing, Receipt::Page) }
+    }
+
+    /// Takes a page; `writes` gets the rows whose turn has come. After the last one, Raft has to decide about the message.
     pub(crate) fn take(
         &mut self,
         page: Page,
         now_ms: u64,
         engines: &RangeInclusive<u32>,
         writes: &mut Vec<Write>,
-    ) -> Result<Taken, StoreError> {
+    ) -> Result<Option<Message>, StoreError> {
         self.heard_ms = now_ms;
-        if page.number < self.next_number {
-            return Ok(Taken::Acknowledge);
+        if (self.next_number..self.next_number + PAGES_AHEAD as u64).contains(&page.number) {
+            self.early.insert(page.number, page);
         }
-        if page.number > self.next_number {
-            return Ok(Taken::Ignore);
+        while let Some(Page { rows, last, .. }) = self.early.remove(&self.next_number) {
+            self.next_number += 1;
+            self.write(rows, engines, writes)?;
+            if last.is_some() {
+                self.machine.finish_restore();
+                return Ok(last);
+            }
         }
-        self.next_number += 1;
-        for (tree, suffix, value) in page.rows {
+        Ok(None)
+    }
+
+    fn write(
+        &mut self,
+        rows: Vec<(Tree, Bytes, Bytes)>,
+        engines: &RangeInclusive<u32>,
+        writes: &mut Vec<Write>,
+    ) -> Result<(), StoreError> {
+        for (tree, suffix, value) in rows {
             if tree == Tree::State {
                 let damaged = |error| StoreError::Damaged {
                     place: "a snapshot page".into(),
@@ -311,12 +345,6 @@ impl Receiving {
             let key = [&self.space.first()[..], &suffix[..]].concat();
             writes.push(Write::Put(tree, key.into(), value));
         }
-        Ok(match page.last {
-            Some(message) => {
-                self.machine.finish_restore();
-                Taken::Complete(Box::new(message))
-            }
-            None => Taken::Acknowledge,
-        })
+        Ok(())
     }
 }

@@ -13,7 +13,7 @@ use super::failure::Failure;
 use crate::config::{Config, QueueClock};
 use crate::peers::{self, Cluster, Contacts, Identity, Members, Outbox, is_of_cluster};
 use crate::replication::runtime::{Node, NodeHandle, Outlets, QueryError};
-use crate::replication::{NodeId, driver};
+use crate::replication::{NodeId, Reply, Request, driver};
 use crate::service::Feed;
 use crate::storage::budget::MemoryBudget;
 use crate::storage::disk::DiskStore;
@@ -22,6 +22,8 @@ use crate::tls::Tls;
 
 /// Pause between two looks at the leaders.
 const FORGET_PAUSE: Duration = Duration::from_millis(100);
+/// One part in so many of a small volume is for the log that other members lack.
+const KEPT_LOG_PART: u64 = 10;
 
 /// The other brokers of a cluster, and who this one is among them.
 pub(crate) struct Peers {
@@ -173,7 +175,8 @@ fn open(
         founds,
         seed: u64::from_be_bytes(random()?),
         body_bytes: budget.head_cache as usize,
-        page_bytes: budget.pages as usize / usize::from(shards),
+        page_bytes: budget.pages as usize,
+        log_bytes: alone.log_bytes.min(store.total_bytes() / KEPT_LOG_PART),
         is_clock_manual: config.clock == QueueClock::Manual,
         ..alone
     };
@@ -205,9 +208,11 @@ fn open(
 /// took it in by a majority that had no need of that data.
 pub(super) async fn forget_replaced(node: NodeHandle, dir: PathBuf) {
     loop {
+        // Only the newest catalogue names all groups.
+        let knows_groups = node.request(Request::Refresh).await == Reply::Refreshed;
         match node.query(|driver| driver.leaders().iter().all(Option::is_some)).await {
-            Ok(true) => break,
-            Ok(false) | Err(QueryError::Busy) => sleep(FORGET_PAUSE).await,
+            Ok(true) if knows_groups => break,
+            Ok(_) | Err(QueryError::Busy) => sleep(FORGET_PAUSE).await,
             Err(QueryError::Stopping) => return,
         }
     }

@@ -52,7 +52,7 @@ impl Service {
             written_by: env!("CARGO_PKG_VERSION").to_owned(),
             made_ms: SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64,
             cluster_id,
-            shards: self.shards(),
+            shards: copies.len() as u16 - 1,
             clock_ms: is_turned.then_some(shown_ms),
         };
         Ok(Backup { beginning, copies })

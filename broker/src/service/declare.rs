@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use super::Service;
 use super::types::ServiceError;
 use closing::Asked;
-use plan::{Settings, Step};
+use plan::Step;
 
 pub use closing::{Closing, State, Withdrawn};
 
@@ -126,10 +126,6 @@ impl Service {
         let mut declared = Declared::default();
         let steps = plan::steps(realm, &self.queues(), wanted, leaving);
         declared.problems.extend(steps.refused);
-        let settings = Settings {
-            recreate_wait_ms: self.inner.rules.waits.recreate.as_millis() as u64,
-            shards: self.inner.shards,
-        };
         let mut failed: HashMap<Box<str>, ServiceError> = HashMap::new();
         let mut asked: HashMap<ObjectRef, Asked> = HashMap::new();
         for stage in steps.stages {
@@ -140,7 +136,7 @@ impl Service {
             let done = in_parallel(tried, |step: Step| {
                 let service = self.clone();
                 async move {
-                    let result = service.carry_out(&step, settings).await;
+                    let result = service.carry_out(&step).await;
                     (step, result)
                 }
             });
@@ -176,9 +172,9 @@ impl Service {
         declared
     }
 
-    async fn carry_out(&self, step: &Step, settings: Settings) -> Result<(), ServiceError> {
+    async fn carry_out(&self, step: &Step) -> Result<(), ServiceError> {
         let target = step.dead_letter_queue().unwrap_or_default();
-        for command in step.commands(settings) {
+        for command in step.commands(self.inner.rules.waits.recreate.as_millis() as u64) {
             self.change_catalogue(command, step.queue(), target).await?;
         }
         Ok(())

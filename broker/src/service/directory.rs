@@ -20,6 +20,7 @@ struct Queues {
     by_name: BTreeMap<Box<str>, Arc<QueueEntry>>,
     by_id: HashMap<QueueId, Arc<QueueEntry>>,
     members: usize,
+    shards: u16,
 }
 
 impl Directory {
@@ -28,6 +29,7 @@ impl Directory {
         let mut queues = self.queues.write().unwrap_or_else(PoisonError::into_inner);
         match event {
             CatalogueEvent::Members(seats) => queues.members = seats.len(),
+            CatalogueEvent::Shards(shards) => queues.shards = shards,
             CatalogueEvent::Reloaded(entries) => {
                 queues.by_id = entries.iter().map(|entry| (entry.id, entry.clone())).collect();
                 queues.by_name = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
@@ -46,6 +48,11 @@ impl Directory {
     /// Brokers that answer as one.
     pub(super) fn members(&self) -> usize {
         self.read(|queues| queues.members)
+    }
+
+    /// Shards that exist.
+    pub(super) fn shards(&self) -> u16 {
+        self.read(|queues| queues.shards)
     }
 
     /// Queues that exist.

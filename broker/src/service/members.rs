@@ -1,6 +1,6 @@
-//! Which brokers the cluster has.
+//! Which brokers and how many shards the cluster has.
 
-use cmq_engine::catalogue::{CatalogueCommand, Member, Seat};
+use cmq_engine::catalogue::{CatalogueCommand, Growth, Member, Seat};
 
 use super::Service;
 use super::types::ServiceError;
@@ -15,6 +15,14 @@ impl Service {
     /// A slot is named twice, no member with data would stay, most voters would change, or the broker cannot take the call now.
     pub async fn set_members(&self, members: Vec<Member>) -> Result<(), ServiceError> {
         self.change_catalogue(CatalogueCommand::SetMembers { members }, "", "").await.map(drop)
+    }
+
+    /// Adds shards until there are so many, up to [`SHARDS_MAX`](cmq_engine::limits::SHARDS_MAX). None is ever taken away.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub(crate) async fn grow(&self, shards: u16) -> Result<(), ServiceError> {
+        self.change_catalogue(CatalogueCommand::Grow(Growth::to(shards)), "", "").await.map(drop)
     }
 
     /// The members that are wanted, and those that have not left yet; and whether nothing is on its way any more.

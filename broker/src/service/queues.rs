@@ -38,7 +38,6 @@ impl Service {
             sources_max: self.sources_max,
             owner: None,
             recreate_wait_ms: self.inner.rules.waits.recreate.as_millis() as u64,
-            shards: self.inner.shards,
         };
         let id = self.change_catalogue(command, name, dead_letter_queue.unwrap_or_default()).await?;
         tracing::info!(queue = name, "queue created");

@@ -77,7 +77,7 @@ kind: Queue
 metadata: {name: more-replicas}
 spec: {broker: {replicas: 3}}
 ---
-# spec.broker.shards: 3, as before
+# taken
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: more-shards}

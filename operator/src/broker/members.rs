@@ -37,6 +37,8 @@ pub(super) struct Seen<'a> {
     namespace: &'a str,
     /// Pods that it wants; none while it is stopped.
     replicas: i32,
+    /// Shards that it wants.
+    shards: u16,
     /// Whether it has a cluster: then no pod may begin another.
     is_founded: bool,
     /// Whether volumes may have data though it has no cluster: from a former Broker, or where a person takes it for lost, or did
@@ -83,6 +85,8 @@ pub(super) enum Step {
 pub(super) struct Order {
     pod: i32,
     members: Vec<Member>,
+    /// Shards, where the cluster has too few.
+    shards: Option<u16>,
 }
 
 impl Step {
@@ -101,6 +105,7 @@ impl<'a> Seen<'a> {
             name: model.name,
             namespace: model.namespace,
             replicas: model.replicas(),
+            shards: u16::try_from(model.spec.shards).unwrap_or(1),
             is_founded: model.cluster_id.is_some(),
             may_have_data: adopts
                 || order.is_some_and(|order| model.replaced_volume.as_ref() != Some(order))
@@ -175,7 +180,9 @@ fn begin(seen: &Seen<'_>) -> Step {
             let message = cluster::remedy(seen.name, &empty, seen.claims);
             Step::Blocked(Refusal::waiting(Reason::VolumeLost, message))
         }
-        Some(first) => Step::Order(Order { pod: 0, members: vec![seen.member(0, &first.volume)] }),
+        Some(first) => {
+            Step::Order(Order { pod: 0, members: vec![seen.member(0, &first.volume)], shards: None })
+        }
     }
 }
 
@@ -268,8 +275,9 @@ fn change(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Plan {
             members.sort_by_key(|member| member.slot);
         }
     }
-    let order = Order { pod: speaker, members };
-    if order.members != present {
+    let order =
+        Order { pod: speaker, members, shards: (cluster.shards < seen.shards).then_some(seen.shards) };
+    if order.members != present || order.shards.is_some() {
         return Plan { pods: seen.all_pods(), step: Step::Order(order) };
     }
 
@@ -346,11 +354,12 @@ async fn give(
         Err(IdentityError::Api(error)) => return Err(error.into()),
         Err(error) => return Ok(Err(error.to_string())),
     };
-    let request = MembersRequest { members: order.members.clone() };
+    let request = MembersRequest { members: order.members.clone(), shards: order.shards };
     match context.connector.set_members(&pod, &request).await {
         Ok(answer) => {
             let (namespace, broker, members) = (model.namespace, model.name, order.members.len());
-            tracing::info!(namespace, broker, members, settled = answer.settled, "ordered the members");
+            let MembersAnswer { shards, settled, .. } = answer;
+            tracing::info!(namespace, broker, members, shards, settled, "ordered the members");
             Ok(Ok(answer))
         }
         Err(CallError::Refused { code, message, .. }) if code == CLUSTER_WANTED => {

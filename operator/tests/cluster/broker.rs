@@ -249,7 +249,7 @@ impl Brokers {
         let certificate = |loaded: &Option<Loaded>| loaded.as_ref().map(Loaded::certificate);
         Ok(BrokerInfo {
             version: "0.1.0".into(),
-            shards: 1,
+            shards: self.clusters[&cluster_id].shards,
             ready: true,
             takes_sends: !self.are_full,
             queues: self.clusters[&cluster_id].queues.len() as u64,

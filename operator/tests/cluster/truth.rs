@@ -73,7 +73,8 @@ fn broker(world: &World, object: &Value) -> Vec<String> {
         let setting = |name: &str| brokers.setting(&format!("{namespace}/{pod_name}"), name);
         let api_queues = if spec.api_queues == ApiQueues::Deny { "deny" } else { "allow" };
         compare(format!("API queues of {pod_name}"), api_queues.into(), setting("CMQ_API_QUEUES"));
-        compare(format!("shards of {pod_name}"), spec.shards.to_string().into(), setting("CMQ_SHARDS"));
+        let shards = pod["metadata"]["uid"].as_str().and_then(|uid| brokers.shards(uid));
+        compare(format!("shards of {pod_name}"), spec.shards.into(), shards.into());
         let memory = spec.memory.as_deref().map(|memory| bytes(&memory.into()).to_string());
         compare(format!("memory budget of {pod_name}"), memory.into(), setting("CMQ_MEMORY"));
         let signed = !setting("CMQ_ACCESS_KEYS").is_null();

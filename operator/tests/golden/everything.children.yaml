@@ -231,7 +231,6 @@ spec:
     metadata:
       annotations:
         cmq.dev/restart-at: "2030-01-01"
-        cmq.dev/shards: "2"
         example.com/scrape: "no"
       labels:
         app.kubernetes.io/component: broker

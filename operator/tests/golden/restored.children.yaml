@@ -128,8 +128,6 @@ spec:
   serviceName: orders-cmq-pods
   template:
     metadata:
-      annotations:
-        cmq.dev/shards: "1"
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders

@@ -129,8 +129,6 @@ spec:
   serviceName: orders-cmq-pods
   template:
     metadata:
-      annotations:
-        cmq.dev/shards: "4"
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders

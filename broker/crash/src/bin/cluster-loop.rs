@@ -40,7 +40,7 @@ struct Flags {
     /// Kills of all three at once.
     #[arg(long, default_value_t = 3)]
     outages: usize,
-    /// Seconds until an ended broker is started again, at most. After about 10 the others send it a snapshot.
+    /// Seconds until an ended broker is started again, at most.
     #[arg(long, default_value_t = 3)]
     down: u64,
     /// Message groups of a FIFO queue with 200 consumers beside the other load, each received in its order. 0: no such queue.

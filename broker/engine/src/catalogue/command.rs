@@ -1,7 +1,7 @@
 //! What a log entry asks of the catalogue, and how it is written.
 
 use super::labels::{self, LabelChange, Labels};
-use super::{Member, ObjectRef, Owner};
+use super::{Growth, Member, ObjectRef, Owner};
 use crate::attributes::{AttributesPatch, QueueAttributes, QueueId};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::queue::RedriveProgress;
@@ -42,6 +42,8 @@ pub enum CatalogueCommand {
         /// Random number of the empty volume.
         volume: u128,
     },
+    /// Adds shards. Changes nothing if there are as many already.
+    Grow(Growth),
     /// Creates or changes a queue.
     Put {
         /// Name on the wire.
@@ -61,8 +63,6 @@ pub enum CatalogueCommand {
         owner: Option<Owner>,
         /// Milliseconds for which a deleted name is closed, up to [`crate::catalogue::RECREATE_WAIT_MS_MAX`].
         recreate_wait_ms: u64,
-        /// Shards that the Broker has now, 1 or more.
-        shards: u16,
     },
     /// Changes single attributes and labels of a queue that nobody declares.
     Patch {
@@ -209,6 +209,7 @@ impl CatalogueCommand {
             Self::ReplaceVolume { node, volume } => {
                 out.u8(12).int(*node).bytes.extend_from_slice(&volume.to_be_bytes());
             }
+            Self::Grow(growth) => growth.encode(out.u8(15)),
             Self::Raise(version) => _ = version.encode(out.u8(13)),
             Self::Put {
                 name,
@@ -219,14 +220,13 @@ impl CatalogueCommand {
                 sources_max,
                 owner,
                 recreate_wait_ms,
-                shards,
             } => {
                 let mode = match mode {
                     PutMode::Create => 0,
                     PutMode::Update => 1,
                     PutMode::Declare => 2,
                 };
-                out.u8(2).blob(name.as_bytes()).u8(mode).int(*recreate_wait_ms).int(u64::from(*shards));
+                out.u8(2).blob(name.as_bytes()).u8(mode).int(*recreate_wait_ms);
                 out.text_option(dead_letter_queue.as_deref()).int(u64::from(*sources_max));
                 Owner::encode(owner.as_ref(), out);
                 labels.encode(out);
@@ -277,6 +277,7 @@ impl CatalogueCommand {
             11 => Self::SetMembers { members: Member::decode_all(from)? },
             12 => Self::ReplaceVolume { node: from.int()?, volume: u128::from_be_bytes(from.array()?) },
             13 => Self::Raise(EngineVersion::decode(from)?),
+            15 => Self::Grow(Growth::decode(from)?),
             2 => Self::Put {
                 name: from.text()?.into(),
                 mode: match from.u8()? {
@@ -286,7 +287,6 @@ impl CatalogueCommand {
                     _ => return Err(from.error()),
                 },
                 recreate_wait_ms: from.int()?,
-                shards: from.int16()?,
                 dead_letter_queue: from.text_option()?.map(Into::into),
                 sources_max: from.int16()?,
                 owner: Owner::decode(from)?,

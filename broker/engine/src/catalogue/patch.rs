@@ -44,7 +44,6 @@ impl Catalogue {
             sources_max,
             owner: None,
             recreate_wait_ms: 0,
-            shards: entry.shards,
         })
     }
 }

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use super::{
-    Catalogue, Labels, MEMBERS_MAX, Owner, PastRedrive, QueueEntry, Redrive, Removal, Rewind, Seat, row_key,
+    Catalogue, Growth, Labels, MEMBERS_MAX, Owner, PastRedrive, QueueEntry, Redrive, Removal, Rewind, Seat,
+    row_key,
 };
 use crate::attributes::QueueAttributes;
 use crate::codec::{DecodeError, Reader, Writer};
-use crate::limits::{REDRIVES_MAX, REWINDS_MAX};
+use crate::limits::{REDRIVES_MAX, REWINDS_MAX, SHARDS_MAX};
 use crate::row::RowKey;
 use crate::version::EngineVersion;
 
-const FORMAT: u8 = 4;
+const FORMAT: u8 = 5;
 
 impl Catalogue {
     /// The rows that changed since the last checkpoint; None: the row is gone.
@@ -45,6 +46,8 @@ impl Catalogue {
                 out.bytes.extend_from_slice(&self.handle_key);
                 out.int(self.seats.len() as u64);
                 self.seats.iter().for_each(|seat| seat.encode(&mut out));
+                out.int(self.growths.len() as u64);
+                self.growths.iter().for_each(|growth| growth.encode(&mut out));
             }
             RowKey::Queue(epoch) => match self.names.get(&epoch.queue) {
                 Some(name) => {
@@ -91,6 +94,7 @@ impl Catalogue {
                 self.cluster_id = u128::from_be_bytes(from.array()?);
                 self.handle_key = from.array()?;
                 self.seats = from.list(MEMBERS_MAX, Seat::decode)?;
+                self.growths = from.list(usize::from(SHARDS_MAX), Growth::decode)?;
             }
             RowKey::Queue(epoch) if from.flag()? => {
                 let entry = QueueEntry {

@@ -33,6 +33,7 @@ pub(crate) fn queue(name: &str, attributes: QueueAttributes) -> KnownQueue {
         dead_letter: None,
         id: None,
         created_us: 0,
+        shards: 1,
         removal_asked_us: None,
         is_removed: false,
         deletion: None,

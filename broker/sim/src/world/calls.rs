@@ -41,10 +41,12 @@ impl World {
                     None => return self.at(100_000, Event::Client(client)),
                 }
             }
-            Phase::Storm | Phase::Fair | Phase::Absence => match self.operate() {
-                Some(action) => action,
-                None => self.clients.next(&mut self.history, self.now_us),
-            },
+            Phase::Storm | Phase::Fair | Phase::Absence => {
+                match self.order_shards().or_else(|| self.operate()) {
+                    Some(action) => action,
+                    None => self.clients.next(&mut self.history, self.now_us),
+                }
+            }
             Phase::Drain => {
                 let stored = self.stores();
                 match self.clients.drain(&stored) {
@@ -128,7 +130,7 @@ impl World {
 
     pub(super) fn request_arrives(&mut self, node: NodeId, id: OperationId) {
         let progress = |queue| Some(self.nodes[node as usize - 1].driver()?.redrive_progress(queue));
-        let request = request(&self.history, self.plan.shards, id, progress);
+        let request = request(&self.history, self.shards, id, progress);
         // Clients reach a newcomer when it has data.
         let is_open = !self.node(node).is_new || self.node(node).driver().is_some_and(Driver::is_ready);
         if is_open && self.input(node, Input::Request(id, request)) {
@@ -157,6 +159,7 @@ impl World {
         if reply == Reply::Refused(Refusal::QueueMissing) {
             self.check_missing(id);
         }
+        self.note_homes(node, id, &reply);
         self.check_fresh(node, id, &reply);
         self.check_served(node, id, &reply);
         self.use_at_once(node, id, &reply);

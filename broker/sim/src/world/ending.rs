@@ -106,7 +106,7 @@ impl World {
         if members.count() > running.len() || !self.has_settled() || hangs {
             return false;
         }
-        for group in (0..=self.plan.shards).map(GroupId) {
+        for group in (0..=self.shards).map(GroupId) {
             let mut positions = BTreeSet::new();
             for id in &running {
                 let Some(process) = self.node(*id).process() else { return false };
@@ -262,7 +262,7 @@ impl World {
 
     /// All replicas have the same rows, and the queues what clients gave them to keep.
     fn check_replicas(&mut self) -> Verdict {
-        for group in (0..=self.plan.shards).map(GroupId) {
+        for group in (0..=self.shards).map(GroupId) {
             let mut first = None;
             for id in self.running() {
                 let Some(state) = self.node(id).process().and_then(|process| process.driver.state(group))
@@ -296,7 +296,7 @@ impl World {
         for id in self.running() {
             let disk = self.node(id).disk.clone();
             let state = disk.rows(Tree::State);
-            for group in (0..=self.plan.shards).map(GroupId) {
+            for group in (0..=self.shards).map(GroupId) {
                 let Some(process) = self.node(id).process() else { continue };
                 let Some((_, _, rows)) = process.driver.state(group) else { continue };
                 let prefix = group.0.to_be_bytes();

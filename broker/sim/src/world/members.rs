@@ -29,7 +29,7 @@ impl World {
     /// Whether every group has the members that are wanted.
     pub(super) fn has_settled(&self) -> bool {
         let drivers = || self.nodes.iter().filter_map(Node::driver);
-        (0..=self.plan.shards).map(GroupId).all(|group| drivers().any(|driver| driver.has_settled(group)))
+        (0..=self.shards).map(GroupId).all(|group| drivers().any(|driver| driver.has_settled(group)))
     }
 
     /// Whether a machine runs a member that is wanted.
@@ -95,7 +95,7 @@ impl World {
     /// Whether a node has all data again, as far as that can be known from outside.
     fn votes_everywhere(&self, number: NodeId) -> bool {
         let drivers = || self.nodes.iter().filter_map(Node::driver);
-        (0..=self.plan.shards)
+        (0..=self.shards)
             .map(GroupId)
             .all(|group| drivers().any(|driver| driver.has_settled(group) && driver.has_vote(group, number)))
     }
@@ -103,7 +103,7 @@ impl World {
     /// Whether a group has the vote of a node, or has no leader that could say so.
     fn is_needed(&self, number: NodeId) -> bool {
         let drivers = || self.nodes.iter().filter_map(Node::driver);
-        (0..=self.plan.shards).map(GroupId).any(|group| {
+        (0..=self.shards).map(GroupId).any(|group| {
             let mut leaders = drivers().filter(|driver| driver.serves(group)).peekable();
             leaders.peek().is_none() || leaders.any(|driver| driver.has_vote(group, number))
         })

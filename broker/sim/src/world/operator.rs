@@ -84,7 +84,7 @@ impl World {
 
     /// One of the messages of a queue, as a look shows it.
     fn mean_of(&mut self, queue: QueueNumber) -> Option<Meant> {
-        let shard = GroupId(self.rng.u16(1..=self.plan.shards));
+        let shard = GroupId(self.rng.u16(1..=self.shards));
         let walk = Walk {
             shard,
             queue: self.history.queues[queue].id?,
@@ -118,7 +118,7 @@ impl World {
         let closing = catalogue.closing_revision(id)?;
         let has_drained =
             |shard: u16| drivers().any(|driver| driver.has_drained(GroupId(shard), id, closing));
-        (1..=self.plan.shards).all(has_drained).then_some(())?;
+        (1..=catalogue.shards()).all(has_drained).then_some(())?;
         catalogue.queues().find(|entry| entry.id == id).map(|entry| entry.revision)
     }
 

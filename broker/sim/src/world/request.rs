@@ -5,7 +5,7 @@ use cmq_broker::replication::body::Message;
 use cmq_broker::replication::{GroupId, Receive, Request};
 use cmq_broker::service::send::in_scope;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueAttributes, QueueId, QueueKind};
-use cmq_engine::catalogue::{CatalogueCommand, Labels, ObjectRef, Owner, PutMode, Realm};
+use cmq_engine::catalogue::{CatalogueCommand, Growth, Labels, ObjectRef, Owner, PutMode, Realm};
 use cmq_engine::command::NewMessage;
 use cmq_engine::shard::RedriveProgress;
 
@@ -24,13 +24,7 @@ pub(super) fn labels(queue: &str) -> Labels {
     [("tag:name".into(), queue.into())].into_iter().collect()
 }
 
-fn put(
-    history: &History,
-    queue: &KnownQueue,
-    mode: PutMode,
-    attributes: QueueAttributes,
-    shards: u16,
-) -> Request {
+fn put(history: &History, queue: &KnownQueue, mode: PutMode, attributes: QueueAttributes) -> Request {
     Request::Catalogue(CatalogueCommand::Put {
         name: queue.name.as_str().into(),
         mode,
@@ -40,7 +34,6 @@ fn put(
         sources_max: DEAD_LETTER_SOURCES_MAX,
         owner: queue.deletion.map(|deletion| Owner { object: owner(), deletion }),
         recreate_wait_ms: 0,
-        shards,
     })
 }
 
@@ -77,10 +70,10 @@ pub(super) fn request(
             let attributes = queue.attributes.clone();
             let is_created = queue.name.starts_with("passing") && queue.deletion.is_none();
             let mode = if is_created { PutMode::Create } else { PutMode::Declare };
-            put(history, queue, mode, attributes, shards)
+            put(history, queue, mode, attributes)
         }
         Action::Change(queue, attributes) => {
-            put(history, &history.queues[*queue], PutMode::Update, attributes.clone(), shards)
+            put(history, &history.queues[*queue], PutMode::Update, attributes.clone())
         }
         Action::Purge(queue) => {
             let name = history.queues[*queue].name.as_str().into();
@@ -103,7 +96,7 @@ pub(super) fn request(
                 queue: number(*queue),
                 messages,
                 bodies,
-                home: home.map(|home| GroupId(1 + (home % u64::from(shards)) as u16)),
+                home: home.map(|home| GroupId(1 + (home % u64::from(history.queues[*queue].shards)) as u16)),
             }
         }
         Action::Receive { queue, max, wait_ms, visibility_ms, attempt } => Request::Receive {
@@ -153,6 +146,7 @@ pub(super) fn request(
         Action::Members(members) => {
             Request::Catalogue(CatalogueCommand::SetMembers { members: members.clone() })
         }
+        Action::Grow(shards) => Request::Catalogue(CatalogueCommand::Grow(Growth::to(*shards))),
         Action::Replace { node, volume } => {
             Request::Catalogue(CatalogueCommand::ReplaceVolume { node: *node, volume: *volume })
         }

@@ -17,6 +17,7 @@ impl World {
             }
             Action::Remove(_) => deeds.push(Deed::Remove),
             Action::Members(_) => deeds.push(Deed::Members),
+            Action::Grow(_) => deeds.push(Deed::Grow),
             // It is counted when it is done.
             Action::Replace { .. } => {}
             Action::Send { queue, messages, .. } => {

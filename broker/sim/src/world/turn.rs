@@ -47,6 +47,9 @@ impl World {
     }
 
     pub(super) fn message_arrives(&mut self, from: NodeId, to: NodeId, message: PeerMessage) {
+        if self.is_withheld(machine(to), &message) {
+            return;
+        }
         // A machine with another volume is another node.
         if !self.network.is_blocked(machine(from), machine(to)) && self.node(machine(to)).number == to {
             self.input(machine(to), Input::Peer(from, message));
@@ -96,6 +99,7 @@ impl World {
         if requests > 1 {
             self.tally.sight(Sight::Folding);
         }
+        self.note_shards(id);
         self.compare_hashes(id);
         self.carry_out(id, output);
         if self.phase == Phase::Fair {
@@ -124,7 +128,7 @@ impl World {
 
     /// Replicas that applied the same entries must have the same state.
     fn compare_hashes(&mut self, id: NodeId) {
-        for group in (0..=self.plan.shards).map(GroupId) {
+        for group in (0..=self.shards).map(GroupId) {
             let Some(process) = self.node(id).process() else { return };
             let Some((index, hash)) = process.driver.hash(group) else { continue };
             if process.compared[usize::from(group.0)].replace((index, hash)) == Some((index, hash)) {

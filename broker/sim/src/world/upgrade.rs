@@ -62,7 +62,7 @@ impl World {
         let members: Vec<&Node> = self.nodes.iter().filter(|node| self.is_member(node)).collect();
         let known = members.iter().map(|node| node.engine).min();
         let rows = members.iter().filter_map(|node| node.driver()).flat_map(|driver| {
-            let groups = (0..=self.plan.shards).map(GroupId);
+            let groups = (0..=self.shards).map(GroupId);
             groups.filter_map(|group| driver.state(group)).flat_map(|(_, _, rows)| rows)
         });
         let machines = rows.filter(|(key, _)| *key == RowKey::Machine);

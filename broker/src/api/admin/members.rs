@@ -2,6 +2,7 @@
 
 use cmq_admin::{MemberStatus, MembersAnswer, MembersRequest};
 use cmq_engine::catalogue::{MEMBERS_MAX, Member};
+use cmq_engine::limits::SHARDS_MAX;
 use hyper::StatusCode;
 
 use super::calls::{Object, object_of};
@@ -11,11 +12,10 @@ use crate::peers::{Members, PeerAddress};
 use crate::service::Service;
 
 /// What is allowed as a body.
-const FORM: &str =
-    "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal digits, \"address\": \"host:port\"}]}";
+const FORM: &str = "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal digits, \"address\": \"host:port\"}], \"shards\": 1 to 511, optional}";
 
-/// Reads the members that are ordered.
-pub(super) fn read(body: &[u8]) -> Result<Vec<Member>, ApiError> {
+/// Reads an order.
+pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
     let invalid =
         |message: String| ApiError::new(StatusCode::BAD_REQUEST, "invalid_body", message).allowing(FORM);
     let request: MembersRequest<Object<cmq_admin::Member>> = object_of(body, FORM)?;
@@ -28,7 +28,11 @@ pub(super) fn read(body: &[u8]) -> Result<Vec<Member>, ApiError> {
         let address: PeerAddress = member.address.parse().map_err(invalid)?;
         Ok(Member { slot: member.slot, volume, address: address.to_string().into() })
     };
-    request.members.into_iter().map(member).collect()
+    if let Some(shards) = request.shards.filter(|shards| !(1..=SHARDS_MAX).contains(shards)) {
+        return Err(invalid(format!("there cannot be {shards} shards")));
+    }
+    let members = request.members.into_iter().map(member).collect::<Result<_, _>>()?;
+    Ok(MembersRequest { members, shards: request.shards })
 }
 
 /// What the volume of this broker knows of its cluster.
@@ -42,7 +46,7 @@ pub(super) struct Own {
 pub(super) async fn answer(
     own: Option<&Own>,
     service: Option<&Service>,
-    order: Option<Vec<Member>>,
+    order: Option<MembersRequest<Member>>,
 ) -> Result<Response, ApiError> {
     let starting =
         || ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "starting", "the broker is starting; retry");
@@ -55,9 +59,14 @@ pub(super) async fn answer(
     let identity = own.joined().borrow().clone();
     if let Some(order) = order {
         match (service, &identity) {
-            (Some(service), _) => service.set_members(order).await?,
+            (Some(service), _) => {
+                service.set_members(order.members).await?;
+                if let Some(shards) = order.shards {
+                    service.grow(shards).await?;
+                }
+            }
             (None, Some(_)) => return Err(starting()),
-            (None, None) => found(own, *wanted, &order)?,
+            (None, None) => found(own, *wanted, &order.members)?,
         }
     }
     let (members, settled) = match service {
@@ -78,6 +87,7 @@ pub(super) async fn answer(
         volume: format!("{:032x}", own.volume()),
         node: own.joined().borrow().as_ref().map_or(0, |identity| identity.node),
         settled,
+        shards: service.map_or(0, Service::shards),
         members: members.into_iter().map(status).collect(),
     };
     Ok(json(StatusCode::OK, &answer))
@@ -120,7 +130,11 @@ mod tests {
         let member = |volume: &str| format!(r#"{{"slot": 1, "volume": "{volume}", "address": "a:1"}}"#);
         let read_one = |member: String| read(format!(r#"{{"members": [{member}]}}"#).as_bytes());
         let expected = Member { slot: 1, volume: 42, address: "a:1".into() };
-        assert_eq!(read_one(member(volume)).unwrap(), [expected]);
+        assert_eq!(read_one(member(volume)).unwrap().members, [expected]);
+        for (shards, is_allowed) in [(0, false), (1, true), (SHARDS_MAX, true), (SHARDS_MAX + 1, false)] {
+            let order = read(format!(r#"{{"members": [], "shards": {shards}}}"#).as_bytes());
+            assert_eq!(order.ok().and_then(|order| order.shards), is_allowed.then_some(shards));
+        }
 
         read(format!(r#"[[{}]]"#, member(volume)).as_bytes()).unwrap_err();
         read_one(format!(r#"[1, "{volume}", "a:1"]"#)).unwrap_err();

@@ -129,6 +129,7 @@ impl Restored {
             clean_from: space.incarnation,
             applied: (index, term),
             truncated: (index, term),
+            spans: Default::default(),
             members: ConfState { voters: vec![1], ..ConfState::default() },
         };
         put(Write::Put(Tree::Meta, keys::progress(self.id), progress.encode()))?;

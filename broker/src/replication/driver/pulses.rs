@@ -4,7 +4,7 @@ use raft::eraftpb::MessageType;
 
 use super::Driver;
 use crate::replication::pulse::Pulse;
-use crate::replication::{Fatal, GroupId, NodeId, PeerBody, Token};
+use crate::replication::{GroupId, NodeId, PeerBody, Token};
 
 impl<T: Token> Driver<T> {
     /// Tells the other members how this node is, when it is time.
@@ -19,7 +19,6 @@ impl<T: Token> Driver<T> {
     fn send_pulse(&mut self, to: NodeId) {
         let pulse = Pulse {
             engine: *self.shared.config.engines.end(),
-            shards: self.groups.iter().rfind(|group| group.applied().0 > 0).map_or(0, |group| group.id.0),
             wall_ms: self.shared.world.wall_ms,
             disk: self.shared.disk(),
             hears_you: self
@@ -32,13 +31,9 @@ impl<T: Token> Driver<T> {
     }
 
     /// Takes what a message says to the whole node, before its group gets it.
-    pub(super) fn hear(&mut self, from: NodeId, body: &PeerBody) -> Result<(), Fatal> {
-        let (now_ms, own) = (self.shared.world.monotonic_ms, self.shared.config.shards);
+    pub(super) fn hear(&mut self, from: NodeId, body: &PeerBody) {
+        let now_ms = self.shared.world.monotonic_ms;
         match body {
-            // This node would say that queues are empty whose messages are on the other shards.
-            PeerBody::Pulse(pulse) if pulse.shards > own => {
-                return Err(Fatal::ShardsLacking { others: pulse.shards, own });
-            }
             PeerBody::Pulse(pulse) if self.groups[0].has_member(from) => {
                 self.shared.pulses.hear(from, *pulse, now_ms);
                 self.shared.upgrade.hear(from, pulse.engine, now_ms);
@@ -49,6 +44,5 @@ impl<T: Token> Driver<T> {
             }
             _ => {}
         }
-        Ok(())
     }
 }

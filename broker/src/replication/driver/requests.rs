@@ -13,7 +13,7 @@ use super::Driver;
 use crate::replication::calls::{Call, Work};
 use crate::replication::group::Group;
 use crate::replication::pending::{Caller, Operation};
-use crate::replication::shared::{EpochWaiting, Read};
+use crate::replication::shared::{EpochWaiting, Read, Refresh};
 use crate::replication::waiters::Waiter;
 use crate::replication::{GroupId, PeerBody, Receive, Reply, Request, Token};
 
@@ -100,7 +100,9 @@ impl<T: Token> Driver<T> {
             }
             Request::Refresh => {
                 let until_ms = self.shared.patience_ms();
-                self.shared.refreshes.wait(token, until_ms);
+                self.shared
+                    .refreshes
+                    .wait(Refresh { token, work: None, otherwise: Reply::Refreshed }, until_ms);
             }
         }
     }
@@ -146,11 +148,18 @@ impl<T: Token> Driver<T> {
     }
 
     fn work(&mut self, token: T, shard: GroupId, work: Work, unknown: Reply) {
-        if shard == GroupId::CATALOGUE || usize::from(shard.0) >= self.groups.len() {
-            self.shared.out.replies.push((token, unknown));
-        } else {
-            self.call(token, shard, work);
+        if self.has_shard(shard) {
+            return self.call(token, shard, work);
         }
+        // Another node may have handed out a message of a shard that was added a moment ago.
+        let until_ms = self.shared.patience_ms();
+        self.shared
+            .refreshes
+            .wait(Refresh { token, work: Some((shard, work)), otherwise: unknown }, until_ms);
+    }
+
+    fn has_shard(&self, shard: GroupId) -> bool {
+        (1..=self.shared.shards).contains(&shard.0)
     }
 
     fn send(
@@ -292,14 +301,18 @@ impl<T: Token> Driver<T> {
         self.shared.out.replies.push((token, reply));
     }
 
-    /// Lets answers leave that waited until the replicas here are new enough.
+    /// Lets answers leave that waited until the replicas here are new enough. What is said of all shards waits for the catalogue
+    /// too, which may have added one.
     pub(super) fn answer_reads(&mut self) {
         // Who knows everything need not ask.
         let everything = if self.shared.knows_all { u64::MAX } else { 0 };
         let of_catalogue = self.groups[0].round().max(everything);
         let of_shards = self.round_of_shards().max(everything);
-        while let Some(token) = self.shared.refreshes.take(of_catalogue) {
-            self.shared.out.replies.push((token, Reply::Refreshed));
+        while let Some(Refresh { token, work, otherwise }) = self.shared.refreshes.take(of_catalogue) {
+            match work.filter(|(shard, _)| self.has_shard(*shard)) {
+                Some((shard, work)) => self.call(token, shard, work),
+                None => self.shared.out.replies.push((token, otherwise)),
+            }
         }
         while let Some(read) = self.shared.reads.take(of_shards) {
             match read {
@@ -319,15 +332,19 @@ impl<T: Token> Driver<T> {
                 Read::Attempt(waiter) => self.receive(waiter),
             }
         }
-        if let Some(round) = self.shared.refreshes.begin(of_catalogue) {
-            self.groups[0].begin_round(round, &mut self.shared);
-        }
         if let Some(round) = self.shared.reads.begin(of_shards) {
             self.groups[1..].iter_mut().for_each(|group| group.begin_round(round, &mut self.shared));
+            self.catalogue_round = self.shared.refreshes.order();
+        }
+        if let Some(round) = self.shared.refreshes.begin(of_catalogue) {
+            self.groups[0].begin_round(round, &mut self.shared);
         }
     }
 
     fn round_of_shards(&self) -> u64 {
+        if self.groups[0].round() < self.catalogue_round && !faults::is_active(Fault::NewShardsUnasked) {
+            return self.shared.first_round;
+        }
         let rounds = self.groups[1..].iter().map(Group::round);
         let round = if faults::is_active(Fault::ShardUnasked) { rounds.max() } else { rounds.min() };
         round.unwrap_or(u64::MAX)
@@ -339,7 +356,7 @@ impl<T: Token> Driver<T> {
         let (sent, unsent) = self.shared.calls.settle_overdue(now_ms);
         sent.into_iter().for_each(|call| self.shared.answer(call.caller, Reply::Unknown));
         unsent.into_iter().for_each(|call| self.shared.answer(call.caller, Reply::NoLeader));
-        while let Some(token) = self.shared.refreshes.take_overdue(now_ms) {
+        while let Some(Refresh { token, .. }) = self.shared.refreshes.take_overdue(now_ms) {
             self.shared.out.replies.push((token, Reply::NoLeader));
         }
         while let Some(read) = self.shared.reads.take_overdue(now_ms) {

@@ -43,7 +43,12 @@ impl Store for Memory {
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
         let range = (tree, Bytes::copy_from_slice(from))..(tree, Bytes::copy_from_slice(to));
         let found = |rows: &mut Rows| {
-            let found = rows.range(range).take(limit.rows);
+            let mut bytes = 0;
+            let found = rows.range(range).take(limit.rows).take_while(|((_, key), row)| {
+                let is_first = bytes == 0;
+                bytes += key.len() + row.len();
+                is_first || bytes <= limit.bytes
+            });
             found.map(|((_, key), row)| (key.clone(), row.clone())).collect()
         };
         Ok(self.with(found))
@@ -53,7 +58,7 @@ impl Store for Memory {
 const MESSAGE: NewMessage =
     NewMessage { bytes: 1, delay_ms: None, group: None, deduplication: None, has_head: false, priority: 0 };
 
-fn creation(name: &str, shards: u16) -> CatalogueCommand {
+fn creation(name: &str) -> CatalogueCommand {
     CatalogueCommand::Put {
         name: name.into(),
         mode: PutMode::Create,
@@ -63,7 +68,6 @@ fn creation(name: &str, shards: u16) -> CatalogueCommand {
         sources_max: 1,
         owner: None,
         recreate_wait_ms: 0,
-        shards,
     }
 }
 
@@ -123,7 +127,7 @@ impl Bench {
     }
 
     fn create(&mut self, name: &str) -> QueueId {
-        let created = self.ask(Request::Catalogue(creation(name, self.driver.groups.len() as u16 - 1)));
+        let created = self.ask(Request::Catalogue(creation(name)));
         let Reply::Catalogue(Ok(Some(queue))) = created else { panic!("{created:?}") };
         queue
     }

@@ -15,7 +15,8 @@ use crate::replication::{GroupId, NodeId, Token};
 impl<T: Token> Driver<T> {
     /// Whether every group has a leader that answers, and can follow it; on a single replica that is the end of the recovery.
     pub fn is_ready(&self) -> bool {
-        self.groups.iter().all(Group::is_in_touch) && self.shared.disk() != DiskState::Stuck
+        let has_shards = self.catalogue().is_some_and(|known| self.shared.shards_due(known).is_none());
+        has_shards && self.groups.iter().all(Group::is_in_touch) && self.shared.disk() != DiskState::Stuck
     }
 
     /// Whether the disk keeps this node from answering, while others could.

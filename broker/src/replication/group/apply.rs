@@ -219,7 +219,7 @@ impl<T: Token> Group<T> {
         let keys = shard.prefetch(command, stamp_ms);
         pages.clear();
         if !keys.is_empty() {
-            self.pages.load(&keys, space, &*shared.store, shared.config.page_bytes, pages)?;
+            self.pages.load(&keys, space, &*shared.store, shared.page_bytes(), pages)?;
         }
         Ok(shard.apply(command, first, pages))
     }

@@ -1,6 +1,6 @@
 //! What stays on disk while a group is copied for a backup, so that the copy is the state at one moment.
 //!
-//! As for a snapshot, there is no checkpoint meanwhile: chunk rows stay, and a restart begins before the copy. Besides, the bodies
+//! There is no checkpoint meanwhile: chunk rows stay, and a restart begins before the copy. Besides, the bodies
 //! of messages that finish stay until the copy has read past them. All of it is bounded: by time, by what is kept, and by room on the
 //! disk. Beyond a bound the copy is given up, never what frees space.
 
@@ -95,7 +95,8 @@ impl<T: Token> Group<T> {
         // What was kept for the copy before is nobody's any more, but still there.
         let is_clean = self.released.is_empty();
         let knows_more = self.machine.shard().is_some_and(|shard| shard.revision() > revision);
-        if self.applied().0 < self.whole_from || !is_clean || knows_more {
+        let is_new = self.id != GroupId::CATALOGUE && self.applied().0 == 0;
+        if self.applied().0 < self.whole_from || is_new || !is_clean || knows_more {
             return Err(NotNow::Behind);
         }
         Ok(())

@@ -1,5 +1,7 @@
 //! Work that nobody waits for: checkpoints, and freeing what is dead.
 
+use std::mem;
+
 use cmq_engine::chunk::Pages;
 use cmq_engine::row::RowKey;
 
@@ -9,14 +11,14 @@ use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::machine::Machine;
 use crate::replication::pulse::DiskState;
 use crate::replication::shared::Shared;
-use crate::replication::{Fatal, GroupId, Token};
+use crate::replication::{Fatal, GroupId, Token, World};
 use crate::storage::{ScanLimit, Tree, Write};
 
 /// Rows of a dead incarnation that are deleted in one turn.
 const CLEAN_ROWS: ScanLimit = ScanLimit { rows: 256, bytes: 1 << 20 };
 /// Chunks or lanes of deleted queues that are freed in one turn.
 const CLEAN_UP_STEPS: usize = 8;
-/// How many times as many entries as usual stay for a member that is behind.
+/// How many times as many entries as usual stay for a member that is behind, where not all that it lacks does.
 const LAG_FACTOR: u64 = 16;
 
 impl<T: Token> Group<T> {
@@ -44,16 +46,17 @@ impl<T: Token> Group<T> {
         let persisted = shared.persisted_batch;
         let may_clean = self.remains.front().is_some_and(|remains| remains.after_batch <= persisted);
         let may_free = self.may_free() && self.machine.shard().is_some_and(|shard| shard.has_remains());
-        if (may_clean || may_free || !self.released.is_empty()) && !shared.is_stopping {
+        if (may_clean || may_free || self.may_delete_spent() || !self.released.is_empty())
+            && !shared.is_stopping
+        {
             Some(wake_ms.map_or(now_ms + 1, |wake_ms| wake_ms.min(now_ms + 1)))
         } else {
             wake_ms
         }
     }
 
-    /// Work that nobody waits for: snapshots, freeing what is dead, checkpoints.
+    /// Work that nobody waits for: freeing what is dead, checkpoints.
     pub(crate) fn housework(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        self.send_snapshots(shared)?;
         self.look_after_copy(shared);
         let (applied, now_ms) = (self.applied().0, shared.world.monotonic_ms);
         if self.receiving.as_ref().is_some_and(|receiving| receiving.is_over(applied, now_ms)) {
@@ -62,6 +65,7 @@ impl<T: Token> Group<T> {
         if !shared.is_stopping {
             // What is left is found again at the next start.
             self.clean(shared)?;
+            self.delete_spent(shared);
         }
         let is_due = self.dirty_since_ms.is_some_and(|since_ms| {
             since_ms + shared.config.checkpoint_interval_ms <= shared.world.monotonic_ms || shared.is_stopping
@@ -79,10 +83,10 @@ impl<T: Token> Group<T> {
         self.raw.raft.raft_log.applied == self.applied().0
     }
 
-    /// A checkpoint deletes what whoever copies the group has yet to read. After a restart the log deletes again what was kept
+    /// A checkpoint deletes what a backup has yet to read. After a restart the log deletes again what was kept
     /// for a backup, as long as there was none.
     fn may_checkpoint(&self) -> bool {
-        self.sending.is_empty() && self.hold.is_none() && self.released.is_empty()
+        self.hold.is_none() && self.released.is_empty()
     }
 
     /// Freeing a deleted queue would leave a backup more to keep than it may.
@@ -115,7 +119,7 @@ impl<T: Token> Group<T> {
             }
             let mut pages = Pages::default();
             if let Some(key) = shard.clean_up_page() {
-                self.pages.load(&[key], space, &*shared.store, shared.config.page_bytes, &mut pages)?;
+                self.pages.load(&[key], space, &*shared.store, shared.page_bytes(), &mut pages)?;
             }
             let effects = shard.clean_up(&pages);
             self.take_effects(effects, shared);
@@ -143,24 +147,37 @@ impl<T: Token> Group<T> {
         }
     }
 
-    /// Entries that stay behind the applied one: as leader all that a member lacks. What one lacks that is away or stuck, or that the disk has
-    /// no room for, counts up to a bound. Else a member that got a snapshot would need the next at once. Who follows may lead next, and
-    /// keeps as much as for one that is away.
-    fn log_to_keep(&self, shared: &Shared<T>) -> u64 {
-        let (raft, applied, least) = (&self.raw.raft, self.applied().0, shared.config.log_keep);
+    /// The entry up to which the log may be cut off. A leader keeps all that a member lacks; for one that is stuck, or without room on
+    /// the disk, only some. Who follows may lead next, and keeps some too. All of it is bounded by bytes.
+    fn log_floor(&mut self, bytes_max: u64, shared: &Shared<T>) -> u64 {
+        let (applied, least, spans) =
+            (self.applied().0, shared.config.log_keep, &self.raw.store().progress.spans);
+        let (usual, some) = (applied.saturating_sub(least), applied.saturating_sub(LAG_FACTOR * least));
+        let World { monotonic_ms: now_ms, has_room, .. } = shared.world;
+        let granted = mem::take(&mut self.snapshot_log_bytes);
         if !self.leads() {
-            return if shared.world.has_room { LAG_FACTOR * least } else { least };
+            return spans.floor(bytes_max).max(if has_room { some } else { usual });
         }
-        let stuck = Vec::from_iter(shared.pulses.with_disk(DiskState::Stuck, shared.world.monotonic_ms));
-        let lacks = raft.prs().iter().map(|(node, progress)| {
-            let lacks = applied.saturating_sub(progress.matched);
-            if self.is_there(progress) && !stuck.contains(node) && shared.world.has_room {
-                lacks
-            } else {
-                lacks.min(LAG_FACTOR * least)
+        let mut floor = usual;
+        for (node, progress) in self.raw.raft.prs().iter() {
+            let snapshot = self.sending.get(node).map(|sending| sending.id.index);
+            let has = snapshot.unwrap_or(progress.matched);
+            if !has_room || shared.pulses.with_disk(DiskState::Stuck, now_ms).any(|stuck| stuck == *node) {
+                floor = floor.min(has.max(some));
+                continue;
             }
-        });
-        lacks.max().unwrap_or(0).max(least)
+            floor = floor.min(has);
+            // Else whoever got a long snapshot would need the next at once.
+            let on_top = match snapshot {
+                Some(index) => spans.bytes_after(index),
+                None if shared.pulses.present(now_ms, |_| true).any(|there| there == *node) => {
+                    granted.min(spans.bytes_after(has))
+                }
+                None => 0,
+            };
+            self.snapshot_log_bytes = self.snapshot_log_bytes.max(on_top);
+        }
+        floor.max(spans.floor(bytes_max + self.snapshot_log_bytes))
     }
 
     /// Writes the state machine's changed rows and the entry that they are at, and truncates the log below it. All of it
@@ -168,19 +185,20 @@ impl<T: Token> Group<T> {
     pub(super) fn checkpoint(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let space = self.space();
         for (key, row) in self.machine.checkpoint() {
-            shared.writes.push(match row {
-                Some(row) => Write::Put(Tree::State, space.row(&key), row.into()),
-                None => {
-                    if let RowKey::Chunk(chunk) = &key {
-                        self.pages.forget(chunk);
-                    }
-                    Write::Delete(Tree::State, space.row(&key))
+            match (row, &key) {
+                (Some(row), _) => shared.put(Tree::State, space.row(&key), row.into()),
+                (None, RowKey::Chunk(chunk)) => {
+                    self.pages.forget(chunk);
+                    self.spend_chunk(space.row(&key), shared);
                 }
-            });
+                (None, _) => shared.writes.push(Write::Delete(Tree::State, space.row(&key))),
+            }
         }
-        let keep = if shared.is_alone { 0 } else { self.log_to_keep(shared) };
+        let bytes_max = shared.config.log_bytes / u64::from(shared.shards);
+        self.raw.mut_store().measure(bytes_max);
+        let floor = if shared.is_alone { self.applied().0 } else { self.log_floor(bytes_max, shared) };
         let log = self.raw.mut_store();
-        log.truncate(keep, &mut shared.writes)?;
+        log.truncate(floor, &mut shared.writes)?;
         log.progress.applied = log.applied;
         log.progress.members = log.members.clone();
         shared.put(Tree::Meta, keys::progress(self.id), log.progress.encode());

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::faults::{self, Fault};
 use protobuf::Message as _;
 use raft::Progress;
@@ -98,6 +99,18 @@ impl<T: Token> Group<T> {
         self.nodes().filter(|id| *id != own).collect()
     }
 
+    /// Lets the shards that the next entry adds begin with the members that the catalogue has at this entry. Most of those voters
+    /// are there when it is committed, and nobody gets a vote who has given up all votes and may be gone.
+    pub(super) fn name_first_members(&mut self, commands: &mut [CatalogueCommand]) {
+        for command in commands {
+            if let CatalogueCommand::Grow(growth) = command {
+                let (voters, nodes) = (self.members().voters, BTreeSet::from_iter(self.nodes()));
+                (growth.voters, growth.learners) = nodes.into_iter().partition(|node| voters.contains(node));
+                self.growth_index = self.raw.raft.raft_log.last_index() + 1;
+            }
+        }
+    }
+
     /// As leader, does the next step towards the members that the catalogue names. Those that are `staying` go on learning,
     /// wanted or not.
     pub(crate) fn settle_members(
@@ -116,6 +129,10 @@ impl<T: Token> Group<T> {
         // What an older catalogue says may have been overtaken by this group's log.
         let is_informed =
             self.machine.shard().is_none_or(|shard| shard.revision() == shared.catalogue_revision);
+        if self.applied().0 < self.growth_index {
+            // The members of the new shards are not among those that are `staying` yet.
+            return Ok(());
+        }
         let raft = &self.raw.raft;
         if !self.is_serving() || !is_informed || wanted.is_empty() || raft.has_pending_conf() || !is_sampled {
             return Ok(());
@@ -174,7 +191,7 @@ impl<T: Token> Group<T> {
     }
 
     /// Whether a member answers this leader.
-    pub(super) fn is_there(&self, member: &Progress) -> bool {
+    fn is_there(&self, member: &Progress) -> bool {
         let raft = &self.raw.raft;
         // Raft forgets now and then whom it heard, and hears them again at the next heartbeat.
         member.recent_active || raft.election_elapsed <= 2 * raft.heartbeat_timeout()

@@ -3,7 +3,7 @@
 use std::mem;
 
 use bytes::Bytes;
-use cmq_engine::catalogue::{Catalogue, CatalogueCommand};
+use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Growth};
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::limits::{CHANGES_MAX, LOG_INDEX_MAX};
@@ -174,6 +174,7 @@ impl<T: Token> Group<T> {
         self.led_term = term;
         self.clock = None;
         self.last_stamp_ms = 0;
+        self.growth_index = 0;
         self.seen.clear();
         self.early.clear();
         self.forget_own();
@@ -193,6 +194,7 @@ impl<T: Token> Group<T> {
         self.proposed_revision = 0;
         self.proposed_engine = 0;
         self.founding = false;
+        self.proposed_shards = 0;
         self.expire_in_flight = false;
     }
 
@@ -213,6 +215,10 @@ impl<T: Token> Group<T> {
             let raft = &self.raw.raft;
             if raft.lead_transferee.is_some() || raft.uncommitted_size() > UNCOMMITTED_BYTES_MAX {
                 // Raft would refuse it. The lead goes to somebody else, or comes back.
+                break;
+            }
+            if self.id == GroupId::CATALOGUE && raft.has_pending_conf() {
+                // An entry that adds shards names the members, which are about to change.
                 break;
             }
             let (index, term) = (raft.raft_log.last_index() + 1, raft.term);
@@ -266,7 +272,8 @@ impl<T: Token> Group<T> {
         shared: &mut Shared<T>,
     ) -> (Vec<Caller<T>>, Commands, Vec<Bytes>) {
         if self.id == GroupId::CATALOGUE {
-            let (callers, commands) = self.pending.take_catalogue().into_iter().unzip();
+            let (callers, mut commands): (_, Vec<_>) = self.pending.take_catalogue().into_iter().unzip();
+            self.name_first_members(&mut commands);
             return (callers, Commands::Catalogue(commands), Vec::new());
         }
         let (mut callers, mut commands, mut bodies) = (Vec::new(), Vec::new(), Vec::new());
@@ -304,6 +311,10 @@ impl<T: Token> Group<T> {
                     let found = CatalogueCommand::Found { cluster_id, handle_key, members };
                     self.pending.push_catalogue(Caller::Own, found);
                     self.founding = true;
+                }
+                if let Some(shards) = shared.shards_due(catalogue).filter(|due| *due > self.proposed_shards) {
+                    self.proposed_shards = shards;
+                    self.pending.push_catalogue(Caller::Own, CatalogueCommand::Grow(Growth::to(shards)));
                 }
             }
             Machine::Shard(shard) => {

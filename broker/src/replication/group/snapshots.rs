@@ -11,7 +11,7 @@ use crate::replication::machine::Machine;
 use crate::replication::pages::PageCache;
 use crate::replication::pulse::DiskState;
 use crate::replication::shared::Shared;
-use crate::replication::snapshot::{Ack, Page, Receipt, Receiving, Step, Taken};
+use crate::replication::snapshot::{Ack, PAGES_AHEAD, Page, Receipt, Receiving, Step};
 use crate::replication::{Fatal, GroupId, NodeId, PeerBody, Reply, Token};
 use crate::storage::Tree;
 
@@ -51,23 +51,19 @@ impl<T: Token> Group<T> {
             self.next_incarnation += 1;
         }
         let Some(receiving) = &mut self.receiving else { return Ok(()) };
-        let rows = shared.writes.len();
         let taken =
             receiving.take(page, shared.world.monotonic_ms, &shared.config.engines, &mut shared.writes);
-        let taken = taken.map_err(|error| unreadable(self.id, error))?;
+        let last = taken.map_err(|error| unreadable(self.id, error))?;
         shared.must_sync = true;
-        if matches!(taken, Taken::Ignore) {
-            return Ok(());
-        }
-        let ack = Ack { id, receipt: Receipt::Page(number) };
-        if shared.writes.len() > rows {
-            // The next page comes when this one is on disk: the network may be faster.
-            self.page_acks.push_back((shared.building_batch(), from, ack));
-        } else if self.page_acks.iter().all(|(_, _, waiting)| *waiting != ack) {
+        let ack = receiving.ack();
+        if shared.building_batch() <= shared.persisted_batch {
             shared.send(from, self.id, PeerBody::SnapshotAck(ack));
+        } else if self.page_acks.iter().all(|(_, _, waiting)| *waiting != ack) {
+            // More pages come when this one is on disk: the network may be faster.
+            self.page_acks.push_back((shared.building_batch(), from, ack));
         }
-        if let Taken::Complete(message) = taken {
-            self.step_raft(*message, shared)?;
+        if let Some(message) = last {
+            self.step_raft(message, shared)?;
         }
         Ok(())
     }
@@ -116,6 +112,7 @@ impl<T: Token> Group<T> {
             applied: id,
             truncated: id,
             members: metadata.get_conf_state().clone(),
+            spans: Default::default(),
         };
         shared.put(Tree::Meta, keys::progress(self.id), progress.encode());
         self.raw.mut_store().install(progress);
@@ -142,21 +139,36 @@ impl<T: Token> Group<T> {
         Ok(())
     }
 
-    pub(super) fn send_snapshots(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
+    /// Snapshots that are on their way out.
+    pub(crate) fn snapshots(&self) -> usize {
+        self.sending.len()
+    }
+
+    /// Sends the pages that may leave, while this node sends so many `snapshots` of all groups.
+    pub(crate) fn send_snapshots(&mut self, snapshots: usize, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let (mut ended, committed) = (Vec::new(), self.raw.raft.raft_log.committed);
         for (peer, sending) in &mut self.sending {
-            match sending.step(&*shared.store, &shared.world, shared.persisted_batch)? {
-                Step::Send(mut page) => {
-                    if let Some(message) = &mut page.last {
-                        // Bodies of messages that were finished up to here may be missing in the pages.
-                        message.commit = committed;
-                    }
-                    shared.send(*peer, self.id, PeerBody::SnapshotPage(page));
-                }
-                Step::Wait => {}
-                Step::GiveUp => ended.push((*peer, SnapshotStatus::Failure)),
-                Step::Done => ended.push((*peer, SnapshotStatus::Finish)),
+            if sending.id.index < self.raw.store().progress.truncated.0 {
+                // There was no room for the log with which its receiver would go on.
+                ended.push((*peer, SnapshotStatus::Failure));
+                continue;
             }
+            let (now_ms, ahead_max) = (shared.world.monotonic_ms, PAGES_AHEAD.div_ceil(snapshots));
+            let status = loop {
+                match sending.step(&*shared.store, now_ms, shared.persisted_batch, ahead_max)? {
+                    Step::Send(mut page) => {
+                        if let Some(message) = &mut page.last {
+                            // Bodies of messages that were finished up to here may be missing in the pages.
+                            message.commit = committed;
+                        }
+                        shared.send(*peer, self.id, PeerBody::SnapshotPage(page));
+                    }
+                    Step::Wait => break None,
+                    Step::GiveUp => break Some(SnapshotStatus::Failure),
+                    Step::Done => break Some(SnapshotStatus::Finish),
+                }
+            };
+            ended.extend(status.map(|status| (*peer, status)));
         }
         for (peer, status) in ended {
             self.sending.remove(&peer);

@@ -101,6 +101,7 @@ impl GroupImage {
             clean_from: self.incarnation,
             applied: (index, term),
             truncated: (index, term),
+            spans: Default::default(),
             members: self.members.clone(),
         };
         put(Write::Put(Tree::Meta, keys::progress(self.id), progress.encode()));

@@ -16,7 +16,7 @@ use super::{Change, Leaving, Problem, Takeover, WantedQueue};
 use crate::service::types::ServiceError;
 use step::Bound;
 
-pub(super) use step::{Settings, Step};
+pub(super) use step::Step;
 
 /// The way to what is wanted.
 #[derive(Debug, Default)]

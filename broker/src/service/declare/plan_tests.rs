@@ -9,7 +9,6 @@ use proptest::prelude::*;
 use super::*;
 
 const REALM: Realm = Realm::Manifests;
-const SETTINGS: Settings = Settings { recreate_wait_ms: 0, shards: 1 };
 
 fn queue(name: &str, target: Option<&str>, deletion: DeletionPolicy) -> WantedQueue {
     WantedQueue {
@@ -34,7 +33,7 @@ fn declare(catalogue: &mut Catalogue, wanted: &[WantedQueue]) -> Vec<String> {
 fn carry_out(catalogue: &mut Catalogue, steps: &Steps) -> Vec<String> {
     let mut refused: Vec<String> = steps.refused.iter().map(|problem| problem.error.to_string()).collect();
     for step in steps.stages.iter().flatten() {
-        for command in step.commands(SETTINGS) {
+        for command in step.commands(0) {
             if let (Err(refusal), _) = catalogue.apply(&command, 0) {
                 refused.push(format!("{}: {refusal:?}", step.queue()));
             }

@@ -86,7 +86,7 @@ impl Service {
                 progress = RedriveProgress { number: latest.number, ..RedriveProgress::default() };
             }
             // Shards that have yet to hear of it may have messages.
-            progress.is_running |= progress.shards < self.inner.shards && !latest.is_stopped;
+            progress.is_running |= progress.shards < self.shards() && !latest.is_stopped;
         }
         Ok(self.redriven(entry.redrive.as_ref(), progress))
     }

@@ -56,9 +56,9 @@ impl Service {
     ) -> Result<Option<Cursor>, OperatorError> {
         let wanted = query.id.map(MessageId::place);
         let shards = match wanted {
-            Some((shard, _)) if shard.0 == 0 || shard.0 > self.inner.shards => return Ok(None),
+            Some((shard, _)) if shard.0 == 0 || shard.0 > self.shards() => return Ok(None),
             Some((shard, _)) => shard.0..=shard.0,
-            None => 1..=self.inner.shards,
+            None => 1..=self.shards(),
         };
         let filter = Filter {
             sent_after_ms: query.sent_after_ms,

@@ -19,7 +19,7 @@ use serde_json::{Map, Value, json};
 
 use super::{config, overrides};
 use crate::broker::model::Model;
-use crate::labels::{self, RESTART_AT, SHARDS};
+use crate::labels::{self, RESTART_AT};
 use crate::names::{
     self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT, CLIENT_PORT_NAME, CONTAINER, DATA_VOLUME, PEER_PORT,
     PEER_PORT_NAME,
@@ -128,9 +128,12 @@ fn metadata(model: &Model<'_>) -> ObjectMeta {
     let overrides = overrides.unwrap_or_default();
     let (mut labels, mut annotations) = (overrides.labels, overrides.annotations);
     labels.extend(labels::of_children(model.name));
-    annotations.insert(SHARDS.into(), model.spec.shards.to_string());
     annotations.extend(model.restart_at.map(|order| (RESTART_AT.to_owned(), order.to_owned())));
-    ObjectMeta { labels: Some(labels), annotations: Some(annotations), ..ObjectMeta::default() }
+    ObjectMeta {
+        labels: Some(labels),
+        annotations: (!annotations.is_empty()).then_some(annotations),
+        ..ObjectMeta::default()
+    }
 }
 
 fn spec(model: &Model<'_>) -> PodSpec {

@@ -43,7 +43,7 @@ fn said(pods: &str, seats: &str) -> BTreeMap<i32, MembersAnswer> {
     let answer = |word: &str| {
         let (ordinal, volume, node) = parts(word);
         let members = if node == 0 { Vec::new() } else { members.clone() };
-        (ordinal, MembersAnswer { volume, node, settled: !seats.ends_with('~'), members })
+        (ordinal, MembersAnswer { volume, node, settled: !seats.ends_with('~'), shards: 1, members })
     };
     pods.split_whitespace().map(answer).collect()
 }
@@ -78,6 +78,7 @@ fn seen<'a>(
         name: "orders",
         namespace: "shop",
         replicas,
+        shards: 1,
         is_founded: true,
         may_have_data: false,
         pods,

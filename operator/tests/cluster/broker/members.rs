@@ -7,8 +7,6 @@ use cmq_operator::admin::{CallError, PodAddress};
 
 use super::{Brokers, Process, Queue};
 
-/// Groups that a member votes in: the catalogue, and one shard.
-const GROUPS: u16 = 2;
 /// Seconds until data and votes have moved.
 const MOVE_SECONDS: i64 = 3;
 /// Seconds for which one that leaves is served, unless it ends.
@@ -22,6 +20,7 @@ pub(super) struct Cluster {
     members: BTreeSet<u64>,
     /// Those of them that vote.
     voters: BTreeSet<u64>,
+    pub(super) shards: u16,
     pub(super) queues: BTreeMap<String, Queue>,
 }
 
@@ -98,8 +97,8 @@ impl Cluster {
                 address: seat.member.address.clone(),
                 node,
                 wanted: seat.wanted,
-                votes: GROUPS * u16::from(votes),
-                follows: GROUPS * u16::from(self.has(node) && !votes),
+                votes: (1 + self.shards) * u16::from(votes),
+                follows: (1 + self.shards) * u16::from(self.has(node) && !votes),
             }
         };
         self.seats.iter().filter(|seat| seat.wanted || self.has(seat.node())).map(status).collect()
@@ -144,6 +143,11 @@ impl Brokers {
     /// Whether clients may be sent to a pod.
     pub(crate) fn serves(&self, pod: &str) -> bool {
         self.processes.get(pod).is_some_and(|process| self.served_by(process).is_some())
+    }
+
+    /// Shards of the cluster that a pod serves.
+    pub(crate) fn shards(&self, pod: &str) -> Option<u16> {
+        Some(self.clusters[&self.served_by(self.processes.get(pod)?)?].shards)
     }
 
     /// Takes in and lets go who was ordered, a while after it can be done. `over` says whether something that takes so many
@@ -204,6 +208,7 @@ impl Brokers {
             let cluster = &self.clusters[&id];
             answer.settled = cluster.members == cluster.wanted() && cluster.voters == cluster.next_voters();
             answer.members = cluster.standings();
+            answer.shards = cluster.shards;
         }
         answer
     }
@@ -214,11 +219,12 @@ impl Brokers {
         request: &MembersRequest,
     ) -> Result<MembersAnswer, CallError> {
         let process = self.process(address)?;
-        self.order(&process, &request.members)?;
+        self.order(&process, request)?;
         Ok(self.answer(&process))
     }
 
-    pub(super) fn order(&mut self, process: &Process, members: &[Member]) -> Result<(), CallError> {
+    pub(super) fn order(&mut self, process: &Process, request: &MembersRequest) -> Result<(), CallError> {
+        let MembersRequest { members, shards } = request;
         if !members.iter().all(is_valid) {
             return Err(process.refuses(400, "invalid_body"));
         }
@@ -231,7 +237,9 @@ impl Brokers {
         if !cluster.order(members) {
             return Err(process.refuses(409, "refused"));
         }
-        self.revision += u64::from(cluster.seats != before);
+        let shards = cluster.shards.max(shards.unwrap_or(0));
+        self.revision += u64::from(cluster.seats != before || cluster.shards != shards);
+        cluster.shards = shards;
         Ok(())
     }
 
@@ -258,7 +266,7 @@ impl Brokers {
         let member = Member { slot: 1, volume: volume.number.clone(), address: String::new() };
         let seat = Seat { member, life: 0, wanted: true };
         volume.member = Some((id.clone(), seat.node()));
-        self.clusters.insert(id, Cluster { seats: vec![seat], queues, ..Cluster::default() });
+        self.clusters.insert(id, Cluster { seats: vec![seat], shards: 1, queues, ..Cluster::default() });
         self.revision += 1;
     }
 }

@@ -60,6 +60,19 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     })
     .after(THREE),
     Scenario::new(
+        "more shards",
+        &[|world| set(world, "Queue", "orders", "/spec/broker/shards", json!(4))],
+        |world| {
+            orders_have_pods(world, 3);
+            for name in ["orders-cmq-0", "orders-cmq-1", "orders-cmq-2"] {
+                let uid = pod(world, name);
+                assert_eq!(world.brokers().shards(&uid), Some(4));
+                assert!(same_pod(world, name), "no pod restarts for it");
+            }
+        },
+    )
+    .after(THREE),
+    Scenario::new(
         "scale to five and back",
         &[
             |world| scale(world, 5),

@@ -21,7 +21,6 @@ impl<'a> Queue<'a> {
             sources_max: 1,
             owner: None,
             recreate_wait_ms: 0,
-            shards: 1,
         };
         let reply = broker.node.handle.request(Request::Catalogue(put)).await;
         assert!(matches!(reply, Reply::Catalogue(Ok(_))), "{reply:?}");

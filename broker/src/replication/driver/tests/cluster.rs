@@ -1,10 +1,15 @@
 //! Several drivers on a network without delay, where one of them is set up wrongly, or is given a wrong order.
 
+mod behind;
+mod shards;
+
 use super::*;
+use crate::replication::SnapshotPage;
 
 const DAY_MS: u64 = 24 * 3_600_000;
 const START_MS: u64 = 1_000 * DAY_MS;
 const SHARD: GroupId = GroupId(1);
+const LOG_BYTES: u64 = 4_000;
 
 fn member(slot: u8) -> Member {
     Member { slot, volume: u128::from(slot), address: format!("{slot}:1").into() }
@@ -13,11 +18,15 @@ fn member(slot: u8) -> Member {
 #[derive(Default)]
 struct Cluster {
     nodes: BTreeMap<NodeId, Bench>,
-    /// Why nodes have ended.
-    ended: BTreeMap<NodeId, String>,
     /// A group whose messages get lost.
     muted: Option<GroupId>,
+    /// A node that hears nothing of a group.
+    deaf: Option<(NodeId, GroupId)>,
     replies: Vec<Reply>,
+    /// The most bytes that one turn has sent.
+    turn_bytes: usize,
+    /// Pages of snapshots that have left, where a test carries them itself.
+    pages: Option<Vec<SnapshotPage>>,
 }
 
 impl Cluster {
@@ -31,6 +40,8 @@ impl Cluster {
                 founders: (1..=NodeId::from(founders)).collect(),
                 members: (1..=founders).map(member).collect(),
                 log_keep: 1,
+                log_bytes: LOG_BYTES,
+                snapshot_page_bytes: 100,
                 ..Config::standalone(*shards, (1, [7; 32]))
             };
             let disk = Arc::<Memory>::default();
@@ -46,20 +57,30 @@ impl Cluster {
         self.nodes.get_mut(&node).unwrap()
     }
 
+    /// Kills a node, and starts it again.
+    fn restart(&mut self, node: NodeId) {
+        let Bench { driver, disk, world } = self.node(node);
+        (*driver, _) = Driver::open(driver.shared.config.clone(), disk.clone(), 0, *world).unwrap();
+    }
+
     /// Turns a node, and all that hear of it, until nothing is on its way.
     fn settle(&mut self, node: NodeId, input: Option<Input<u64>>) {
         let mut inputs = VecDeque::from([(node, input)]);
         while let Some((node, input)) = inputs.pop_front() {
             let Some(bench) = self.nodes.get_mut(&node) else { continue };
-            let output = bench.driver.turn(input, bench.world);
+            let output = bench.turn(Vec::from_iter(input));
+            let bytes = output.messages.iter().map(|(_, message)| message.body.bytes()).sum();
+            self.turn_bytes = self.turn_bytes.max(bytes);
             inputs.extend(output.batch.map(|(batch, _)| (node, Some(bench.write(batch)))));
             let sent = output.messages.into_iter().filter(|(_, message)| Some(message.group) != self.muted);
-            inputs.extend(sent.map(|(to, message)| (to, Some(Input::Peer(node, message)))));
-            self.replies.extend(output.replies.into_iter().map(|(_, reply)| reply));
-            if let Some(fatal) = output.fatal {
-                self.nodes.remove(&node);
-                self.ended.insert(node, fatal.to_string());
+            let sent = sent.filter(|(to, message)| Some((*to, message.group)) != self.deaf);
+            for (to, PeerMessage { group, body }) in sent {
+                match (body, &mut self.pages) {
+                    (PeerBody::SnapshotPage(page), Some(pages)) => pages.push(*page),
+                    (body, _) => inputs.push_back((to, Some(Input::Peer(node, PeerMessage { group, body })))),
+                }
             }
+            self.replies.extend(output.replies.into_iter().map(|(_, reply)| reply));
         }
     }
 
@@ -157,13 +178,6 @@ fn a_vote_goes_to_a_member_that_is_there() {
 }
 
 #[test]
-fn a_node_that_lacks_shards_of_the_others_ends() {
-    let ended = Cluster::new(3, &[3, 3, 1]).ended;
-    assert!(ended.keys().eq(&[3]) && ended[&3].ends_with("start with --shards 3"), "{ended:?}");
-    assert!(Cluster::new(3, &[3, 1, 1]).ended.is_empty(), "one wrong flag does not stop the others");
-}
-
-#[test]
 fn late_messages_do_not_confirm_a_leader_that_was_replaced() {
     let mut cluster = Cluster::new(3, &[1; 3]);
     let leader = cluster.node(1).driver.leaders()[0].unwrap();
@@ -182,7 +196,7 @@ fn late_messages_do_not_confirm_a_leader_that_was_replaced() {
 
     let mut paused = cluster.nodes.remove(&leader).unwrap();
     cluster.pass(5_000);
-    assert!(cluster.takes(creation("q", 1)));
+    assert!(cluster.takes(creation("q")));
     for inputs in [look(), to(leader, asker, &question), to(leader, slow, &late)] {
         assert_eq!(paused.settle(inputs), [], "it does not know of the queue");
     }
@@ -192,7 +206,7 @@ fn late_messages_do_not_confirm_a_leader_that_was_replaced() {
 fn a_shard_that_is_far_behind_the_catalogue_refuses_no_queue() {
     const QUEUES: u32 = 5_000;
     let mut bench = Bench::new(1);
-    let create = |number| Input::Request(0, Request::Catalogue(creation(&format!("q{number}"), 1)));
+    let create = |number| Input::Request(0, Request::Catalogue(creation(&format!("q{number}"))));
     let mut inputs = Vec::from_iter((0..QUEUES).map(create));
     // As if the shard had no leader meanwhile.
     let shard = bench.driver.groups.pop().unwrap();
@@ -205,7 +219,7 @@ fn a_shard_that_is_far_behind_the_catalogue_refuses_no_queue() {
 #[test]
 fn one_wrong_clock_lets_no_message_expire() {
     let mut cluster = Cluster::new(3, &[1; 3]);
-    assert!(cluster.takes(creation("q", 1)));
+    assert!(cluster.takes(creation("q")));
     let leader = cluster.leader();
     let (wrong, behind) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     cluster.node(wrong).world.wall_ms += 100 * DAY_MS;
@@ -222,7 +236,7 @@ fn one_wrong_clock_lets_no_message_expire() {
 #[test]
 fn a_full_disk_stops_sends_only_while_deletes_can_free_it() {
     let mut cluster = Cluster::new(3, &[2; 3]);
-    assert!(cluster.takes(creation("q", 2)));
+    assert!(cluster.takes(creation("q")));
     assert!(matches!(cluster.send(GroupId(2)), Reply::Sent(..)));
     cluster.node(3).world.has_room = false;
     cluster.pass(2 * TICK_MS);

@@ -11,13 +11,6 @@ use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Labels, Owner, Put
 use crate::service::declare::{Change, Changed, Problem};
 use crate::service::types::ServiceError;
 
-/// What every command needs that creates a queue.
-#[derive(Clone, Copy, Debug)]
-pub(in super::super) struct Settings {
-    pub(in super::super) recreate_wait_ms: u64,
-    pub(in super::super) shards: u16,
-}
-
 /// A dead-letter queue by its name on the wire, and when messages move there.
 pub(super) type Bound = (Box<str>, DeadLetterRule);
 
@@ -70,12 +63,12 @@ impl Step {
     }
 
     /// What is asked of the catalogue, one after the other.
-    pub(in super::super) fn commands(&self, settings: Settings) -> Vec<CatalogueCommand> {
+    pub(in super::super) fn commands(&self, recreate_wait_ms: u64) -> Vec<CatalogueCommand> {
         match self {
             Self::Put { queue, owner, attributes, bound, change } => {
                 // Who creates a queue takes none that a client made a moment ago.
                 let mode = if *change == Change::Created { PutMode::Create } else { PutMode::Declare };
-                vec![put(queue, mode, owner, attributes.clone(), bound.as_ref(), settings)]
+                vec![put(queue, mode, owner, attributes.clone(), bound.as_ref(), recreate_wait_ms)]
             }
             Self::Withdraw { entry, owner, bound } => {
                 let withdraw =
@@ -87,7 +80,8 @@ impl Step {
                 // open again.
                 let closed = entry.attributes.closed && owner.deletion != DeletionPolicy::Retain;
                 let attributes = QueueAttributes { closed, ..entry.attributes.clone() };
-                let declare = put(&entry.name, PutMode::Declare, owner, attributes, bound.as_ref(), settings);
+                let declare =
+                    put(&entry.name, PutMode::Declare, owner, attributes, bound.as_ref(), recreate_wait_ms);
                 vec![declare, withdraw]
             }
         }
@@ -142,7 +136,7 @@ fn put(
     owner: &Owner,
     attributes: QueueAttributes,
     bound: Option<&Bound>,
-    settings: Settings,
+    recreate_wait_ms: u64,
 ) -> CatalogueCommand {
     // The catalogue puts in the number that belongs to the name.
     let dead_letter = bound.map(|(_, rule)| DeadLetterPolicy { queue: QueueId(0), rule: *rule });
@@ -154,7 +148,6 @@ fn put(
         dead_letter_queue: bound.map(|(target, _)| target.clone()),
         sources_max: DEAD_LETTER_SOURCES_MAX,
         owner: Some(owner.clone()),
-        recreate_wait_ms: settings.recreate_wait_ms,
-        shards: settings.shards,
+        recreate_wait_ms,
     }
 }

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use clap::Parser;
-use cmq_admin::{BrokerInfo, Member, MembersAnswer};
+use cmq_admin::{BrokerInfo, Member, MembersAnswer, MembersRequest};
 use cmq_broker::api::admin::testing::BY;
 use cmq_broker::config::Cli;
 use cmq_operator::admin::CallError;
@@ -96,6 +96,8 @@ struct Both {
     real: Vec<Real>,
     memory: Brokers,
     processes: Vec<Process>,
+    /// What orders say of shards.
+    shards: Option<u16>,
 }
 
 impl Both {
@@ -137,7 +139,8 @@ impl Both {
             let volume = self.memory.volumes[&process.volume].number.clone();
             memory.push(Member { slot: *slot, volume, address: process.peer_address() });
         }
-        let body = json!({ "members": real }).to_string();
+        let body = json!({ "members": real, "shards": self.shards }).to_string();
+        let memory = MembersRequest { members: memory, shards: self.shards };
         let (status, answer) = self.real[asked].call("PUT", "members", &body).await;
         let said = format!("{status} {}", answer["error"]["code"].as_str().unwrap_or_default());
         let expected = match self.memory.order(&self.processes[asked], &memory) {
@@ -183,14 +186,15 @@ fn essence(answer: &MembersAnswer, serves: bool) -> String {
         .iter()
         .map(|it| (it.slot, it.node, it.wanted, it.votes, it.follows, it.address.is_empty()))
         .collect();
-    format!("node {}, settled {}, {members:?}", answer.node, answer.settled)
+    format!("node {}, settled {}, {} shards, {members:?}", answer.node, answer.settled, answer.shards)
 }
 
 #[tokio::test]
 async fn both_have_the_same_members() {
     let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("members-{}", std::process::id()));
     fs::create_dir_all(&dir).unwrap();
-    let mut both = Both { dir: dir.clone(), real: vec![], memory: Brokers::default(), processes: vec![] };
+    let mut both =
+        Both { dir: dir.clone(), real: vec![], memory: Brokers::default(), processes: vec![], shards: None };
     both.start(false).await;
     both.start(false).await;
     both.level().await;
@@ -202,11 +206,14 @@ async fn both_have_the_same_members() {
     assert_eq!(both.order(0, &[(1, 0)]).await, "200 ");
 
     both.start(true).await;
+    // Only an order that is taken adds shards.
+    both.shards = Some(3);
     assert_eq!(both.order(2, &[(3, 2)]).await, "409 cluster_wanted");
     assert_eq!(both.order(1, &[(1, 0), (2, 1)]).await, "409 no_member");
     assert_eq!(both.order(0, &[(2, 1), (3, 2)]).await, "409 refused");
     assert_eq!(both.order(0, &[(1, 0), (1, 1)]).await, "409 refused");
     assert_eq!(both.order(0, &[(1, 0), (2, 1), (3, 2)]).await, "200 ");
+    both.shards = Some(2);
     // With two, one votes. Who left still says who it was.
     assert_eq!(both.order(2, &[(1, 0), (3, 2)]).await, "200 ");
     assert_eq!(both.order(2, &[(3, 2)]).await, "200 ");

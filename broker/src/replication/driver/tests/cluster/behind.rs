@@ -1,0 +1,184 @@
+//! A node is behind, and catches up by the log or by a snapshot.
+
+use super::*;
+use crate::replication::keys::KeyPrefix;
+use crate::replication::snapshot::PAGES_AHEAD;
+
+const QUEUE: QueueId = QueueId(0);
+const SPACE: KeyPrefix = KeyPrefix { group: SHARD, incarnation: 0 };
+/// The only voter, and the node that follows it.
+const LEADER: NodeId = 1;
+const BEHIND: NodeId = 2;
+
+impl Cluster {
+    /// Two nodes with a queue. The second hears nothing of the shard.
+    fn with_one_behind() -> Self {
+        let mut cluster = Self::new(1, &[1; 2]);
+        assert!(cluster.order([1, 2].map(member)) && cluster.takes(creation("q")));
+        cluster.pass(5_000);
+        (cluster.deaf, cluster.pages) = (Some((BEHIND, SHARD)), Some(Vec::new()));
+        cluster
+    }
+
+    /// The same, where the first page of a snapshot with three chunks has left.
+    fn with_snapshot() -> Self {
+        let mut cluster = Self::with_one_behind();
+        cluster.fill(100, 16, 1);
+        cluster.deaf = None;
+        cluster.pass(500);
+        assert_eq!(cluster.pages.as_ref().unwrap().len(), 1);
+        cluster
+    }
+
+    /// Writes so many entries, with so many messages of so many bytes each, and waits for the checkpoint.
+    fn fill(&mut self, entries: usize, count: usize, bytes: usize) {
+        let messages = vec![NewMessage { bytes: bytes as u32, ..MESSAGE }; count];
+        let send =
+            Request::Send { queue: QUEUE, messages, bodies: vec![vec![7; bytes].into(); count], home: None };
+        (0..entries).for_each(|_| assert!(matches!(self.ask(send.clone()), Reply::Sent(..))));
+        self.pass(2_500);
+    }
+
+    /// Receives and deletes all that the snapshot holds, and waits for the checkpoint.
+    fn consume(&mut self) {
+        let receive = Receive { queue: QUEUE, max: 16, wait_ms: 0, visibility_ms: None, attempt: None };
+        for ticket in 0..100 {
+            let Reply::Received(held) = self.ask(Request::Receive { ticket, receive }) else { panic!() };
+            let deliveries = held.iter().map(|one| one.delivery.id).collect();
+            self.ask(Request::Delete { shard: SHARD, deliveries, stale: StaleHandle::Refuse });
+        }
+        self.pass(2_500);
+    }
+
+    fn take_pages(&mut self) -> Vec<SnapshotPage> {
+        self.pages.replace(Vec::new()).unwrap()
+    }
+
+    /// Lets the pages arrive that have left, the last one first; gives them.
+    fn carry(&mut self) -> Vec<SnapshotPage> {
+        let pages = self.take_pages();
+        pages.iter().rev().for_each(|page| self.settle(BEHIND, Some(arrival(page))));
+        pages
+    }
+
+    /// Carries the rest of the snapshot that began with a page, after which the node needs no other.
+    fn finish(&mut self, first: &SnapshotPage) {
+        while let [page, ..] = &self.carry()[..] {
+            assert_eq!(page.id, first.id);
+        }
+        self.assert_level();
+    }
+
+    fn assert_level(&mut self) {
+        self.pass(2_500);
+        assert!(self.take_pages().is_empty());
+        assert_eq!(self.node(BEHIND).driver.hash(SHARD), self.node(LEADER).driver.hash(SHARD));
+    }
+
+    fn rows(&mut self, tree: Tree, from: &[u8], to: &[u8]) -> Vec<(Bytes, Bytes)> {
+        self.node(LEADER)
+            .disk
+            .scan(tree, from, to, ScanLimit { rows: usize::MAX, bytes: usize::MAX })
+            .unwrap()
+    }
+
+    /// Chunk rows on the leader's disk, and notes of those that are to go.
+    fn chunks(&mut self) -> (usize, usize) {
+        [Tree::State, Tree::Meta].map(|tree| self.rows(tree, &SPACE.chunks(), &SPACE.end()).len()).into()
+    }
+
+    fn log_bytes(&mut self) -> u64 {
+        let rows = self.rows(Tree::Log, &SPACE.first(), &SPACE.end());
+        let headers = rows.iter().filter(|(key, _)| KeyPrefix::log_position(key).unwrap().1 == 0);
+        headers.map(|(key, row)| (key.len() + row.len()) as u64).sum()
+    }
+}
+
+fn arrival(page: &SnapshotPage) -> Input<u64> {
+    Input::Peer(LEADER, PeerMessage { group: SHARD, body: PeerBody::SnapshotPage(Box::new(page.clone())) })
+}
+
+#[test]
+fn pages_go_ahead_and_are_acknowledged_when_they_are_durable() {
+    let mut cluster = Cluster::with_snapshot();
+    let first = cluster.carry().remove(0);
+    let pages = cluster.take_pages();
+    assert_eq!(pages.len(), PAGES_AHEAD);
+    let output = cluster.node(BEHIND).turn(pages.iter().map(arrival).collect());
+    let again = cluster.node(BEHIND).turn(vec![arrival(&pages[0])]);
+    assert!(output.messages.is_empty() && again.messages.is_empty());
+    let persisted = cluster.node(BEHIND).write(output.batch.unwrap().0);
+    cluster.settle(BEHIND, Some(persisted));
+    cluster.finish(&first);
+}
+
+#[test]
+fn a_snapshot_goes_on_after_each_broken_connection_however_long_it_takes() {
+    let mut cluster = Cluster::with_snapshot();
+    let first = cluster.carry().remove(0);
+    cluster.node(LEADER).world.has_room = false;
+    for _ in 0..35 {
+        let lost = cluster.take_pages().iter().map(|page| page.number).min();
+        cluster.muted = Some(SHARD);
+        cluster.settle(LEADER, Some(Input::Lost(BEHIND)));
+        cluster.settle(BEHIND, Some(Input::Lost(LEADER)));
+        cluster.pass(19_000);
+        cluster.muted = None;
+        cluster.pass(1_000);
+        let again = cluster.carry().remove(0);
+        assert_eq!((again.id, Some(again.number)), (first.id, lost));
+        // The others that were lost follow without a pause.
+        (1..PAGES_AHEAD).for_each(|_| assert!(!cluster.carry().is_empty()));
+    }
+    cluster.finish(&first);
+}
+
+#[test]
+fn checkpoints_go_on_during_a_snapshot_and_deletes_of_chunks_wait() {
+    let mut cluster = Cluster::with_snapshot();
+    cluster.consume();
+    assert!(cluster.node(LEADER).driver.is_quiet(), "there was no checkpoint");
+    assert_eq!(cluster.chunks(), (3, 3));
+    assert!(cluster.log_bytes() > LOG_BYTES);
+    let first = cluster.carry().remove(0);
+    cluster.finish(&first);
+    cluster.fill(1, 1, 1);
+    assert_eq!(cluster.chunks(), (0, 0));
+    assert!(cluster.log_bytes() < LOG_BYTES);
+}
+
+#[test]
+fn chunks_that_waited_are_deleted_after_a_kill() {
+    let mut cluster = Cluster::with_snapshot();
+    cluster.consume();
+    cluster.restart(LEADER);
+    cluster.pass(2_500);
+    assert_eq!(cluster.chunks(), (0, 0));
+}
+
+#[test]
+fn the_log_for_a_node_that_is_away_is_bounded_by_bytes() {
+    let mut cluster = Cluster::with_one_behind();
+    cluster.fill(40, 1, 1);
+    let deaf = cluster.deaf.take();
+    cluster.assert_level();
+    cluster.deaf = deaf;
+    for _ in 0..20 {
+        cluster.fill(2, 50, 1);
+        assert!(cluster.log_bytes() <= LOG_BYTES);
+        cluster.restart(LEADER);
+    }
+    assert!(cluster.log_bytes() > LOG_BYTES / 2);
+}
+
+#[test]
+fn a_turn_reads_only_a_part_of_what_a_node_lacks() {
+    let mut cluster = Cluster::with_one_behind();
+    cluster.node(LEADER).driver.shared.config.log_bytes = KEPT_LOG_BYTES_MAX;
+    cluster.fill(100, 4, 50_000);
+    cluster.deaf = None;
+    cluster.pass(200);
+    assert_eq!(cluster.node(BEHIND).driver.counts(QUEUE).active, 400);
+    assert!(cluster.turn_bytes <= CATCH_UP_BYTES_MAX + (2 << 20), "{} bytes", cluster.turn_bytes);
+    cluster.assert_level();
+}

@@ -1,0 +1,100 @@
+//! Shards are added to a cluster that serves.
+
+use cmq_engine::catalogue::Growth;
+use cmq_engine::outcome::Deleted;
+
+use super::*;
+
+const NEW: GroupId = GroupId(3);
+
+impl Cluster {
+    /// Grows to three shards, and sends a message to the last.
+    fn grow(&mut self) {
+        assert!(self.takes(creation("q")));
+        assert!(self.takes(CatalogueCommand::Grow(Growth::to(NEW.0))));
+        assert!(matches!(self.send(NEW), Reply::Sent(..)));
+    }
+
+    fn assert_grown(&self) {
+        for (node, Bench { driver, .. }) in &self.nodes {
+            assert!(driver.is_ready() && driver.membership().1, "node {node}: {driver:?}");
+            assert_eq!((driver.shared.shards, driver.counts(QueueId(0)).active), (NEW.0, 1), "node {node}");
+        }
+    }
+}
+
+#[test]
+fn new_shards_serve_at_once_on_all_members() {
+    let mut cluster = Cluster::new(3, &[1; 4]);
+    assert!(cluster.order([1, 2, 3, 4].map(member)));
+    cluster.pass(5_000);
+    let before_ms = cluster.node(1).world.monotonic_ms;
+    cluster.grow();
+    cluster.assert_grown();
+    assert!(cluster.node(1).world.monotonic_ms - before_ms <= 200, "they waited for an election time-out");
+}
+
+#[test]
+fn new_shards_need_no_founder_and_outlive_a_kill_of_all() {
+    let mut cluster = Cluster::new(3, &[1; 5]);
+    assert!(cluster.order([3, 4, 5].map(member)));
+    cluster.pass(15_000);
+    cluster.nodes.retain(|node, _| *node >= 3);
+    cluster.grow();
+    (3..=5).for_each(|node| cluster.restart(node));
+    cluster.pass(15_000);
+    cluster.assert_grown();
+}
+
+#[test]
+fn new_shards_wait_for_no_newcomer_and_go_by_no_flag() {
+    let mut cluster = Cluster::new(1, &[1, 2, 9]);
+    let mut newcomers = cluster.nodes.split_off(&2);
+    assert!(cluster.order([1, 2, 3].map(member)));
+    cluster.grow();
+    cluster.nodes.append(&mut newcomers);
+    cluster.pass(15_000);
+    assert!(cluster.order([member(3)]));
+    cluster.pass(45_000);
+    cluster.nodes.retain(|node, _| *node == 3);
+    cluster.assert_grown();
+}
+
+#[test]
+fn a_node_that_has_not_heard_of_a_shard_answers_for_it_too() {
+    let mut cluster = Cluster::new(3, &[1; 3]);
+    let behind = if cluster.node(3).driver.serves(GroupId::CATALOGUE) { 2 } else { 3 };
+    cluster.deaf = Some((behind, GroupId::CATALOGUE));
+    cluster.grow();
+    assert!(matches!(cluster.send(NEW), Reply::Sent(..)));
+    let receive = Receive { queue: QueueId(0), max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+    let Reply::Received(held) = cluster.ask(Request::Receive { ticket: 0, receive }) else { panic!() };
+    let delete =
+        Request::Delete { shard: NEW, deliveries: vec![held[0].delivery.id], stale: StaleHandle::Refuse };
+    for request in [delete, Request::Count(QueueId(0)), Request::Receive { ticket: 1, receive }] {
+        cluster.settle(behind, Some(Input::Request(0, request)));
+    }
+    cluster.pass(500);
+    assert_eq!(cluster.replies, []);
+    cluster.deaf = None;
+    cluster.pass(2_000);
+    let is_right = |reply: &Reply| match reply {
+        Reply::Deleted(verdicts) => verdicts == &[Deleted::Done],
+        Reply::Counted(counts) => counts.active == 1,
+        Reply::Received(received) => received.len() == 1,
+        _ => false,
+    };
+    assert!(cluster.replies.len() == 3 && cluster.replies.iter().all(is_right), "{:?}", cluster.replies);
+}
+
+#[test]
+fn a_broker_that_runs_alone_grows_by_its_flag_and_never_shrinks() {
+    let mut bench = Bench::new(2);
+    for (flag, shards) in [(1, 2), (4, 4), (3, 4)] {
+        let config = Config::standalone(flag, (1, [7; 32]));
+        (bench.driver, _) = Driver::open(config, bench.disk.clone(), 0, bench.world).unwrap();
+        bench.settle(Vec::new());
+        assert!(bench.driver.is_ready());
+        assert_eq!(bench.driver.shared.shards, shards);
+    }
+}

@@ -1,0 +1,48 @@
+//! How many bytes the header rows of a log take on disk, in a few numbers. Bodies do not count: they go when their message is
+//! finished, whoever is behind.
+
+use cmq_engine::codec::{DecodeError, Reader, Writer};
+
+/// Spans in a log that is as long as it may be.
+const SPANS: u64 = 32;
+
+/// Runs of entries, oldest first: the last entry of each, and its bytes. One that is cut off in part counts as a whole.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Spans(Vec<(u64, u64)>);
+
+impl Spans {
+    /// The entries up to `last` have added so many bytes to a log that should have `bytes_max` at most.
+    pub(super) fn add(&mut self, last: u64, bytes: u64, bytes_max: u64) {
+        let full = bytes_max.max(self.bytes_after(0)) / SPANS;
+        let open = self.0.pop_if(|(_, bytes)| *bytes < full);
+        self.0.push((last, bytes + open.map_or(0, |(_, bytes)| bytes)));
+    }
+
+    /// The entries up to this one are gone.
+    pub(super) fn truncate(&mut self, index: u64) {
+        self.0.retain(|(last, _)| *last > index);
+    }
+
+    pub(crate) fn bytes_after(&self, index: u64) -> u64 {
+        self.0.iter().filter(|(last, _)| *last > index).map(|(_, bytes)| bytes).sum()
+    }
+
+    /// The entry up to which all have to go, so that at most so many bytes stay.
+    pub(crate) fn floor(&self, bytes_max: u64) -> u64 {
+        let mut sum = 0;
+        let too_many = self.0.iter().rfind(|(_, bytes)| {
+            sum += bytes;
+            sum > bytes_max
+        });
+        too_many.map_or(0, |(last, _)| *last)
+    }
+
+    pub(super) fn encode(&self, out: &mut Writer) {
+        out.int(self.0.len() as u64);
+        self.0.iter().for_each(|(last, bytes)| _ = out.int(*last).int(*bytes));
+    }
+
+    pub(super) fn decode(from: &mut Reader<'_>, count_max: usize) -> Result<Self, DecodeError> {
+        from.list(count_max, |from| Ok((from.int()?, from.int()?))).map(Self)
+    }
+}
