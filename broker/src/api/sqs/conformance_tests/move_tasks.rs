@@ -1,4 +1,4 @@
-//! Move tasks on several shards, and what they tell of themselves.
+//! Dead letters, move tasks on one or several shards, and what they tell of themselves.
 
 use super::*;
 
@@ -78,4 +78,68 @@ async fn shards_without_messages_take_no_part_of_the_rate() {
     start(&broker, 10).await.unwrap();
     let order = broker.service.find_latest("dead").await.unwrap().redrive.unwrap();
     assert_eq!((order.rate, order.shards), (Some(10), 1));
+}
+
+#[tokio::test]
+async fn dead_letters_go_and_come_back() {
+    let broker = Broker::open().await;
+    let dead = Queue::create(&broker, "dead", json!({})).await;
+    let policy =
+        json!({"deadLetterTargetArn": "arn:aws:sqs:us-east-1:000000000000:dead", "maxReceiveCount": "1"});
+    let queue =
+        Queue::create(&broker, "q", json!({"RedrivePolicy": policy.to_string(), "VisibilityTimeout": "0"}))
+            .await;
+    let sent = queue.send("m").await;
+    assert_eq!(queue.next().await["Body"], "m");
+    assert!(queue.receive().await.is_empty(), "the second receive finds nothing");
+    let letter = dead.next().await;
+    assert_eq!(letter["MessageId"], sent["MessageId"]);
+    assert_eq!(letter["Attributes"]["DeadLetterQueueSourceArn"], "arn:aws:sqs:us-east-1:000000000000:q");
+    assert_eq!(letter["Attributes"]["ApproximateReceiveCount"], "2");
+    let sources = dead.call("ListDeadLetterSourceQueues", json!({})).await;
+    assert_eq!(sources["queueUrls"], json!(["http://mq.test/000000000000/q"]));
+
+    dead.call(
+        "ChangeMessageVisibility",
+        json!({"ReceiptHandle": letter["ReceiptHandle"], "VisibilityTimeout": 0}),
+    )
+    .await;
+    let arn = json!({"SourceArn": "arn:aws:sqs:us-east-1:000000000000:dead"});
+    let task = call(&broker, "StartMessageMoveTask", arn.clone()).await;
+    let back = queue.next().await;
+    assert_eq!((&back["Body"], &back["Attributes"]["ApproximateReceiveCount"]), (&json!("m"), &json!("1")));
+    let until = Instant::now() + Duration::from_secs(20);
+    loop {
+        let listed = call(&broker, "ListMessageMoveTasks", arn.clone()).await;
+        let latest = &listed["Results"][0];
+        if latest["Status"] == "COMPLETED" {
+            assert_eq!(latest["ApproximateNumberOfMessagesMoved"], 1, "{listed}");
+            break;
+        }
+        assert!(Instant::now() < until, "{listed}");
+        sleep(Duration::from_millis(50)).await;
+    }
+    let ended = broker.sqs("CancelMessageMoveTask", json!({"TaskHandle": task["TaskHandle"]})).await;
+    assert_eq!(ended.unwrap_err(), "InvalidParameterValue: Only active tasks can be cancelled.");
+    call(
+        &broker,
+        "StartMessageMoveTask",
+        json!({"SourceArn": arn["SourceArn"], "MaxNumberOfMessagesPerSecond": 7}),
+    )
+    .await;
+    let listed =
+        call(&broker, "ListMessageMoveTasks", json!({"SourceArn": arn["SourceArn"], "MaxResults": 10})).await;
+    let rates_and_moved = listed["Results"].as_array().unwrap().iter().map(|task| {
+        (task["MaxNumberOfMessagesPerSecond"].as_u64(), task["ApproximateNumberOfMessagesMoved"].as_u64())
+    });
+    assert_eq!(Vec::from_iter(rates_and_moved), [(Some(7), Some(0)), (None, Some(1))], "newest first");
+    let ended = broker.sqs("CancelMessageMoveTask", json!({"TaskHandle": task["TaskHandle"]})).await;
+    assert_eq!(ended.unwrap_err(), "InvalidParameterValue: Only active tasks can be cancelled.");
+    let source = json!({"SourceArn": "arn:aws:sqs:us-east-1:000000000000:q"});
+    assert_eq!(
+        broker.sqs("StartMessageMoveTask", source).await.unwrap_err(),
+        "InvalidParameterValue: Source queue must be configured as a Dead Letter Queue."
+    );
+    dead.call("DeleteQueue", json!({})).await;
+    assert_eq!(queue.attribute("RedrivePolicy").await, Value::Null);
 }

@@ -1,0 +1,114 @@
+//! Dead-letter queues, their sources, and redrives.
+
+use super::*;
+
+#[test]
+fn a_redrive_between_fifo_queues_only_goes_back() {
+    let mut catalogue = Catalogue::default();
+    let fifo = |name| Put { kind: FIFO, ..create(name) };
+    for put in [fifo("dead"), Put { dead_letters: Some("dead"), ..fifo("source") }, fifo("other")] {
+        catalogue.apply(&put.into(), 0).0.unwrap();
+    }
+    let refused = Err(CatalogueRefusal::RedriveKind);
+    assert_eq!(catalogue.apply(&redrive("dead", Some("other"), 0), 0).0, refused);
+    assert_eq!(catalogue.apply(&redrive("dead", Some("source"), 0), 0).0, queue(0));
+    assert_eq!(catalogue.apply(&redrive("dead", None, 1), 9).0, queue(0));
+    // It is remembered as it was ordered, also when it is stopped.
+    assert_eq!(catalogue.apply(&stop_redrive("dead"), 10).0, queue(0));
+    let entry = restored(&catalogue).queues().find(|entry| &*entry.name == "dead").cloned();
+    let order =
+        Redrive { number: 2, target: None, is_stopped: true, started_ms: 9, rate: Some(7), shards: 3 };
+    assert_eq!(entry.and_then(|entry| entry.redrive), Some(order));
+}
+
+#[test]
+fn the_last_redrives_are_remembered() {
+    let mut catalogue = Catalogue::default();
+    catalogue.apply(&create("dead").into(), 0).0.unwrap();
+    for number in 0..=REDRIVES_MAX as u64 {
+        let progress = RedriveProgress { number, total: 10 + number, moved: number, ..Default::default() };
+        let ended = Some(progress).filter(|_| number > 0);
+        let (name, target, rate) = ("dead".into(), None, None);
+        let command = CatalogueCommand::Redrive { name, target, rate, shards: 1, ended };
+        assert_eq!(catalogue.apply(&command, 100 + number).0, queue(0));
+        assert_eq!(
+            catalogue.apply(&command, 100 + number).0,
+            Err(CatalogueRefusal::Changed),
+            "one came first"
+        );
+    }
+    catalogue.apply(&stop_redrive("dead"), 200).0.unwrap();
+    catalogue.apply(&purge("dead", 0), 200).0.unwrap();
+    let catalogue = restored(&catalogue);
+    let entry = catalogue.queues().find(|entry| &*entry.name == "dead").expect("it is there");
+    let past = entry.past_redrives.iter();
+    let past = past.map(|past| (past.order.number, past.order.started_ms, past.total, past.moved));
+    let expected = (2..=REDRIVES_MAX as u64).map(|number| (number, 99 + number, 10 + number, number));
+    assert_eq!(Vec::from_iter(past), Vec::from_iter(expected));
+    assert_eq!(entry.redrive.map(|latest| latest.number), Some(REDRIVES_MAX as u64 + 1));
+}
+
+#[test]
+fn a_dead_letter_queue_serves_so_many_sources() {
+    let mut catalogue = Catalogue::default();
+    let mut put = |put: Put| catalogue.apply(&put.into(), 0).0;
+    let bound = |name, sources_max| Put { dead_letters: Some("dlq"), sources_max, ..create(name) };
+    let update = |put| Put { mode: PutMode::Update, ..put };
+    let refused = Err(CatalogueRefusal::DeadLetterTooManySources);
+    put(create("dlq")).unwrap();
+    for name in ["a", "b", "c"] {
+        put(bound(name, 3)).unwrap();
+    }
+    assert_eq!(put(bound("d", 3)), refused);
+    // Another protocol allows more.
+    put(bound("d", 4)).unwrap();
+    // One that is bound already may change, and makes room when it lets go.
+    put(update(Put { delay_seconds: 1, ..bound("a", 3) })).unwrap();
+    put(update(create("a"))).unwrap();
+    assert_eq!(put(update(bound("a", 3))), refused);
+    put(update(create("b"))).unwrap();
+    put(update(bound("a", 3))).unwrap();
+}
+
+#[test]
+fn no_protocol_allows_more_sources_than_the_bound() {
+    let mut catalogue = Catalogue::default();
+    catalogue.apply(&create("dlq").into(), 0).0.unwrap();
+    let mut bind = |number: u16| {
+        let put = Put { dead_letters: Some("dlq"), sources_max: u16::MAX, ..create("") };
+        let mut command = CatalogueCommand::from(put);
+        if let CatalogueCommand::Put { name, .. } = &mut command {
+            *name = number.to_string().into();
+        }
+        catalogue.apply(&command, 0).0
+    };
+    (0..DEAD_LETTER_SOURCES_MAX).for_each(|number| _ = bind(number).unwrap());
+    assert_eq!(bind(DEAD_LETTER_SOURCES_MAX), Err(CatalogueRefusal::DeadLetterTooManySources));
+}
+
+#[test]
+fn a_dead_letter_queue_can_go_with_its_bindings() {
+    let mut catalogue = Catalogue::default();
+    let bound = |name| Put { dead_letters: Some("dead"), ..create(name) };
+    for put in [create("dead"), bound("a"), bound("b")] {
+        catalogue.apply(&put.into(), 1).0.unwrap();
+    }
+    let before = catalogue.revision();
+    let unbinding = CatalogueCommand::Delete { name: "dead".into(), owner: None, unbinds: true };
+    let (outcome, event) = catalogue.apply(&unbinding, 2);
+    assert_eq!(outcome, queue(0));
+    let Some(CatalogueEvent::Reloaded(left)) = event else { panic!("{event:?}") };
+    assert!(left.iter().all(|entry| entry.attributes.dead_letter.is_none() && entry.modified_ms == 2));
+    assert_eq!((left.len(), catalogue.changes_since(before, 10).2.len()), (2, 3), "shards learn it too");
+    // One that an object declares stays as it is, and so does everything.
+    let declared = Put { mode: PutMode::Declare, owner: Some("one"), ..bound("c") };
+    for put in [create("dead"), bound("a"), declared] {
+        catalogue
+            .apply(&Put { mode: if put.name == "a" { PutMode::Update } else { put.mode }, ..put }.into(), 3)
+            .0
+            .unwrap();
+    }
+    let revision = catalogue.revision();
+    assert_eq!(catalogue.apply(&unbinding, 4).0, Err(CatalogueRefusal::Declared(object("one"))));
+    assert_eq!(catalogue.revision(), revision);
+}

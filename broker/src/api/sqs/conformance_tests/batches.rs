@@ -1,0 +1,107 @@
+//! Calls with several entries, and how long lists may be.
+
+use super::*;
+
+#[tokio::test]
+async fn batches_fail_by_entry() {
+    let broker = Broker::open().await;
+    let queue = Queue::create(&broker, "q", json!({"MaximumMessageSize": "1024"})).await;
+    let entry = |id: &str, body: &str| json!({"Id": id, "MessageBody": body});
+    let large = "x".repeat(1_025);
+    let sent = queue
+        .call(
+            "SendMessageBatch",
+            json!({"Entries": [entry("a", "1"), entry("b", &large), entry("c", ""), entry("d", "2")]}),
+        )
+        .await;
+    let ids = |list: &Value| {
+        let ids = list.as_array().unwrap().iter().map(|entry| entry["Id"].as_str().unwrap().to_owned());
+        ids.collect::<Vec<_>>()
+    };
+    assert_eq!(
+        (ids(&sent["Successful"]), ids(&sent["Failed"])),
+        (vec!["a".into(), "d".into()], vec!["b".into(), "c".into()])
+    );
+    assert_eq!(
+        (&sent["Failed"][0]["Code"], &sent["Failed"][0]["SenderFault"]),
+        (&json!("InvalidParameterValue"), &json!(true))
+    );
+
+    let too_large =
+        "One or more parameters cannot be validated. Reason: Message must be shorter than 1024 bytes.";
+    assert_eq!(sent["Failed"][0]["Message"], too_large);
+
+    let got = queue.receive().await;
+    assert_eq!(got.len(), 2);
+    let handle = |id: &str, message: &Value| json!({"Id": id, "ReceiptHandle": message["ReceiptHandle"], "VisibilityTimeout": 0});
+    let changed = queue
+        .call(
+            "ChangeMessageVisibilityBatch",
+            json!({"Entries": [handle("a", &got[0]), handle("b", &json!({}))]}),
+        )
+        .await;
+    assert_eq!((ids(&changed["Successful"]), ids(&changed["Failed"])), (vec!["a".into()], vec!["b".into()]));
+    let again = queue.next().await;
+    assert_eq!(again["Body"], got[0]["Body"]);
+    let deleted = queue
+        .call("DeleteMessageBatch", json!({"Entries": [handle("a", &again), handle("b", &got[1])]}))
+        .await;
+    assert!(deleted.get("Failed").is_none(), "{deleted}");
+
+    let many: Vec<Value> = (0..11).map(|number| entry(&number.to_string(), "m")).collect();
+    let halves = "x".repeat(1 << 19);
+    for (entries, due) in [
+        (json!([]), "EmptyBatchRequest"),
+        (many.into(), "TooManyEntriesInBatchRequest"),
+        (json!([entry("a b", "m")]), "InvalidBatchEntryId"),
+        (json!([entry("a", "m"), entry("a", "n")]), "BatchEntryIdsNotDistinct"),
+        (json!([entry("a", &halves), entry("b", &halves), entry("c", "m")]), "BatchRequestTooLong"),
+    ] {
+        let refused = queue.refused("SendMessageBatch", json!({"Entries": entries})).await;
+        assert!(refused.starts_with(&format!("AWS.SimpleQueueService.{due}: ")), "{due}: {refused}");
+    }
+}
+
+#[tokio::test]
+async fn a_batch_that_the_broker_cannot_take_fails_as_a_whole() {
+    let broker = Broker::start(Setup::default()).await;
+    let queue = Queue::create(&broker, "q", json!({})).await;
+    queue.send("m").await;
+    let handle = &queue.next().await["ReceiptHandle"];
+    let good = json!({"Id": "a", "MessageBody": "m", "ReceiptHandle": handle, "VisibilityTimeout": 0});
+    broker.node.handle.stop();
+    for action in ["SendMessageBatch", "DeleteMessageBatch", "ChangeMessageVisibilityBatch"] {
+        let refused = queue.refused(action, json!({"Entries": [{"Id": "bad"}, good]})).await;
+        assert!(refused.starts_with("ServiceUnavailable: "), "{action}: {refused}");
+    }
+}
+
+/// What is too long is refused before it takes memory, and long polls keep little.
+#[tokio::test]
+async fn lists_have_bounds() {
+    let broker = Broker::open().await;
+    let queue = Queue::create(&broker, "q", json!({})).await;
+    let names: Vec<String> = (0..101).map(|number| number.to_string()).collect();
+    let tags: serde_json::Map<_, _> = (0..51).map(|number| (number.to_string(), "".into())).collect();
+    for (action, asked, due) in [
+        (
+            "ReceiveMessage",
+            json!({"MessageAttributeNames": names}),
+            "InvalidParameterValue: The request has a list of 101 names",
+        ),
+        ("TagQueue", json!({"Tags": tags}), "InvalidParameterValue: Too many tags"),
+        (
+            "SetQueueAttributes",
+            json!({"Attributes": tags}),
+            "InvalidParameterValue: The request has 51 attributes",
+        ),
+        (
+            "DeleteMessageBatch",
+            json!({"Entries": vec![json!({}); 5_000]}),
+            "AWS.SimpleQueueService.TooManyEntriesInBatchRequest",
+        ),
+    ] {
+        let refused = queue.refused(action, asked).await;
+        assert!(refused.starts_with(due), "{action}: {refused}");
+    }
+}
