@@ -74,6 +74,11 @@ pub struct QueueEntry {
 }
 
 impl QueueEntry {
+    /// Namespace of the owner; None: nobody declares the queue.
+    pub fn namespace(&self) -> Option<&str> {
+        self.owner.as_ref().map(|owner| &*owner.object.namespace)
+    }
+
     /// The shard, 1 or more, that a message must go to; None: any. What must be one thing for a whole FIFO queue, or for a
     /// message group, stays on the shard that this names, whatever shards are added later. `group` is a hash of the
     /// message group; None: the message has none.
@@ -160,7 +165,20 @@ impl Catalogue {
         stamp_ms: u64,
     ) -> (CatalogueOutcome, Option<CatalogueEvent>) {
         self.stamp_ms = self.stamp_ms.max(stamp_ms);
-        let result = match command {
+        let (outcome, event) = match self.carry_out(command) {
+            Ok((id, event)) => (Ok(id), event),
+            Err(refusal) => (Err(refusal), None),
+        };
+        let mut digest = Digest(self.hash);
+        digest.add(self.stamp_ms).add(u64::from(self.engine.number)).add(self.revision);
+        digest.add(outcome.as_ref().map_or(u64::MAX, |id| id.map_or(0, |id| u64::from(id.0))));
+        self.hash = digest.0;
+        self.dirty.mark(RowKey::Machine);
+        (outcome, event)
+    }
+
+    fn carry_out(&mut self, command: &CatalogueCommand) -> Applied {
+        match command {
             CatalogueCommand::Found { cluster_id, handle_key, members } => {
                 if self.cluster_id == 0 {
                     (self.cluster_id, self.handle_key) = (*cluster_id, *handle_key);
@@ -188,17 +206,13 @@ impl Catalogue {
                 Ok((None, None))
             }
             CatalogueCommand::DeleteClosed { name, revision } => self.delete_closed(name, *revision),
-        };
-        let (outcome, event) = match result {
-            Ok((id, event)) => (Ok(id), event),
-            Err(refusal) => (Err(refusal), None),
-        };
-        let mut digest = Digest(self.hash);
-        digest.add(self.stamp_ms).add(u64::from(self.engine.number)).add(self.revision);
-        digest.add(outcome.as_ref().map_or(u64::MAX, |id| id.map_or(0, |id| u64::from(id.0))));
-        self.hash = digest.0;
-        self.dirty.mark(RowKey::Machine);
-        (outcome, event)
+            CatalogueCommand::IfOwned { owners, command } => {
+                let holds = owners.iter().all(|(name, namespace)| {
+                    self.queues.get(name).is_some_and(|entry| entry.namespace() == Some(namespace))
+                });
+                if holds { self.carry_out(command) } else { Err(CatalogueRefusal::Missing) }
+            }
+        }
     }
 
     fn put(&mut self, command: &CatalogueCommand) -> Applied {

@@ -7,6 +7,9 @@ use crate::codec::{DecodeError, Reader, Writer};
 use crate::queue::RedriveProgress;
 use crate::version::EngineVersion;
 
+/// Queues that one command names at most.
+const NAMED_MAX: usize = 2;
+
 /// What a [`CatalogueCommand::Put`] takes for granted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PutMode {
@@ -135,6 +138,14 @@ pub enum CatalogueCommand {
     },
     /// From here on, commands mean what a newer engine version says. The shards follow.
     Raise(EngineVersion),
+    /// Another command, if its queues still belong to whom the caller saw; else they are missing. Commands name queues, and a name
+    /// may pass to another team while one is on its way.
+    IfOwned {
+        /// One or two queues: the name on the wire, and the namespace of the object that declares it.
+        owners: Vec<(Box<str>, Box<str>)>,
+        /// Of any other kind.
+        command: Box<Self>,
+    },
 }
 
 /// Why a command changed nothing.
@@ -197,6 +208,14 @@ pub enum CatalogueRefusal {
 pub type CatalogueOutcome = Result<Option<QueueId>, CatalogueRefusal>;
 
 impl CatalogueCommand {
+    /// The command without its condition.
+    pub fn unconditional(&self) -> &Self {
+        match self {
+            Self::IfOwned { command, .. } => command,
+            command => command,
+        }
+    }
+
     /// Appends the command to an entry.
     pub fn encode(&self, out: &mut Writer) {
         match self {
@@ -211,6 +230,13 @@ impl CatalogueCommand {
             }
             Self::Grow(growth) => growth.encode(out.u8(15)),
             Self::Raise(version) => _ = version.encode(out.u8(13)),
+            Self::IfOwned { owners, command } => {
+                out.u8(15).int(owners.len() as u64);
+                for (name, namespace) in owners {
+                    out.blob(name.as_bytes()).blob(namespace.as_bytes());
+                }
+                command.encode(out);
+            }
             Self::Put {
                 name,
                 mode,
@@ -268,7 +294,17 @@ impl CatalogueCommand {
     /// # Errors
     /// When the bytes are damaged or from a newer version.
     pub fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(match from.u8()? {
+        match from.u8()? {
+            15 => {
+                let owners = from.list(NAMED_MAX, |from| Ok((from.text()?.into(), from.text()?.into())))?;
+                Ok(Self::IfOwned { owners, command: Box::new(Self::decode_unconditional(from.u8()?, from)?) })
+            }
+            kind => Self::decode_unconditional(kind, from),
+        }
+    }
+
+    fn decode_unconditional(kind: u8, from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(match kind {
             1 => {
                 let cluster_id = u128::from_be_bytes(from.array()?);
                 let handle_key = from.array()?;
@@ -302,7 +338,7 @@ impl CatalogueCommand {
             5 => Self::Rewind { name: from.text()?.into(), start_ms: from.int()? },
             7 => Self::Withdraw { name: from.text()?.into(), owner: ObjectRef::decode(from)? },
             8 => Self::DeleteClosed { name: from.text()?.into(), revision: from.int()? },
-            kind @ (9 | 14) => Self::Redrive {
+            9 | 14 => Self::Redrive {
                 name: from.text()?.into(),
                 target: from.text_option()?.map(Into::into),
                 rate: from.int16_option()?,

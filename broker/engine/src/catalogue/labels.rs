@@ -81,7 +81,7 @@ impl CatalogueCommand {
     /// Bytes of the labels in the command: all else in it is small. A change counts one byte more than its texts, so that
     /// many empty ones count too.
     pub fn label_bytes(&self) -> usize {
-        match self {
+        match self.unconditional() {
             Self::Put { labels, .. } => labels.bytes(),
             Self::Patch { labels, .. } => {
                 let bytes =

@@ -1,5 +1,7 @@
 //! What follows from who declares a queue, and from the end of that.
 
+use cmq_engine::codec::{Reader, Writer};
+
 use super::*;
 
 #[test]
@@ -68,4 +70,36 @@ fn a_closed_queue_gets_no_new_sources() {
     assert_eq!(catalogue.apply(&Put { mode: PutMode::Update, ..source }.into(), 0).0, missing);
     assert_eq!(catalogue.closing_revision(QueueId(1)), None);
     assert_eq!(catalogue.closing_revision(QueueId(2)), None);
+}
+
+fn if_owned(owners: &[(&str, &str)], command: CatalogueCommand) -> CatalogueCommand {
+    let owners = owners.iter().map(|&(name, namespace)| (name.into(), namespace.into())).collect();
+    CatalogueCommand::IfOwned { owners, command: Box::new(command) }
+}
+
+#[test]
+fn a_command_for_an_owner_does_nothing_to_the_queue_of_another() {
+    let mut catalogue = Catalogue::default();
+    for put in [Put { owner: Some("a"), ..create("a") }, create("free")] {
+        catalogue.apply(&put.into(), 1).0.unwrap();
+    }
+    let own = ("a", "default");
+    for owners in [&[("a", "other")][..], &[own, ("free", "default")], &[own, ("gone", "default")]] {
+        let applied = catalogue.apply(&if_owned(owners, purge("a", 0)), 2);
+        assert_eq!(applied, (Err(CatalogueRefusal::Missing), None), "{owners:?}");
+    }
+    assert_eq!(catalogue.apply(&if_owned(&[own], purge("a", 0)), 2).0, queue(0));
+    assert_eq!(catalogue.queues().next().unwrap().epoch, 1);
+}
+
+#[test]
+fn a_condition_is_read_back_but_none_inside_of_it() {
+    let read_back = |command: &CatalogueCommand| {
+        let mut out = Writer::default();
+        command.encode(&mut out);
+        CatalogueCommand::decode(&mut Reader::new(&out.bytes, "a command")).ok()
+    };
+    let command = if_owned(&[("a", "shop"), ("b", "bank")], redrive("a", Some("b"), 1));
+    assert_eq!(read_back(&command).as_ref(), Some(&command));
+    assert_eq!(read_back(&if_owned(&[], command)), None);
 }

@@ -129,7 +129,7 @@ impl<T: Token> Group<T> {
             }
             shared.out.events.extend(event);
             let Some(Caller::Client(token)) = callers.next() else { continue };
-            match (command, outcome) {
+            match (command.unconditional(), outcome) {
                 // A send to the old queue must not be taken once there may be a new one of its name.
                 (
                     CatalogueCommand::Delete { .. }
