@@ -111,6 +111,14 @@ fn outcome(queue: &Queue, may_adopt: bool, missing: Option<String>, declared: &D
             let verdict = Verdict::user_error(Reason::AdoptionNotAllowed, message.clone());
             return Outcome { verdict: Verdict { reachable: Some(true), ..verdict }, news: None };
         }
+        // The broker names the object that has the name, which may be another team's.
+        Declared::Refused(problem @ Problem { code: ProblemCode::NameTaken, .. })
+            if broker_of(queue).namespace != key_of(queue).namespace =>
+        {
+            let detail =
+                format!("another Queue has the name {} on Broker {}", queue.wire_name(), broker_of(queue));
+            return Outcome { verdict: Verdict { detail, ..Verdict::of_problem(problem) }, news: None };
+        }
         Declared::Refused(problem) => return Outcome { verdict: Verdict::of_problem(problem), news: None },
         Declared::Changed(change) => Some(*change),
         Declared::Unchanged => None,

@@ -99,3 +99,22 @@ fn another_team_takes_nothing_over_without_the_brokers_owner() {
     main.metadata.annotations = Some([(labels::MAY_ADOPT.to_owned(), allowed)].into());
     assert!(may_adopt(&theirs, &main));
 }
+
+#[test]
+fn a_team_is_not_told_who_has_a_name() {
+    let taken = Declared::Refused(Problem {
+        namespace: "team-b".into(),
+        name: "bills".into(),
+        queue_name: None,
+        code: ProblemCode::NameTaken,
+        message: "queue bills is declared by Queue team-a/merger (cluster)".into(),
+        allowed: None,
+    });
+    let mut bills = queue("bills", 0, json!({ "brokerRef": { "name": "main", "namespace": "platform" } }));
+    for (namespace, is_told) in [("platform", true), ("team-b", false)] {
+        bills.metadata.namespace = Some(namespace.into());
+        let verdict = outcome(&bills, true, None, &taken).verdict;
+        assert_eq!(verdict.reason, Reason::OtherQueueDeclares);
+        assert_eq!(verdict.detail.contains("team-a"), is_told, "{}", verdict.detail);
+    }
+}
