@@ -21,10 +21,12 @@ pub use known_forms::{FORMS_MAX, KnownForms, TRIAL_BYTES_MAX};
 pub use reload::follow;
 pub use replay::{GuardFigures, Repeated, SIGNATURES_MAX, Signed};
 
+use crate::service::Scope;
 use replay::ReplayGuard;
 
 /// Key ids at most that one broker knows.
 pub use cmq_admin::ACCESS_KEYS_MAX as KEYS_MAX;
+pub use cmq_admin::KEY_NAMESPACES_MAX;
 /// Seconds of `--clock-skew` at most.
 pub const CLOCK_SKEW_SECONDS_MAX: u64 = 3_600;
 
@@ -91,7 +93,7 @@ impl Access {
     pub fn replace(&self, mut keys: Keys) {
         let Some(guarded) = &self.guarded else { return };
         let mut place = guarded.keys.write().unwrap_or_else(PoisonError::into_inner);
-        keys.keep_habits_of(&place);
+        keys.succeed(&place);
         *place = Arc::new(keys);
     }
 
@@ -132,11 +134,17 @@ impl Keys {
         self.by_id.get(id)
     }
 
-    /// A key that stays goes on with what was learned of its clients.
-    fn keep_habits_of(&mut self, before: &Self) {
-        for (id, key) in &mut self.by_id {
-            if let Some(old) = before.by_id.get(id) {
+    /// A key that stays goes on with what was learned of its clients. Its scope lasts as long as nothing of the key changes.
+    fn succeed(&mut self, before: &Self) {
+        for (id, old) in &before.by_id {
+            let mut key = self.by_id.get_mut(id);
+            if let Some(key) = &mut key {
                 key.known_forms = old.known_forms.clone();
+            }
+            let Some(scope) = &old.scope else { continue };
+            match key.filter(|key| key.is_like(old)) {
+                Some(key) => key.scope = Some(scope.clone()),
+                None => scope.revoke(),
             }
         }
     }
@@ -151,11 +159,20 @@ pub struct Key {
     pub known_forms: Arc<KnownForms>,
     /// Stands for the id where a number is enough.
     pub tag: u64,
+    /// The queues that it reaches; None: all.
+    pub scope: Option<Arc<Scope>>,
 }
 
 impl Key {
-    fn new(id: &str, secret: &str) -> Self {
-        Self { secret: Secret::new(secret), known_forms: Arc::default(), tag: xxh3_64(id.as_bytes()) }
+    fn new(id: &str, secret: &str, namespaces: Option<Vec<String>>) -> Self {
+        let scope = namespaces.map(|namespaces| Arc::new(Scope::new(namespaces)));
+        Self { secret: Secret::new(secret), known_forms: Arc::default(), tag: xxh3_64(id.as_bytes()), scope }
+    }
+
+    /// Whether both have the same secret and the same namespaces.
+    fn is_like(&self, other: &Self) -> bool {
+        self.scope.as_deref().map(Scope::namespaces) == other.scope.as_deref().map(Scope::namespaces)
+            && self.secret.hmac_sha256().finalize() == other.secret.hmac_sha256().finalize()
     }
 }
 
@@ -205,12 +222,17 @@ pub(crate) const LENIENT: Policy =
     Policy { at_values: AtValues::MayBeLeftOut, clock_skew_seconds: None, replay_guard: false };
 
 #[cfg(test)]
+pub(crate) fn keys_in(text: &str) -> Keys {
+    file::parse("keys.yaml".as_ref(), text).unwrap()
+}
+
+#[cfg(test)]
 pub(crate) fn with_keys<const N: usize>(keys: [(&str, &str); N]) -> Access {
     Access::signed(keys_of(keys), LENIENT)
 }
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) fn keys_of<const N: usize>(keys: [(&str, &str); N]) -> Keys {
-    let by_id = keys.into_iter().map(|(id, secret)| (id.to_owned(), Key::new(id, secret))).collect();
+    let by_id = keys.into_iter().map(|(id, secret)| (id.to_owned(), Key::new(id, secret, None))).collect();
     Keys { by_id, fingerprint: 0 }
 }

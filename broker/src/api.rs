@@ -10,6 +10,8 @@ pub mod http;
 mod pages;
 mod percent;
 mod route;
+#[cfg(test)]
+mod scope_tests;
 mod sqs;
 #[cfg(test)]
 mod testing;

@@ -20,6 +20,7 @@ mod rates;
 #[cfg(test)]
 mod receive_tests;
 pub mod reference;
+mod scope;
 pub mod send;
 pub mod types;
 pub mod uuid;
@@ -42,6 +43,7 @@ use rates::Limiter;
 use types::ServiceError;
 
 pub use rates::Rates;
+pub use scope::Scope;
 
 /// What the service is told about the catalogue, before it can serve: hand [`Feed::apply`] to the driver.
 #[derive(Clone, Debug, Default)]
@@ -87,6 +89,8 @@ impl Default for Rules {
 #[derive(Clone, Debug)]
 pub struct Service {
     inner: Arc<Inner>,
+    /// The queues that the caller may know of.
+    directory: Directory,
     /// Sources of one dead-letter queue, for calls that bind one.
     sources_max: u16,
 }
@@ -94,7 +98,6 @@ pub struct Service {
 #[derive(Debug)]
 struct Inner {
     node: NodeHandle,
-    directory: Directory,
     rules: Rules,
     limiter: Limiter,
     handles: OnceCell<Handles>,
@@ -109,14 +112,14 @@ impl Service {
         let (limiter, handles) = (Limiter::new(rules.rates), OnceCell::new());
         let (directory, walks) = (feed.directory, Semaphore::new(WALKS_MAX));
         let is_leaving = AtomicBool::new(false);
-        let inner = Inner { node, directory, rules, limiter, handles, walks, is_leaving };
-        Self { inner: Arc::new(inner), sources_max: DEAD_LETTER_SOURCES_MAX }
+        let inner = Inner { node, rules, limiter, handles, walks, is_leaving };
+        Self { inner: Arc::new(inner), directory, sources_max: DEAD_LETTER_SOURCES_MAX }
     }
 
     /// The same service for a protocol that lets fewer than [`DEAD_LETTER_SOURCES_MAX`] queues share a dead-letter queue.
     #[must_use]
     pub fn with_dead_letter_sources(&self, sources_max: u16) -> Self {
-        Self { inner: self.inner.clone(), sources_max }
+        Self { sources_max, ..self.clone() }
     }
 
     /// Counts a client's call that is about queues rather than messages.
@@ -129,7 +132,7 @@ impl Service {
 
     /// Sends clients to the other brokers with their next calls; says whether there are any.
     pub fn leave(&self) -> bool {
-        let has_others = self.inner.directory.members() > 1;
+        let has_others = self.directory.members() > 1;
         self.inner.is_leaving.store(has_others, Ordering::Relaxed);
         has_others
     }
@@ -159,7 +162,7 @@ impl Service {
 
     /// How many queues exist.
     pub fn queue_count(&self) -> usize {
-        self.inner.directory.len()
+        self.directory.len()
     }
 
     /// Identity of the cluster, which its volumes remember; None: the catalogue of this volume was never founded.
@@ -193,11 +196,11 @@ impl Service {
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
     pub async fn find(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
-        if let Some(entry) = self.inner.directory.find(name) {
+        if let Some(entry) = self.directory.find(name) {
             return Ok(entry);
         }
         self.refresh().await?;
-        self.inner.directory.find(name).ok_or_else(|| ServiceError::QueueMissing(name.into()))
+        self.directory.find(name).ok_or_else(|| ServiceError::QueueMissing(name.into()))
     }
 
     /// As [`Service::find`], with every change that was answered before, by whichever broker.
@@ -206,7 +209,7 @@ impl Service {
     /// As there.
     pub async fn find_latest(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
         self.refresh().await?;
-        self.inner.directory.find(name).ok_or_else(|| ServiceError::QueueMissing(name.into()))
+        self.directory.find(name).ok_or_else(|| ServiceError::QueueMissing(name.into()))
     }
 
     /// Learns of every change of queues that was answered before, by whichever node.

@@ -64,6 +64,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("api::http::limits::READS_ANSWER_WITHIN", time(http::READS_ANSWER_WITHIN)),
         ("service::types::BATCH_MESSAGES_MAX", number(types::BATCH_MESSAGES_MAX)),
         ("service::types::LIST_PAGE_MAX", number(types::LIST_PAGE_MAX)),
+        ("access::KEY_NAMESPACES_MAX", number(access::KEY_NAMESPACES_MAX)),
         ("access::KEYS_MAX", number(access::KEYS_MAX)),
         ("replication::runtime::REQUESTS_MAX", number(runtime::REQUESTS_MAX)),
         ("replication::runtime::STOP_WITHIN", time(runtime::STOP_WITHIN)),

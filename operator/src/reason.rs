@@ -169,8 +169,8 @@ reasons! {
         => "Set spec.visibilityTimeoutSeconds to more than the message says, or let consumers extend the timeout while they work.",
     BindingPending: "The Secret of spec.bindingSecretName is not written yet."
         => "Wait.",
-    BindingWithoutKey: "The Broker is in another namespace, so its access keys are not in the Secret of spec.bindingSecretName."
-        => "Ask the owner of the Broker for an access key, and give it to programs in a Secret of your own.",
+    BindingWithoutKey: "The Broker has no access key for this namespace, so the Secret of spec.bindingSecretName has none."
+        => "Ask the owner of the Broker to add an access key whose namespaces are this one and no other.",
     NotEmpty: "The queue will be deleted when it is empty. Until then it refuses sends."
         => "Receive or purge the messages, or set spec.deletionPolicy to Delete.",
     BrokerGone: "The Queue was deleted without telling its broker, which is deleted, stopped or does not answer."

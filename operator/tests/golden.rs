@@ -73,7 +73,7 @@ fn bindings() -> String {
             json!({ "apiVersion": "cmq.dev/v1alpha1", "kind": "Queue", "metadata": metadata, "spec": spec });
         serde_json::from_value(queue).unwrap()
     };
-    let key = |id: &str, secret: &str| AccessKey { id: id.into(), secret: secret.into() };
+    let key = |id: &str, secret: &str| AccessKey { id: id.into(), secret: secret.into(), namespaces: None };
     let own = queue("orders", json!({ "broker": {} }));
     let shared = queue(
         "bills",

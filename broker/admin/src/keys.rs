@@ -1,11 +1,15 @@
-//! Access keys as they stand in a file or a Secret: a YAML list of `{id, secret}`.
+//! Access keys as they stand in a file or a Secret: a YAML list of `{id, secret}`, each with `namespaces` or without.
 
 use std::collections::HashSet;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 /// Access keys that a broker takes at most.
 pub const ACCESS_KEYS_MAX: usize = 10_000;
+/// Namespaces of one key at most.
+pub const KEY_NAMESPACES_MAX: usize = 64;
+/// Characters of a DNS label at most.
+const NAMESPACE_CHARS_MAX: usize = 63;
 /// Characters of an id or a secret at most.
 const TEXT_CHARS_MAX: usize = 256;
 
@@ -17,12 +21,20 @@ pub struct AccessKey {
     pub id: String,
     /// `SecretKey` of CMQ, secret access key of SQS.
     pub secret: String,
+    /// The key reaches only the queues that objects of these namespaces declare. None: every queue.
+    #[serde(default, deserialize_with = "namespaces")]
+    pub namespaces: Option<Vec<String>>,
+}
+
+/// A field without a value is an empty list: who deletes the last line of a list does not mean "every queue".
+fn namespaces<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Vec<String>>, D::Error> {
+    Ok(Some(Option::deserialize(from)?.unwrap_or_default()))
 }
 
 /// Whether a broker takes a list of access keys.
 ///
 /// # Errors
-/// With what is wrong, for people; never shows a secret.
+/// With what is wrong, for people; never shows a part of a key, for other teams may read it.
 pub fn check_access_keys(keys: &[AccessKey]) -> Result<(), String> {
     if keys.is_empty() {
         return Err("the list is empty, so nobody could call".into());
@@ -31,18 +43,29 @@ pub fn check_access_keys(keys: &[AccessKey]) -> Result<(), String> {
         return Err(format!("more than {ACCESS_KEYS_MAX} keys"));
     }
     let mut ids = HashSet::with_capacity(keys.len());
-    for (index, AccessKey { id, secret }) in keys.iter().enumerate() {
+    for (number, AccessKey { id, secret, namespaces }) in (1..).zip(keys) {
         for (part, text) in [("id", id), ("secret", secret)] {
             if text.is_empty() || text.chars().count() > TEXT_CHARS_MAX || text.trim() != text {
-                let number = index + 1;
                 return Err(format!(
                     "key {number}: {part} must have 1 to {TEXT_CHARS_MAX} characters, no spaces around it"
                 ));
             }
         }
         if !ids.insert(id) {
-            return Err(format!("the id {id} is there twice"));
+            return Err(format!("key {number}: an earlier key has the same id"));
+        }
+        let namespaces = namespaces.as_deref().unwrap_or_default();
+        if namespaces.len() > KEY_NAMESPACES_MAX || !namespaces.iter().all(|name| is_namespace(name)) {
+            return Err(format!(
+                "key {number}: namespaces may have {KEY_NAMESPACES_MAX} names, each of 1 to {NAMESPACE_CHARS_MAX} \
+                 lower-case letters, digits and '-'"
+            ));
         }
     }
     Ok(())
+}
+
+fn is_namespace(name: &str) -> bool {
+    (1..=NAMESPACE_CHARS_MAX).contains(&name.len())
+        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
 }

@@ -15,7 +15,7 @@ pub use declare::{
     Change, ChangedQueue, DeclareAnswer, DeclareRequest, DeclaredQueue, DeletionPolicy, Problem, ProblemCode,
     WaitReason, Withdrawal, Withdrawn, WithdrawnState,
 };
-pub use keys::{ACCESS_KEYS_MAX, AccessKey, check_access_keys};
+pub use keys::{ACCESS_KEYS_MAX, AccessKey, KEY_NAMESPACES_MAX, check_access_keys};
 pub use members::{Member, MemberStatus, MembersAnswer, MembersRequest};
 pub use queues::{DeclaredBy, MessageCounts, QueueKind, QueuePage, QueueRow, Realm};
 pub use size::byte_size;

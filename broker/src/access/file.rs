@@ -77,8 +77,8 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Keys, Error> {
         .map_err(|cause| Error::Form { path: path(), cause: cause.to_string() })?;
     let keys = keys.unwrap_or_default();
     check_access_keys(&keys).map_err(|problem| Error::Keys { path: path(), problem })?;
-    let key = |AccessKey { id, secret }| {
-        let key = Key::new(&id, &secret);
+    let key = |AccessKey { id, secret, namespaces }| {
+        let key = Key::new(&id, &secret, namespaces);
         (id, key)
     };
     let by_id = keys.into_iter().map(key).collect();
@@ -120,7 +120,13 @@ mod tests {
             "- {id: a, secret: b}\n- {id: ' c', secret: d}",
             Err("key 2: id must have 1 to 256 characters"),
         );
-        check("- {id: a, secret: b}\n- {id: a, secret: c}", Err("the id a is there twice"));
+        check("- {id: a, secret: b}\n- {id: a, secret: c}", Err("key 2: an earlier key has the same id"));
+        check("- {id: a, secret: b, namespace: shop}", Err("unknown field `namespace`"));
+        check("- {id: a, secret: b, namespaces: shop}", Err("not a list"));
+        for names in ["'*'", "''", "Shop", &"n".repeat(64), &"n,".repeat(65)] {
+            let text = format!("- {{id: a, secret: b, namespaces: [{names}]}}");
+            check(&text, Err("key 1: namespaces may have 64 names"));
+        }
         check("- id: [\n", Err("not a list"));
         let many: String = (0..=KEYS_MAX).map(|key| format!("- {{id: k{key}, secret: s}}\n")).collect();
         check(&many, Err("more than 10000 keys"));

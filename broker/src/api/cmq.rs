@@ -12,6 +12,8 @@ pub(super) mod fuzzing;
 mod parameters;
 mod signature;
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 pub use action::Action;
@@ -23,7 +25,7 @@ pub(crate) use parameters::Parameters;
 
 use crate::access::Access;
 use crate::replication::answers::AnswerShare;
-use crate::service::Service;
+use crate::service::{Scope, Service};
 use answer::Ids;
 use call::Call;
 
@@ -43,6 +45,8 @@ pub(crate) struct Head<'a> {
 pub(crate) struct Request {
     ids: Ids,
     action: Option<Action>,
+    /// Of the key that signed it.
+    scope: Option<Arc<Scope>>,
     call: Result<Call, Error>,
 }
 
@@ -60,8 +64,8 @@ pub(crate) struct Answer {
 impl Request {
     /// Reads a request: who calls, what is asked. `id` is the number that the answer names it by.
     pub(crate) fn read(id: u64, access: &Access, head: &Head<'_>, mut parameters: Parameters<'_>) -> Self {
-        let mut request =
-            Self { ids: Ids { request: id, client_request: 0 }, action: None, call: Err(Error::INTERNAL) };
+        let ids = Ids { request: id, client_request: 0 };
+        let mut request = Self { ids, action: None, scope: None, call: Err(Error::INTERNAL) };
         request.call = request.read_call(access, head, &mut parameters);
         request
     }
@@ -85,7 +89,11 @@ impl Request {
             self.action = Some(action);
         }
         let signed = match access.keys() {
-            Some((keys, policy)) => Some(signature::verify(&keys, policy, head, parameters)?),
+            Some((keys, policy)) => {
+                let (key, signed) = signature::verify(&keys, policy, head, parameters)?;
+                self.scope.clone_from(&key.scope);
+                Some(signed)
+            }
             None => None,
         };
         let action = match named.ok_or(Error::ACTION_LACKING)? {
@@ -109,7 +117,9 @@ impl Request {
 
     /// Does what is asked and writes the answer. `share` has the memory for one with messages then.
     pub(crate) async fn serve(self, service: &Service, share: &mut AnswerShare) -> Answer {
-        let Self { ids, action, call } = self;
+        let Self { ids, action, scope, call } = self;
+        let scoped = scope.map(|scope| service.within(scope));
+        let service = scoped.as_ref().unwrap_or(service);
         let outcome = match call {
             Ok(call) => execute::execute(call, service, share).await,
             Err(error) => Err(error),

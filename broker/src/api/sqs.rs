@@ -46,7 +46,7 @@ use super::http::Response;
 use super::pages;
 use crate::access::Access;
 use crate::replication::answers::AnswerShare;
-use crate::service::Service;
+use crate::service::{Scope, Service};
 use action::Call;
 use error::Kind;
 use names::Names;
@@ -79,6 +79,8 @@ pub(crate) struct Request {
     asked: Asked,
     action: Option<Action>,
     client: Client,
+    /// Of the key that signed it.
+    scope: Option<Arc<Scope>>,
     call: Result<Call, Error>,
 }
 
@@ -145,7 +147,7 @@ impl Request {
         let trace =
             text(&head.headers, &TRACE).filter(|trace| trace.len() <= TRACE_BYTES_MAX).map(Into::into);
         let client = Client { names, key: None, trace };
-        let mut request = Self { asked, action: None, client, call: Err(Error::internal()) };
+        let mut request = Self { asked, action: None, client, scope: None, call: Err(Error::internal()) };
         request.call = request.read_call(access, head, now_s, body);
         request
     }
@@ -172,7 +174,8 @@ impl Request {
                 headers: &head.headers,
                 now_s,
             };
-            let signer = signature::verify(&keys, policy, &signed, body)?;
+            let (key, signer) = signature::verify(&keys, policy, &signed, body)?;
+            self.scope.clone_from(&key.scope);
             self.client.key = Some(signer.key_id.into());
             if let Some(signed) = &signer.signed
                 && self.action.is_some_and(Action::counts_once)
@@ -207,7 +210,9 @@ impl Request {
 
     /// Does what is asked and writes the answer. `share` has the memory for one with messages then.
     pub(crate) async fn serve(self, service: &Service, share: &mut AnswerShare) -> Answer {
-        let Self { asked, action, client, call } = self;
+        let Self { asked, action, client, scope, call } = self;
+        let scoped = scope.map(|scope| service.within(scope));
+        let service = scoped.as_ref().unwrap_or(service);
         // What may not be done costs others nothing.
         let call = call.and_then(|call| {
             if action.is_some_and(Action::is_management) {

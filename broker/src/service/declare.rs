@@ -115,7 +115,7 @@ pub struct Problem {
 impl Service {
     /// All queues, in the order of their names.
     pub fn queues(&self) -> Vec<Arc<QueueEntry>> {
-        self.inner.directory.all()
+        self.directory.all()
     }
 
     /// Makes the queues of a realm what is wanted: creates and changes, and carries out the deletion policy of those that

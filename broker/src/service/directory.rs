@@ -6,13 +6,24 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueEvent, QueueEntry};
+use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
 
+use super::Scope;
 use super::types::{QueuePage, QueueSummary};
 
-/// The queues by name and number; cheap to clone.
+/// The queues by name and number, without those outside of its scope; cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Directory {
-    queues: Arc<RwLock<Queues>>,
+    shared: Arc<Shared>,
+    /// None: all queues.
+    scope: Option<Arc<Scope>>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    queues: RwLock<Queues>,
+    owner_changes: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -24,18 +35,37 @@ struct Queues {
 }
 
 impl Directory {
+    /// The same, with only the queues of a scope.
+    pub(super) fn within(&self, scope: Arc<Scope>) -> Self {
+        Self { shared: self.shared.clone(), scope: Some(scope) }
+    }
+
+    /// None: it has all queues.
+    pub(super) fn scope(&self) -> Option<&Scope> {
+        self.scope.as_deref()
+    }
+
+    /// Ends when a queue may have left a namespace since this call.
+    pub(super) fn owner_change(&self) -> Notified<'_> {
+        self.shared.owner_changes.notified()
+    }
+
     /// Takes a change of the catalogue.
     pub(super) fn apply(&self, event: CatalogueEvent) {
-        let mut queues = self.queues.write().unwrap_or_else(PoisonError::into_inner);
+        let mut queues = self.shared.queues.write().unwrap_or_else(PoisonError::into_inner);
         match event {
             CatalogueEvent::Members(seats) => queues.members = seats.len(),
             CatalogueEvent::Shards(shards) => queues.shards = shards,
             CatalogueEvent::Reloaded(entries) => {
                 queues.by_id = entries.iter().map(|entry| (entry.id, entry.clone())).collect();
                 queues.by_name = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
+                self.shared.owner_changes.notify_waiters();
             }
             CatalogueEvent::Put(entry) => {
-                queues.by_id.insert(entry.id, entry.clone());
+                let old = queues.by_id.insert(entry.id, entry.clone());
+                if old.is_some_and(|old| old.namespace() != entry.namespace()) {
+                    self.shared.owner_changes.notify_waiters();
+                }
                 queues.by_name.insert(entry.name.clone(), entry);
             }
             CatalogueEvent::Removed(entry) => {
@@ -57,30 +87,41 @@ impl Directory {
 
     /// Queues that exist.
     pub(super) fn len(&self) -> usize {
-        self.read(|queues| queues.by_name.len())
+        self.read(|queues| match self.scope {
+            None => queues.by_name.len(),
+            Some(_) => self.shown(queues, None).count(),
+        })
     }
 
     /// The queue of this name.
     pub(super) fn find(&self, name: &str) -> Option<Arc<QueueEntry>> {
-        self.read(|queues| queues.by_name.get(name).cloned())
+        self.read(|queues| queues.by_name.get(name).filter(|entry| self.shows(entry)).cloned())
     }
 
     /// Whether there is a queue of this name, or of one that differs only in case. Looks at all of them.
     pub(super) fn has_folded(&self, name: &str) -> bool {
-        let is_it = |known: &str| known.eq_ignore_ascii_case(name);
-        self.read(|queues| {
-            queues.by_name.contains_key(name) || queues.by_name.keys().any(|known| is_it(known))
-        })
+        self.find(name).is_some()
+            || self.read(|queues| self.shown(queues, None).any(|entry| entry.name.eq_ignore_ascii_case(name)))
     }
 
     /// The queue of this number.
     pub(super) fn find_id(&self, id: QueueId) -> Option<Arc<QueueEntry>> {
-        self.read(|queues| queues.by_id.get(&id).cloned())
+        self.read(|queues| queues.by_id.get(&id).filter(|entry| self.shows(entry)).cloned())
+    }
+
+    /// Whether the queue of this number exists outside of the scope.
+    pub(super) fn hides(&self, id: QueueId) -> bool {
+        self.read(|queues| queues.by_id.get(&id).is_some_and(|entry| !self.shows(entry)))
+    }
+
+    /// Whether a queue outside of the scope sends its dead letters to `target`.
+    pub(super) fn hides_source_of(&self, target: QueueId) -> bool {
+        self.read(|queues| queues.by_id.values().any(|entry| is_source(entry, target) && !self.shows(entry)))
     }
 
     /// All queues, in the order of their names.
     pub(super) fn all(&self) -> Vec<Arc<QueueEntry>> {
-        self.read(|queues| queues.by_name.values().cloned().collect())
+        self.read(|queues| self.shown(queues, None).cloned().collect())
     }
 
     /// One page of the queues whose name contains `search`, in the order of names.
@@ -96,11 +137,7 @@ impl Directory {
         offset: usize,
         limit: usize,
     ) -> QueuePage {
-        let is_source = |entry: &QueueEntry| {
-            entry.attributes.dead_letter.is_some_and(|policy| policy.queue == target)
-                && entry.name.contains(search)
-        };
-        self.page(offset, limit, is_source)
+        self.page(offset, limit, |entry| is_source(entry, target) && entry.name.contains(search))
     }
 
     /// Queues that match and whose name comes behind `after`, in the order of names; and whether there are more.
@@ -110,10 +147,8 @@ impl Directory {
         limit: usize,
         matches: impl Fn(&QueueEntry) -> bool,
     ) -> (Vec<Arc<QueueEntry>>, bool) {
-        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         self.read(|queues| {
-            let behind = queues.by_name.range::<str, _>((start, Bound::Unbounded));
-            let mut matching = behind.map(|(_, entry)| entry).filter(|entry| matches(entry));
+            let mut matching = self.shown(queues, after).filter(|entry| matches(entry));
             let page = matching.by_ref().take(limit).cloned().collect();
             (page, matching.next().is_some())
         })
@@ -122,7 +157,7 @@ impl Directory {
     /// One page of the queues that match, in the order of names.
     fn page(&self, offset: usize, limit: usize, matches: impl Fn(&QueueEntry) -> bool) -> QueuePage {
         self.read(|queues| {
-            let matching = || queues.by_name.values().filter(|entry| matches(entry));
+            let matching = || self.shown(queues, None).filter(|entry| matches(entry));
             let summary =
                 |entry: &Arc<QueueEntry>| QueueSummary { id: entry.id, name: entry.name.to_string() };
             let total = matching().count();
@@ -130,7 +165,26 @@ impl Directory {
         })
     }
 
-    fn read<R>(&self, look: impl FnOnce(&Queues) -> R) -> R {
-        look(&self.queues.read().unwrap_or_else(PoisonError::into_inner))
+    /// The queues whose name comes behind `after`, in the order of names.
+    fn shown<'a>(
+        &self,
+        queues: &'a Queues,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = &'a Arc<QueueEntry>> {
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let behind = queues.by_name.range::<str, _>((start, Bound::Unbounded));
+        behind.map(|(_, entry)| entry).filter(|entry| self.shows(entry))
     }
+
+    fn shows(&self, entry: &QueueEntry) -> bool {
+        self.scope().is_none_or(|scope| scope.has(entry))
+    }
+
+    fn read<R>(&self, look: impl FnOnce(&Queues) -> R) -> R {
+        look(&self.shared.queues.read().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+fn is_source(entry: &QueueEntry, target: QueueId) -> bool {
+    entry.attributes.dead_letter.is_some_and(|policy| policy.queue == target)
 }

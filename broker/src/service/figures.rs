@@ -36,10 +36,10 @@ impl Service {
             counts.oldest_ms.map_or(0.0, |sent_ms| now_ms.saturating_sub(sent_ms) as f64 / 1_000.0)
         };
         all.oldest_age_seconds = age_seconds(&all.counts);
-        let count = self.inner.directory.len();
+        let count = self.directory.len();
         let queues = queues.into_iter().map(|(id, (counts, totals))| (id, counts, totals)).collect();
         let figures = |(id, counts, totals): (QueueId, Counts, Totals)| {
-            let name = self.inner.directory.find_id(id)?.name.clone();
+            let name = self.directory.find_id(id)?.name.clone();
             Some(QueueFigures { name, oldest_age_seconds: age_seconds(&counts), counts, totals })
         };
         let shown = deepest(queues, queues_max).into_iter().filter_map(figures).collect();

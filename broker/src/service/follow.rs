@@ -44,11 +44,14 @@ impl Service {
         check(&entry, &next)?;
         let invalid = || FollowError::Handle(ServiceError::HandleInvalid);
         let (shard, finished) = self.handles().await?.decode(handle).ok_or_else(invalid)?;
-        let mut source = self.inner.directory.find_id(finished.queue.queue);
+        let mut source = self.directory.find_id(finished.queue.queue);
         if source.is_none() {
             // Another node may have created it a moment ago.
             self.refresh().await?;
-            source = self.inner.directory.find_id(finished.queue.queue);
+            if self.directory.hides(finished.queue.queue) {
+                return Err(invalid());
+            }
+            source = self.directory.find_id(finished.queue.queue);
         }
         if home(&entry, &next).is_some_and(|home| home != shard) {
             let is_fifo = entry.attributes.kind != QueueKind::Standard;

@@ -1,6 +1,7 @@
 //! Messages out and away.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueKind;
@@ -69,7 +70,7 @@ impl Service {
             visibility_ms: visibility.map(|visibility| visibility.as_millis() as u64),
             attempt: attempt_id.map(|id| xxh3_128(id.as_bytes())).filter(|_| is_fifo),
         };
-        match self.inner.node.receive(receive, share).await {
+        match self.while_in_scope(&entry, pin!(self.inner.node.receive(receive, share))).await? {
             Reply::Received(messages) => {
                 Ok(messages.into_iter().filter_map(|received| received_message(handles, received)).collect())
             }
@@ -158,7 +159,7 @@ impl Service {
     pub(super) async fn refused(&self, refusal: Refusal, queue: &QueueEntry) -> ServiceError {
         if refusal == Refusal::QueueMissing
             && self.refresh().await.is_ok()
-            && self.inner.directory.find(&queue.name).is_some_and(|now| now.id != queue.id)
+            && self.directory.find(&queue.name).is_some_and(|now| now.id != queue.id)
         {
             return ServiceError::Busy("the queue was created anew a moment ago");
         }

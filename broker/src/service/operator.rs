@@ -203,9 +203,7 @@ impl Service {
         limit: usize,
     ) -> Result<(Vec<QueueOverview>, bool), OperatorError> {
         let (entries, has_more) =
-            self.inner
-                .directory
-                .page_after(after, limit.min(PAGE_QUEUES_MAX), |entry| entry.name.contains(search));
+            self.directory.page_after(after, limit.min(PAGE_QUEUES_MAX), |entry| entry.name.contains(search));
         let ids: Vec<_> = entries.iter().map(|entry| entry.id).collect();
         let counts = self
             .inner
@@ -230,7 +228,7 @@ impl Service {
         let id = entry.id;
         let shards = self.inner.node.query(move |driver| driver.counts_by_shard(id));
         let shards = shards.await.map_err(ServiceError::from)?;
-        let sources = self.inner.directory.list_sources(id, "", 0, DEAD_LETTER_SOURCES_MAX.into());
+        let sources = self.directory.list_sources(id, "", 0, DEAD_LETTER_SOURCES_MAX.into());
         Ok(QueueDetails {
             owner: entry.owner.as_ref().map(|owner| owner.object.clone()),
             shards,

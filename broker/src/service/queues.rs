@@ -26,7 +26,7 @@ impl Service {
         labels: Labels,
         dead_letter_queue: Option<&str>,
     ) -> Result<QueueId, ServiceError> {
-        if !self.inner.rules.creates_queues && !self.inner.directory.has_folded(name) {
+        if !self.inner.rules.creates_queues && !self.directory.has_folded(name) {
             return Err(ServiceError::QueuesAreDeclared(name.into()));
         }
         let command = CatalogueCommand::Put {
@@ -112,6 +112,8 @@ impl Service {
         if command.label_bytes() > CHANGED_LABELS_BYTES_MAX {
             return Err(ServiceError::LabelsTooLarge(name.into()));
         }
+        // Apart, so that calls about messages do not hold what this needs.
+        let command = Box::pin(self.confine(command)).await?;
         match self.inner.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(Ok(id)) => Ok(id),
             Reply::Catalogue(Err(refusal)) => {
@@ -132,7 +134,7 @@ impl Service {
         limit: usize,
     ) -> Result<QueuePage, ServiceError> {
         self.refresh().await?;
-        Ok(self.inner.directory.list(search, offset, limit))
+        Ok(self.directory.list(search, offset, limit))
     }
 
     /// Lists the queues whose name contains `search` and whose dead-letter queue is `name`, in the order of names.
@@ -148,7 +150,7 @@ impl Service {
     ) -> Result<QueuePage, ServiceError> {
         self.refresh().await?;
         let target = self.find(name).await?.id;
-        Ok(self.inner.directory.list_sources(target, search, offset, limit))
+        Ok(self.directory.list_sources(target, search, offset, limit))
     }
 
     /// Names of up to `limit` queues that begin with `prefix` and come behind `after`, in their order; and whether there are more.
@@ -163,7 +165,7 @@ impl Service {
     ) -> Result<(Vec<String>, bool), ServiceError> {
         self.refresh().await?;
         let (entries, has_more) =
-            self.inner.directory.page_after(after, limit, |entry| entry.name.starts_with(prefix));
+            self.directory.page_after(after, limit, |entry| entry.name.starts_with(prefix));
         Ok((names(&entries), has_more))
     }
 
@@ -180,7 +182,7 @@ impl Service {
         self.refresh().await?;
         let is_source =
             |entry: &QueueEntry| entry.attributes.dead_letter.is_some_and(|policy| policy.queue == queue);
-        let (entries, has_more) = self.inner.directory.page_after(after, limit, is_source);
+        let (entries, has_more) = self.directory.page_after(after, limit, is_source);
         Ok((names(&entries), has_more))
     }
 
@@ -204,7 +206,7 @@ impl Service {
             other => return Err(failure(other)),
         };
         let dead_letter = entry.attributes.dead_letter;
-        let dead_letter_queue = dead_letter.and_then(|policy| self.inner.directory.find_id(policy.queue));
+        let dead_letter_queue = dead_letter.and_then(|policy| self.directory.find_id(policy.queue));
         Ok(QueueDescription {
             id: entry.id,
             name: entry.name.to_string(),

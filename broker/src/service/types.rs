@@ -137,6 +137,9 @@ pub enum ServiceError {
     /// Calls may not create queues (`--api-queues deny`).
     #[error("queue {0} does not exist, and this broker takes only declared queues (--api-queues deny)")]
     QueuesAreDeclared(String),
+    /// Not for a caller that has a [`Scope`](super::Scope).
+    #[error("this access key is for the queues of some namespaces, and may not {0}")]
+    OutOfScope(&'static str),
     /// The name was in use until a moment ago (`--recreate-wait`).
     #[error("queue {0} was deleted a moment ago")]
     RecreatedTooSoon(String),

@@ -145,20 +145,18 @@ async fn write(
     if key.is_some() {
         return Ok(None);
     }
-    let at = broker_of(queue);
-    let detail = format!("Secret {name} has no access key, because Broker {at} is in another namespace");
+    let (at, namespace) = (broker_of(queue), queue.namespace().unwrap_or_default());
+    let detail = format!(
+        "Secret {name} has no access key, because Broker {at} has none with namespaces: [{namespace}]"
+    );
     Ok(Some(Verdict { kind: Kind::Settled, reason: Reason::BindingWithoutKey, detail, reachable: None }))
 }
 
-/// The access key for programs: the first of the Broker's, or any where the Broker checks none. Nothing if the Broker is in another
-/// namespace, whose keys are not for this one to read.
+/// The access key for programs: the first of the Broker's that fits, or any where the Broker checks none.
 async fn access_key(context: &Context, queue: &Queue, broker: &Broker) -> Result<Option<AccessKey>, Error> {
     let Some(access) = &broker.spec.access else {
-        return Ok(Some(AccessKey { id: "any".into(), secret: "any".into() }));
+        return Ok(Some(AccessKey { id: "any".into(), secret: "any".into(), namespaces: None }));
     };
-    if broker.namespace() != queue.namespace() {
-        return Ok(None);
-    }
     let SecretKeyRef { name, key } = &access.keys_secret_ref;
     let Some(keys) = secret_of(context, broker, name).await?.and_then(|secret| text(&secret, key).ok())
     else {
@@ -166,11 +164,21 @@ async fn access_key(context: &Context, queue: &Queue, broker: &Broker) -> Result
         return Err(Error::Verdict(Verdict::waiting(Reason::SecretMissing, detail)));
     };
     match access_keys(&keys) {
-        Ok(keys) => Ok(keys.into_iter().next()),
+        Ok(keys) => Ok(keys.into_iter().find(|key| fits(key, queue, broker))),
         Err(problem) => {
             let detail = format!("Secret {name}: {key}: {problem}");
             Err(Error::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)))
         }
+    }
+}
+
+/// Whether a key reaches the queue, and is for its namespace to know: none leaves the Broker's namespace that reaches queues of others.
+fn fits(key: &AccessKey, queue: &Queue, broker: &Broker) -> bool {
+    let own = queue.namespace().unwrap_or_default();
+    if broker.namespace() == queue.namespace() {
+        key.namespaces.as_ref().is_none_or(|namespaces| namespaces.contains(&own))
+    } else {
+        key.namespaces == Some(vec![own])
     }
 }
 
@@ -222,7 +230,7 @@ pub fn entries(
         ("host", names::client_host(&at.name, &at.namespace)),
         ("port", names::CLIENT_PORT.to_string()),
     ];
-    if let Some(AccessKey { id, secret }) = key {
+    if let Some(AccessKey { id, secret, .. }) = key {
         entries.extend([("AWS_ACCESS_KEY_ID", id.clone()), ("AWS_SECRET_ACCESS_KEY", secret.clone())]);
         entries.extend([("username", id.clone()), ("password", secret.clone())]);
     }

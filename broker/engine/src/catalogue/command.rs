@@ -228,7 +228,7 @@ impl CatalogueCommand {
             Self::ReplaceVolume { node, volume } => {
                 out.u8(12).int(*node).bytes.extend_from_slice(&volume.to_be_bytes());
             }
-            Self::Grow(growth) => growth.encode(out.u8(15)),
+            Self::Grow(growth) => growth.encode(out.u8(16)),
             Self::Raise(version) => _ = version.encode(out.u8(13)),
             Self::IfOwned { owners, command } => {
                 out.u8(15).int(owners.len() as u64);
@@ -313,7 +313,7 @@ impl CatalogueCommand {
             11 => Self::SetMembers { members: Member::decode_all(from)? },
             12 => Self::ReplaceVolume { node: from.int()?, volume: u128::from_be_bytes(from.array()?) },
             13 => Self::Raise(EngineVersion::decode(from)?),
-            15 => Self::Grow(Growth::decode(from)?),
+            16 => Self::Grow(Growth::decode(from)?),
             2 => Self::Put {
                 name: from.text()?.into(),
                 mode: match from.u8()? {

@@ -201,6 +201,7 @@ impl From<ServiceError> for Error {
             | R::NoMemberStays
             | R::NoMajorityStays
             | R::RewindFifo(_) => Self::REFUSED.because(&refusal),
+            R::OutOfScope(_) => Self::AUTHENTICATION_FAILED.because(&refusal),
             R::RewindOff(_) => Self::REWIND_OFF,
             R::RewindTime { .. } => Self::REWIND_TIME.because(&refusal),
             R::PurgedTooSoon(..) => Self::retry(&refusal),

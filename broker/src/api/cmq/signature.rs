@@ -29,12 +29,12 @@ const PATH: &str = "/v2/index.php";
 /// # Errors
 /// A parameter that a signed call needs is lacking or malformed, another one is as no client sends it, the call is too large, the key is unknown, its time stamp
 /// is too far from the broker's clock, or the signature is not right.
-pub(super) fn verify(
-    keys: &Keys,
+pub(super) fn verify<'a>(
+    keys: &'a Keys,
     policy: &Policy,
     head: &Head<'_>,
     parameters: &Parameters<'_>,
-) -> Result<Signed, Error> {
+) -> Result<(&'a Key, Signed), Error> {
     let id = parameters.required_text("SecretId")?;
     if !id.starts_with(SECRET_ID_PREFIX) {
         return Err(Error::SECRET_ID_FORM);
@@ -61,7 +61,7 @@ pub(super) fn verify(
     if !search.is_found {
         return Err(Error::AUTHENTICATION_FAILED);
     }
-    Ok(Signed { key: key.tag, signature: given.first_bytes(), timestamp_s })
+    Ok((key, Signed { key: key.tag, signature: given.first_bytes(), timestamp_s }))
 }
 
 /// The signature that the caller sent.

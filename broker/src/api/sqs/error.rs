@@ -20,6 +20,7 @@ const TEXT_CHARS_MAX: usize = 2_048;
 /// Which error it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
+    AccessDenied,
     BatchEntryIdsNotDistinct,
     BatchRequestTooLong,
     EmptyBatchRequest,
@@ -71,7 +72,8 @@ const NOT_FOUND: StatusCode = StatusCode::NOT_FOUND;
 
 /// In the order of [`Kind`].
 #[rustfmt::skip]
-pub(super) const ROWS: [Row; 31] = [
+pub(super) const ROWS: [Row; 32] = [
+    row(Kind::AccessDenied, "AccessDeniedException", "AccessDenied", FORBIDDEN),
     row(Kind::BatchEntryIdsNotDistinct, "BatchEntryIdsNotDistinct", "AWS.SimpleQueueService.BatchEntryIdsNotDistinct", BAD),
     row(Kind::BatchRequestTooLong, "BatchRequestTooLong", "AWS.SimpleQueueService.BatchRequestTooLong", BAD),
     row(Kind::EmptyBatchRequest, "EmptyBatchRequest", "AWS.SimpleQueueService.EmptyBatchRequest", BAD),
@@ -229,6 +231,7 @@ impl From<ServiceError> for Error {
                 return Self::new(Kind::InvalidParameterValue, text);
             }
             R::Internal(_) => return Self::internal(),
+            R::OutOfScope(_) => Kind::AccessDenied,
             R::QueueExists(_) => Kind::QueueNameExists,
             R::RecreatedTooSoon(_) => Kind::QueueDeletedRecently,
             R::PurgedTooSoon(queue, seconds) => {

@@ -24,7 +24,7 @@ use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
 use hyper::http::request::Parts;
 use subtle::ConstantTimeEq;
 
-use crate::access::{Keys, Policy, Secret, Signed};
+use crate::access::{Key, Keys, Policy, Secret, Signed};
 use canonical::hex;
 use claim::{ALGORITHM, Claim, Credential, SERVICE, TERMINATOR};
 
@@ -103,12 +103,12 @@ pub(in crate::api) enum Refused {
 ///
 /// # Errors
 /// See [`Refused`].
-pub(in crate::api) fn verify(
-    keys: &Keys,
+pub(in crate::api) fn verify<'a>(
+    keys: &'a Keys,
     policy: &Policy,
     head: &Head<'_>,
     body: &[u8],
-) -> Result<Signer, Refused> {
+) -> Result<(&'a Key, Signer), Refused> {
     let claim = Claim::read(head)?;
     let credential = claim.credential()?;
     let key = keys.find(credential.key_id).ok_or(Refused::InvalidClientTokenId)?;
@@ -118,7 +118,7 @@ pub(in crate::api) fn verify(
     if !bool::from(hex(&due).ct_eq(claim.signature.as_bytes())) {
         return Err(Refused::SignatureDoesNotMatch);
     }
-    Ok(Signer {
+    let signer = Signer {
         key_id: credential.key_id.to_owned(),
         region: credential.region.to_owned(),
         signed: claim.is_of_one_attempt().then(|| Signed {
@@ -126,7 +126,8 @@ pub(in crate::api) fn verify(
             signature: due.first_chunk().map_or(0, |first| u64::from_le_bytes(*first)),
             timestamp_s: claim.signed_at_s,
         }),
-    })
+    };
+    Ok((key, signer))
 }
 
 /// The region that a request says it is signed for, unchecked. None where it says none, or no name of a region.

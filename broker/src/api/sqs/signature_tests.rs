@@ -10,7 +10,7 @@ const FORM: &str = REQUESTS[2];
 const PRESIGNED: &str = REQUESTS[10];
 
 fn verdict(request: &Request) -> Result<Signer, Refused> {
-    verify(&keys(), &POLICY, &request.head(SIGNED_AT_S), &request.body)
+    verify(&keys(), &POLICY, &request.head(SIGNED_AT_S), &request.body).map(|(_, signer)| signer)
 }
 
 /// One of the requests with one text in place of another.
@@ -128,7 +128,7 @@ fn another_secret_signs_nothing() {
     let keys = access::keys_of([("AKIDexample", "example-secret-kez")]);
     let request = Request::read(JSON.as_bytes()).unwrap();
     let verdict = verify(&keys, &POLICY, &request.head(SIGNED_AT_S), &request.body);
-    assert_eq!(verdict, Err(Refused::SignatureDoesNotMatch));
+    assert_eq!(verdict.err(), Some(Refused::SignatureDoesNotMatch));
 }
 
 #[test]

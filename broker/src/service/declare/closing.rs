@@ -116,7 +116,7 @@ impl Service {
                 (Ok(()), DeletionPolicy::DeleteIfEmpty)
                 | (Err(ServiceError::InUseAsDeadLetterQueue(_)), _) => {
                     // Another owner may have it by now.
-                    match self.inner.directory.find(&name).filter(|queue| is_of(queue, owner)) {
+                    match self.directory.find(&name).filter(|queue| is_of(queue, owner)) {
                         Some(queue) => {
                             waiting.push(queue);
                             continue;
@@ -184,7 +184,7 @@ impl Service {
     }
 
     fn has_sources(&self, queue: &QueueEntry) -> bool {
-        self.inner.directory.list_sources(queue.id, "", 0, 1).total > 0
+        self.directory.list_sources(queue.id, "", 0, 1).total > 0
     }
 
     async fn look_at(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<Seen>, ServiceError> {

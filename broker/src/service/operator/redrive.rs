@@ -148,6 +148,6 @@ impl Service {
 
     /// Name of the queue that gave a dead letter up; None: it is gone.
     pub fn name_of(&self, queue: QueueId) -> Option<String> {
-        self.inner.directory.find_id(queue).map(|entry| entry.name.to_string())
+        self.directory.find_id(queue).map(|entry| entry.name.to_string())
     }
 }

@@ -1,8 +1,11 @@
 //! Secrets for programs: they come with their queue, follow its Broker, and go.
 
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
 use super::{apply_in, broker, condition, decoded, delete, get, queue, ready, secret, set};
+use crate::api::kinds::named;
 use crate::scenario::Scenario;
 use crate::world::World;
 
@@ -25,20 +28,51 @@ fn bus(world: &World) {
 
 /// A Broker that checks access keys, which are there.
 fn guarded(world: &World) {
-    keys(world, "[{id: first, secret: one}, {id: second, secret: two}]");
+    keys(
+        world,
+        "[{id: b, secret: s, namespaces: [bank]}, {id: first, secret: one}, {id: second, secret: two}]",
+    );
     broker(world, "bus", json!({ "access": { "keysSecretRef": { "name": "keys", "key": "keys.yaml" } } }));
 }
 
 /// The same in another namespace.
 fn vault(world: &World) {
     let metadata = json!({ "name": "keys", "namespace": BANK });
-    let data = json!({ "keys.yaml": "W3tpZDogYSwgc2VjcmV0OiBifV0=" });
+    let data = vault_keys("");
     let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data });
     let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": BANK } });
     world.server.write(|store| [namespace, secret].map(|object| crate::api::created(store, object)));
     let access = json!({ "keysSecretRef": { "name": "keys", "key": "keys.yaml" } });
     let spec = json!({ "access": access, "allowedNamespaces": { "names": [super::SHOP] } });
     apply_in(world, BANK, "Broker", "vault", spec);
+}
+
+/// Keys that are not for the shop, and one for these namespaces.
+fn vault_keys(namespaces: &str) -> Value {
+    let others = "{id: all, secret: s}, {id: bank, secret: s, namespaces: [bank]}";
+    let keys = format!("[{others}, {{id: team, secret: own, namespaces: [{namespaces}]}}]");
+    json!({ "keys.yaml": BASE64_STANDARD.encode(keys) })
+}
+
+fn give_key_to(world: &World, namespaces: &str) {
+    let changed = world.server.write(|store| {
+        store.change(named("Secret"), BANK, "keys", "kubectl-edit", false, |secret| {
+            secret["data"] = vault_keys(namespaces);
+            Ok(())
+        })
+    });
+    changed.expect("the Secret is there");
+}
+
+fn has_no_key(world: &World) {
+    assert_eq!(condition(world, "Queue", "work", "Ready"), "True BindingWithoutKey");
+    let said = get(world, "Queue", "work")["status"]["conditions"].to_string();
+    assert!(said.contains("Broker bank/vault has none with namespaces: [shop]"), "{said}");
+    assert_eq!(entry(world, "AWS_ENDPOINT_URL_SQS"), "http://vault-cmq.bank.svc:9324");
+    let held = get(world, "Secret", "work-binding")["data"].clone();
+    for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "username", "password"] {
+        assert!(held[name].is_null(), "{name}");
+    }
 }
 
 fn keys(world: &World, text: &str) {
@@ -63,7 +97,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         &[
             |world| {
                 assert_eq!(access_key(world), ("first".into(), "one".into()));
-                keys(world, "[{id: second, secret: two}]");
+                keys(world, "[{id: second, secret: two, namespaces: [bank, shop]}]");
             },
             |world| {
                 assert_eq!(access_key(world), ("second".into(), "two".into()));
@@ -128,19 +162,23 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[bus, work, |world| secret(world, "taken", &[("password", "theirs")])]),
     Scenario::new(
-        "keys stay in the namespace of their broker",
-        &[|world| {
-            let vault = json!({ "name": "vault", "namespace": BANK });
-            queue(world, "work", json!({ "brokerRef": vault, "bindingSecretName": "work-binding" }));
-        }],
-        |world| {
-            assert_eq!(condition(world, "Queue", "work", "Ready"), "True BindingWithoutKey");
-            assert_eq!(entry(world, "AWS_ENDPOINT_URL_SQS"), "http://vault-cmq.bank.svc:9324");
-            let held = get(world, "Secret", "work-binding")["data"].clone();
-            for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "username", "password"] {
-                assert!(held[name].is_null(), "{name}");
-            }
-        },
+        "a binding of a team has only keys of its own",
+        &[
+            |world| {
+                let vault = json!({ "name": "vault", "namespace": BANK });
+                queue(world, "work", json!({ "brokerRef": vault, "bindingSecretName": "work-binding" }));
+            },
+            |world| {
+                has_no_key(world);
+                give_key_to(world, "shop");
+            },
+            |world| {
+                assert_eq!(condition(world, "Queue", "work", "Ready"), "True Declared");
+                assert_eq!(access_key(world), ("team".into(), "own".into()));
+                give_key_to(world, "shop, bank");
+            },
+        ],
+        has_no_key,
     )
     .after(&[vault]),
 ];

@@ -15,12 +15,13 @@ fn signature(input: &[u8]) {
     let Some(mut request) = Request::read(input) else { return };
     let said = region(&request.headers, &request.query).map(str::to_owned);
     match verify(&keys(), &LENIENT, &request.head(SIGNED_AT_S), &request.body) {
-        Ok(caller) => assert_eq!(said, Some(caller.region)),
+        Ok((_, caller)) => assert_eq!(said, Some(caller.region)),
         Err(Refused::SignatureDoesNotMatch) => {
             let Some(authorization) = signed_rightly(&request) else { return };
             request.headers.insert(AUTHORIZATION, authorization);
-            let caller = verify(&keys(), &LENIENT, &request.head(SIGNED_AT_S), &request.body);
-            assert_eq!(caller.map(|caller| caller.region).ok(), said, "only the signature was wrong");
+            let keys = keys();
+            let caller = verify(&keys, &LENIENT, &request.head(SIGNED_AT_S), &request.body);
+            assert_eq!(caller.map(|(_, caller)| caller.region).ok(), said, "only the signature was wrong");
         }
         Err(_) => return,
     }

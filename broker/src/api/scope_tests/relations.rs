@@ -1,0 +1,72 @@
+//! Calls that name a queue of the key's own, and by it another one.
+
+use super::*;
+
+#[tokio::test]
+async fn a_receipt_handle_of_another_team_finishes_nothing() {
+    let teams = Teams::start().await;
+    let handle = teams.fill("bank", 1).await;
+    let before = (teams.state("bank").await, teams.state("shop").await);
+    let asked = json!({
+        "QueueUrl": "shop", "ReceiptHandle": handle, "VisibilityTimeout": 0, "MessageBody": "next",
+        "MessageAttributes": {"cmq.completes": {"DataType": "String", "StringValue": handle}},
+    });
+    for action in ["DeleteMessage", "ChangeMessageVisibility", "SendMessage"] {
+        assert_refused(teams.sqs("shop", action, asked.clone()).await, "ReceiptHandleIsInvalid");
+    }
+    let form = format!("queueName=shop&receiptHandle={handle}");
+    assert_refused(teams.cmq("shop", "DeleteMessage", &form).await, "4430");
+    assert_eq!((teams.state("bank").await, teams.state("shop").await), before);
+    teams.sqs("both", "SendMessage", asked).await.unwrap();
+}
+
+#[tokio::test]
+async fn messages_are_moved_to_no_queue_of_another() {
+    let teams = Teams::start().await;
+    let start = async |to: Option<&str>| {
+        let asked = json!({"SourceArn": arn("shop"), "DestinationArn": to.map(arn), "MaxNumberOfMessagesPerSecond": 1});
+        teams.sqs("shop", "StartMessageMoveTask", asked).await
+    };
+    for _ in 0..10 {
+        teams.fill("shop", 16).await;
+    }
+    assert_refused(start(Some("bank")).await, "ResourceNotFound");
+    let policy = json!({"deadLetterTargetArn": arn("shop"), "maxReceiveCount": 1}).to_string();
+    let bind = json!({"QueueUrl": "free", "Attributes": {"RedrivePolicy": policy}});
+    teams.sqs("all", "SetQueueAttributes", bind).await.unwrap();
+    assert_refused(start(None).await, "AccessDenied");
+    let task = start(Some("shop-source")).await.unwrap();
+    assert_refused(teams.sqs("empty", "CancelMessageMoveTask", task.clone()).await, "ResourceNotFound");
+    teams.sqs("shop", "CancelMessageMoveTask", task).await.unwrap();
+}
+
+#[tokio::test]
+async fn sources_and_targets_of_another_team_are_not_named() {
+    let teams = Teams::start().await;
+    let service = &teams.broker.service;
+    // Now `bank-source` sends its dead letters to the shop, and `shop-source` to the bank.
+    teams.declare("shop", "bank", None).await;
+    teams.declare("bank", "shop", None).await;
+    service.redrive("bank", Some("bank-source"), None).await.unwrap();
+    let handle = teams.fill("bank-source", 1).await;
+    let give_up = json!({"QueueUrl": "bank-source", "ReceiptHandle": handle, "VisibilityTimeout": 0});
+    teams.sqs("all", "ChangeMessageVisibility", give_up.clone()).await.unwrap();
+    teams.sqs("all", "ReceiveMessage", give_up).await.unwrap();
+
+    for (key, is_told) in [("both", true), ("shop", false)] {
+        let check = |answer: Result<Value, String>, name: &str| {
+            let answer = answer.unwrap().to_string().replace('\\', "");
+            assert_eq!(answer.contains(&format!("{name}\"")), is_told, "{key}: {answer}");
+        };
+        let mut asked = json!({
+            "QueueUrl": "bank", "SourceArn": arn("bank"), "AttributeNames": ["All"], "VisibilityTimeout": 0, "WaitTimeSeconds": 20,
+        });
+        for action in ["ListDeadLetterSourceQueues", "ListMessageMoveTasks", "ReceiveMessage"] {
+            check(teams.sqs(key, action, asked.clone()).await, "bank-source");
+        }
+        check(teams.cmq(key, "ListDeadLetterSourceQueues", "deadLetterQueueName=bank").await, "bank-source");
+        asked["QueueUrl"] = "shop-source".into();
+        check(teams.sqs(key, "GetQueueAttributes", asked).await, "shop");
+        check(teams.cmq(key, "GetQueueAttributes", "queueName=shop-source").await, "shop");
+    }
+}
