@@ -119,7 +119,7 @@ spec:
                     description: "Who may call. Default: everybody, and signatures are not checked."
                     properties:
                       keysSecretRef:
-                        description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. Every call must then be signed with one of them. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
+                        description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. Every call must then be signed with one of them. One that also has a list `namespaces` reaches only the queues that Queues of these namespaces declare. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
                         properties:
                           key:
                             description: Key of the Secret's data.
@@ -1943,7 +1943,7 @@ spec:
                 type: integer
               maxInFlight:
                 default: 120000
-                description: "Largest number of messages in flight: received, not deleted, and not visible again. Beyond it, receives get no message. CMQ: the limit of error 10690, no attribute. SQS: the limit of `OverLimit`, no attribute."
+                description: "Largest number of messages in flight: received, not deleted, and not visible again. Those that wait for a retry (`retryBackoff`) do not count. Beyond it, receives get no message. CMQ: the limit of error 10690, no attribute. SQS: the limit of `OverLimit`, no attribute."
                 format: int32
                 maximum: 120000
                 minimum: 1
@@ -2248,7 +2248,7 @@ spec:
           reason: FieldValueInvalid
           rule: >-
             has(self.spec.queueName) || (self.metadata.name.size() <= 80 &&
-            self.metadata.name.matches('^[A-Za-z0-9_-]+(\\.fifo)?$'))
+            (!self.metadata.name.contains('.') || self.metadata.name.matches('^[A-Za-z0-9_-]+(\\.fifo)?$')))
         - fieldPath: .metadata.name
           message: >-
             without spec.queueName metadata.name ends in '.fifo' for a queue with

@@ -161,8 +161,9 @@ pub struct QueueSpec {
     /// counterpart.
     #[schemars(range(min = MAX_MESSAGES.min, max = MAX_MESSAGES.max))]
     pub max_messages: i64,
-    /// Largest number of messages in flight: received, not deleted, and not visible again. Beyond it, receives get no
-    /// message. CMQ: the limit of error 10690, no attribute. SQS: the limit of `OverLimit`, no attribute.
+    /// Largest number of messages in flight: received, not deleted, and not visible again. Those that wait for a retry
+    /// (`retryBackoff`) do not count. Beyond it, receives get no message. CMQ: the limit of error 10690, no attribute.
+    /// SQS: the limit of `OverLimit`, no attribute.
     #[schemars(range(min = MAX_IN_FLIGHT.min, max = MAX_IN_FLIGHT.max))]
     pub max_in_flight: i32,
     /// What holds for each message group of a standard queue. Not for a FIFO queue, which hands a group to one consumer at a

@@ -49,7 +49,8 @@ pub struct ClientCertificate {
 #[serde(rename_all = "camelCase")]
 pub struct Access {
     /// The access keys: a key of a Secret with a YAML list of `{id, secret}`. Every call must then be signed with one
-    /// of them. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key.
+    /// of them. One that also has a list `namespaces` reaches only the queues that Queues of these namespaces declare.
+    /// CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key.
     pub keys_secret_ref: SecretKeyRef,
 }
 

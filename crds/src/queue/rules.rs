@@ -6,12 +6,14 @@ use crate::bounds::{BROKER_NAME_LENGTH_MAX, BROKER_NAME_PATTERN, WIRE_NAME_LENGT
 use crate::rule::rule;
 
 /// Where `metadata.name` is the name on the wire, it must be able to be one; the schema has the same of `queueName`.
+///
+/// Of all that an object's name can have, only a dot can be wrong. That is asked first, for a broker compiles the pattern at each use.
 pub(super) fn object_name() -> Rule {
     let pattern = WIRE_NAME_PATTERN.replace('\\', r"\\");
     rule(
         &format!(
             "has(self.spec.queueName) || (self.metadata.name.size() <= {WIRE_NAME_LENGTH_MAX} && \
-             self.metadata.name.matches('{pattern}'))"
+             (!self.metadata.name.contains('.') || self.metadata.name.matches('{pattern}')))"
         ),
         &format!(
             "without spec.queueName metadata.name is the name on the wire: at most {WIRE_NAME_LENGTH_MAX} letters, digits, \

@@ -94,7 +94,7 @@ spec:
                 description: "Who may call. Default: everybody, and signatures are not checked."
                 properties:
                   keysSecretRef:
-                    description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. Every call must then be signed with one of them. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
+                    description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. Every call must then be signed with one of them. One that also has a list `namespaces` reaches only the queues that Queues of these namespaces declare. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
                     properties:
                       key:
                         description: Key of the Secret's data.
