@@ -80,7 +80,7 @@ pub(crate) const AREAS: &[Area] = &[
     ),
     area(
         "three-pods",
-        "a killed pod, a bad image, a partition and drains stop sends to three pods for less than 3 s",
+        "a killed pod, a roll, a bad image, a partition and drains stop sends to three pods for less than 3 s",
         false,
         three_pods::disturbed,
     ),

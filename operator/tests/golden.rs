@@ -39,7 +39,7 @@ fn children(broker: &Broker) -> String {
     let form = Form {
         pods: broker.spec.replicas,
         template: pod::template(&model).unwrap(),
-        partition: 0,
+        open: false,
         claim_size: broker.spec.storage.size.clone(),
         claim_class: broker.spec.storage.storage_class_name.clone(),
         annotations: Default::default(),

@@ -12,6 +12,8 @@ pub struct BrokerInfo {
     pub cluster_id: String,
     /// Shards that it serves.
     pub shards: u16,
+    /// Those of them that it leads.
+    pub leads: u16,
     /// Whether it serves.
     pub ready: bool,
     /// Whether it takes sends; false on a full disk.

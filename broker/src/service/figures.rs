@@ -7,11 +7,21 @@ use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
 
 use super::Service;
+use super::types::ServiceError;
 use crate::metrics::node::NodeFigures;
 use crate::metrics::queues::{QueueFigures, QueuesFigures, deepest};
 use crate::replication::figures::SurveyCursor;
 
 impl Service {
+    /// How many shards this node leads.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn leads(&self) -> Result<u16, ServiceError> {
+        let groups = self.inner.node.query(|driver| driver.figures().groups).await?;
+        Ok(groups.iter().skip(1).map(|shard| u16::from(shard.is_serving)).sum())
+    }
+
     /// One look at the node, for metrics, with at most `queues_max` queues by themselves; None when the node is over or
     /// looked at by too many already. The
     /// driver's thread is asked for a page of queues at a time and goes on with its work between them.

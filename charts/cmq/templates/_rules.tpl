@@ -38,7 +38,7 @@
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch, delete]
-# A stuck pod of a bad revision is deleted.
+# A pod that must restart and cannot be evicted is deleted.
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch, delete]

@@ -36,9 +36,8 @@ pub(super) fn scaled(scene: &Scene<'_>) -> Result<()> {
     let load = scene.load(&[])?;
     let uid = scene.pod_uid()?;
     scene.kubectl.annotate("broker", QUEUE, "cmq.dev/restart-at=now")?;
-    // The first pod is the last one to be replaced.
     scene.wait_for_another_pod(&uid, 180)?;
-    scene.settle("broker", QUEUE, 60)?;
+    scene.settle("broker", QUEUE, 120)?;
     load.wait_until_sending()?;
     load.finish("three pods restart on order")?.expect_gap_within_bound()?;
 

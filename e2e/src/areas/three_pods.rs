@@ -2,10 +2,12 @@
 
 use serde_json::{Value, json};
 
+use crate::check;
 use crate::command;
-use crate::failure::Result;
+use crate::failure::{Failure, Result};
+use crate::kubectl;
 use crate::load::Load;
-use crate::scene::{QUEUE, Scene, nodes};
+use crate::scene::{PODS, QUEUE, Scene, nodes};
 use crate::wait;
 
 use super::node_lost::{CLIENTS, SEND_GAP_MAX_SECONDS};
@@ -25,6 +27,7 @@ pub(super) fn disturbed(scene: &Scene<'_>) -> Result<()> {
         scene.kubectl.run(&["delete", "pod", &pod, "--force", "--grace-period=0", "--wait=false"])?;
         scene.wait_for_another_pod(&uid, 60).map(drop)
     })?;
+    under_load(scene, "roll", |_| leader_last(scene))?;
     under_load(scene, "bad image", |_| {
         let set = |image: Value| {
             scene.kubectl.patch("queue", QUEUE, &json!({ "spec": { "broker": { "image": image } } }))
@@ -49,6 +52,26 @@ pub(super) fn disturbed(scene: &Scene<'_>) -> Result<()> {
         })?;
     }
     Ok(())
+}
+
+/// Restarts the pods on order, and sees that the leader is the last one.
+fn leader_last(scene: &Scene<'_>) -> Result<()> {
+    let leads = |pod: &Value| {
+        let (namespace, name) = (scene.kubectl.namespace(), kubectl::text(pod, "/metadata/name"));
+        let path = format!("/api/v1/namespaces/{namespace}/pods/https:{name}:9326/proxy/metrics");
+        let metrics = scene.kubectl.run(&["get", "--raw", &path]);
+        metrics.is_ok_and(|metrics| metrics.contains("cmq_shard_leader{shard=\"1\"} 1"))
+    };
+    let leader = scene.kubectl.list("pod", PODS)?.into_iter().find(leads);
+    let leader = leader.ok_or_else(|| Failure::new("no pod says that it leads"))?;
+    let leader = kubectl::text(&leader, "/metadata/name");
+    check::fact(format!("{leader} leads"));
+    scene.kubectl.annotate("broker", QUEUE, "cmq.dev/restart-at=now")?;
+    let is_new = |pod: &Value| pod["metadata"]["annotations"]["cmq.dev/restart-at"] == "now";
+    let are_new = |pods: &Vec<Value>| pods.len() == 3 && pods.iter().all(is_new);
+    let (_, pods) = wait::until("three new pods", 180, || scene.kubectl.list("pod", PODS), are_new)?;
+    let last = pods.iter().max_by_key(|pod| kubectl::text(pod, "/metadata/creationTimestamp"));
+    check::same("the last pod", &Some(leader), &last.map(|pod| kubectl::text(pod, "/metadata/name")))
 }
 
 /// Disturbs the Broker, waits until three pods serve again, and sees that sends went on all the time.

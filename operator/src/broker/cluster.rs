@@ -119,7 +119,7 @@ mod tests {
             uid: "u".into(),
             revision: String::new(),
             startup: std::time::Duration::ZERO,
-            began: true,
+            leads: None,
             runs: ready,
             ready,
             ending: false,

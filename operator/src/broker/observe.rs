@@ -56,7 +56,7 @@ impl Observed {
     }
 
     /// Whether a pod that is called ready has answered.
-    pub(super) fn answers(&self, ordinal: i32) -> bool {
+    fn answers(&self, ordinal: i32) -> bool {
         self.infos.iter().any(|(of, info)| *of == ordinal && info.is_ok())
     }
 
@@ -116,6 +116,10 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
     pods.sort_by_key(|pod| pod.ordinal);
     let claims = claims(context, broker).await?;
     let Answers { infos, said, silent } = ask(context, broker, &pods).await?;
+    for pod in &mut pods {
+        let info = infos.iter().find(|(ordinal, _)| *ordinal == pod.ordinal);
+        pod.leads = info.and_then(|(_, info)| Some(info.as_ref().ok()?.leads));
+    }
     for pod in pods.iter_mut().filter(|pod| !pod.ready) {
         let (reason, message) = match (said.get(&pod.ordinal), silent.get(&pod.ordinal)) {
             (Some(said), _) if said.node == 0 => {

@@ -29,8 +29,8 @@ pub(super) struct PodView {
     pub(super) uid: String,
     /// The revision of the StatefulSet that it is of.
     pub(super) revision: String,
-    /// Whether its broker was ever started.
-    pub(super) began: bool,
+    /// Shards that its broker leads; nothing unless it serves and has said so.
+    pub(super) leads: Option<u16>,
     /// Whether its broker answers, though it may not serve yet, and it is not ending.
     pub(super) runs: bool,
     /// Whether it serves, and is not ending.
@@ -76,7 +76,7 @@ pub(super) fn view(broker: &str, pod: &Pod) -> Option<PodView> {
             .and_then(|labels| labels.get(REVISION))
             .cloned()
             .unwrap_or_default(),
-        began: broker.is_some_and(has_begun),
+        leads: None,
         runs: started && !ending && unreachable.is_none(),
         ready,
         ending,
@@ -100,13 +100,6 @@ fn startup(pod: &Pod) -> Duration {
         probe.period_seconds.unwrap_or(10).saturating_mul(probe.failure_threshold.unwrap_or(3))
     });
     Duration::from_secs(seconds.unsigned_abs().into())
-}
-
-/// Whether a container runs, or did.
-fn has_begun(container: &ContainerStatus) -> bool {
-    let states = [&container.state, &container.last_state].into_iter().flatten();
-    container.restart_count > 0
-        || states.into_iter().any(|it| it.running.is_some() || it.terminated.is_some())
 }
 
 /// A node that is lost says no more of its containers, and the cluster calls the pod not ready in its place.
@@ -327,10 +320,8 @@ mod tests {
 
     #[test]
     fn a_pod_that_ends_does_not_serve() {
-        let creating = container(&json!({ "waiting": { "reason": "ContainerCreating" } }), &json!({}), 0);
-        assert!(!pod(creating).began && !pod(json!({})).began);
         let mut ready = container(&json!({ "running": {} }), &json!({}), 0);
-        assert!(!pod(ready.clone()).runs && pod(ready.clone()).began);
+        assert!(!pod(ready.clone()).runs);
         ready["containerStatuses"][0]["started"] = json!(true);
         assert!(pod(ready.clone()).runs && !pod(ready.clone()).ready);
         ready["conditions"] = json!([{ "type": "Ready", "status": "True" }]);

@@ -1,5 +1,10 @@
-//! Changes of the pods, one at a time, by the partition of the StatefulSet: pure decisions. If the operator is away, a roll waits.
+//! Changes of the pods, one at a time: pure decisions. Broken pods go first, and the leader of most shards last.
+//!
+//! The StatefulSet ends no pod for a change, and creates a lost one in the last revision that all pods served with. Only from just
+//! before an eviction until that pod is there again it is *open*, and creates pods of the new revision. So a revision that does not
+//! serve costs one pod, also if the operator goes away while that pod tries it.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -9,6 +14,7 @@ use k8s_openapi::api::core::v1::PodTemplateSpec;
 use kube::ResourceExt;
 
 use super::build::pod;
+use super::build::stateful_set::ON_DELETE;
 use super::pods::{PodView, Trouble};
 use crate::names;
 use crate::reason::Reason;
@@ -32,8 +38,8 @@ pub(super) const UPGRADE: &str = "cmq.dev/upgrade";
 pub(super) struct SetView {
     /// Whether its controller has seen its last change.
     pub(super) observed: bool,
-    /// Pods from this ordinal on are of the new revision.
-    pub(super) partition: i32,
+    /// Whether it creates pods of the new revision, and not of the current one.
+    pub(super) open: bool,
     /// The last revision that all pods were of.
     pub(super) current: String,
     /// The revision of the template.
@@ -79,12 +85,11 @@ impl SetView {
         let note = |key: &str| set.annotations().get(key).cloned();
         let status = set.status.clone().unwrap_or_default();
         let strategy = set.spec.as_ref().and_then(|spec| spec.update_strategy.as_ref());
-        let rolling = strategy.and_then(|strategy| strategy.rolling_update.as_ref());
         let update = status.update_revision.unwrap_or_default();
         Self {
             observed: status.observed_generation.is_some()
                 && status.observed_generation == set.metadata.generation,
-            partition: rolling.and_then(|rolling| rolling.partition).unwrap_or(0),
+            open: strategy.is_some_and(|strategy| strategy.type_.as_deref() == Some(ON_DELETE)),
             current: status.current_revision.unwrap_or_else(|| update.clone()),
             update,
             memory: Memory {
@@ -104,19 +109,14 @@ pub(super) enum Step {
     Settled,
     /// Take the wanted template, with no pod of it yet.
     Begin,
-    /// Let pods from this ordinal on be of the new revision.
-    Lower(i32),
+    /// Let the next pod be created in the new revision.
+    Open,
+    /// Evict the pod of this ordinal. Its broker hands over what it leads before it ends.
+    Evict(i32),
     /// Wait for pods.
     Wait,
     /// The new revision does not serve: take the template of the current one again.
     GoBack(Trouble),
-    /// Delete a pod that does not serve and is not of the wanted revision; the StatefulSet's controller would wait for it.
-    Replace {
-        /// Its name.
-        pod: String,
-        /// Its UID.
-        uid: String,
-    },
 }
 
 /// The first wanted pod that is not there. The cluster creates pods at once, unless a quota or a policy is against it.
@@ -147,32 +147,19 @@ pub(super) fn step(
     if !set.observed {
         return Step::Wait;
     }
-    let new = |pod: &PodView| pod.revision == set.update;
-    // On the way back, any pod that is created again is of the revision that served: the one that fails comes first, so that no
-    // second one is down beside it.
-    let created_new = |pod: &PodView| pod.ordinal >= set.partition || set.current == set.update;
-    let stuck = pods.iter().find(|pod| created_new(pod) && !pod.ready && !pod.ending && !new(pod));
-    // While another one changes, this one may only have missed a probe, and two less could leave no majority.
-    let changes = |pod: &PodView| {
-        let lost = pod.trouble.as_ref().is_some_and(|trouble| trouble.reason == Reason::MemberUnreachable);
-        !lost && (pod.ending || (new(pod) && !pod.ready && given_up(pod, now).is_none()))
-    };
-    let is_changing = pods.iter().any(changes) || (absence.is_none() && absent(pods, replicas).is_some());
-    if let Some(pod) = stuck.filter(|_| !is_changing || !pods.iter().any(|pod| pod.ready)) {
-        return Step::Replace { pod: pod.name.clone(), uid: pod.uid.clone() };
-    }
-    // A pod of the new revision that does not serve, though an old one would.
-    let failing =
-        pods.iter().filter(|pod| new(pod) && !pod.ready && !pod.ending && set.current != set.update);
-    if let Some(trouble) = failing.filter_map(|pod| given_up(pod, now)).next() {
-        return Step::GoBack(trouble);
-    }
-    // The StatefulSet's controller changes no pod while it cannot create one.
-    if let Some(ordinal) = absent(pods, replicas).filter(|_| absence.is_some() || pods.is_empty()) {
-        if ordinal < set.partition {
-            return Step::Lower(ordinal);
+    let (new, old): (Vec<_>, Vec<_>) = pods.iter().partition(|pod| pod.revision == set.update);
+    let starting: Vec<_> = new.into_iter().filter(|pod| !pod.ready && !pod.ending).collect();
+    // Otherwise the pods go back to a revision that served.
+    let is_trial = set.current != set.update;
+    if is_trial {
+        if let Some(trouble) = starting.iter().find_map(|pod| given_up(pod, now)) {
+            return Step::GoBack(trouble);
         }
-        if let Some(message) = absence.filter(|_| set.current != set.update) {
+        // What keeps a pod from being created may be what the change mends.
+        if !set.open && (absence.is_some() || (pods.is_empty() && replicas > 0)) {
+            return Step::Open;
+        }
+        if let Some(message) = absence {
             return Step::GoBack(Trouble {
                 reason: Reason::PodsNotReady,
                 message: message.into(),
@@ -180,28 +167,53 @@ pub(super) fn step(
             });
         }
     }
-    if set.partition > 0 {
-        let in_order = (0..replicas).all(|ordinal| pods.iter().any(|pod| pod.ordinal == ordinal && new(pod)));
-        if in_order || replicas == 0 {
-            return Step::Lower(0);
-        }
-        let next = set.partition.min(replicas) - 1;
-        let none_serves = !pods.iter().any(|pod| pod.ready);
-        // Waiting for an old pod that cannot serve would hold up the change that may mend it. If none serves, those that run may only
-        // wait for the others.
-        let may_be_left = |pod: &PodView| {
-            // It has no node, or lacks a Secret, a ConfigMap or a key.
-            let never_began = !pod.began && now > pod.created + PATIENCE;
-            let is_hopeless = never_began || pod.trouble.as_ref().is_some_and(|trouble| trouble.hard);
-            pod.ready || (none_serves && pod.runs) || (!new(pod) && is_hopeless)
+    let evict = |pod: &PodView| if is_trial && !set.open { Step::Open } else { Step::Evict(pod.ordinal) };
+
+    if absent(pods, replicas).is_none() && pods.iter().all(|pod| pod.ready) {
+        let next = old.iter().min_by_key(|pod| (pod.leads.is_none(), pod.leads, Reverse(pod.ordinal)));
+        // The cluster calls a pod ready for a while after its node died.
+        let one_is_silent = pods.iter().any(|pod| pod.leads.is_none());
+        return match next {
+            None => Step::Settled,
+            Some(pod) if one_is_silent && pod.leads.is_some() => Step::Wait,
+            Some(pod) => evict(pod),
         };
-        let open = (0..replicas)
-            .filter(|ordinal| *ordinal != next)
-            .all(|ordinal| pods.iter().any(|pod| pod.ordinal == ordinal && may_be_left(pod)));
-        return if open { Step::Lower(next) } else { Step::Wait };
     }
-    let settled = (0..replicas).all(|ordinal| pods.iter().any(|p| p.ordinal == ordinal && p.ready && new(p)));
-    if settled { Step::Settled } else { Step::Wait }
+
+    let broken: Vec<_> = old.into_iter().filter(|pod| !pod.ready && !pod.ending && !is_lost(pod)).collect();
+    let Some(next) = broken.iter().min_by_key(|pod| pod.runs) else { return Step::Wait };
+    let is_replacing = is_replacing(pods, replicas);
+    if !is_replacing && starting.is_empty() {
+        return evict(next);
+    }
+    // Another pod is changing. This one may only have missed a probe, and be a part of the majority.
+    let is_needed = next.runs && pods.iter().any(|pod| pod.ready);
+    // A second pod tries the new revision only if the first one runs with it, and waits for pods that will not come by themselves.
+    let is_hopeless = |pod: &&PodView| {
+        now > pod.created + PATIENCE || pod.trouble.as_ref().is_some_and(|trouble| trouble.hard)
+    };
+    let is_awaited = !is_replacing && starting.iter().all(|pod| pod.runs) && broken.iter().all(is_hopeless);
+    if !is_needed && (!is_trial || is_awaited) { evict(next) } else { Step::Wait }
+}
+
+/// Whether the StatefulSet is open after a step.
+pub(super) fn is_open_after(step: &Step, set: &SetView, pods: &[PodView], replicas: i32) -> bool {
+    match step {
+        Step::Open => true,
+        Step::Evict(_) => set.open,
+        Step::Wait => set.open && (!set.observed || is_replacing(pods, replicas)),
+        Step::Begin | Step::GoBack(_) | Step::Settled => false,
+    }
+}
+
+/// Whether the StatefulSet is about to create a pod.
+fn is_replacing(pods: &[PodView], replicas: i32) -> bool {
+    absent(pods, replicas).is_some() || pods.iter().any(|pod| pod.ending && !is_lost(pod))
+}
+
+/// Whether a pod is on a node that does not report: it cannot end.
+fn is_lost(pod: &PodView) -> bool {
+    pod.trouble.as_ref().is_some_and(|trouble| trouble.reason == Reason::MemberUnreachable)
 }
 
 /// Why a pod of the new revision is waited for no longer. A lost node says nothing of the revision, nor does a pod that waits for
@@ -245,13 +257,16 @@ mod tests {
         "2030-01-01T01:00:00Z".parse().unwrap()
     }
 
-    fn set(partition: i32, current: &str, update: &str) -> SetView {
+    const OPEN: bool = true;
+    const CLOSED: bool = false;
+
+    fn set(open: bool, current: &str, update: &str) -> SetView {
         let memory = Memory { template: Some("new".into()), ..Memory::default() };
-        SetView { observed: true, partition, current: current.into(), update: update.into(), memory }
+        SetView { observed: true, open, current: current.into(), update: update.into(), memory }
     }
 
     /// Pods as `ordinal revision state`: `+` serves, `=` only runs, `-` does not, `!` cannot, `x` is ending, `~` does not and is old,
-    /// `?` too, on a lost node, `%` is starting for so long, `.` without a node, and `,` without what it needs to begin.
+    /// `?` too, on a lost node, `%` is starting for so long, `.` without a node, `*` serves and leads, and `_` is ready and silent.
     fn pods(text: &str) -> Vec<PodView> {
         text.split_whitespace()
             .map(|word| {
@@ -260,19 +275,19 @@ mod tests {
                 let trouble = match state {
                     "!" => Some((Reason::CrashLooping, true)),
                     "?" => Some((Reason::MemberUnreachable, false)),
-                    "%" => Some((Reason::Starting, false)),
+                    "%" | "=" => Some((Reason::Starting, false)),
                     "." => Some((Reason::Unschedulable, false)),
                     _ => None,
                 };
-                let old = matches!(state, "~" | "?" | "%" | "." | ",");
+                let old = matches!(state, "~" | "?" | "%" | "." | "=");
                 PodView {
                     ordinal: ordinal.parse().unwrap(),
                     name: format!("orders-cmq-{ordinal}"),
                     uid: ordinal.to_owned(),
                     revision: revision.to_owned(),
-                    began: !matches!(state, "." | ","),
-                    runs: matches!(state, "+" | "="),
-                    ready: state == "+",
+                    leads: matches!(state, "+" | "*").then_some(u16::from(state == "*")),
+                    runs: matches!(state, "+" | "*" | "_" | "="),
+                    ready: matches!(state, "+" | "*" | "_"),
                     ending: state == "x",
                     startup: PATIENCE / 2,
                     created: now() - if old { PATIENCE * 2 } else { Duration::from_secs(10) },
@@ -284,50 +299,47 @@ mod tests {
 
     #[test]
     fn one_pod_at_a_time() {
-        let replace =
-            |ordinal: i32| Step::Replace { pod: format!("orders-cmq-{ordinal}"), uid: ordinal.to_string() };
-        for (what, set, text, replicas, expected) in [
-            ("settled", set(0, "b", "b"), "0:b+ 1:b+ 2:b+", 3, Step::Settled),
-            ("begun", set(3, "a", "b"), "0:a+ 1:a+ 2:a+", 3, Step::Lower(2)),
-            ("the last one restarts", set(2, "a", "b"), "0:a+ 1:a+ 2:bx", 3, Step::Wait),
-            ("the last one starts", set(2, "a", "b"), "0:a+ 1:a+ 2:b-", 3, Step::Wait),
-            ("the last one is gone", set(2, "a", "b"), "0:a+ 1:a+", 3, Step::Wait),
-            ("the next one", set(2, "a", "b"), "0:a+ 1:a+ 2:b+", 3, Step::Lower(1)),
-            ("another does not serve", set(2, "a", "b"), "0:a- 1:a+ 2:b+", 3, Step::Wait),
-            ("another cannot serve", set(2, "a", "b"), "0:a! 1:a+ 2:b+", 3, Step::Lower(1)),
-            ("another waits for a majority", set(2, "a", "b"), "0:a= 1:a+ 2:b+", 3, Step::Wait),
-            ("no other can serve", set(2, "a", "b"), "0:a! 1:a! 2:b=", 3, Step::Lower(1)),
-            ("the first cannot serve", set(1, "a", "b"), "0:a! 1:b= 2:b=", 3, Step::Lower(0)),
-            ("others have no node", set(3, "a", "b"), "0:a+ 1:a. 2:a.", 3, Step::Lower(2)),
-            ("others lack a Secret", set(3, "a", "b"), "0:a, 1:a, 2:a,", 3, Step::Lower(2)),
-            ("another ends for the first time", set(2, "a", "b"), "0:a~ 1:a+ 2:b+", 3, Step::Wait),
-            ("none is created", set(3, "a", "b"), "", 3, Step::Lower(0)),
-            ("the first starts", set(0, "a", "b"), "0:b- 1:b+ 2:b+", 3, Step::Wait),
-            ("a single pod", set(1, "a", "b"), "0:a+", 1, Step::Lower(0)),
-            ("a single pod that does not serve", set(1, "a", "b"), "0:a-", 1, Step::Lower(0)),
-            ("an old one in the way", set(0, "a", "b"), "0:a-", 1, replace(0)),
-            (
-                "one that misses a probe beside one that starts",
-                set(0, "a", "b"),
-                "0:a- 1:b- 2:b+",
-                3,
-                Step::Wait,
-            ),
-            (
-                "one that misses a probe beside one that ends",
-                set(0, "a", "b"),
-                "0:a- 1:ax 2:b+",
-                3,
-                Step::Wait,
-            ),
-            ("an old one beside others", set(0, "a", "b"), "0:a- 1:b+ 2:b+", 3, replace(0)),
-            ("the old one restarts", set(0, "a", "b"), "0:ax", 1, Step::Wait),
-            ("no pods wanted", set(1, "a", "b"), "", 0, Step::Lower(0)),
-            ("stopped", set(0, "a", "b"), "", 0, Step::Settled),
-            ("made anew, same pods", set(3, "b", "b"), "0:b+ 1:b- 2:b+", 3, Step::Lower(0)),
-            ("scaled up", set(0, "b", "b"), "0:b+ 1:b+", 3, Step::Wait),
+        for (what, text, replicas, expected) in [
+            ("settled", "0:b+ 1:b+ 2:b+", 3, Step::Settled),
+            ("begun", "0:a* 1:a+ 2:a+", 3, Step::Evict(2)),
+            ("a follower first", "0:a+ 1:a+ 2:a*", 3, Step::Evict(1)),
+            ("the leader last", "0:b+ 1:b+ 2:a*", 3, Step::Evict(2)),
+            ("one ends", "0:a+ 1:a+ 2:ax", 3, Step::Wait),
+            ("one is gone", "0:a+ 1:a+", 3, Step::Wait),
+            ("one starts", "0:a+ 1:a+ 2:b-", 3, Step::Wait),
+            ("one is on a lost node", "0:a? 1:a+ 2:a+", 3, Step::Wait),
+            ("one is silent", "0:a+ 1:a+ 2:a_", 3, Step::Wait),
+            ("the operator reaches none", "0:a_ 1:a_ 2:a_", 3, Step::Evict(2)),
+            ("a broken one first", "0:a! 1:a+ 2:a+", 3, Step::Evict(0)),
+            ("and of those one that does not run", "0:a= 1:a! 2:a+", 3, Step::Evict(1)),
+            ("no other can serve", "0:b= 1:a! 2:a!", 3, Step::Evict(1)),
+            ("none serves with the old revision", "0:b= 1:a= 2:a=", 3, Step::Evict(1)),
+            ("the new revision may be no better", "0:b- 1:a! 2:a!", 3, Step::Wait),
+            ("others have no node", "0:a+ 1:a. 2:a.", 3, Step::Evict(1)),
+            ("an old one comes back beside one that starts", "0:a= 1:a- 2:b-", 3, Step::Wait),
+            ("an old one comes back beside one that runs", "0:a= 1:a- 2:b=", 3, Step::Wait),
+            ("one misses a probe beside one that runs", "0:a= 1:b= 2:b+", 3, Step::Wait),
+            ("one misses a probe beside one that ends", "0:a= 1:ax 2:b+", 3, Step::Wait),
+            ("a single pod", "0:a*", 1, Step::Evict(0)),
+            ("a single pod that does not serve", "0:a-", 1, Step::Evict(0)),
+            ("stopped", "", 0, Step::Settled),
         ] {
-            assert_eq!(step(&set, &pods(text), replicas, "new", None, now()), expected, "{what}");
+            let next = |open| step(&set(open, "a", "b"), &pods(text), replicas, "new", None, now());
+            assert_eq!(next(OPEN), expected, "{what}");
+            let before = if matches!(expected, Step::Evict(_)) { Step::Open } else { expected };
+            assert_eq!(next(CLOSED), before, "{what}");
+        }
+    }
+
+    #[test]
+    fn the_set_is_open_until_the_pod_is_there_again() {
+        for (open, text, expected) in [
+            (OPEN, "0:a+ 1:a+ 2:ax", OPEN),
+            (OPEN, "0:a+ 1:a+", OPEN),
+            (OPEN, "0:a+ 1:a+ 2:b-", CLOSED),
+            (CLOSED, "0:a+ 1:ax 2:b-", CLOSED),
+        ] {
+            assert_eq!(is_open_after(&Step::Wait, &set(open, "a", "b"), &pods(text), 3), expected, "{text}");
         }
     }
 
@@ -335,19 +347,19 @@ mod tests {
     fn a_revision_that_does_not_serve_is_given_up() {
         let crash = Trouble { reason: Reason::CrashLooping, message: "broken".into(), hard: true };
         assert_eq!(
-            step(&set(2, "a", "b"), &pods("0:a+ 1:a+ 2:b!"), 3, "new", None, now()),
+            step(&set(CLOSED, "a", "b"), &pods("0:a+ 1:a+ 2:b!"), 3, "new", None, now()),
             Step::GoBack(crash)
         );
-        assert_eq!(step(&set(0, "a", "b"), &pods("0:b?"), 1, "new", None, now()), Step::Wait);
-        let late = step(&set(0, "a", "b"), &pods("0:b~"), 1, "new", None, now());
+        assert_eq!(step(&set(CLOSED, "a", "b"), &pods("0:b?"), 1, "new", None, now()), Step::Wait);
+        let late = step(&set(CLOSED, "a", "b"), &pods("0:b~"), 1, "new", None, now());
         assert!(
             matches!(&late, Step::GoBack(t) if t.message == "orders-cmq-0 did not serve within 300 s"),
             "{late:?}"
         );
-        let starting = step(&set(0, "a", "b"), &pods("0:b%"), 1, "new", None, now());
+        let starting = step(&set(CLOSED, "a", "b"), &pods("0:b%"), 1, "new", None, now());
         assert!(matches!(&starting, Step::GoBack(t) if t.message.contains("within 450 s")), "{starting:?}");
         // The first revision of all has nothing to go back to.
-        assert_eq!(step(&set(0, "b", "b"), &pods("0:b!"), 1, "new", None, now()), Step::Wait);
+        assert_eq!(step(&set(CLOSED, "b", "b"), &pods("0:b!"), 1, "new", None, now()), Step::Wait);
     }
 
     #[test]
@@ -355,10 +367,10 @@ mod tests {
         let why = "the cluster does not create it";
         let back = Step::GoBack(Trouble { reason: Reason::PodsNotReady, message: why.into(), hard: true });
         for (what, set, text, replicas, expected) in [
-            ("the only one, new", set(0, "a", "b"), "", 1, back.clone()),
-            ("the last one, new", set(2, "a", "b"), "0:a+ 1:a+", 3, back),
-            ("an old one, which may come as a new one", set(3, "a", "b"), "0:a+ 2:a+", 3, Step::Lower(1)),
-            ("with nothing to go back to", set(0, "b", "b"), "0:b+", 2, Step::Wait),
+            ("the only one, new", set(OPEN, "a", "b"), "", 1, back.clone()),
+            ("the last one, new", set(OPEN, "a", "b"), "0:a+ 1:a+", 3, back),
+            ("an old one, which may come as a new one", set(CLOSED, "a", "b"), "0:a+ 2:a+", 3, Step::Open),
+            ("with nothing to go back to", set(CLOSED, "b", "b"), "0:b+", 2, Step::Wait),
         ] {
             let next = step(&set, &pods(text), replicas, "new", Some(why), now());
             assert_eq!(next, expected, "{what}");
@@ -367,25 +379,24 @@ mod tests {
 
     #[test]
     fn a_refused_template_is_not_tried_again() {
-        let mut back = set(0, "a", "a");
+        let mut back = set(CLOSED, "a", "a");
         back.memory = Memory { refused: Some(("new".into(), "broken".into())), ..Memory::default() };
-        let stuck = Step::Replace { pod: "orders-cmq-0".into(), uid: "0".into() };
-        assert_eq!(step(&back, &pods("0:b!"), 1, "new", None, now()), stuck);
+        assert_eq!(step(&back, &pods("0:b!"), 1, "new", None, now()), Step::Evict(0));
         assert_eq!(step(&back, &pods("0:a+"), 1, "new", None, now()), Step::Settled);
         assert_eq!(step(&back, &pods("0:a+"), 1, "newer", None, now()), Step::Begin);
     }
 
     #[test]
     fn the_pod_that_fails_goes_back_first() {
-        let replace = Step::Replace { pod: "orders-cmq-1".into(), uid: "1".into() };
-        for (partition, text, expected) in [
-            (3, "0:a+ 1:b! 2:b+", replace),
-            (3, "0:a+ 1:a- 2:b+", Step::Wait),
-            (3, "0:a+ 1:a+ 2:b+", Step::Lower(2)),
-            (2, "0:a+ 1:a+ 2:a+", Step::Lower(0)),
+        for (text, expected) in [
+            ("0:a+ 1:b! 2:b+", Step::Evict(1)),
+            ("0:ax 1:b! 2:a=", Step::Evict(1)),
+            ("0:a+ 1:a- 2:b+", Step::Wait),
+            ("0:a+ 1:a+ 2:b+", Step::Evict(2)),
+            ("0:a+ 1:a+ 2:a+", Step::Settled),
         ] {
             let memory = Memory { refused: Some(("new".into(), "broken".into())), ..Memory::default() };
-            let back = SetView { memory, ..set(partition, "a", "a") };
+            let back = SetView { memory, ..set(CLOSED, "a", "a") };
             assert_eq!(step(&back, &pods(text), 3, "new", None, now()), expected, "{text}");
         }
     }
@@ -407,7 +418,7 @@ mod tests {
 
     #[test]
     fn nothing_is_decided_on_old_sight() {
-        let set = SetView { observed: false, ..set(1, "a", "b") };
+        let set = SetView { observed: false, ..set(CLOSED, "a", "b") };
         assert_eq!(step(&set, &pods("0:a+"), 1, "new", None, now()), Step::Wait);
         assert_eq!(step(&set, &pods("0:a+"), 1, "newer", None, now()), Step::Begin);
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cmq_admin::byte_size;
 use cmq_crds::broker::Broker;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
-use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
+use k8s_openapi::api::core::v1::PodTemplateSpec;
 use kube::api::{ListParams, PropagationPolicy};
 use kube::{Api, ResourceExt};
 use serde::Serialize;
@@ -15,7 +15,6 @@ use super::advance::end_pod;
 use super::build::{pod, stateful_set};
 use super::model::Model;
 use super::observe::Observed;
-use super::pods::PodView;
 use super::refusal::Refusal;
 use super::roll::{self, Memory, SetView, Step};
 use super::turns::Turns;
@@ -144,31 +143,17 @@ pub(super) async fn ensure(
     }
     // A pod whose claim is being deleted loses its data, and so that has to happen alone.
     let ends_data = observed.claims.iter().any(|claim| claim.ending && claim.ordinal < pods);
-    let ends_pods = matches!(step, Step::Begin | Step::Lower(_) | Step::Replace { .. });
+    let ends_pods = matches!(step, Step::Begin | Step::Open | Step::Evict(_));
     // The size first: two changes of the StatefulSet at once could not be told apart when one goes wrong.
     if (matches!(growth, Growth::Claims(_)) && step == Step::Begin)
         || ((ends_data || !may_start) && ends_pods)
     {
         step = Step::Wait;
     }
-    if let Step::Lower(partition) = step {
-        let restarting = staying.iter().filter(|pod| pod.ordinal >= partition && pod.revision != view.update);
-        // The cluster calls a pod ready for a while after its node died.
-        let one_is_silent = staying.iter().any(|pod| pod.ready && !observed.answers(pod.ordinal));
-        // While another one does not serve, no eviction is allowed, and this change may mend that.
-        let alone = |pod: &PodView| staying.iter().all(|other| other.ready || other.ordinal == pod.ordinal);
-        for pod in restarting.filter(|pod| !pod.ending) {
-            let is_needed = one_is_silent && observed.answers(pod.ordinal);
-            // The StatefulSet creates it anew when it has ended: by then it is told the new revision.
-            if is_needed || (absent.is_none() && alone(pod) && !end_pod(context, model, pod).await?) {
-                step = Step::Wait;
-            }
-        }
-    }
     let mut form = Form {
         pods,
         template: if view.memory.template.as_deref() == Some(&wanted) { template.clone() } else { live(set) },
-        partition: view.partition,
+        open: roll::is_open_after(&step, &view, &staying, pods),
         claim_size: claim_size(set).0,
         claim_class: claim_class(set),
         annotations: BTreeMap::new(),
@@ -177,15 +162,18 @@ pub(super) async fn ensure(
         Step::Begin => {
             memory = Memory { template: Some(wanted), upgrade: is_upgrade, generation, refused: None };
             form.template = template;
-            form.partition = pods;
+            // The other pods come now, and cannot have the volume of the backup.
+            form.open = restores(set);
             let note = "pods change to a new revision".to_owned();
             context.events.normal(broker, Reason::RollingOut, "Roll", note).await;
         }
-        Step::Lower(partition) => {
-            // What is created now is of another revision, and has its time.
-            context.absences.forget(model.namespace, model.name);
-            form.partition = *partition;
-            context.metrics.rollout("step");
+        // What is created now is of another revision, and has its time.
+        Step::Open => context.absences.forget(model.namespace, model.name),
+        Step::Evict(ordinal) => {
+            let pod = staying.iter().find(|pod| pod.ordinal == *ordinal).expect("the step names one of them");
+            if end_pod(context, model, pod).await? {
+                context.metrics.rollout("step");
+            }
         }
         Step::GoBack(trouble) => match revision(context, model, &view.current).await? {
             Some(good) if roll::can_go_back(&good, trouble) => {
@@ -194,16 +182,15 @@ pub(super) async fn ensure(
                     if trouble.reason == Reason::ImagePullFailed { image(&template) } else { wanted };
                 memory = Memory { template: None, refused: Some((refused, why.to_owned())), ..memory };
                 form.template = good;
-                form.partition = pods;
                 context.absences.forget(model.namespace, model.name);
                 context.metrics.rollout("stuck");
             }
-            _ => tracing::warn!(broker = model.name, revision = view.current, "no revision to go back to"),
+            _ => {
+                tracing::warn!(broker = model.name, revision = view.current, "no revision to go back to");
+                // Nor may a lost pod go back to it.
+                form.open = true;
+            }
         },
-        Step::Replace { pod, uid } => {
-            let api: Api<Pod> = Api::namespaced(context.client.clone(), model.namespace);
-            apply::delete(&api, pod, uid, PropagationPolicy::Background).await?;
-        }
         Step::Settled if waits.is_none() && memory.refused.is_none() => {
             (memory.generation, memory.upgrade) = (generation, false);
             if was_rolling(broker) {
@@ -310,7 +297,7 @@ async fn create(
     let form = Form {
         pods,
         template,
-        partition: if observed.pods.is_empty() { 0 } else { pods },
+        open: false,
         claim_size: model.spec.storage.size.clone(),
         claim_class: model.spec.storage.storage_class_name.clone(),
         annotations: memory.annotations(),

@@ -205,7 +205,7 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
         let changing =
             outcome.set.as_ref().is_some_and(|set| !set.update.is_empty() && set.current != set.update);
         let changing =
-            changing || matches!(step, roll::Step::Begin | roll::Step::Lower(_) | roll::Step::GoBack(_));
+            changing || matches!(step, roll::Step::Begin | roll::Step::Evict(_) | roll::Step::GoBack(_));
         if changing {
             return silent.or_else(|| reconciling(Reason::RollingOut, Reason::RollingOut.meaning().into()));
         }

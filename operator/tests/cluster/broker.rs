@@ -42,6 +42,8 @@ pub(crate) struct Brokers {
     pub(crate) untrusted: Vec<String>,
     /// Pods, `namespace/name`, that no call reaches.
     pub(crate) unreachable: BTreeSet<String>,
+    /// Shards that pods lead, by their names; others lead none.
+    pub(crate) leads: BTreeMap<String, u16>,
     /// Whether the volumes have no room for sends.
     pub(crate) are_full: bool,
 }
@@ -141,6 +143,12 @@ impl Brokers {
 
     pub(crate) fn stop(&mut self, pod: &str) {
         self.processes.remove(pod);
+    }
+
+    /// Has a process serve no more, until it starts again.
+    pub(crate) fn hang(&mut self, pod: &str) {
+        self.processes.get_mut(pod).expect("it runs").serves = false;
+        self.revision += 1;
     }
 
     /// Stops what runs in pods that are no more.
@@ -250,6 +258,7 @@ impl Brokers {
         Ok(BrokerInfo {
             version: "0.1.0".into(),
             shards: self.clusters[&cluster_id].shards,
+            leads: self.leads.get(&process.pod).copied().unwrap_or(0),
             ready: true,
             takes_sends: !self.are_full,
             queues: self.clusters[&cluster_id].queues.len() as u64,

@@ -16,6 +16,7 @@ mod guards;
 mod members;
 mod queues;
 mod refused;
+mod rolls;
 mod shape;
 mod storage;
 mod trust;
@@ -25,6 +26,7 @@ pub(crate) fn all() -> Vec<Scenario> {
     [
         queues::SCENARIOS,
         shape::SCENARIOS,
+        rolls::SCENARIOS,
         refused::SCENARIOS,
         members::SCENARIOS,
         storage::SCENARIOS,

@@ -389,7 +389,7 @@ spec:
         name: scratch
   updateStrategy:
     rollingUpdate:
-      partition: 0
+      partition: 1
     type: RollingUpdate
   volumeClaimTemplates:
   - apiVersion: v1

@@ -352,7 +352,7 @@ spec:
           secretName: orders-cmq-client-tls
   updateStrategy:
     rollingUpdate:
-      partition: 0
+      partition: 1
     type: RollingUpdate
   volumeClaimTemplates:
   - apiVersion: v1

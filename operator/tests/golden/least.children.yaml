@@ -254,7 +254,7 @@ spec:
           secretName: orders-cmq-tls
   updateStrategy:
     rollingUpdate:
-      partition: 0
+      partition: 1
     type: RollingUpdate
   volumeClaimTemplates:
   - apiVersion: v1

@@ -291,7 +291,7 @@ spec:
           claimName: orders-backup
   updateStrategy:
     rollingUpdate:
-      partition: 0
+      partition: 3
     type: RollingUpdate
   volumeClaimTemplates:
   - apiVersion: v1

@@ -323,7 +323,7 @@ spec:
           secretName: keys
   updateStrategy:
     rollingUpdate:
-      partition: 0
+      partition: 1
     type: RollingUpdate
   volumeClaimTemplates:
   - apiVersion: v1

@@ -263,7 +263,7 @@ spec:
           secretName: orders-cmq-tls
   updateStrategy:
     rollingUpdate:
-      partition: 0
+      partition: 3
     type: RollingUpdate
   volumeClaimTemplates:
   - apiVersion: v1

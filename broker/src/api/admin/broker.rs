@@ -30,6 +30,7 @@ pub(super) async fn info(
         version: env!("CARGO_PKG_VERSION").into(),
         cluster_id: format!("{:032x}", service.cluster_id().await?),
         shards: service.shards(),
+        leads: service.leads().await?,
         ready,
         takes_sends: volume.takes_sends,
         queues: service.queue_count() as u64,

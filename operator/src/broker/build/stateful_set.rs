@@ -20,6 +20,8 @@ use crate::{labels, names};
 const READY_SECONDS: i32 = 5;
 /// Revisions that are kept, so that there is one to go back to.
 const REVISIONS: i32 = 5;
+/// The update strategy of a StatefulSet that is [open](Form::open).
+pub const ON_DELETE: &str = "OnDelete";
 
 /// What the members, a rolling change and a growth of volumes decide about the StatefulSet.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,8 +30,8 @@ pub struct Form {
     pub pods: i32,
     /// The pod template.
     pub template: PodTemplateSpec,
-    /// Pods from this ordinal on are of the template's revision.
-    pub partition: i32,
+    /// Whether pods are created from this template, and not from the last one that all pods served with.
+    pub open: bool,
     /// Size in the claim template, which cannot be changed.
     pub claim_size: String,
     /// Storage class in the claim template, which cannot be changed.
@@ -40,6 +42,7 @@ pub struct Form {
 
 /// The StatefulSet.
 pub fn stateful_set(model: &Model<'_>, form: Form) -> StatefulSet {
+    let strategy = strategy(&form);
     let mut metadata = common_meta(model);
     metadata.annotations = Some(form.annotations);
     StatefulSet {
@@ -58,18 +61,21 @@ pub fn stateful_set(model: &Model<'_>, form: Form) -> StatefulSet {
             selector: labels::label_selector(model.name),
             service_name: Some(names::pods_service(model.name)),
             template: form.template,
-            update_strategy: Some(StatefulSetUpdateStrategy {
-                type_: Some("RollingUpdate".into()),
-                rolling_update: Some(RollingUpdateStatefulSetStrategy {
-                    partition: Some(form.partition),
-                    max_unavailable: None,
-                }),
-            }),
+            update_strategy: Some(strategy),
             volume_claim_templates: Some(vec![claim(model, form.claim_size, form.claim_class)]),
             ..StatefulSetSpec::default()
         }),
         status: None,
     }
+}
+
+/// With neither of the two does the StatefulSet end a pod.
+fn strategy(form: &Form) -> StatefulSetUpdateStrategy {
+    if form.open {
+        return StatefulSetUpdateStrategy { type_: Some(ON_DELETE.into()), rolling_update: None };
+    }
+    let none = RollingUpdateStatefulSetStrategy { partition: Some(form.pods), max_unavailable: None };
+    StatefulSetUpdateStrategy { type_: Some("RollingUpdate".into()), rolling_update: Some(none) }
 }
 
 fn claim(model: &Model<'_>, size: String, class: Option<String>) -> PersistentVolumeClaim {

@@ -24,7 +24,7 @@ fn pod(ready: bool, revision: &str, trouble: Option<(Reason, &str)>) -> PodView 
         uid: "p".into(),
         revision: revision.into(),
         startup: std::time::Duration::ZERO,
-        began: true,
+        leads: None,
         runs: ready,
         ready,
         ending: false,

@@ -59,6 +59,10 @@ impl<'a> Set<'a> {
         self.status(store, current, update);
     }
 
+    fn rolls(&self) -> bool {
+        self.object["spec"]["updateStrategy"]["type"] == "RollingUpdate"
+    }
+
     fn owner(&self) -> Value {
         json!([{
             "apiVersion": "apps/v1", "kind": "StatefulSet", "name": self.name, "uid": uid(self.object), "controller": true,
@@ -193,7 +197,7 @@ impl<'a> Set<'a> {
 
     /// Replaces one pod of an older revision, the highest ordinal first, while all pods are ready.
     fn roll(&self, store: &mut Store, update: &str) {
-        if self.object["spec"]["updateStrategy"]["type"] != "RollingUpdate" {
+        if !self.rolls() {
             return;
         }
         let pods = self.pods(store);
@@ -210,8 +214,8 @@ impl<'a> Set<'a> {
         let count = |wanted: &dyn Fn(&Value) -> bool| pods.iter().filter(|(_, pod)| wanted(pod)).count();
         let (total, serving) = (pods.len(), count(&ready));
         let updated = count(&|pod| revision_of(pod) == update && !ends(pod));
-        let done =
-            updated == total && serving == total && total as i64 == self.replicas && self.partition == 0;
+        // Older versions of Kubernetes never complete an update by `OnDelete`.
+        let done = updated == total && serving == total && total as i64 == self.replicas && self.rolls();
         let current = if done { update.clone() } else { current };
         let status = json!({
             "observedGeneration": self.object["metadata"]["generation"], "replicas": total, "readyReplicas": serving,
