@@ -37,7 +37,7 @@ imagePullSecrets: []
 replicas: 1
 
 # -- Namespaces in which the operator works. Default: all. If you name some, the operator gets Roles in these, and no
-# ClusterRole. Before you take one out, delete its Brokers and Queues: without the operator they cannot go.
+# rights elsewhere. Before you take one out, delete its Brokers and Queues: without the operator they cannot go.
 watchNamespaces: []
 
 crds:
@@ -70,6 +70,9 @@ rbac:
   create: true
   # -- Whether the roles `view`, `edit` and `admin` of the cluster include Brokers and Queues.
   aggregate: true
+  # -- With `watchNamespaces`: whether the operator keeps its rights in a namespace that is deleted, until it has cleaned up. That
+  # takes a ClusterRole, which is bound in these namespaces only. Default: as `crds.enabled`, which takes rights on the cluster too.
+  cleanup: null
 
 # -- Resources of an operator pod.
 resources:

@@ -1,4 +1,4 @@
-"""What golden files would not show: check.py MONITORING DEFAULT-WITHOUT-KEEP WATCH-NAMESPACES, each a rendered chart.
+"""What golden files would not show: check.py MONITORING DEFAULT-WITHOUT-KEEP WATCH-NAMESPACES CLEANUP, each a rendered chart.
 
 Definitions, alerts and dashboards are those of their files; every object has its labels, none a namespace that is not its
 release's or a watched one; roles give nothing by `*`, and with watched namespaces nothing of the cluster.
@@ -16,19 +16,21 @@ CLUSTER_WIDE = {"ClusterRole", "ClusterRoleBinding", "CustomResourceDefinition"}
 
 
 def main():
-    monitoring, without_keep, watching = (
+    monitoring, without_keep, watching, cleanup = (
         [document for document in yaml.safe_load_all(Path(file).read_text()) if document] for file in sys.argv[1:]
     )
     definitions_are_the_files(monitoring, keep=True)
     definitions_are_the_files(without_keep, keep=False)
     alerts_are_the_files(monitoring)
     dashboards_are_the_files(monitoring)
-    for chart in (monitoring, without_keep, watching):
+    for chart in (monitoring, without_keep, watching, cleanup):
         for document in chart:
             belongs(document)
             restrained(document)
     cluster_wide = [document["kind"] for document in watching if document["kind"] in CLUSTER_WIDE]
     assert not cluster_wide, f"with watchNamespaces: {cluster_wide}"
+    cluster_wide = [document["kind"] for document in cleanup if document["kind"] in CLUSTER_WIDE]
+    assert cluster_wide == ["ClusterRole"], f"with rbac.cleanup: {cluster_wide}"
     namespaces = {document["metadata"]["namespace"] for document in watching if document["kind"] == "Role"}
     assert namespaces == {"cmq-system", "shop", "billing"}, namespaces
 

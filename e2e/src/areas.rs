@@ -93,6 +93,12 @@ pub(crate) const AREAS: &[Area] = &[
     area("backup", "a backup under load, and a Broker that begins with it", false, backup::restored),
     area("deletion", "each deletion policy of queues and of volumes", true, deletion::policies),
     area("namespace", "a namespace with a full queue is deleted", true, deletion::namespace),
+    area(
+        "watch-namespaces",
+        "one of two watched namespaces is deleted; the other is looked after, also after a restart",
+        false,
+        deletion::watched_namespace,
+    ),
 ];
 
 const fn area(name: &'static str, what: &'static str, core: bool, run: fn(&Scene<'_>) -> Result<()>) -> Area {

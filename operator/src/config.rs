@@ -48,6 +48,10 @@ pub struct Installation {
     /// Namespaces to look after, separated by commas. Left out, all: then the operator needs rights on the whole cluster.
     #[arg(long, env = "CMQ_OPERATOR_WATCH_NAMESPACES", value_name = "NAMESPACES", value_delimiter = ',')]
     pub watch_namespaces: Vec<String>,
+    /// A RoleBinding in each of these namespaces that the operator holds by a finalizer, so that it can clean up when the namespace is
+    /// deleted. It must name a ClusterRole.
+    #[arg(long, env = "CMQ_OPERATOR_CLEANUP_BINDING", value_name = "NAME")]
+    pub cleanup_binding: Option<String>,
     /// Name of the Lease. Operators of different sets of namespaces need different ones.
     #[arg(long, env = "CMQ_OPERATOR_LEASE_NAME", value_name = "NAME", default_value = "cmq-operator")]
     pub lease_name: String,

@@ -25,6 +25,8 @@ use crate::watch::{Scope, View};
 pub struct Settings {
     /// Namespaces whose objects are looked after.
     pub scope: Scope,
+    /// The RoleBinding in each of them that [outlasts its deletion](crate::rights).
+    pub cleanup_binding: Option<String>,
     /// Image of brokers whose spec names none.
     pub broker_image: String,
     /// When a node pulls it, where the spec does not say.

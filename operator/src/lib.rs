@@ -9,7 +9,7 @@
 //! | [`names`], [`labels`] | how children are called and found; every annotation and finalizer |
 //! | [`reason`], [`condition`] | why a condition is as it is, with the remedy; how conditions are merged |
 //! | [`context`], [`watch`], [`namespaces`] | what every reconcile is given; the objects that are watched, and namespaces |
-//! | [`wakes`], [`retry`], [`finalizer`] | who is looked at again and when; our finalizer |
+//! | [`wakes`], [`retry`], [`finalizer`], [`rights`] | who is looked at again and when; our finalizer, and the right to take it off |
 //! | [`apply`](mod@apply) | ownership check and server-side apply of one child; the status |
 //! | [`pki`] | authorities, certificates and their rotation |
 //! | [`admin`] | the brokers' admin API as a trait and its types |
@@ -47,6 +47,7 @@ pub mod process;
 pub mod queue;
 pub mod reason;
 pub mod retry;
+pub mod rights;
 pub mod uninstall;
 pub mod wakes;
 pub mod watch;
@@ -58,6 +59,6 @@ pub async fn run(
     stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
 ) {
     let brokers = broker::controller(context.clone(), writers.brokers, stop.clone());
-    let queues = queue::controller(context, writers.queues, stop);
-    future::join(brokers, queues).await;
+    let queues = queue::controller(context.clone(), writers.queues, stop);
+    future::select(Box::pin(future::join(brokers, queues)), Box::pin(rights::keep(&context))).await;
 }

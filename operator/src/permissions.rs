@@ -31,7 +31,8 @@ const LASTING_CHILD: &[&str] = &["get", "list", "watch", "create", "patch"];
 /// What is done with a child that is looked at when its Broker is.
 const CHILD: &[&str] = &["get", "create", "patch", "delete"];
 
-/// All of them. The Lease and the resource definitions are touched by name only.
+/// All of them. The Lease and the resource definitions are touched by name only. So is the binding of [`crate::rights`], which
+/// itself gives the right to that.
 pub const PERMISSIONS: &[Permission] = &[
     watched("cmq.dev", "brokers", LASTING_CHILD),
     watched("cmq.dev", "queues", &["get", "list", "watch", "patch"]),

@@ -207,6 +207,7 @@ fn settings(config: &Config, namespace: &str) -> Settings {
     });
     Settings {
         scope: config.installation.scope(),
+        cleanup_binding: config.installation.cleanup_binding.clone(),
         broker_image: config.broker_image.clone().expect("the flag is required except for actions"),
         broker_image_pull_policy: policy,
         namespace: namespace.to_owned(),

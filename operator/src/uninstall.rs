@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use crate::apply::is_absent;
 use crate::config::Installation;
 use crate::watch::{Scope, api};
-use crate::{finalizer, lease};
+use crate::{finalizer, lease, rights};
 
 /// Objects of a page.
 const PAGE: u32 = 500;
@@ -78,7 +78,13 @@ pub async fn prepare(
             until(time, async || objects.delete::<Queue>().await).await?;
             until(time, async || objects.delete::<Broker>().await).await
         }
+    }?;
+    if let Some(binding) = &installation.cleanup_binding {
+        for namespace in installation.namespaces() {
+            rights::release(client, &namespace, binding).await?;
+        }
     }
+    Ok(())
 }
 
 /// Repeats a pass until it leaves nothing.

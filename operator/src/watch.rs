@@ -86,6 +86,11 @@ where
         self.stores.iter().flat_map(|store| store.state_filter(&predicate)).collect()
     }
 
+    /// Whether a predicate holds for any object.
+    pub fn any(&self, predicate: impl Fn(&K) -> bool) -> bool {
+        self.stores.iter().any(|store| store.find(&predicate).is_some())
+    }
+
     /// How many there are.
     pub fn len(&self) -> usize {
         self.stores.iter().map(Store::len).sum()

@@ -21,6 +21,7 @@ use serde_json::{Value, json};
 fn settings() -> Settings {
     Settings {
         scope: Scope::Cluster,
+        cleanup_binding: None,
         broker_image: "registry.example/cmq-broker:1.0.0".into(),
         broker_image_pull_policy: None,
         namespace: "cmq-system".into(),

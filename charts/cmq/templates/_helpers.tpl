@@ -45,6 +45,14 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name (.Chart.Version | replace "+" "_") 
 {{ default (include "cmq.operator" .) .Values.leaderElection.leaseName }}
 {{- end -}}
 
+{{/* Name of the role and the bindings of cleanup.yaml; empty where there are none. */}}
+{{- define "cmq.cleanup" -}}
+{{- $wanted := ternary .Values.rbac.cleanup .Values.crds.enabled (kindIs "bool" .Values.rbac.cleanup) -}}
+{{- if and $wanted .Values.rbac.create .Values.watchNamespaces -}}
+{{ include "cmq.operator" . }}-{{ .Release.Namespace }}-cleanup
+{{- end -}}
+{{- end -}}
+
 {{/* The reference of an image: a dict of "image" and the root as "root". */}}
 {{- define "cmq.image" -}}
 {{- with .image -}}
@@ -71,6 +79,10 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name (.Chart.Version | replace "+" "_") 
 {{- with .Values.watchNamespaces }}
 - name: CMQ_OPERATOR_WATCH_NAMESPACES
   value: {{ join "," . | quote }}
+{{- end }}
+{{- with include "cmq.cleanup" . }}
+- name: CMQ_OPERATOR_CLEANUP_BINDING
+  value: {{ . }}
 {{- end }}
 - name: CMQ_OPERATOR_LOG_FORMAT
   value: {{ .Values.logging.format }}

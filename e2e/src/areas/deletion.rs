@@ -6,7 +6,7 @@ use crate::check;
 use crate::command;
 use crate::failure::Result;
 use crate::kubectl::{self, Kubectl};
-use crate::scene::Scene;
+use crate::scene::{QUEUE, Scene};
 use crate::wait;
 use crate::wire;
 
@@ -76,16 +76,48 @@ fn retained(scene: &Scene<'_>) -> Result<()> {
 }
 
 pub(super) fn namespace(scene: &Scene<'_>) -> Result<()> {
+    fill_and_delete(&doomed(scene)?)
+}
+
+/// The operator has rights in two namespaces only, and one of them is deleted.
+pub(super) fn watched_namespace(scene: &Scene<'_>) -> Result<()> {
+    let doomed = doomed(scene)?;
+    // Those of earlier areas would have to wait.
+    let areas =
+        || command::output("kubectl", &["get", "queues,brokers", "--all-namespaces", "--output=name"]);
+    wait::until("the objects of other areas are gone", 120, areas, String::is_empty)?;
+    scene.release.upgrade(&[&format!(
+        "watchNamespaces={{{},{}}}",
+        doomed.namespace(),
+        scene.kubectl.namespace()
+    )])?;
+    fill_and_delete(&doomed)?;
+
+    scene.release.scale(0)?;
+    scene.release.scale(1)?;
+    scene.queue_with(json!({}))?;
+    scene.kubectl.run(&["delete", "queue", QUEUE, "--wait=false"])?;
+    gone(&scene.kubectl, "broker", QUEUE)?;
+    let held = || scene.kubectl.run(&["get", "rolebindings", "--output=jsonpath={..finalizers}"]);
+    wait::until("no binding is held", GONE_WITHIN_SECONDS, held, String::is_empty)?;
+    scene.release.upgrade(&[])
+}
+
+fn doomed(scene: &Scene<'_>) -> Result<Kubectl> {
     let namespace = format!("{}-doomed", scene.kubectl.namespace());
     command::output("kubectl", &["create", "namespace", &namespace])?;
-    let doomed = Kubectl::new(&namespace);
+    Ok(Kubectl::new(namespace))
+}
+
+fn fill_and_delete(doomed: &Kubectl) -> Result<()> {
+    let namespace = doomed.namespace();
     doomed.apply(&broker("Retain").to_string())?;
     doomed.apply(&queue("orders", "DeleteIfEmpty").to_string())?;
     wait::until("the queue is Ready", 60, || doomed.get("queue", "orders"), kubectl::settled)?;
-    check::same("code of a send", &json!(0), &wire::send(&doomed, "shared", "orders")?["code"])?;
+    check::same("code of a send", &json!(0), &wire::send(doomed, "shared", "orders")?["code"])?;
 
-    command::output("kubectl", &["delete", "namespace", &namespace, "--wait=false"])?;
-    let look = || command::output("kubectl", &["get", "namespace", &namespace, "--ignore-not-found"]);
+    command::output("kubectl", &["delete", "namespace", namespace, "--wait=false"])?;
+    let look = || command::output("kubectl", &["get", "namespace", namespace, "--ignore-not-found"]);
     let (took, _) = wait::until("the namespace is gone", 4 * GONE_WITHIN_SECONDS, look, String::is_empty)?;
     check::fact(format!(
         "gone after {:.0} s, with a Broker and a queue that is not empty",

@@ -108,6 +108,7 @@ mod tests {
     fn settings() -> Settings {
         Settings {
             scope: Scope::Cluster,
+            cleanup_binding: None,
             broker_image: "cmq-broker:1".into(),
             broker_image_pull_policy: None,
             namespace: "cmq-system".into(),

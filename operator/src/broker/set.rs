@@ -233,7 +233,11 @@ async fn changing(context: &Context) -> kube::Result<Vec<Key>> {
     let ours = ListParams::default().labels(&labels::managed_text());
     let mut brokers = Vec::new();
     for part in context.settings.scope.parts() {
-        let sets = api::<StatefulSet>(&context.client, part).list_metadata(&ours).await?;
+        let sets = match api::<StatefulSet>(&context.client, part).list_metadata(&ours).await {
+            // A namespace that was deleted took our rights along.
+            Err(kube::Error::Api(status)) if status.is_forbidden() && part.is_some() => continue,
+            sets => sets?,
+        };
         let changing = sets.iter().filter(|set| set.annotations().contains_key(roll::UPGRADE));
         let changing = changing
             .filter_map(|set| Some(Key::new(set.namespace()?, set.labels().get(labels::INSTANCE)?.as_str())));

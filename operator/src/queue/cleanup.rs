@@ -87,9 +87,11 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
     let brokers: Api<Broker> = Api::namespaced(context.client.clone(), &broker_key.namespace);
     let broker = match brokers.get_opt(&broker_key.name).await {
         _ if forced => None,
-        // Where the operator does not look after Brokers it cannot have declared anything, and never will.
+        // Its namespace is not looked after, or was deleted and took our rights along. A Broker that the watch knows is waited for.
         Err(kube::Error::Api(status))
-            if status.is_forbidden() && !context.settings.scope.covers(&broker_key.namespace) =>
+            if status.is_forbidden()
+                && broker_key.namespace != key.namespace
+                && context.brokers.get(&broker_key.namespace, &broker_key.name).is_none() =>
         {
             None
         }

@@ -18,6 +18,7 @@ use http::{Request, Response};
 use jiff::Timestamp;
 use tokio::task::JoinHandle;
 
+use crate::api::kinds::named;
 use crate::api::refusal::Refusal;
 use crate::api::{Body, Call, Server, refused};
 use crate::broker::Brokers;
@@ -39,6 +40,8 @@ struct Life {
     ended: Arc<AtomicBool>,
     /// Whether it has rights in namespaces only.
     is_confined: bool,
+    /// The RoleBinding without which it has none in a namespace.
+    binding: Option<String>,
 }
 
 /// A running operator.
@@ -56,7 +59,13 @@ impl Operator {
 
     pub(crate) fn start_with(world: &World, faults: &Faults, settings: Settings) -> Self {
         let is_confined = settings.scope != Scope::Cluster;
-        let life = Life { world: world.clone(), faults: faults.clone(), ended: Arc::default(), is_confined };
+        let life = Life {
+            world: world.clone(),
+            faults: faults.clone(),
+            ended: Arc::default(),
+            is_confined,
+            binding: settings.cleanup_binding.clone(),
+        };
         let calls = life.clone();
         let client = world.server.client(move |server, request| calls.clone().api_call(server, request));
         let connector = Arc::new(life.clone());
@@ -84,6 +93,7 @@ impl Drop for Operator {
 pub(crate) fn settings() -> Settings {
     Settings {
         scope: Scope::Cluster,
+        cleanup_binding: None,
         broker_image: IMAGE.into(),
         broker_image_pull_policy: None,
         namespace: "cmq-system".into(),
@@ -161,6 +171,14 @@ impl Life {
         answer
     }
 
+    fn has_rights(&self, path: &str) -> bool {
+        let Some(namespace) = path.split('/').skip_while(|step| *step != "namespaces").nth(1) else {
+            return false;
+        };
+        let is_there = |name| self.world.server.read().get(named("RoleBinding"), namespace, name).is_some();
+        namespace != CLOSED && self.binding.as_deref().is_none_or(is_there)
+    }
+
     async fn api_call(
         self,
         server: Arc<Server>,
@@ -169,10 +187,7 @@ impl Life {
         if self.ended() {
             return std::future::pending().await;
         }
-        let path = request.uri().path();
-        if self.is_confined
-            && (!path.contains("/namespaces/") || path.contains(&format!("/namespaces/{CLOSED}/")))
-        {
+        if self.is_confined && !self.has_rights(request.uri().path()) {
             return Ok(refused(&Refusal::forbidden("the operator cannot do that there")));
         }
         let Some(write) = write(&request) else { return Ok(server.answer(request)) };

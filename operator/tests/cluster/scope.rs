@@ -4,10 +4,12 @@ use cmq_operator::context::Settings;
 use cmq_operator::watch::Scope;
 use serde_json::json;
 
+use crate::api::kinds::named;
+use crate::api::store::Deletion;
 use crate::faults::Faults;
 use crate::operator::{CLOSED, Operator, run_to_rest, settings};
 use crate::scenario::simulated;
-use crate::scenarios::{SHOP, delete, get, orders, ready, set, three};
+use crate::scenarios::{SHOP, apply_in, delete, get, orders, queue, ready, set, three};
 use crate::world::{Snapshot, World};
 
 /// As after the deletion of a namespace, which takes the roles in it along.
@@ -40,5 +42,97 @@ fn a_storage_class_that_does_not_exist_can_be_taken_back() {
             assert_eq!(get(&world, "Broker", "bus")["status"]["readyReplicas"], serving, "{class:?}");
         }
         ready(&world, "Broker", &["bus"]);
+    });
+}
+
+const TEAM: &str = "team";
+const BINDING: &str = "cleanup";
+
+/// Starts an operator that has its rights by a binding in each of two namespaces.
+fn bound(world: &World, faults: &Faults) -> Operator {
+    let scope = Scope::Namespaces([TEAM, SHOP].map(str::to_owned).into());
+    let cleanup_binding = Some(BINDING.into());
+    Operator::start_with(
+        world,
+        faults,
+        Settings { scope, cleanup_binding, broker_image: world.image(), ..settings() },
+    )
+}
+
+/// Two namespaces with a Broker each; a Queue of the shop is on that of the team.
+async fn two_namespaces() -> (World, Faults, Operator) {
+    let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
+    world.server.write(|store| store.create_namespace(TEAM));
+    for namespace in [TEAM, SHOP] {
+        let binding = json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
+            "metadata": { "name": BINDING, "namespace": namespace },
+            "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": BINDING },
+        });
+        world.server.write(|store| crate::api::created(store, binding));
+    }
+    let mut operator = bound(&world, &faults);
+    apply_in(
+        &world,
+        TEAM,
+        "Queue",
+        "bills",
+        json!({ "broker": { "allowedNamespaces": { "names": [SHOP] } } }),
+    );
+    queue(&world, "guest", json!({ "brokerRef": { "name": "bills", "namespace": TEAM } }));
+    orders(&world);
+    run_to_rest(&world, &faults, &mut operator).await;
+    ready(&world, "Queue", &["orders", "guest"]);
+    (world, faults, operator)
+}
+
+/// The namespace of the team is deleted while no operator runs.
+async fn without_the_team() -> (World, Faults, Operator) {
+    let (world, faults, mut operator) = two_namespaces().await;
+    operator.kill();
+    world.server.write(|store| store.delete(named("Namespace"), "", TEAM, &Deletion::default())).unwrap();
+    run_to_rest(&world, &faults, &mut operator).await;
+    operator = bound(&world, &faults);
+    run_to_rest(&world, &faults, &mut operator).await;
+    (world, faults, operator)
+}
+
+#[test]
+fn a_namespace_goes_though_it_takes_the_rights_along() {
+    simulated(async {
+        let (world, ..) = without_the_team().await;
+        assert!(world.server.read().get(named("Namespace"), "", TEAM).is_none());
+    });
+}
+
+#[test]
+fn a_queue_goes_after_the_namespace_of_its_broker() {
+    simulated(async {
+        let (world, faults, mut operator) = without_the_team().await;
+        delete(&world, "Queue", "guest");
+        run_to_rest(&world, &faults, &mut operator).await;
+        assert!(get(&world, "Queue", "guest").is_null());
+    });
+}
+
+#[test]
+fn an_upgrade_does_not_wait_for_a_namespace_that_is_gone() {
+    simulated(async {
+        let (world, faults, operator) = without_the_team().await;
+        operator.kill();
+        world.upgrade("registry.test/cmq-broker:2");
+        run_to_rest(&world, &faults, &mut bound(&world, &faults)).await;
+        assert_eq!(get(&world, "Pod", "orders-cmq-0")["spec"]["containers"][0]["image"], world.image());
+    });
+}
+
+#[test]
+fn rights_can_be_withdrawn() {
+    simulated(async {
+        let (world, faults, mut operator) = two_namespaces().await;
+        delete(&world, "RoleBinding", BINDING);
+        assert!(get(&world, "RoleBinding", BINDING).is_object(), "it is held");
+        run_to_rest(&world, &faults, &mut operator).await;
+        assert!(get(&world, "RoleBinding", BINDING).is_null());
     });
 }

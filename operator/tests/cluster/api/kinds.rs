@@ -10,6 +10,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use k8s_openapi::api::rbac::v1::RoleBinding;
 use k8s_openapi::api::storage::v1::StorageClass;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -75,6 +76,7 @@ pub(crate) static KINDS: &[Kind] = &[
     ),
     kind("networking.k8s.io", "v1", "NetworkPolicy", "networkpolicies", true, false, typed::<NetworkPolicy>),
     kind("coordination.k8s.io", "v1", "Lease", "leases", true, false, typed::<Lease>),
+    kind("rbac.authorization.k8s.io", "v1", "RoleBinding", "rolebindings", true, false, typed::<RoleBinding>),
     kind("events.k8s.io", "v1", "Event", "events", true, false, typed::<Event>),
     kind("storage.k8s.io", "v1", "StorageClass", "storageclasses", false, false, typed::<StorageClass>),
     kind("monitoring.coreos.com", "v1", "PodMonitor", "podmonitors", true, false, untyped),
