@@ -1,6 +1,9 @@
 //! The quickstart file, as it is.
 
+use serde_json::json;
+
 use crate::check;
+use crate::command;
 use crate::failure::Result;
 use crate::kubectl;
 use crate::load::Load;
@@ -27,6 +30,9 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     scene.settle("queue", "orders", READY_MAX_SECONDS)?;
     check::same("the pod", &uid, &scene.pod_uid()?)?;
 
+    server_side(scene, &file)?;
+    check::same("the pod", &uid, &scene.pod_uid()?)?;
+
     let table = scene.kubectl.run(&["get", "cmq"])?;
     for line in table.lines() {
         check::fact(line);
@@ -35,4 +41,28 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
         table.contains("orders-dead") && table.contains(&address),
         "kubectl get cmq shows no queue or no address",
     )
+}
+
+/// Server-side apply takes over from plain apply, also where all of `broker` is defaults.
+fn server_side(scene: &Scene<'_>, quickstart: &str) -> Result<()> {
+    let least = json!({
+        "apiVersion": "cmq.dev/v1alpha1",
+        "kind": "Queue",
+        "metadata": { "name": "least" },
+        "spec": { "broker": {} },
+    });
+    scene.kubectl.apply(&least.to_string())?;
+    wait::until(
+        "its Broker is there",
+        READY_MAX_SECONDS,
+        || scene.kubectl.find("broker", "least"),
+        Option::is_some,
+    )?;
+    let apply =
+        ["--namespace", scene.kubectl.namespace(), "apply", "--server-side", "-f", quickstart, "-f", "-"];
+    // The first time, kubectl only warns of a refusal.
+    for _ in 0..2 {
+        command::output_with_input("kubectl", &apply, &least.to_string())?;
+    }
+    check::same("generation", &json!(1), &scene.kubectl.get("queue", "least")?["metadata"]["generation"])
 }

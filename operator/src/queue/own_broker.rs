@@ -4,12 +4,16 @@ use std::sync::Arc;
 
 use cmq_crds::broker::Broker;
 use cmq_crds::queue::Queue;
-use kube::ResourceExt;
+use kube::api::{Patch, PatchParams};
+use kube::{Resource, ResourceExt};
+use serde_json::json;
 
 use super::verdict::Verdict;
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
-use crate::labels::{ADOPT, MAY_ADOPT, RECONCILE_AT, REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES};
+use crate::labels::{
+    ADOPT, FIELD_MANAGER, MAY_ADOPT, RECONCILE_AT, REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES,
+};
 use crate::reason::Reason;
 
 /// Orders to the Broker that may be given on its Queue, where users and their tools keep what they want.
@@ -33,6 +37,7 @@ pub(super) fn build(queue: &Queue) -> Option<Broker> {
 /// A verdict when the name is taken by a Broker of somebody else, or the API server refuses the Broker; else what it says.
 pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc<Broker>>, OwnBrokerError> {
     let Some(broker) = build(queue) else { return Ok(None) };
+    share_spec(context, queue).await.map_err(OwnBrokerError::Api)?;
     match apply::child(&context.client, queue, broker).await {
         Ok(broker) => Ok(Some(Arc::new(broker))),
         Err(error @ ApplyError::Leaving { .. }) => {
@@ -44,6 +49,23 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
         Err(ApplyError::Api(error)) => {
             Err(Verdict::of_refusal(&error).map_or(OwnBrokerError::Api(error), OwnBrokerError::Verdict))
         }
+    }
+}
+
+/// Becomes a second owner of a map under `spec.broker`, and of no value in it. A user who changes from plain to server-side apply
+/// gives up all defaults that the API server filled in. If nothing stays of `broker: {}`, the server makes a null of it and refuses that.
+async fn share_spec(context: &Context, queue: &Queue) -> kube::Result<()> {
+    let share = json!({
+        "apiVersion": Queue::api_version(&()),
+        "kind": Queue::kind(&()),
+        "metadata": { "name": queue.name_any(), "uid": queue.uid() },
+        "spec": { "broker": { "resources": {} } },
+    });
+    let parameters = PatchParams::apply(FIELD_MANAGER);
+    match super::api(queue, context).patch(&queue.name_any(), &parameters, &Patch::Apply(share)).await {
+        // The queue works without it.
+        Err(error) if Reason::of_refusal(&error).is_some() => Ok(()),
+        result => result.map(drop),
     }
 }
 

@@ -125,6 +125,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         });
         queue(world, "orders", json!({ "broker": broker }));
     }]),
+    Scenario::new("server-side apply gives up every field of a Queue's Broker", &[orders], |world| {
+        ready(world, "Queue", &["orders"])
+    })
+    .after(&[orders, |world| {
+        queue(world, "orders", json!({ "broker": get(world, "Queue", "orders")["spec"]["broker"] }))
+    }]),
     Scenario::new(
         "restart on order to the queue",
         &[|world| annotate(world, "Queue", "orders", "cmq.dev/restart-at", json!("now"))],
