@@ -1,5 +1,8 @@
 //! Strategic merge of a patch into a pod's `spec`, as kubectl and the API server do it: maps merge, lists of named things merge by
 //! their key, other lists are replaced, null removes.
+//!
+//! `DeepMerge` of k8s-openapi cannot remove anything. Users need that: `runAsUser: null` where the cluster assigns users, or
+//! `httpGet: null` for another kind of probe.
 
 use serde_json::{Map, Value};
 
