@@ -55,12 +55,10 @@ pub(crate) const AREAS: &[Area] = &[
     area("client-tls", "clients over TLS, and their certificate replaced", false, certificates::client),
     area("volume-grown", "a volume grows under load; one that cannot says so", true, volumes::grown),
     area("volume-class", "three volumes become ones of another class under load", false, volumes::replaced),
-    area(
-        "volume-full",
-        "a full volume takes no sends, hands out what it has, and grows",
-        false,
-        volumes::full,
-    ),
+    area("volume-full", "a full volume takes no sends, hands out what it has, and grows", false, |scene| {
+        volumes::full(scene, 1)
+    }),
+    area("three-full", "the same with the volumes of three pods", false, |scene| volumes::full(scene, 3)),
     area("operator-dead", "no operator: no failed call", true, operator::dead),
     area(
         "operator-killed",
@@ -69,7 +67,12 @@ pub(crate) const AREAS: &[Area] = &[
         operator::killed,
     ),
     area("two-operators", "two pods of the operator, and the leader is killed", false, operator::two),
-    area("upgrade", "helm upgrade and rollback of the operator restart no broker", true, operator::upgraded),
+    area(
+        "upgrade",
+        "helm upgrade and rollback of the operator restart no broker; a new image, one after the other",
+        true,
+        operator::upgraded,
+    ),
     area("drain", "the node of a pod is drained under load, three times", false, nodes::drained),
     area("node-crashed", "the node of a pod crashes and comes back", false, nodes::crashed),
     area(

@@ -7,8 +7,9 @@ use serde_json::{Value, json};
 
 use crate::check;
 use crate::failure::Result;
+use crate::kubectl;
 use crate::release::PODS;
-use crate::scene::{QUEUE, READY_MAX_SECONDS, Scene};
+use crate::scene::{self, QUEUE, READY_MAX_SECONDS, Scene};
 use crate::wait;
 
 /// Seconds after which another pod leads: the duration of the Lease, a retry, and its start.
@@ -94,7 +95,36 @@ pub(super) fn upgraded(scene: &Scene<'_>) -> Result<()> {
     scene.kubectl.patch("queue", QUEUE, &retention(90_001))?;
     scene.settle("queue", QUEUE, SUCCESSION_MAX_SECONDS)?;
     load.finish("helm upgrade and rollback")?.expect_no_failed_call()?;
-    check::same("the pod", &uid, &scene.pod_uid()?)
+    check::same("the pod", &uid, &scene.pod_uid()?)?;
+    one_after_the_other(scene)
+}
+
+/// Another default image reaches two Brokers, the second when the first serves again.
+fn one_after_the_other(scene: &Scene<'_>) -> Result<()> {
+    let second = json!({
+        "apiVersion": "cmq.dev/v1alpha1",
+        "kind": "Broker",
+        "metadata": { "name": "second" },
+        "spec": { "storage": { "size": "1Gi" } },
+    });
+    scene.kubectl.apply(&second.to_string())?;
+    scene.settle("broker", "second", READY_MAX_SECONDS)?;
+    let load = scene.load(&[])?;
+    let tag = &scene.flags.next_tag;
+    scene.release.upgrade(&[&format!("broker.image.tag={tag}")])?;
+    let look = || -> Result<Vec<String>> {
+        let pods = scene.kubectl.list("pod", scene::PODS)?;
+        let serving =
+            pods.iter().filter(|pod| scene::is_ready(pod) && pod["metadata"]["deletionTimestamp"].is_null());
+        Ok(serving.map(|pod| kubectl::text(pod, "/spec/containers/0/image").into()).collect())
+    };
+    let new = vec![format!("cmq-broker:{tag}"); 2];
+    let (_, serving) =
+        wait::until("both have the new image", 180, look, |seen| seen.is_empty() || *seen == new)?;
+    check::that(!serving.is_empty(), "both Brokers restarted at once")?;
+    load.wait_until_sending()?;
+    load.finish("another default image")?.expect_gap_within_bound()?;
+    scene.release.upgrade(&[])
 }
 
 fn retention(seconds: u64) -> Value {

@@ -72,19 +72,24 @@ pub(super) fn replaced(scene: &Scene<'_>) -> Result<()> {
     load.finish("another storage class")?.expect_gap_within_bound()
 }
 
-pub(super) fn full(scene: &Scene<'_>) -> Result<()> {
+pub(super) fn full(scene: &Scene<'_>, pods: usize) -> Result<()> {
     let Some(class) = &scene.flags.growing_class else { return scene.skip(NEEDS_A_CLASS) };
     scene.queue_with(json!({ "storage": { "storageClassName": class } }))?;
-    let uid = scene.pod_uid()?;
+    super::pods::scale(scene, pods)?;
+    let lives =
+        || scene.kubectl.run(&["get", "pods", "--output=jsonpath={.items[*].metadata.uid} {..restartCount}"]);
+    let before = lives()?;
     let load = scene.load(&["--hold", "--bytes", "500000", "--rate", "60", "--drain", "240"])?;
     let report = load.wait_for("sends are refused", 240, |report| report.refused > 0)?;
     check::fact(format!("full after {} messages of 500,000 bytes", report.sent));
     scene.kubectl.patch("queue", QUEUE, &size("2Gi"))?;
-    wait::until("the volume has 2Gi", 90, || capacity(scene), |seen| seen == "2Gi")?;
+    let sizes =
+        || scene.kubectl.run(&["get", "pvc", "--output=jsonpath={.items[*].status.capacity.storage}"]);
+    wait::until("every volume has 2Gi", 90, sizes, |seen| *seen == vec!["2Gi"; pods].join(" "))?;
     load.wait_until_sending()?;
     load.finish("volume full, then grown")?;
     scene.settle("broker", QUEUE, 60)?;
-    check::same("the pod", &uid, &scene.pod_uid()?)
+    check::same("the pods and their restarts", &before, &lives()?)
 }
 
 fn size(size: &str) -> Value {
