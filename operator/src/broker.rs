@@ -282,7 +282,10 @@ fn next(broker: &Broker, outcome: &Outcome<'_>) -> Duration {
     let changing = outcome.members.as_ref().is_some_and(members::Step::is_under_way)
         && outcome.pods.iter().all(|pod| pod.ready || pod.ordinal >= broker.spec.replicas);
     let refused = outcome.refusal.iter().chain(&outcome.notes).any(Refusal::is_of_api);
-    match &outcome.refusal {
+    // No watch shows a quota or a storage class, and the volume may be filling up.
+    let growth_waits = matches!(&outcome.growth, Some(volumes::Growth::Refused(refusal))
+        if refusal.is_of_api() || refusal.reason == Reason::ClassMissing);
+    let next = match &outcome.refusal {
         _ if refused => retry::FORBIDDEN,
         Some(refusal) if !refusal.recoverable => retry::USER_ERROR,
         Some(_) => retry::jittered(retry::WAITING),
@@ -291,7 +294,8 @@ fn next(broker: &Broker, outcome: &Outcome<'_>) -> Duration {
         None if settled => retry::jittered(retry::SETTLED),
         None if changing => CHANGING,
         None => UNDER_WAY,
-    }
+    };
+    if growth_waits { next.min(PERSON_WAIT_MAX) } else { next }
 }
 
 fn is_paused(broker: &Broker) -> bool {

@@ -10,6 +10,7 @@ mod eviction;
 mod faults;
 mod lease;
 mod operator;
+mod quota;
 mod scale;
 mod scenario;
 mod scenarios;

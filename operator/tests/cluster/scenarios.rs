@@ -15,7 +15,7 @@ mod deletion;
 mod guards;
 mod members;
 mod queues;
-mod refused;
+pub(crate) mod refused;
 mod rolls;
 mod shape;
 mod storage;

@@ -16,7 +16,7 @@ fn unknown_class() -> Value {
 }
 
 /// A quota that is used up.
-fn quota(world: &World) {
+pub(crate) fn quota(world: &World) {
     let metadata = json!({ "name": QUOTA, "namespace": super::SHOP });
     let quota = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
     world.server.write(|store| crate::api::created(store, quota));
