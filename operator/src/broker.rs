@@ -16,6 +16,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::runtime::controller::{Action, Config, Controller};
 use kube::runtime::reflector::ObjectRef;
 use kube::runtime::reflector::store::Writer;
+use kube::runtime::watcher::Event;
 use kube::{Api, Client, ResourceExt};
 use tokio::time::timeout;
 
@@ -35,6 +36,7 @@ pub mod build;
 mod certificates;
 mod cleanup;
 pub mod cluster;
+mod keeper;
 mod members;
 pub mod model;
 mod observe;
@@ -74,6 +76,9 @@ pub async fn controller(
         let (store, seen) = (writer.as_reader(), context.clone());
         let mut listed = Part::new(part);
         let brokers = watch::own_kind(&context.client, part, writer, move |event| {
+            if let Event::Delete(broker) = event {
+                seen.contested.forget(&broker.namespace().unwrap_or_default(), &broker.name_any());
+            }
             seen.tell(seen.neighbours.broker_event(&mut listed, event));
         });
         let controller = Controller::for_stream(brokers, store)
@@ -185,10 +190,16 @@ async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action,
 
 /// One look; says when the next one is due, nothing when only a change can make a difference.
 async fn reconcile_once(broker: &Broker, context: &Context) -> kube::Result<Option<Duration>> {
-    if broker.metadata.deletion_timestamp.is_some() {
+    let (paused, leaves) = (is_paused(broker), broker.metadata.deletion_timestamp.is_some());
+    if leaves && !finalizer::is_set(broker) {
+        return Ok(None);
+    }
+    if !paused && let Some(wait) = keeper::take(context, broker).await? {
+        return Ok(Some(wait));
+    }
+    if leaves {
         return leave(broker, context).await;
     }
-    let paused = is_paused(broker);
     if !paused {
         finalizer::put(&api(broker, context), broker).await?;
     }
@@ -304,9 +315,6 @@ fn is_paused(broker: &Broker) -> bool {
 
 /// A look at a Broker that is being deleted. As long as something blocks that, it is kept as any other.
 async fn leave(broker: &Broker, context: &Context) -> kube::Result<Option<Duration>> {
-    if !finalizer::is_set(broker) {
-        return Ok(None);
-    }
     let observed = observe::observe(context, broker).await?;
     let step = cleanup::advance(context, broker, &observed).await?;
     let blocked = match step {

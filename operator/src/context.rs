@@ -33,6 +33,8 @@ pub struct Settings {
     pub broker_image_pull_policy: Option<ImagePullPolicy>,
     /// Namespace that the operator runs in: NetworkPolicies let its pods in.
     pub namespace: String,
+    /// Name of its Lease there. Both together tell it from other installations.
+    pub lease_name: String,
     /// Labels by which NetworkPolicies know the operator's pods.
     pub pod_labels: BTreeMap<String, String>,
     /// Whether pods of this cluster have IPv6 addresses only or first; brokers listen on all addresses of that family.
@@ -87,6 +89,8 @@ pub struct Context {
     pub broker_failures: Failures,
     /// Brokers that lack a pod, which the cluster does not create.
     pub(crate) absences: Failures,
+    /// Brokers of another operator, and when that was last asked whether it is there.
+    pub(crate) contested: Failures,
     /// Queues that fail.
     pub queue_failures: Failures,
     /// Tells users about changes.
@@ -126,6 +130,7 @@ impl Context {
             turns: Default::default(),
             broker_failures: Failures::default(),
             absences: Failures::default(),
+            contested: Failures::default(),
             queue_failures: Failures::default(),
             client,
             settings,

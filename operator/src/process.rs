@@ -211,6 +211,7 @@ fn settings(config: &Config, namespace: &str) -> Settings {
         broker_image: config.broker_image.clone().expect("the flag is required except for actions"),
         broker_image_pull_policy: policy,
         namespace: namespace.to_owned(),
+        lease_name: config.installation.lease_name.clone(),
         pod_labels: [("app.kubernetes.io/name", "cmq-operator"), ("app.kubernetes.io/component", "operator")]
             .map(|(key, value)| (key.to_owned(), value.to_owned()))
             .into(),

@@ -116,6 +116,8 @@ reasons! {
         => "First delete what the message names, or set the annotation cmq.dev/force-delete to \"true\".",
     Deleting: "The object is being deleted."
         => "Wait.",
+    OtherOperator: "Another installation of the operator had this Broker first, and keeps it while it runs."
+        => "If both run, change watchNamespaces so that they share no namespace. If the first is gone, wait 2 to 17 minutes.",
     Forbidden: "The operator lacks a permission."
         => "Give it the permission that the message names. The roles of the chart have all permissions.",
     QuotaExceeded: "A quota of the namespace is used up."

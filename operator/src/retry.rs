@@ -63,6 +63,12 @@ impl Failures {
         failing.get(&(namespace.to_owned(), name.to_owned())).map_or(0, |failing| failing.attempts)
     }
 
+    /// Since when an object fails or waits.
+    pub fn since(&self, namespace: &str, name: &str) -> Option<Instant> {
+        let failing = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        failing.get(&(namespace.to_owned(), name.to_owned())).map(|failing| failing.since)
+    }
+
     /// Notes that an object waits for something that should come by itself: since when is kept, failures begin anew.
     pub fn waits(&self, namespace: &str, name: &str) -> Failing {
         let mut failing = self.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -25,6 +25,7 @@ fn settings() -> Settings {
         broker_image: "registry.example/cmq-broker:1.0.0".into(),
         broker_image_pull_policy: None,
         namespace: "cmq-system".into(),
+        lease_name: "cmq-operator".into(),
         pod_labels: [("app.kubernetes.io/name".to_owned(), "cmq-operator".to_owned())].into(),
         ipv6: false,
     }

@@ -112,6 +112,7 @@ mod tests {
             broker_image: "cmq-broker:1".into(),
             broker_image_pull_policy: None,
             namespace: "cmq-system".into(),
+            lease_name: "cmq-operator".into(),
             pod_labels: Default::default(),
             ipv6: false,
         }

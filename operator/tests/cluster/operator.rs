@@ -97,6 +97,7 @@ pub(crate) fn settings() -> Settings {
         broker_image: IMAGE.into(),
         broker_image_pull_policy: None,
         namespace: "cmq-system".into(),
+        lease_name: "cmq-operator".into(),
         pod_labels: [("app.kubernetes.io/name".to_owned(), "cmq-operator".to_owned())].into(),
         ipv6: false,
     }

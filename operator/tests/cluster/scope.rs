@@ -1,5 +1,7 @@
 //! An operator that looks after some namespaces only.
 
+use std::time::Duration;
+
 use cmq_operator::context::Settings;
 use cmq_operator::watch::Scope;
 use serde_json::json;
@@ -9,7 +11,7 @@ use crate::api::store::Deletion;
 use crate::faults::Faults;
 use crate::operator::{CLOSED, Operator, run_to_rest, settings};
 use crate::scenario::simulated;
-use crate::scenarios::{SHOP, apply_in, delete, get, orders, queue, ready, set, three};
+use crate::scenarios::{SHOP, apply_in, delete, get, orders, pod, queue, ready, set, three};
 use crate::world::{Snapshot, World};
 
 /// As after the deletion of a namespace, which takes the roles in it along.
@@ -134,5 +136,29 @@ fn rights_can_be_withdrawn() {
         assert!(get(&world, "RoleBinding", BINDING).is_object(), "it is held");
         run_to_rest(&world, &faults, &mut operator).await;
         assert!(get(&world, "RoleBinding", BINDING).is_null());
+    });
+}
+
+#[test]
+fn a_broker_stays_with_the_first_of_two_operators_while_that_runs() {
+    simulated(async {
+        let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
+        let mut first = Operator::start(&world, &faults);
+        orders(&world);
+        run_to_rest(&world, &faults, &mut first).await;
+        let (before, image) = (pod(&world, "orders-cmq-0"), "registry.test/cmq-broker:2");
+        let other = Settings { namespace: "other".into(), broker_image: image.into(), ..settings() };
+        let _second = Operator::start_with(&world, &faults, other);
+        faults.take_writes();
+        for _ in 0..20 {
+            tokio::time::sleep(Duration::from_secs(60)).await;
+            let writes = faults.take_writes();
+            assert!(writes.len() <= 2, "{} writes in a minute", writes.len());
+        }
+        assert_eq!(pod(&world, "orders-cmq-0"), before);
+        first.kill();
+        tokio::time::sleep(Duration::from_secs(18 * 60)).await;
+        assert_eq!(get(&world, "Pod", "orders-cmq-0")["spec"]["containers"][0]["image"], image);
+        ready(&world, "Broker", &["orders"]);
     });
 }
