@@ -8,6 +8,7 @@ mod backup;
 mod certificates;
 mod deletion;
 mod members;
+mod moving;
 mod node_lost;
 mod nodes;
 mod operator;
@@ -94,6 +95,7 @@ pub(crate) const AREAS: &[Area] = &[
         node_lost::replaced,
     ),
     area("backup", "a backup under load, and a Broker that begins with it", false, backup::restored),
+    area("move", "a Broker gets another name and namespace, and keeps its messages", false, moving::moved),
     area("deletion", "each deletion policy of queues and of volumes", true, deletion::policies),
     area("namespace", "a namespace with a full queue is deleted", true, deletion::namespace),
     area(

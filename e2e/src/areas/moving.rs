@@ -1,0 +1,67 @@
+//! A Broker gets another name in another namespace, by the steps of docs/operate.md.
+
+use serde_json::json;
+
+use crate::check;
+use crate::failure::Result;
+use crate::kubectl;
+use crate::scene::{QUEUE, Scene};
+use crate::wait;
+use crate::wire;
+
+use super::pods;
+
+const NEW: &str = "sales";
+
+pub(super) fn moved(scene: &Scene<'_>) -> Result<()> {
+    let old = &scene.kubectl;
+    scene.queue_with(json!({}))?;
+    pods::scale(scene, 3)?;
+    let bodies: Vec<_> = (10..50).map(|number| number.to_string()).collect();
+    wire::send_all(old, QUEUE, QUEUE, &bodies)?;
+
+    old.patch(
+        "queue",
+        QUEUE,
+        &json!({ "spec": { "deletionPolicy": "Retain", "broker": { "replicas": 1 } } }),
+    )?;
+    let claim = old.get("pvc", &format!("data-{QUEUE}-cmq-0"))?;
+    let volume = kubectl::text(&claim, "/spec/volumeName");
+    let reclaim = |policy: &str| {
+        old.patch("pv", volume, &json!({ "spec": { "persistentVolumeReclaimPolicy": policy } }))
+    };
+    reclaim("Retain")?;
+    pods::volumes_left(scene, 1)?;
+    old.run(&["delete", "queue", QUEUE, "--timeout=90s"])?;
+    old.run(&["delete", "pvc", kubectl::text(&claim, "/metadata/name"), "--timeout=90s"])?;
+
+    let there = Scene::open(scene.flags, scene.release, "moved")?;
+    let (new, name) = (&there.kubectl, format!("data-{NEW}-cmq-0"));
+    let reference =
+        json!({ "namespace": new.namespace(), "name": name, "uid": null, "resourceVersion": null });
+    new.patch("pv", volume, &json!({ "spec": { "claimRef": reference } }))?;
+    let new_claim = json!({
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": { "name": name },
+        "spec": claim["spec"],
+    });
+    new.apply(&new_claim.to_string())?;
+    let queue = json!({
+        "apiVersion": "cmq.dev/v1alpha1",
+        "kind": "Queue",
+        "metadata": { "name": NEW, "annotations": { "cmq.dev/adopt": "true" } },
+        "spec": { "queueName": QUEUE, "broker": { "storage": { "size": "1Gi" } } },
+    });
+    new.apply(&queue.to_string())?;
+    there.settle("queue", NEW, 90)?;
+    new.run(&["scale", "queue", NEW, "--replicas=3"])?;
+    let serving = || Ok(new.get("broker", NEW)?["status"]["readyReplicas"].take());
+    wait::until("three pods serve", 180, serving, |seen| *seen == 3)?;
+    reclaim("Delete")?;
+
+    let mut found = wire::receive_all(new, NEW, QUEUE)?;
+    found.sort();
+    check::same("the messages", &bodies, &found)?;
+    there.close().map(drop)
+}
