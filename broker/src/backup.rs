@@ -1,185 +1,165 @@
 //! `cmq-broker backup`: asks a broker that serves for a backup, and puts it where it belongs once it is complete.
 
-use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::cell::RefCell;
+use std::io::{self, Read, Write};
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use bytes::Bytes;
 use clap::Args;
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::client::conn::http1;
-use hyper::{Request, Response, StatusCode, Uri, body::Incoming};
-use hyper_util::rt::TokioIo;
-use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
-use tokio_rustls::TlsConnector;
+use hyper::{Request, StatusCode, Uri};
 
+use crate::replication::copy::format::{Block, BlockReader};
+use crate::storage::StoreError;
 use crate::tls::{self, Peers, Tls};
+use http::{Body, Server};
+use place::{Folder, Place};
 
-/// How long a broker may take to send the next part.
-const NEXT_PART_WITHIN: Duration = Duration::from_secs(60);
+mod directory;
+mod http;
+mod name;
+pub(crate) mod place;
+pub mod s3;
+
+pub use http::{ANSWER_WITHIN, CONNECT_WITHIN};
+
 /// Bytes of an error that are shown.
-const ERROR_BYTES_MAX: usize = 4 << 10;
+const ERROR_BYTES_MAX: u64 = 4 << 10;
 
 /// Whose backup goes where.
 #[derive(Clone, Debug, Args)]
+#[command(after_help = s3::HELP)]
 pub struct BackupArgs {
-    /// The admin port of the broker: any one of a cluster.
+    /// The admin port of the broker: any one of a cluster. If the name has several addresses, each is tried.
     #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:9326")]
     pub from: Uri,
-    /// Where the backup is written. A file that is there is replaced when the new one is complete. `-` writes to standard output.
-    #[arg(long, value_name = "FILE")]
-    pub to: PathBuf,
+    /// Where the backup is written. In DIR/ or s3://BUCKET/FOLDER/ it gets a name with its time. FILE or s3://BUCKET/KEY is replaced
+    /// when the new one is complete. `-` is standard output.
+    #[arg(long, value_name = "PLACE")]
+    pub to: String,
+    /// Afterwards delete all but the newest N backups of this cluster in the folder. Nothing else is deleted. Default: keep all.
+    #[arg(long, value_name = "N")]
+    pub keep: Option<NonZeroUsize>,
     /// Directory with tls.crt, tls.key and ca.crt, for an admin port that speaks TLS: those of a broker will do.
     #[arg(long, env = "CMQ_ADMIN_TLS", value_name = "DIR")]
     pub tls: Option<PathBuf>,
 }
 
-/// Why there is no backup.
+/// Why there is no backup, or too many.
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error("{0} is no address of an admin port: http://HOST:PORT, or https://HOST:PORT with --tls")]
     Address(Uri),
+    #[error("--keep needs a folder: let --to end with /")]
+    NoFolder,
     #[error(transparent)]
     Tls(#[from] tls::Error),
-    #[error("cannot connect to {0}: {1}")]
-    Connect(Uri, io::Error),
-    #[error("the broker refused: {0}: {1}")]
-    Refused(StatusCode, String),
-    #[error("the broker did not send all of it, its log says why: {0}")]
-    CutOff(#[from] hyper::Error),
-    #[error("the broker sent nothing for {} seconds", NEXT_PART_WITHIN.as_secs())]
-    Silent,
-    #[error("cannot write {0}: {1}")]
+    #[error("no backup from {0}: {1}")]
+    Ask(Uri, io::Error),
+    #[error("the broker did not send a whole backup, its log may say why: {0}")]
+    NotWhole(String),
+    #[error("cannot write to {0}: {1}")]
     Write(String, io::Error),
+    #[error("the backup was made, but older ones cannot be deleted: {0}")]
+    Prune(io::Error),
 }
 
-/// Fetches a backup, and says how large it is. Fails when it is not complete.
+impl From<StoreError> for Error {
+    fn from(error: StoreError) -> Self {
+        Self::NotWhole(match error {
+            // It is of the connection, and not of any storage.
+            StoreError::Io(_, why) => why,
+            error => error.to_string(),
+        })
+    }
+}
+
+/// Fetches a backup, and says where it is. Fails when it is not complete.
 pub fn run(args: &BackupArgs) -> ExitCode {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let fetched = match runtime {
-        Ok(runtime) => runtime.block_on(fetch(args)),
+    match back_up(args) {
+        Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("cannot start: {error}");
-            return ExitCode::FAILURE;
-        }
-    };
-    match fetched {
-        Ok(bytes) => {
-            // Standard output may be the backup.
-            let to = if is_output(&args.to) { "standard output".into() } else { args.to.to_string_lossy() };
-            eprintln!("{bytes} bytes written to {to}");
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            eprintln!("{error}. There is no new backup");
+            eprintln!("{error}");
             ExitCode::FAILURE
         }
     }
 }
 
-fn is_output(to: &Path) -> bool {
-    to == Path::new("-")
-}
-
-async fn fetch(args: &BackupArgs) -> Result<u64, Error> {
-    let answer = ask(args).await?;
-    if is_output(&args.to) {
-        let written = copy(answer, &mut io::stdout().lock()).await;
-        return written.map_err(|error| error.about(&args.to));
+/// Reports on standard error, for standard output may be the backup.
+fn back_up(args: &BackupArgs) -> Result<(), Error> {
+    let unwritten = |error| Error::Write(args.to.clone(), error);
+    let place = Place::named(&args.to).map_err(unwritten)?;
+    if args.keep.is_some() && place.as_ref().is_none_or(|place| place.name.is_some()) {
+        return Err(Error::NoFolder);
     }
-    let mut name = args.to.file_name().unwrap_or_default().to_owned();
-    name.push(".part");
-    let part = args.to.with_file_name(name);
-    let written = async {
-        let mut file = std::fs::File::create(&part)?;
-        let bytes = copy(answer, &mut file).await?;
-        file.sync_all()?;
-        std::fs::rename(&part, &args.to)?;
-        Ok(bytes)
+    // It is checked on its way: only a whole backup may take the place of others.
+    let seen = RefCell::default();
+    let mut blocks = BlockReader::new(Tap { from: ask(args)?, seen: &seen });
+    let Block::Beginning(beginning) = blocks.next_block()? else {
+        return Err(Error::Ask(args.from.clone(), io::Error::other("its answer has no beginning")));
     };
-    written.await.map_err(|error: Copying| {
-        // What is left of it is of no use, and may fill the disk.
-        let _ = std::fs::remove_file(&part);
-        error.about(&args.to)
-    })
-}
-
-enum Copying {
-    Io(io::Error),
-    Other(Error),
-}
-
-impl From<io::Error> for Copying {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
-}
-
-impl Copying {
-    fn about(self, path: &Path) -> Error {
-        match self {
-            Self::Io(error) => Error::Write(path.display().to_string(), error),
-            Self::Other(error) => error,
+    let mut copy = |to: &mut dyn Write| loop {
+        let block = blocks.next_block()?;
+        to.write_all(&seen.take()).map_err(unwritten)?;
+        if matches!(block, Block::End { .. }) {
+            return to.flush().map(|()| blocks.bytes()).map_err(unwritten);
         }
-    }
-}
-
-/// Writes the answer as it comes. This process does nothing else, so it may wait for the disk.
-async fn copy(mut answer: Response<Incoming>, to: &mut impl Write) -> Result<u64, Copying> {
-    let mut bytes = 0;
-    loop {
-        let frame = timeout(NEXT_PART_WITHIN, answer.frame()).await;
-        let Some(frame) = frame.map_err(|_| Copying::Other(Error::Silent))? else { break };
-        if let Ok(part) = frame.map_err(|error| Copying::Other(error.into()))?.into_data() {
-            to.write_all(&part)?;
-            bytes += part.len() as u64;
-        }
-    }
-    to.flush()?;
-    Ok(bytes)
-}
-
-async fn ask(args: &BackupArgs) -> Result<Response<Incoming>, Error> {
-    let from = &args.from;
-    let wrong = || Error::Address(from.clone());
-    let (host, port) = from.host().zip(from.port_u16()).ok_or_else(wrong)?;
-    let host = host.trim_matches(['[', ']']);
-    let failed = |error| Error::Connect(from.clone(), error);
-    let stream = TcpStream::connect((host, port)).await.map_err(failed)?;
-    let answer = match (from.scheme_str(), &args.tls) {
-        (Some("http"), _) => exchange(from, stream).await?,
-        (Some("https"), Some(dir)) => {
-            let tls = Tls::open(dir, Peers::MustShowCertificate)?;
-            let config = tls.client_config().ok_or_else(wrong)?;
-            let name = ServerName::try_from(host.to_owned()).map_err(|_| wrong())?;
-            exchange(from, TlsConnector::from(config).connect(name, stream).await.map_err(failed)?).await?
-        }
-        _ => return Err(wrong()),
     };
-    if answer.status() == StatusCode::OK {
-        return Ok(answer);
-    }
-    let status = answer.status();
-    let body = Limited::new(answer.into_body(), ERROR_BYTES_MAX).collect().await;
-    let text = body.map(|body| String::from_utf8_lossy(&body.to_bytes()).into_owned()).unwrap_or_default();
-    Err(Error::Refused(status, text))
+    let Some(Place { folder, name }) = place else {
+        let bytes = copy(&mut io::stdout().lock())?;
+        eprintln!("{bytes} bytes written to standard output");
+        return Ok(());
+    };
+    let name = name.unwrap_or_else(|| name::of(&beginning));
+    let mut draft = folder.create(&name, beginning.cluster_id).map_err(unwritten)?;
+    let bytes = copy(&mut draft)?;
+    draft.finish().map_err(unwritten)?;
+    eprintln!("{bytes} bytes written to {}", folder.address(&name));
+    args.keep.map_or(Ok(()), |keep| prune(&*folder, &name, keep)).map_err(Error::Prune)
 }
 
-async fn exchange(
-    from: &Uri,
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-) -> Result<Response<Incoming>, Error> {
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    tokio::spawn(connection);
-    let host = from.authority().map(ToString::to_string).unwrap_or_default();
-    let request = Request::post("/api/v1/backup")
-        .header("host", host)
-        .header("x-requested-by", "cmq-broker backup")
-        .body(Empty::<Bytes>::new())
-        .map_err(|_| Error::Address(from.clone()))?;
-    Ok(sender.send_request(request).await?)
+/// Deletes older backups of the cluster that `made` is of. That one stays, whatever clocks said. Those of other clusters stay too: a
+/// broker that lost its data and began anew must not delete what could bring it back.
+fn prune(folder: &dyn Folder, made: &str, keep: NonZeroUsize) -> io::Result<()> {
+    let backups = folder.backups()?;
+    let others = backups.iter().filter(|other| *other != made && name::cluster(other) == name::cluster(made));
+    for old in others.rev().skip(keep.get() - 1) {
+        folder.delete(old)?;
+        eprintln!("deleted {}", folder.address(old));
+    }
+    Ok(())
+}
+
+/// Keeps what is read through it.
+struct Tap<'a> {
+    from: Body,
+    seen: &'a RefCell<Vec<u8>>,
+}
+
+impl Read for Tap<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.from.read(buffer)?;
+        self.seen.borrow_mut().extend_from_slice(&buffer[..length]);
+        Ok(length)
+    }
+}
+
+/// The backup of the first broker of this name that makes one: others may be down, or behind.
+fn ask(args: &BackupArgs) -> Result<Body, Error> {
+    let dir = args.tls.as_ref().filter(|_| args.from.scheme_str() == Some("https"));
+    let tls = dir.map(|dir| Tls::open(dir, Peers::MustShowCertificate)).transpose()?;
+    let server = Server::at(&args.from, tls.and_then(|tls| tls.client_config()));
+    let server = server.ok_or_else(|| Error::Address(args.from.clone()))?;
+    let asked = server.at_any_address(|stream| {
+        let request = Request::post("/api/v1/backup").header("host", server.authority());
+        let request = request.header("x-requested-by", "cmq-broker backup").body(Bytes::new());
+        let (head, body) = server.call(stream, request.map_err(io::Error::other)?)?.into_parts();
+        if head.status == StatusCode::OK {
+            return Ok(body);
+        }
+        let text = io::read_to_string(body.take(ERROR_BYTES_MAX)).unwrap_or_default();
+        Err(io::Error::other(format!("{}: {text}", head.status)))
+    });
+    asked.map_err(|error| Error::Ask(args.from.clone(), error))
 }

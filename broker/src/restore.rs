@@ -1,6 +1,5 @@
 //! `cmq-broker restore`: a data directory from a backup. Nobody can serve it before it is complete.
 
-use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -9,6 +8,7 @@ use clap::Args;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use crate::backup::{place, s3};
 use crate::replication::copy::format::{Beginning, BlockReader};
 use crate::replication::copy::restore::restore;
 use crate::storage::StoreError;
@@ -16,10 +16,11 @@ use crate::storage::offline::{FreshVolume, Guard, database, restoring, sync_name
 
 /// Which backup goes where.
 #[derive(Clone, Debug, Args)]
+#[command(after_help = s3::HELP)]
 pub struct RestoreArgs {
-    /// The backup. `-` reads standard input.
-    #[arg(long, value_name = "FILE")]
-    pub from: PathBuf,
+    /// The backup: FILE or s3://BUCKET/KEY, or the newest in DIR/ or s3://BUCKET/FOLDER/. `-` is standard input.
+    #[arg(long, value_name = "PLACE")]
+    pub from: String,
     /// Directory for the data: empty, or made.
     #[arg(long, env = "CMQ_DATA_DIR", value_name = "DIR", default_value = "cmq-data")]
     pub data_dir: PathBuf,
@@ -59,29 +60,28 @@ pub fn run(args: &RestoreArgs) -> ExitCode {
             return ExitCode::FAILURE;
         }
     }
-    match open(&args.from).and_then(|from| restore_into(&args.data_dir, from, args.shards)) {
+    let (backup, address) = match place::open(&args.from) {
+        Ok(opened) => opened,
+        Err(error) => {
+            eprintln!("cannot open the backup {}: {error}. Nothing was restored", args.from);
+            return ExitCode::FAILURE;
+        }
+    };
+    match restore_into(&args.data_dir, backup, args.shards) {
         Ok((Beginning { written_by, made_ms, cluster_id, shards, .. }, bytes)) => {
             let made = OffsetDateTime::from_unix_timestamp((made_ms / 1_000) as i64).ok();
             let made = made.and_then(|made| made.format(&Rfc3339).ok()).unwrap_or_default();
             println!(
-                "restored {bytes} bytes into {dir}: made at {made} by version {written_by}, of cluster {cluster_id:032x}, with \
-                 {shards} shards"
+                "restored {bytes} bytes of {address} into {dir}: made at {made} by version {written_by}, of cluster \
+                 {cluster_id:032x}, with {shards} shards"
             );
             ExitCode::SUCCESS
         }
         Err(error) => {
-            eprintln!("{error}. Nothing was restored");
+            eprintln!("{address}: {error}. Nothing was restored");
             ExitCode::FAILURE
         }
     }
-}
-
-fn open(path: &Path) -> Result<Box<dyn Read>, StoreError> {
-    if path == Path::new("-") {
-        return Ok(Box::new(io::stdin().lock()));
-    }
-    let file = File::open(path).map_err(|error| failure("open the backup", path, &error))?;
-    Ok(Box::new(file))
 }
 
 fn failure(what: &'static str, path: &Path, error: &io::Error) -> StoreError {

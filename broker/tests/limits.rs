@@ -8,7 +8,7 @@ use cmq_broker::api::{admin, http::limits as http};
 use cmq_broker::replication::{browse, calls, copy, driver, pending, runtime, snapshot, waiters};
 use cmq_broker::service::{operator, types};
 use cmq_broker::storage::options;
-use cmq_broker::{access, manifests, peers, server, tls};
+use cmq_broker::{access, backup, manifests, peers, server, tls};
 use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::catalogue::MEMBERS_MAX;
 use cmq_engine::limits as engine;
@@ -110,6 +110,13 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("engine::limits::STEPS_MAX", number(engine::STEPS_MAX)),
         ("engine::limits::REMOVALS_MAX", number(engine::REMOVALS_MAX)),
         ("engine::limits::SHARDS_MAX", number(engine::SHARDS_MAX)),
+        ("backup::CONNECT_WITHIN", time(backup::CONNECT_WITHIN)),
+        ("backup::ANSWER_WITHIN", time(backup::ANSWER_WITHIN)),
+        ("backup::s3::ATTEMPTS_MAX", number(backup::s3::ATTEMPTS_MAX)),
+        ("backup::s3::PART_BYTES", bytes(backup::s3::PART_BYTES)),
+        ("backup::s3::PARTS_MAX", number(backup::s3::PARTS_MAX)),
+        ("backup::s3::PAGES_MAX", number(backup::s3::PAGES_MAX)),
+        ("backup::s3::DOCUMENT_BYTES_MAX", bytes(backup::s3::DOCUMENT_BYTES_MAX)),
         ("manifests::DEPTH_MAX", number(manifests::DEPTH_MAX)),
         ("manifests::FILE_BYTES_MAX", bytes(manifests::FILE_BYTES_MAX)),
         ("manifests::FILES_MAX", number(manifests::FILES_MAX)),

@@ -14,6 +14,9 @@ use cmq_harness::cmq::Client;
 use cmq_harness::process::{Program, Server};
 use tokio::task::{LocalSet, spawn_local};
 
+mod folders;
+mod s3;
+
 const BROKER: &str = env!("CARGO_BIN_EXE_cmq-broker");
 /// For so long a received message is hidden, in seconds.
 const HIDDEN_S: &str = "2";

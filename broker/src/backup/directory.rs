@@ -1,0 +1,87 @@
+//! Backups in a directory.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File, Permissions};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use tempfile::NamedTempFile;
+
+use super::name;
+use super::place::{Draft, Folder};
+
+/// A directory by its absolute path.
+pub(super) struct Directory(pub(super) PathBuf);
+
+impl Directory {
+    fn files(&self, is_wanted: impl Fn(&str) -> bool) -> io::Result<BTreeSet<String>> {
+        let mut names = BTreeSet::new();
+        for entry in fs::read_dir(&self.0)? {
+            names.extend(entry?.file_name().into_string().ok().filter(|name| is_wanted(name)));
+        }
+        Ok(names)
+    }
+}
+
+impl Folder for Directory {
+    fn address(&self, name: &str) -> String {
+        self.0.join(name).display().to_string()
+    }
+
+    fn backups(&self) -> io::Result<BTreeSet<String>> {
+        self.files(|name| name::cluster(name).is_some())
+    }
+
+    fn create(&self, name: &str, cluster: u128) -> io::Result<Box<dyn Draft>> {
+        let missing: Vec<_> = self.0.ancestors().take_while(|dir| !dir.exists()).collect();
+        fs::create_dir_all(&self.0)?;
+        missing.into_iter().try_for_each(sync_name)?;
+        // What killed processes left would fill the disk. One that still writes fails at its end.
+        let prefix = format!("unfinished-{cluster:032x}-");
+        self.files(|name| name.starts_with(&prefix))?.iter().try_for_each(|name| self.delete(name))?;
+        // It has all messages, which are not for every user of the machine.
+        let permissions = Permissions::from_mode(0o640);
+        let file = tempfile::Builder::new().prefix(&prefix).permissions(permissions).tempfile_in(&self.0)?;
+        Ok(Box::new(Unfinished { file, path: self.0.join(name) }))
+    }
+
+    fn open(&self, name: &str) -> io::Result<Box<dyn Read>> {
+        Ok(Box::new(File::open(self.0.join(name))?))
+    }
+
+    fn delete(&self, name: &str) -> io::Result<()> {
+        match fs::remove_file(self.0.join(name)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            result => result,
+        }
+    }
+}
+
+struct Unfinished {
+    file: NamedTempFile,
+    path: PathBuf,
+}
+
+impl Write for Unfinished {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.as_file().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Draft for Unfinished {
+    fn finish(self: Box<Self>) -> io::Result<()> {
+        self.file.as_file().sync_all()?;
+        self.file.persist(&self.path)?;
+        sync_name(&self.path)
+    }
+}
+
+/// Makes it durable that a path exists.
+fn sync_name(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), |dir| File::open(dir)?.sync_all())
+}

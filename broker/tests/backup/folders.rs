@@ -1,0 +1,58 @@
+//! Backups with dated names in a directory.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use super::{refused, start, text, tool};
+
+fn names(dir: &Path) -> BTreeSet<String> {
+    fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect()
+}
+
+#[tokio::test]
+async fn the_newest_are_kept_and_nothing_else_is_deleted() {
+    let place = tempfile::tempdir().unwrap();
+    let (dir, new) = (place.path().join("all/orders/"), place.path().join("new"));
+    let broker = start(&place.path().join("old"), &[]).await;
+    let from = format!("http://{}", broker.admin.unwrap());
+    let back_up = |keep: &str| {
+        let output = tool(&["backup", "--from", &from, "--to", text(&dir), "--keep", keep]);
+        let said = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success(), "{said}");
+        said.lines().next().unwrap().rsplit('/').next().unwrap().to_owned()
+    };
+    let first = back_up("2");
+    let cluster = first.split_once('-').unwrap().1.trim_end_matches(".backup");
+    let foreign = [
+        format!("20010101T000000.000Z-{:032x}.backup", 7),
+        format!("{first}.copy"),
+        format!("monday-{cluster}.backup"),
+        format!("unfinished-{:032x}-abcdef", 7),
+    ];
+    for name in foreign.iter().chain([&format!("unfinished-{cluster}-killed")]) {
+        fs::write(dir.join(name), "").unwrap();
+    }
+    let with_foreign = |ours: &[String]| ours.iter().chain(&foreign).cloned().collect::<BTreeSet<_>>();
+    let kept = [back_up("2"), back_up("2")];
+    assert_eq!(names(&dir), with_foreign(&kept));
+
+    let restored = tool(&["restore", "--from", text(&dir), "--data-dir", text(&new)]);
+    assert!(restored.status.success() && String::from_utf8(restored.stdout).unwrap().contains(&kept[1]));
+
+    // Of a clock that was wrong. Nobody goes back to an older backup without being asked.
+    fs::write(dir.join(format!("29990101T000000.000Z-{cluster}.backup")), "").unwrap();
+    assert!(refused(&dir, &place.path().join("other")).contains("29990101"));
+    let last = [back_up("1")];
+    assert_eq!(names(&dir), with_foreign(&last));
+}
+
+#[test]
+fn what_cannot_work_is_refused() {
+    let place = tempfile::tempdir().unwrap();
+    assert!(refused(place.path(), &place.path().join("new")).contains("has no backup"));
+    for (to, why) in [("file", "needs a folder"), ("-", "needs a folder"), ("gs://bucket/", "allowed are")] {
+        let output = tool(&["backup", "--to", to, "--keep=1"]);
+        assert!(!output.status.success() && String::from_utf8(output.stderr).unwrap().contains(why), "{to}");
+    }
+}
