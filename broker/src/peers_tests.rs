@@ -212,7 +212,7 @@ fn a_newcomer_can_answer_a_leader_that_its_catalogue_does_not_know_yet() {
 }
 
 #[tokio::test]
-async fn the_operator_is_no_broker() {
+async fn the_operator_and_backups_are_no_brokers() {
     let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::new("cluster"));
     testing::write(dir.path(), &authority.broker(), &[&authority]);
     let tls = Tls::open(dir.path(), crate::tls::Peers::MustShowCertificate).unwrap();
@@ -220,7 +220,8 @@ async fn the_operator_is_no_broker() {
     let cluster = Cluster::new(None, members, Contacts::new(&[]), Some(tls), watch::channel(None).1);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let broker = authority.leaf(testing::BROKER_NAME, rcgen::ExtendedKeyUsagePurpose::ClientAuth);
-    for (leaf, is_let_in) in [(broker, true), (authority.operator(), false)] {
+    let backups = authority.leaf(crate::tls::BACKUP_NAME, rcgen::ExtendedKeyUsagePurpose::ClientAuth);
+    for (leaf, is_let_in) in [(broker, true), (authority.operator(), false), (backups, false)] {
         let client = testing::client(&[&authority], Some(&leaf), &[]);
         let accept = async { stream::accept(&cluster, listener.accept().await.unwrap().0).await };
         let (accepted, _open) =

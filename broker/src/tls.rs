@@ -26,7 +26,7 @@ use x509_parser::prelude::FromDer;
 use files::{Files, Part};
 
 pub use files::{Error, FILE_BYTES_MAX};
-pub(crate) use peer::{OPERATOR_NAME, PeerCertificates};
+pub(crate) use peer::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates};
 pub use reload::follow;
 
 /// What the peers of a port show.

@@ -98,6 +98,9 @@ fn backups_are_for_the_operator_and_who_has_all_names_of_the_broker() {
     let tls = Tls::open(dir.path(), Peers::MayShowCertificate).unwrap();
     let check = |names: &[&str]| tls.check_backup(&shows(&authority.leaf_for(names, ClientAuth, 2_100)));
     assert_eq!(check(&[OPERATOR_NAME]), Ok(()));
+    assert_eq!(check(&[BACKUP_NAME]), Ok(()));
+    let job = shows(&authority.leaf_for(&[BACKUP_NAME], ClientAuth, 2_100));
+    assert_eq!(tls.check_operator(&job), Err(NotOperator::OtherName));
     assert_eq!(check(&[service, pods, "more.example"]), Ok(()));
     for names in [&[service][..], &[pods], &["orders-cmq-0.orders-cmq-pods.shop.svc", service], &["cmq.dev"]]
     {

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::{Cluster, PeerAddress};
-use crate::tls::{OPERATOR_NAME, dns_names};
+use crate::tls::{BACKUP_NAME, OPERATOR_NAME, dns_names};
 
 /// Either kind.
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -49,8 +49,9 @@ pub(super) async fn accept(cluster: &Cluster, stream: TcpStream) -> io::Result<B
     let Some(tls) = &cluster.tls else { return Ok(Box::new(stream)) };
     let stream = TlsAcceptor::from(tls.config()).accept(stream).await?;
     let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-    if shown.is_some_and(|leaf| dns_names(leaf).iter().eq([OPERATOR_NAME])) {
-        return Err(super::link::invalid("the certificate is that of the operator"));
+    let names = shown.map(|leaf| dns_names(leaf)).unwrap_or_default();
+    if names.iter().eq([OPERATOR_NAME]) || names.iter().eq([BACKUP_NAME]) {
+        return Err(super::link::invalid("the certificate is that of the operator, or of backups"));
     }
     Ok(Box::new(stream))
 }

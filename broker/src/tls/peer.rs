@@ -13,6 +13,8 @@ use super::{Tls, dns_names};
 
 /// The DNS name in a certificate that permits the admin API.
 pub(crate) const OPERATOR_NAME: &str = "operator.cmq.dev";
+/// The DNS name in a certificate that permits backups, and nothing else.
+pub(crate) const BACKUP_NAME: &str = "backup.cmq.dev";
 
 /// The certificates that the peer of a connection showed, its own first; it has the key of that one.
 #[derive(Clone, Debug, Default)]
@@ -31,7 +33,9 @@ pub(crate) enum NotOperator {
     #[error("the client certificate is not in the name {OPERATOR_NAME}")]
     OtherName,
     /// It is somebody else's, also for backups.
-    #[error("the client certificate is neither in the name {OPERATOR_NAME} nor in all names of this broker")]
+    #[error(
+        "the client certificate is not in the name {BACKUP_NAME} or {OPERATOR_NAME}, nor in all names of this broker"
+    )]
     NoBroker,
 }
 
@@ -45,11 +49,11 @@ impl Tls {
         verify_server_name(&parsed, &name).map_err(|_| NotOperator::OtherName)
     }
 
-    /// Whether a peer may have a backup: the operator, and whoever has a certificate for all names that this broker's own is for. In
-    /// Kubernetes, that is the Secret which the pods share. Others of the same authority have at most some of these names.
+    /// Whether a peer may have a backup: the operator, [`BACKUP_NAME`], and whoever has a certificate for all names that this broker's
+    /// own is for. Others of the same authority have at most some of these names.
     pub(crate) fn check_backup(&self, peer: &PeerCertificates) -> Result<(), NotOperator> {
         let (shown, state) = (dns_names(self.vouched_for(peer)?), self.state());
-        if !state.names.is_empty() && state.names.is_subset(&shown) {
+        if shown.contains(BACKUP_NAME) || (!state.names.is_empty() && state.names.is_subset(&shown)) {
             return Ok(());
         }
         self.check_operator(peer).map_err(|_| NotOperator::NoBroker)

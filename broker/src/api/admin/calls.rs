@@ -26,7 +26,7 @@ use crate::service::Service;
 use crate::service::operator::MessageName;
 use crate::service::reference::MessageRef;
 use crate::service::types::MessageId;
-use crate::tls::{OPERATOR_NAME, PeerCertificates, Tls};
+use crate::tls::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates, Tls};
 
 /// What the admin API works on, once the broker is open.
 pub struct Console {
@@ -120,7 +120,7 @@ impl Console {
             let is_backup = route::is_backup(&head.method, head.uri.path());
             let checked = if is_backup { tls.check_backup(peer) } else { tls.check_operator(peer) };
             checked.map_err(|stranger| {
-                let or_broker = if is_backup { ", or with all DNS names of this broker" } else { "" };
+                let or_broker = if is_backup { format!(" or {BACKUP_NAME}, or with all DNS names of this broker") } else { String::new() };
                 ApiError::new(StatusCode::FORBIDDEN, "certificate_not_allowed", stranger.to_string())
                     .allowing(format!(
                         "a client certificate of the authority in ca.crt with the DNS name {OPERATOR_NAME}{or_broker}"
