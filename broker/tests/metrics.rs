@@ -60,15 +60,12 @@ impl Page {
     }
 }
 
-/// Names, types and labels in the tables of `docs/metrics.md`; those of the operator are not a broker's.
+/// Names, types and labels in the tables of `docs/metrics.md`.
 fn documented() -> BTreeMap<String, (String, BTreeSet<String>)> {
     let text = fs::read_to_string(project("docs/metrics.md")).unwrap();
     let row = |line: &str| {
         let mut cells = line.split('|').map(str::trim).skip(1);
         let name = cells.next()?.strip_prefix('`')?.strip_suffix('`')?;
-        if name.starts_with("cmq_operator_") {
-            return None;
-        }
         let kind = cells.next().filter(|kind| ["gauge", "counter", "histogram"].contains(kind))?;
         let labels = cells.next()?.split(',').map(str::trim).filter(|label| !label.is_empty());
         Some((name.to_owned(), (kind.to_owned(), labels.map(str::to_owned).collect())))
@@ -107,7 +104,7 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
     for (name, family) in &page.families {
         assert_eq!(documented.get(name), Some(family), "{name} in docs/metrics.md");
     }
-    for name in documented.keys() {
+    for name in documented.keys().filter(|name| !name.starts_with("cmq_operator_")) {
         assert!(page.families.contains_key(name), "{name} is documented, and a running broker has none");
     }
 
@@ -211,7 +208,7 @@ fn check_names(place: &str, expression: &str) {
         let is_part =
             part.is_some_and(|name| documented.get(name).is_some_and(|(kind, _)| kind == "histogram"));
         let is_whole = documented.get(&name).is_some_and(|(kind, _)| kind != "histogram");
-        assert!(is_part || is_whole, "{place} asks for {name}, which no broker has");
+        assert!(is_part || is_whole, "{place} asks for {name}, which neither broker nor operator has");
     }
 }
 

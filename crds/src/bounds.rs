@@ -46,6 +46,8 @@ pub const DEAD_LETTER_SOURCES_MAX: usize = 1_000;
 pub const REPLICAS: Bounds<i32> = Bounds::new(1, 9);
 /// Shards of a Broker; they are few by design, never one for a queue.
 pub const SHARDS: Bounds<i32> = Bounds::new(1, 64);
+/// Backups of a Broker that are kept.
+pub const BACKUPS_KEPT: Bounds<i32> = Bounds::new(1, 10_000);
 
 /// Characters of a queue's name on the wire (SQS; CMQ allows 64).
 pub const WIRE_NAME_LENGTH_MAX: u32 = 80;
@@ -77,6 +79,8 @@ pub const SECRET_KEY_LENGTH_MAX: u32 = 253;
 pub const SECRET_KEY_PATTERN: &str = "^[-._a-zA-Z0-9]+$";
 /// Characters of a file's path in a volume.
 pub const FILE_PATH_LENGTH_MAX: u32 = 1_024;
+/// Such a path: it never leads upwards, and has no `$`, by which Kubernetes would put variables into it.
+pub const FILE_PATH_PATTERN: &str = "^[0-9A-Z_a-z][-.0-9A-Z_a-z]*(/[0-9A-Z_a-z][-.0-9A-Z_a-z]*)*$";
 /// Characters of an image reference.
 pub const IMAGE_LENGTH_MAX: u32 = 512;
 /// Characters of a size in bytes.

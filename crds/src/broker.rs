@@ -11,12 +11,14 @@ use crate::bounds::{
 };
 use crate::reference::SecretRef;
 use crate::rule::rule;
+use backup::{Backup, Restore};
 use network::{ClientService, NamespaceSelection, NetworkPolicy, PodMonitor};
 use placement::Placement;
 use pods::{PodTemplate, Resources};
 use security::{Access, Tls};
-use storage::{Restore, Storage};
+use storage::Storage;
 
+pub mod backup;
 pub mod network;
 pub mod placement;
 pub mod pods;
@@ -99,6 +101,9 @@ pub struct BrokerSpec {
     pub shards: i32,
     /// The volume of each pod.
     pub storage: Storage,
+    /// Makes backups on a schedule. Whoever can read them can read all messages. Default: none is made.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<Backup>,
     /// Begins with the messages of a backup. Can be set and changed until the first pod serves, and removed later.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restore: Option<Restore>,
@@ -156,6 +161,7 @@ impl Default for BrokerSpec {
             replicas: 1,
             shards: 1,
             storage: Storage::default(),
+            backup: None,
             restore: None,
             image: None,
             image_pull_policy: None,

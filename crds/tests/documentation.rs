@@ -6,7 +6,8 @@ use std::fmt::Write;
 use std::path::Path;
 
 use cmq_crds::bounds::{
-    BROKER_NAME_PATTERN, BYTE_SIZE_PATTERN, NAMESPACE_PATTERN, OBJECT_NAME_PATTERN, QUANTITY_PATTERN,
+    BROKER_NAME_PATTERN, BYTE_SIZE_PATTERN, FILE_PATH_PATTERN, NAMESPACE_PATTERN, OBJECT_NAME_PATTERN,
+    QUANTITY_PATTERN,
 };
 use cmq_crds::{annotation, manifest};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
@@ -131,6 +132,7 @@ fn text_bounds(schema: &Value) -> String {
         BYTE_SIZE_PATTERN => ", a size as `512Mi` or `10Gi`".into(),
         QUANTITY_PATTERN => ", a quantity as `500m` or `4Gi`".into(),
         OBJECT_NAME_PATTERN => ", a DNS subdomain".into(),
+        FILE_PATH_PATTERN => ", letters, digits and `-._`, with `/` between folders".into(),
         NAMESPACE_PATTERN => ", a DNS label".into(),
         BROKER_NAME_PATTERN => ", a DNS label that begins with a letter".into(),
         _ => format!(", `{}`", pattern.replace('|', "\\|")),

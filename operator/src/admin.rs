@@ -9,9 +9,9 @@ use futures_util::future::BoxFuture;
 
 pub use batcher::{Batcher, Declared};
 pub use cmq_admin::{
-    BrokerInfo, BrokerTls, Change, ChangedQueue, DeclareAnswer, LastBackup, LoadedCertificate, Member,
-    MemberStatus, MembersAnswer, MembersRequest, MessageCounts, Problem, ProblemCode, QueuePage, WaitReason,
-    Withdrawal, Withdrawn, WithdrawnState,
+    BrokerInfo, BrokerTls, Change, ChangedQueue, DeclareAnswer, LoadedCertificate, Member, MemberStatus,
+    MembersAnswer, MembersRequest, MessageCounts, Problem, ProblemCode, QueuePage, WaitReason, Withdrawal,
+    Withdrawn, WithdrawnState,
 };
 pub(crate) use identities::Identities;
 

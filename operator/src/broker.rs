@@ -10,6 +10,7 @@ use std::time::Duration;
 use cmq_crds::broker::Broker;
 use futures_util::{StreamExt, future};
 use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Service, ServiceAccount};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
@@ -32,6 +33,7 @@ use refusal::Refusal;
 use status::Outcome;
 
 mod advance;
+mod backup;
 pub mod build;
 mod certificates;
 mod cleanup;
@@ -47,6 +49,8 @@ mod set;
 mod status;
 pub(crate) mod turns;
 mod volumes;
+
+pub(crate) use backup::trouble as backup_trouble;
 
 /// Brokers looked at at once in one part of the scope.
 const CONCURRENCY: u16 = 4;
@@ -105,6 +109,8 @@ fn triggered(controller: Controller<Broker>, client: &Client, part: Option<&str>
         .watches_stream(watch::children::<PersistentVolumeClaim>(client, part), |object| {
             owner(&object.metadata)
         })
+        .watches_stream(watch::children::<CronJob>(client, part), |object| owner(&object.metadata))
+        .watches_stream(watch::children::<Job>(client, part), |object| owner(&object.metadata))
         .watches_stream(watch::children::<Service>(client, part), |object| owner(&object.metadata))
         .watches_stream(watch::children::<ConfigMap>(client, part), |object| owner(&object.metadata))
         .watches_stream(watch::children::<ServiceAccount>(client, part), |object| owner(&object.metadata))
@@ -250,6 +256,7 @@ fn seen<'a>(broker: &Broker, observed: &'a Observed) -> Outcome<'a> {
         pods: &observed.pods,
         claims: &observed.claims,
         infos: &observed.infos,
+        backups: observed.backups.clone(),
         set: observed.set.as_ref().map(roll::SetView::of),
         ..Outcome::default()
     }
@@ -302,6 +309,7 @@ fn next(broker: &Broker, outcome: &Outcome<'_>) -> Duration {
         Some(_) => retry::jittered(retry::WAITING),
         None if outcome.paused => retry::jittered(retry::SETTLED),
         None if settled && outcome.infos.is_empty() && !broker.spec.stopped => UNDER_WAY,
+        None if settled && matches!(outcome.schedule, Some(Err(_))) => PERSON_WAIT_MAX,
         None if settled => retry::jittered(retry::SETTLED),
         None if changing => CHANGING,
         None => UNDER_WAY,

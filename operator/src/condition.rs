@@ -23,6 +23,8 @@ pub enum ConditionType {
     StorageReady,
     /// Certificates are there and in use.
     CertificatesReady,
+    /// Backups are scheduled, and the last one did not fail. Only there where the spec asks for them.
+    BackupReady,
     /// The broker has the queue as the object says.
     InSync,
     /// The broker answers. Only there once it was asked.
@@ -45,6 +47,7 @@ impl ConditionType {
             Self::AllReplicasReady => "AllReplicasReady",
             Self::StorageReady => "StorageReady",
             Self::CertificatesReady => "CertificatesReady",
+            Self::BackupReady => "BackupReady",
             Self::InSync => "InSync",
             Self::BrokerReachable => "BrokerReachable",
             Self::ConsumersLate => "ConsumersLate",

@@ -65,7 +65,12 @@ pub fn label_selector(broker: &str) -> LabelSelector {
 
 /// [`selector`] as text, as list calls and the scale subresource take it.
 pub fn selector_text(broker: &str) -> String {
-    selector(broker).iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",")
+    text(&selector(broker))
+}
+
+/// Selects what has all these labels.
+pub fn text(labels: &BTreeMap<String, String>) -> String {
+    labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",")
 }
 
 /// Labels of all that the operator makes: as constant as the selector, for a change restarts pods.
@@ -73,6 +78,13 @@ pub fn of_children(broker: &str) -> BTreeMap<String, String> {
     let mut labels = selector(broker);
     labels.insert(PART_OF.into(), PART_OF_VALUE.into());
     labels.insert(MANAGED_BY.into(), MANAGED_BY_VALUE.into());
+    labels
+}
+
+/// Labels of what makes the backups of a Broker. [`selector`] does not select it.
+pub fn of_backups(broker: &str) -> BTreeMap<String, String> {
+    let mut labels = of_children(broker);
+    labels.extend([(NAME.into(), "cmq-backup".into()), (COMPONENT.into(), "backup".into())]);
     labels
 }
 

@@ -1,13 +1,18 @@
 //! What the operator counts about itself. `docs/metrics.md` lists every name.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use cmq_crds::broker::Broker;
+use kube::ResourceExt;
 use prometheus::core::Collector;
 use prometheus::{
     GaugeVec, HistogramOpts, HistogramVec, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
 };
 use tokio::time::Instant;
+
+use crate::broker::backup_trouble;
 
 /// Begins every name.
 const PREFIX: &str = "cmq_operator";
@@ -26,6 +31,10 @@ pub struct Metrics {
     broker_calls: IntCounterVec,
     rollout_steps: IntCounterVec,
     resizes: IntCounterVec,
+    backup_failing: IntGaugeVec,
+    backup_last_success: IntGaugeVec,
+    /// The labels that these two have.
+    backed_up: Mutex<BTreeSet<[String; 2]>>,
 }
 
 impl Metrics {
@@ -39,6 +48,8 @@ impl Metrics {
         let last =
             options("watch_last_success_timestamp_seconds", "Unix time at which a watch was opened last.");
         let leader = options("leader", "1 while this process leads.");
+        // Prometheus gives the label `namespace` to the operator's own.
+        let of_broker = ["broker_namespace", "broker"];
         Self {
             reconciles: counters(
                 &registry,
@@ -74,6 +85,19 @@ impl Metrics {
                 &["result"],
             ),
             resizes: counters(&registry, "resize_total", "Growths of volumes.", &["result"]),
+            backup_failing: gauges(
+                &registry,
+                "backup_failing",
+                "1 while backups of a Broker fail.",
+                &of_broker,
+            ),
+            backup_last_success: gauges(
+                &registry,
+                "backup_last_success_timestamp_seconds",
+                "Unix time at which the last backup of a Broker was stored.",
+                &of_broker,
+            ),
+            backed_up: Mutex::default(),
             registry,
         }
     }
@@ -103,6 +127,25 @@ impl Metrics {
     /// So many objects of a kind are known.
     pub fn set_objects(&self, kind: &str, objects: usize) {
         self.objects.with_label_values(&[kind]).set(i64::try_from(objects).unwrap_or(i64::MAX));
+    }
+
+    /// These are all Brokers that ask for backups. No scrape misses one that stays, which would begin the wait of its alert anew.
+    pub fn set_backups(&self, brokers: &[Arc<Broker>]) {
+        let mut shown = self.backed_up.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = std::mem::take(&mut *shown);
+        for broker in brokers {
+            let labels = [broker.namespace().unwrap_or_default(), broker.name_any()];
+            let last = broker.status.as_ref().and_then(|status| status.last_backup_time.as_ref());
+            self.backup_last_success
+                .with_label_values(&labels)
+                .set(last.map_or(0, |time| time.0.as_second()));
+            self.backup_failing.with_label_values(&labels).set(backup_trouble(broker).is_some().into());
+            shown.insert(labels);
+        }
+        for gone in before.difference(&shown) {
+            _ = self.backup_last_success.remove_label_values(gone);
+            _ = self.backup_failing.remove_label_values(gone);
+        }
     }
 
     /// Whether this process leads.

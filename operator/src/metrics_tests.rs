@@ -32,6 +32,7 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
     metrics.broker_called("declare", "ok");
     metrics.rollout("step");
     metrics.resize("done");
+    metrics.set_backups(&[backed_up("BackupScheduled")]);
     let family = |family: &prometheus::proto::MetricFamily| {
         let labels = family.get_metric()[0].get_label().iter().map(|label| label.name().to_owned()).collect();
         (family.name().to_owned(), (format!("{:?}", family.get_field_type()).to_lowercase(), labels))
@@ -51,4 +52,27 @@ fn a_look_that_is_cut_off_is_counted() {
     for result in ["cut_off", "ok"] {
         assert_eq!(metrics.reconciles.with_label_values(&["queue", result]).get(), 1, "{result}");
     }
+}
+
+fn backed_up(reason: &str) -> Arc<Broker> {
+    let time = "1970-01-01T00:01:00Z";
+    let condition =
+        serde_json::json!({ "type": "BackupReady", "reason": reason, "lastTransitionTime": time });
+    let status = serde_json::json!({ "conditions": [condition], "lastBackupTime": time });
+    Arc::new(Broker {
+        status: serde_json::from_value(status).unwrap(),
+        ..Broker::new("bus", Default::default())
+    })
+}
+
+#[test]
+fn backups_are_shown_as_long_as_their_broker_is_there() {
+    let metrics = Metrics::new();
+    for (reason, failing) in [("BackupFailed", 1), ("BackupSuspended", 0), ("SecretMissing", 1)] {
+        metrics.set_backups(&[backed_up(reason)]);
+        assert_eq!(metrics.backup_failing.with_label_values(&["", "bus"]).get(), failing, "{reason}");
+    }
+    assert_eq!(metrics.backup_last_success.with_label_values(&["", "bus"]).get(), 60);
+    metrics.set_backups(&[]);
+    assert!(metrics.registry().gather().iter().all(|family| !family.name().contains("backup")));
 }

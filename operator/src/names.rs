@@ -24,8 +24,10 @@ pub const DATA_VOLUME: &str = "data";
 
 /// The DNS name in the operator's certificate: to a broker, the name is the permission.
 pub const OPERATOR_DNS_NAME: &str = "operator.cmq.dev";
+/// The DNS name in the certificate of backups, which permits nothing else.
+pub const BACKUP_DNS_NAME: &str = "backup.cmq.dev";
 
-/// The StatefulSet, client Service, disruption budget, ServiceAccount, ConfigMap, NetworkPolicy and PodMonitor of a Broker.
+/// The StatefulSet, client Service, disruption budget, ServiceAccount, ConfigMap, NetworkPolicy, CronJob and PodMonitor of a Broker.
 pub fn child(broker: &str) -> String {
     format!("{broker}-{SUFFIX}")
 }
@@ -53,6 +55,11 @@ pub fn client_tls_secret(broker: &str) -> String {
 /// The Secret of the operator's own certificate, where cert-manager makes it.
 pub fn operator_tls_secret(broker: &str) -> String {
     format!("{broker}-{SUFFIX}-operator-tls")
+}
+
+/// The Secret of the certificate with which Jobs ask for backups.
+pub fn backup_tls_secret(broker: &str) -> String {
+    format!("{broker}-{SUFFIX}-backup-tls")
 }
 
 /// The pod of an ordinal.

@@ -43,6 +43,8 @@ pub const PERMISSIONS: &[Permission] = &[
     watched("cmq.dev", "queues/finalizers", &["update"]),
     watched("apps", "statefulsets", WATCHED_CHILD),
     watched("apps", "controllerrevisions", &["get"]),
+    watched("batch", "cronjobs", WATCHED_CHILD),
+    watched("batch", "jobs", &["list", "watch"]),
     watched("", "services", LASTING_CHILD),
     watched("", "configmaps", LASTING_CHILD),
     watched("", "serviceaccounts", LASTING_CHILD),

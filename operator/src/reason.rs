@@ -56,6 +56,14 @@ reasons! {
         => "Correct spec.image or spec.imagePullSecrets, or push the image to the registry.",
     CrashLooping: "A broker ends soon after each start."
         => "`kubectl logs --previous` says why.",
+    BackupScheduled: "Backups are made on the schedule of spec.backup."
+        => "Nothing to do.",
+    BackupSuspended: "The schedule starts no backup, because spec.backup.suspend or spec.stopped is true."
+        => "Nothing to do.",
+    BackupFailed: "The last attempt to make a backup failed. Clients are served as before."
+        => "Remove the cause that the message names. `kubectl create job --from=cronjob/BROKER-cmq NAME` tries again at once.",
+    ClaimMissing: "A PersistentVolumeClaim that the spec names does not exist."
+        => "Create the PersistentVolumeClaim. The operator sees it within a minute.",
     RestoreFailed: "The backup of spec.restore could not be restored. No pod serves before it is."
         => "The message says why. Correct spec.restore, or remove it to begin without messages.",
     Stopped: "spec.stopped is true: no pod runs, and the volumes stay."

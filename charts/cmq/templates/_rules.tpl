@@ -19,6 +19,13 @@
 - apiGroups: [apps]
   resources: [controllerrevisions]
   verbs: [get]
+# A CronJob makes backups, and its Jobs tell how they went.
+- apiGroups: [batch]
+  resources: [cronjobs]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [batch]
+  resources: [jobs]
+  verbs: [list, watch]
 - apiGroups: [""]
   resources: [services, configmaps, serviceaccounts]
   verbs: [get, list, watch, create, patch]

@@ -56,7 +56,7 @@ pub struct BrokerStatus {
     /// The certificates in use.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificates: Option<CertificatesStatus>,
-    /// When a pod last finished a backup. It is seen some minutes later.
+    /// When the last backup of `spec.backup` was stored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_backup_time: Option<Time>,
 }

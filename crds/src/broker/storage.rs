@@ -5,8 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::bounds::{
-    BYTE_SIZE_LENGTH_MAX, BYTE_SIZE_PATTERN, FILE_PATH_LENGTH_MAX, OBJECT_NAME_LENGTH_MAX,
-    OBJECT_NAME_PATTERN, STORAGE_BYTES_MIN,
+    BYTE_SIZE_LENGTH_MAX, BYTE_SIZE_PATTERN, OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN, STORAGE_BYTES_MIN,
 };
 use crate::rule::rule;
 
@@ -47,24 +46,6 @@ pub enum VolumeDeletionPolicy {
     Retain,
     /// They are deleted with all messages.
     Delete,
-}
-
-/// The backup with which a new Broker begins.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
-#[serde(rename_all = "camelCase")]
-pub struct Restore {
-    /// PersistentVolumeClaim of this namespace that has the backup. It is only read, and only until the first pod
-    /// serves.
-    #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
-    pub volume_claim_name: String,
-    /// File of the backup in that volume.
-    #[serde(default = "latest")]
-    #[schemars(length(min = 1, max = FILE_PATH_LENGTH_MAX))]
-    pub path: String,
-}
-
-fn latest() -> String {
-    "latest".into()
 }
 
 fn size_large_enough() -> Rule {

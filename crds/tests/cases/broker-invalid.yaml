@@ -58,3 +58,27 @@ apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: nested}
 spec: {broker: {}}
+---
+# spec.backup: either in volumeClaimName or in s3
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: backups-nowhere}
+spec: {backup: {schedule: "@daily"}}
+---
+# spec.restore: either in volumeClaimName or in s3
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: two-places}
+spec: {restore: {volumeClaimName: a, s3: {bucket: backups, credentialsSecretRef: {name: s3}}}}
+---
+# spec.backup.keep: 1 to 10000
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: keeps-none}
+spec: {backup: {schedule: "@daily", volumeClaimName: a, keep: 0}}
+---
+# spec.backup.folder: 0-9A-Z_a-z
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: out-of-the-volume}
+spec: {backup: {schedule: "@daily", volumeClaimName: a, folder: ../tmp}}

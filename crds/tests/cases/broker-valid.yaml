@@ -51,3 +51,9 @@ apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: restored}
 spec: {restore: {volumeClaimName: orders-backup}}
+---
+# With backups in S3.
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: backed-up}
+spec: {backup: {schedule: "@daily", keep: 7, folder: shop/orders, s3: {bucket: backups, credentialsSecretRef: {name: s3}}}}

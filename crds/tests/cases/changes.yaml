@@ -312,7 +312,7 @@ spec: {storage: {storageClassName: fast, deletionPolicy: Delete}}
 apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: backup-named-wrong}
-spec: {restore: {volumeClaimName: backup, path: wrong}}
+spec: {restore: {volumeClaimName: backup, name: wrong}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Broker

@@ -25,7 +25,7 @@ use super::refusal::Refusal;
 use super::roll::Step;
 use super::status::Outcome;
 use super::volumes::{self, ClaimView, Growth, Ownership, Template, Wanted};
-use super::{Error, certificates, members, set};
+use super::{Error, backup, certificates, members, set};
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
 use crate::labels::{ADOPT, ADOPTED, ASKED_BYTES, BROKER_UID, FIELD_MANAGER, REPLACE_VOLUME, VOLUME};
@@ -66,10 +66,14 @@ pub(super) async fn advance(
         model.restore = None;
     }
     outcome.refusal = keys_are_there(context, &model).await?;
+    if let Some(restore) = model.restore.filter(|_| outcome.refusal.is_none()) {
+        outcome.refusal = backup::missing(context, model.namespace, &restore.place).await?;
+    }
     outcome.certificates = certificates::ensure(context, broker, &model, &observed.loaded()).await?;
     // A pod that started now could not read what it needs.
     let may_start = outcome.refusal.is_none() && outcome.certificates.pending.is_none();
     children(context, broker, &model, outcome).await?;
+    outcome.schedule = Some(backup::ensure(context, broker, &model).await?);
     restart_pods(context, &model, &restart).await?;
     let members::Plan { pods, step } = members::ensure(context, broker, &model, observed).await?;
     outcome.members = Some(step);
@@ -201,6 +205,7 @@ async fn children(
         names::tls_secret(model.name),
         names::operator_tls_secret(model.name),
         names::client_tls_secret(model.name),
+        names::backup_tls_secret(model.name),
     ];
     optional(context, broker, model, &build::certificates::resource(), &possible, certificates, outcome).await
 }

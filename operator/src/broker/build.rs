@@ -9,6 +9,7 @@ use kube::core::DynamicObject;
 use crate::broker::model::Model;
 use crate::{labels, names};
 
+pub mod backup;
 pub mod certificates;
 pub mod config;
 pub mod merge;
@@ -19,7 +20,7 @@ pub mod pod;
 pub mod services;
 pub mod stateful_set;
 
-/// The children that are applied as they are; the StatefulSet and the Secrets have rules of their own.
+/// The children that are applied as they are; the StatefulSet, the CronJob and the Secrets have rules of their own.
 pub struct Children {
     /// Whom the pods run as, without a token.
     pub service_account: ServiceAccount,
@@ -39,7 +40,7 @@ pub struct Children {
     pub certificates: Vec<DynamicObject>,
 }
 
-/// Every child but the StatefulSet and the Secrets.
+/// Every child but the StatefulSet, the CronJob and the Secrets.
 pub fn children(model: &Model<'_>) -> Children {
     Children {
         service_account: services::service_account(model),

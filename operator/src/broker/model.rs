@@ -1,8 +1,8 @@
 //! A Broker as `build` sees it: checked, with what the cluster adds.
 
 use cmq_admin::byte_size;
+use cmq_crds::broker::backup::Restore;
 use cmq_crds::broker::pods::Quantity;
-use cmq_crds::broker::storage::Restore;
 use cmq_crds::broker::{Broker, BrokerSpec};
 use kube::ResourceExt;
 

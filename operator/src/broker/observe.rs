@@ -9,6 +9,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
+use super::backup::{self, Runs};
 use super::build::config::CLUSTER_ID;
 use super::pods::{self, PodView, Trouble};
 use super::volumes::{self, ClaimView};
@@ -35,6 +36,8 @@ pub(super) struct Observed {
     pub(super) pods: Vec<PodView>,
     /// Its claims, in the order of ordinals.
     pub(super) claims: Vec<ClaimView>,
+    /// How its backups went.
+    pub(super) backups: Runs,
     /// Its ConfigMap.
     pub(super) config_map: Option<ConfigMap>,
     /// What each pod that serves says of itself.
@@ -115,6 +118,7 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
     let mut pods: Vec<_> = pods.iter().filter_map(|pod| pods::view(&name, pod)).collect();
     pods.sort_by_key(|pod| pod.ordinal);
     let claims = claims(context, broker).await?;
+    let backups = backup::observe(context, broker).await?;
     let Answers { infos, said, silent } = ask(context, broker, &pods).await?;
     for pod in &mut pods {
         let info = infos.iter().find(|(ordinal, _)| *ordinal == pod.ordinal);
@@ -138,7 +142,7 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
         };
         pod.trouble.get_or_insert(Trouble { reason, message, hard: false });
     }
-    Ok(Observed { set, pods, claims, config_map, infos, said })
+    Ok(Observed { set, pods, claims, backups, config_map, infos, said })
 }
 
 /// The claims with our labels, and those that bear the names of ours without them.

@@ -126,7 +126,8 @@ fn condition<'a>(pod: &'a Pod, type_: &str) -> Option<(&'a str, &'a str)> {
     Some((&condition.status, condition.message.as_deref().unwrap_or_default()))
 }
 
-fn trouble(pod: &Pod) -> Option<Trouble> {
+/// What keeps a pod from running, or ended it.
+pub(super) fn trouble(pod: &Pod) -> Option<Trouble> {
     if let Some(("False", message)) = condition(pod, "PodScheduled") {
         return Some(Trouble { reason: Reason::Unschedulable, message: message.into(), hard: false });
     }

@@ -1,5 +1,5 @@
 //! The status of a Broker: pure, from everything that was seen and done in one look. No counts that move by themselves, no times
-//! but those of certificates: each change of it is a write.
+//! but those of certificates and backups: each change of it is a write.
 
 use cmq_crds::broker::status::{BrokerStatus, CertificatesStatus, Endpoint, Rollout, StorageStatus};
 use cmq_crds::broker::{Broker, BrokerSpec};
@@ -10,7 +10,7 @@ use super::certificates::Standing;
 use super::pods::{PodView, Trouble};
 use super::refusal::Refusal;
 use super::volumes::{ClaimView, Growth};
-use super::{cluster, members, roll};
+use super::{backup, cluster, members, roll};
 use crate::admin::BrokerInfo;
 use crate::condition::{ConditionType, Finding, State, merge};
 use crate::labels;
@@ -47,6 +47,10 @@ pub(super) struct Outcome<'a> {
     pub(super) growth: Option<Growth>,
     /// The certificates.
     pub(super) certificates: Standing,
+    /// Whether backups are scheduled as the spec asks.
+    pub(super) schedule: Option<backup::Schedule>,
+    /// How they went.
+    pub(super) backups: backup::Runs,
     /// Queues that refer to the Broker.
     pub(super) queues: usize,
     /// Whether somebody asked for no writes.
@@ -102,7 +106,7 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
             smallest_capacity: smallest.map(|claim| claim.capacity_text.clone()),
         }),
         certificates: ends(spec, outcome, before.certificates.unwrap_or_default()),
-        last_backup_time: last_backup(outcome).max(before.last_backup_time),
+        last_backup_time: outcome.backups.success.clone(),
     }
 }
 
@@ -118,14 +122,6 @@ fn ends(spec: &BrokerSpec, outcome: &Outcome<'_>, before: CertificatesStatus) ->
     (found != CertificatesStatus::default()).then_some(found)
 }
 
-/// The newest backup that a pod knows of: the one that made it, until it restarts.
-fn last_backup(outcome: &Outcome<'_>) -> Option<Time> {
-    let infos = outcome.infos.iter().filter_map(|(_, info)| info.as_ref().ok());
-    let newest = infos.filter_map(|info| info.last_backup).map(|backup| backup.completed_ms).max()?;
-    // The status has whole seconds.
-    Timestamp::from_second((newest / 1_000) as i64).ok().map(Time)
-}
-
 fn count(number: usize) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }
@@ -139,6 +135,7 @@ fn findings(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Vec<Finding
     let mut found =
         vec![ready(name, spec, outcome), replicas(name, spec, outcome), storage(name, spec, outcome)];
     found.push(certificates(outcome));
+    found.extend(backup::finding(spec, outcome.schedule.as_ref(), &outcome.backups));
     if outcome.paused {
         found.push(Finding::new(
             ConditionType::Paused,
@@ -223,7 +220,10 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
     if outcome.certificates.rotating {
         return reconciling(Reason::CertificatesRotating, Reason::CertificatesRotating.meaning().into());
     }
-    silent
+    silent.or_else(|| match outcome.schedule.as_ref()?.as_ref().err()? {
+        refusal if refusal.recoverable => reconciling(refusal.reason, refusal.message.clone()),
+        refusal => Some(stalled(refusal)),
+    })
 }
 
 /// What becomes of volumes that are not as the spec asks.

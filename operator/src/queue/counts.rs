@@ -74,6 +74,7 @@ pub async fn keep(context: Arc<Context>) {
         ticks.tick().await;
         context.metrics.set_objects("queue", context.queues.len());
         context.metrics.set_objects("broker", context.brokers.len());
+        context.metrics.set_backups(&context.brokers.filter(|broker| broker.spec.backup.is_some()));
         let due = context.counts.due(&context.neighbours.brokers(), Instant::now());
         stream::iter(due).for_each_concurrent(BROKERS_AT_ONCE, |broker| walk(&context, broker)).await;
     }

@@ -12,6 +12,7 @@ use super::binding::Standing;
 use super::coarse::Coarse;
 use super::neighbours::broker_of;
 use super::verdict::{Kind, Verdict};
+use crate::broker::backup_trouble;
 use crate::condition::{self, ConditionType, Finding, State};
 use crate::names;
 use crate::reason::Reason;
@@ -155,7 +156,8 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Findi
         }
         Kind::UserError | Kind::Refused => findings.push(finding(ConditionType::Stalled, State::True)),
         Kind::Settled => {
-            if let Some((reason, detail)) = found.broker.and_then(volume_trouble) {
+            let backups = found.broker.filter(|_| queue.spec.broker.is_some()).and_then(backup_trouble);
+            if let Some((reason, detail)) = found.broker.and_then(volume_trouble).or(backups) {
                 findings[0] =
                     Finding::new(ConditionType::Ready, State::True, reason, of_broker(queue, reason, detail));
             }

@@ -9,6 +9,7 @@ use crate::api::store::Deletion;
 use crate::scenario::Scenario;
 use crate::world::World;
 
+mod backups;
 mod bindings;
 mod children;
 mod deletion;
@@ -30,6 +31,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         refused::SCENARIOS,
         members::SCENARIOS,
         storage::SCENARIOS,
+        backups::SCENARIOS,
         guards::SCENARIOS,
         trust::SCENARIOS,
         bindings::SCENARIOS,

@@ -97,6 +97,18 @@ fn broker(world: &World, object: &Value) -> Vec<String> {
         }
     }
     let child = |kind: &str| get(kind, &format!("{name}-cmq"));
+    let (backup, cron_job) = (&object["spec"]["backup"], child("CronJob"));
+    for field in ["schedule", "suspend"] {
+        compare(format!("{field} of backups"), backup[field].clone(), cron_job["spec"][field].clone());
+    }
+    for (kind, needed) in [
+        ("PersistentVolumeClaim", &backup["volumeClaimName"]),
+        ("Secret", &backup["s3"]["credentialsSecretRef"]["name"]),
+        ("Secret", &spec.backup.map(|_| format!("{name}-cmq-backup-tls")).into()),
+    ] {
+        let found = get(kind, needed.as_str().unwrap_or_default());
+        compare(format!("{kind} of backups"), needed.clone(), found["metadata"]["name"].clone());
+    }
     for (what, wanted, found) in network(&object["spec"], &child("Service"), &child("NetworkPolicy")) {
         compare(what.into(), wanted, found);
     }

@@ -9,3 +9,4 @@ spec:
     client:
       issuerRef: { name: public, kind: ClusterIssuer }
     internalIssuerRef: { name: internal }
+  backup: { schedule: "@hourly", volumeClaimName: backups }

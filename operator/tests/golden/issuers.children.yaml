@@ -101,6 +101,92 @@ spec:
       app.kubernetes.io/name: cmq-broker
   unhealthyPodEvictionPolicy: AlwaysAllow
 ---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  labels:
+    app.kubernetes.io/component: backup
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: cmq-operator
+    app.kubernetes.io/name: cmq-backup
+    app.kubernetes.io/part-of: cmq
+  name: orders-cmq
+  namespace: shop
+spec:
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    metadata:
+      labels:
+        app.kubernetes.io/component: backup
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/managed-by: cmq-operator
+        app.kubernetes.io/name: cmq-backup
+        app.kubernetes.io/part-of: cmq
+    spec:
+      activeDeadlineSeconds: 7200
+      backoffLimit: 5
+      template:
+        metadata:
+          annotations:
+            cmq.dev/shards: "1"
+          labels:
+            app.kubernetes.io/component: backup
+            app.kubernetes.io/instance: orders
+            app.kubernetes.io/managed-by: cmq-operator
+            app.kubernetes.io/name: cmq-backup
+            app.kubernetes.io/part-of: cmq
+        spec:
+          automountServiceAccountToken: false
+          containers:
+          - args:
+            - backup
+            - --from=https://orders-cmq-pods.shop.svc:9326
+            - --tls=/etc/cmq/tls
+            - --to=/backup/
+            image: registry.example/cmq-broker:1.0.0
+            name: backup
+            resources:
+              limits:
+                cpu: "1"
+                memory: 256Mi
+              requests:
+                cpu: 100m
+                memory: 256Mi
+            securityContext:
+              allowPrivilegeEscalation: false
+              capabilities:
+                drop:
+                - ALL
+              readOnlyRootFilesystem: true
+            terminationMessagePolicy: FallbackToLogsOnError
+            volumeMounts:
+            - mountPath: /etc/cmq/tls
+              name: tls
+            - mountPath: /backup
+              name: backup
+          enableServiceLinks: false
+          restartPolicy: Never
+          securityContext:
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            runAsGroup: 65532
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile:
+              type: RuntimeDefault
+          serviceAccountName: orders-cmq
+          volumes:
+          - name: tls
+            secret:
+              defaultMode: 288
+              secretName: orders-cmq-backup-tls
+          - name: backup
+            persistentVolumeClaim:
+              claimName: backups
+  schedule: "@hourly"
+  suspend: false
+  timeZone: Etc/UTC
+---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -154,6 +240,34 @@ spec:
     rotationPolicy: Always
     size: 256
   secretName: orders-cmq-operator-tls
+  usages:
+  - digital signature
+  - server auth
+  - client auth
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: cmq-operator
+    app.kubernetes.io/name: cmq-broker
+    app.kubernetes.io/part-of: cmq
+  name: orders-cmq-backup-tls
+  namespace: shop
+spec:
+  dnsNames:
+  - backup.cmq.dev
+  issuerRef:
+    group: cert-manager.io
+    kind: Issuer
+    name: internal
+  privateKey:
+    algorithm: ECDSA
+    rotationPolicy: Always
+    size: 256
+  secretName: orders-cmq-backup-tls
   usages:
   - digital signature
   - server auth

@@ -9,4 +9,5 @@ spec:
   image: registry.example/cmq-broker:2.0.0
   restore:
     volumeClaimName: orders-backup
-    path: monday/orders
+    folder: monday
+    name: orders

@@ -187,6 +187,100 @@ spec:
                 - Allow
                 - Deny
                 type: string
+              backup:
+                description: "Makes backups on a schedule. Whoever can read them can read all messages. Default: none is made."
+                properties:
+                  folder:
+                    description: "Folder in the volume or bucket, such as `shop/orders`. Give each Broker its own. Default: the top."
+                    maxLength: 1024
+                    pattern: ^[0-9A-Z_a-z][-.0-9A-Z_a-z]*(/[0-9A-Z_a-z][-.0-9A-Z_a-z]*)*$
+                    type: string
+                  keep:
+                    description: "After each backup, all but so many of the newest are deleted. Those of other and of former Brokers stay. Default: none is deleted."
+                    format: int32
+                    maximum: 10000
+                    minimum: 1
+                    type: integer
+                  s3:
+                    description: Bucket for the backups. Set either this or `volumeClaimName`.
+                    properties:
+                      bucket:
+                        description: Name of the bucket. It must exist.
+                        maxLength: 63
+                        minLength: 3
+                        pattern: ^[-.0-9A-Z_a-z]+$
+                        type: string
+                      caSecretRef:
+                        description: "The authorities that vouch for the server, in PEM. Default: the public ones."
+                        properties:
+                          key:
+                            description: Key of the Secret's data.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          name:
+                            description: "`metadata.name` of the Secret."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      credentialsSecretRef:
+                        description: >-
+                          Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and
+                          `AWS_SESSION_TOKEN` if there is one.
+                        properties:
+                          name:
+                            description: "`metadata.name` of the Secret."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: "Another server than Amazon's: `https://HOST`, or `https://{bucket}.HOST` if it wants the bucket in the host name."
+                        maxLength: 512
+                        pattern: ^https?://[^ $@?]+$
+                        type: string
+                      region:
+                        description: "Region of the bucket. Default: `us-east-1`."
+                        maxLength: 64
+                        pattern: ^[-0-9A-Z_a-z]+$
+                        type: string
+                    required:
+                    - bucket
+                    - credentialsSecretRef
+                    type: object
+                  schedule:
+                    description: "When backups are made, as in a CronJob, in UTC: `0 3 * * *` is every day at 03:00."
+                    maxLength: 128
+                    minLength: 1
+                    type: string
+                  suspend:
+                    default: false
+                    description: While this is true, the schedule starts no backup.
+                    type: boolean
+                  volumeClaimName:
+                    description: >-
+                      PersistentVolumeClaim of this namespace for the backups. Set either this or
+                      `s3`.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
+                required:
+                - schedule
+                type: object
+                x-kubernetes-validations:
+                - message: backups are either in volumeClaimName or in s3
+                  reason: FieldValueInvalid
+                  rule: has(self.volumeClaimName) != has(self.s3)
               disruptionBudget:
                 default: OneAtATime
                 description: "Whether a drain of a node may stop a pod. `OneAtATime`: one pod at a time. `Block`: the drain waits until a person deletes the pod."
@@ -1597,23 +1691,86 @@ spec:
                   Begins with the messages of a backup. Can be set and changed until the first
                   pod serves, and removed later.
                 properties:
-                  path:
-                    default: latest
-                    description: File of the backup in that volume.
+                  folder:
+                    description: "Folder in the volume or bucket, such as `shop/orders`. Give each Broker its own. Default: the top."
                     maxLength: 1024
-                    minLength: 1
+                    pattern: ^[0-9A-Z_a-z][-.0-9A-Z_a-z]*(/[0-9A-Z_a-z][-.0-9A-Z_a-z]*)*$
                     type: string
+                  name:
+                    description: "Name of the backup in the folder. Default: the newest, of whichever Broker."
+                    maxLength: 1024
+                    pattern: ^[0-9A-Z_a-z][-.0-9A-Z_a-z]*(/[0-9A-Z_a-z][-.0-9A-Z_a-z]*)*$
+                    type: string
+                  s3:
+                    description: Bucket for the backups. Set either this or `volumeClaimName`.
+                    properties:
+                      bucket:
+                        description: Name of the bucket. It must exist.
+                        maxLength: 63
+                        minLength: 3
+                        pattern: ^[-.0-9A-Z_a-z]+$
+                        type: string
+                      caSecretRef:
+                        description: "The authorities that vouch for the server, in PEM. Default: the public ones."
+                        properties:
+                          key:
+                            description: Key of the Secret's data.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          name:
+                            description: "`metadata.name` of the Secret."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      credentialsSecretRef:
+                        description: >-
+                          Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and
+                          `AWS_SESSION_TOKEN` if there is one.
+                        properties:
+                          name:
+                            description: "`metadata.name` of the Secret."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: "Another server than Amazon's: `https://HOST`, or `https://{bucket}.HOST` if it wants the bucket in the host name."
+                        maxLength: 512
+                        pattern: ^https?://[^ $@?]+$
+                        type: string
+                      region:
+                        description: "Region of the bucket. Default: `us-east-1`."
+                        maxLength: 64
+                        pattern: ^[-0-9A-Z_a-z]+$
+                        type: string
+                    required:
+                    - bucket
+                    - credentialsSecretRef
+                    type: object
                   volumeClaimName:
                     description: >-
-                      PersistentVolumeClaim of this namespace that has the backup. It is only read,
-                      and only until the first pod serves.
+                      PersistentVolumeClaim of this namespace for the backups. Set either this or
+                      `s3`.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
-                required:
-                - volumeClaimName
                 type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-validations:
+                - message: backups are either in volumeClaimName or in s3
+                  reason: FieldValueInvalid
+                  rule: has(self.volumeClaimName) != has(self.s3)
               service:
                 description: "How clients reach the pods. Default: from inside the cluster only."
                 properties:
@@ -1912,7 +2069,7 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               lastBackupTime:
-                description: When a pod last finished a backup. It is seen some minutes later.
+                description: When the last backup of `spec.backup` was stored.
                 format: date-time
                 maxLength: 1024
                 type: string

@@ -235,3 +235,13 @@ groups:
             The certificate of the {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) changed and could not be
             taken; the one before it stays in use.
           runbook_url: docs/metrics.md#cmqcertificatenotapplied
+
+      - alert: CmqBackupFailing
+        expr: max by (broker_namespace, broker) (cmq_operator_backup_failing) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Backups of Broker {{ $labels.broker_namespace }}/{{ $labels.broker }} fail.
+          description: The last backup failed, or none can start. The condition BackupReady of the Broker says why.
+          runbook_url: docs/metrics.md#cmqbackupfailing

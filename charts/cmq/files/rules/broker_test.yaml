@@ -359,3 +359,22 @@ tests:
               summary: A new certificate of a was refused.
               description: The certificate of the admin port of a (cmq) changed and could not be taken; the one before it stays in use.
               runbook_url: docs/metrics.md#cmqcertificatenotapplied
+
+  - name: backups that fail while another operator takes over, and one that succeeds at its next attempt
+    interval: 1m
+    input_series:
+      - series: cmq_operator_backup_failing{instance="a", broker_namespace="shop", broker="orders"}
+        values: 1x9 stale
+      - series: cmq_operator_backup_failing{instance="b", broker_namespace="shop", broker="orders"}
+        values: _x10 1x10
+      - series: cmq_operator_backup_failing{instance="b", broker_namespace="shop", broker="bus"}
+        values: _x10 1x7 0x3
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: CmqBackupFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, broker_namespace: shop, broker: orders}
+            exp_annotations:
+              summary: Backups of Broker shop/orders fail.
+              description: The last backup failed, or none can start. The condition BackupReady of the Broker says why.
+              runbook_url: docs/metrics.md#cmqbackupfailing

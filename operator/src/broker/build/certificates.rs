@@ -22,6 +22,10 @@ pub fn certificates(model: &Model<'_>) -> Vec<DynamicObject> {
         all.push(certificate(model, names::tls_secret(model.name), issuer, &pods));
         let operator = [names::OPERATOR_DNS_NAME.to_owned()];
         all.push(certificate(model, names::operator_tls_secret(model.name), issuer, &operator));
+        if model.spec.backup.is_some() {
+            let backups = [names::BACKUP_DNS_NAME.to_owned()];
+            all.push(certificate(model, names::backup_tls_secret(model.name), issuer, &backups));
+        }
     }
     if let Some(issuer) = tls.client.as_ref().and_then(|client| client.issuer_ref.as_ref()) {
         let clients = client_names(model);

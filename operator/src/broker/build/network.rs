@@ -38,7 +38,7 @@ pub fn disruption_budget(model: &Model<'_>) -> PodDisruptionBudget {
     }
 }
 
-/// Closes the pods' ports to all but clients, each other, the operator and monitoring. Probes come from the node, which no policy
+/// Closes the pods' ports to all but clients, each other, the operator, backups and monitoring. Probes come from the node, which no policy
 /// keeps out.
 pub fn policy(model: &Model<'_>) -> Option<NetworkPolicy> {
     let wanted = model.spec.network_policy.as_ref()?;
@@ -59,7 +59,8 @@ pub fn policy(model: &Model<'_>) -> Option<NetworkPolicy> {
         ..NetworkPolicyPeer::default()
     });
     let clients = std::iter::once(pods_here(None)).chain(selected(wanted.clients.as_ref())).chain(outside);
-    let admins = std::iter::once(operator).chain(selected(wanted.monitoring.as_ref()));
+    let backups = model.spec.backup.as_ref().map(|_| pods_here(Some(labels::of_backups(model.name))));
+    let admins = std::iter::once(operator).chain(backups).chain(selected(wanted.monitoring.as_ref()));
     Some(NetworkPolicy {
         metadata: common_meta(model),
         spec: Some(NetworkPolicySpec {

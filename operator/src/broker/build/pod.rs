@@ -8,15 +8,16 @@ use cmq_crds::broker::pods::{self, Resources};
 use k8s_openapi::api::core::v1::{
     Affinity, Capabilities, ConfigMapEnvSource, Container, ContainerPort, EnvFromSource, EnvVar,
     EnvVarSource, HTTPGetAction, KeyToPath, Lifecycle, LifecycleHandler, LocalObjectReference,
-    ObjectFieldSelector, PersistentVolumeClaimVolumeSource, PodAffinityTerm, PodSecurityContext, PodSpec,
-    PodTemplateSpec, Probe, ResourceRequirements, SeccompProfile, SecretVolumeSource, SecurityContext,
-    SleepAction, TopologySpreadConstraint, Volume, VolumeMount,
+    ObjectFieldSelector, PodAffinityTerm, PodSecurityContext, PodSpec, PodTemplateSpec, Probe,
+    ResourceRequirements, SeccompProfile, SecretVolumeSource, SecurityContext, SleepAction,
+    TopologySpreadConstraint, Volume, VolumeMount,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
+use super::backup::{Reach, reach};
 use super::{config, overrides};
 use crate::broker::model::Model;
 use crate::labels::{self, RESTART_AT};
@@ -37,8 +38,6 @@ pub const CLIENT_TLS_VOLUME: &str = "client-tls";
 pub const ACCESS_VOLUME: &str = "access";
 /// Container that begins with a backup, and the volume that has it.
 pub const RESTORE: &str = "restore";
-/// Where the backup is mounted.
-const BACKUP_DIR: &str = "/backup";
 
 /// Environment variables that are the operator's.
 pub const OWN_VARIABLES: [&str; 15] = [
@@ -181,33 +180,32 @@ pub fn restores(template: &PodTemplateSpec) -> bool {
 /// Puts a backup into the empty volume of the first pod, whose broker starts when that is done. The others get the data from there.
 fn restore(model: &Model<'_>) -> Option<Container> {
     let restore = model.restore?;
-    let mount = |name: &str, path: &str, read_only| VolumeMount {
-        name: name.into(),
-        mount_path: path.into(),
-        read_only,
-        ..VolumeMount::default()
-    };
+    let Reach { folder, mut variables, mount, .. } = reach(&restore.place, RESTORE);
+    let data =
+        VolumeMount { name: DATA_VOLUME.into(), mount_path: DATA_DIR.into(), ..VolumeMount::default() };
+    let backup = mount.map(|mount| VolumeMount { read_only: Some(true), ..mount });
     // The name of its host may be another one.
     let name = ObjectFieldSelector { field_path: "metadata.name".into(), api_version: Some("v1".into()) };
     let name = EnvVarSource { field_ref: Some(name), ..EnvVarSource::default() };
+    variables.push(EnvVar { name: "CMQ_POD".into(), value: None, value_from: Some(name) });
     Some(Container {
         name: RESTORE.into(),
-        env: Some(vec![EnvVar { name: "CMQ_POD".into(), value: None, value_from: Some(name) }]),
+        env: Some(variables),
         args: Some(vec![
             "restore".into(),
-            format!("--from={BACKUP_DIR}/{}", restore.path),
+            format!("--from={folder}{}", restore.name.as_deref().unwrap_or_default()),
             format!("--data-dir={DATA_DIR}"),
             format!("--shards={}", model.spec.shards),
             "--if-empty".into(),
             format!("--only-on={}", names::pod(model.name, 0)),
         ]),
-        volume_mounts: Some(vec![mount(DATA_VOLUME, DATA_DIR, None), mount(RESTORE, BACKUP_DIR, Some(true))]),
+        volume_mounts: Some([data].into_iter().chain(backup).collect()),
         ..program(model)
     })
 }
 
 /// What all containers that run the broker's program have in common.
-fn program(model: &Model<'_>) -> Container {
+pub(super) fn program(model: &Model<'_>) -> Container {
     let default = model.settings.broker_image_pull_policy.filter(|_| model.spec.image.is_none());
     let pull_policy = model.spec.image_pull_policy.or(default);
     Container {
@@ -319,7 +317,17 @@ fn secrets(model: &Model<'_>) -> Vec<(&'static str, String, Option<String>)> {
 }
 
 fn volumes(model: &Model<'_>) -> Vec<Volume> {
-    let volume = |(name, secret, key): (&str, String, Option<String>)| Volume {
+    let backup = model.restore.and_then(|restore| reach(&restore.place, RESTORE).volume);
+    secrets(model)
+        .into_iter()
+        .map(|(name, secret, key)| secret_volume(name, secret, key))
+        .chain(backup)
+        .collect()
+}
+
+/// A volume with a Secret, or with one key of it.
+pub(super) fn secret_volume(name: &str, secret: String, key: Option<String>) -> Volume {
+    Volume {
         name: name.into(),
         secret: Some(SecretVolumeSource {
             secret_name: Some(secret),
@@ -328,16 +336,7 @@ fn volumes(model: &Model<'_>) -> Vec<Volume> {
             optional: None,
         }),
         ..Volume::default()
-    };
-    let backup = model.restore.map(|restore| Volume {
-        name: RESTORE.into(),
-        persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource {
-            claim_name: restore.volume_claim_name.clone(),
-            read_only: None,
-        }),
-        ..Volume::default()
-    });
-    secrets(model).into_iter().map(volume).chain(backup).collect()
+    }
 }
 
 fn mounts(model: &Model<'_>) -> Vec<VolumeMount> {

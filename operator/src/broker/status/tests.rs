@@ -1,7 +1,6 @@
 use serde_json::json;
 
 use super::*;
-use crate::admin::LastBackup;
 use crate::broker::roll::{SetView, Step};
 
 fn broker(spec: serde_json::Value) -> Broker {
@@ -100,24 +99,6 @@ fn the_same_look_gives_the_same_status() {
     let first = status(&broker, &outcome, now());
     broker.status = Some(first.clone());
     assert_eq!(status(&broker, &outcome, now() + std::time::Duration::from_secs(60)), first);
-}
-
-#[test]
-fn the_newest_backup_is_kept() {
-    let (pods, claims) = ([pod(true, "a", None)], [claim()]);
-    let mut broker = broker(json!({}));
-    let mut seen = |completed_ms: Option<u64>| {
-        let last_backup = completed_ms.map(|completed_ms| LastBackup { completed_ms, bytes: 1 });
-        let infos = [(0, Ok(BrokerInfo { ready: true, last_backup, ..BrokerInfo::default() }))];
-        let found = status(&broker, &Outcome { infos: &infos, ..settled(&pods, &claims) }, now());
-        broker.status = Some(found.clone());
-        found.last_backup_time.map(|time| time.0.as_second())
-    };
-    assert_eq!(seen(None), None);
-    assert_eq!(seen(Some(7_900)), Some(7));
-    assert_eq!(seen(Some(5_000)), Some(7), "another pod made an older one");
-    assert_eq!(seen(None), Some(7), "a pod that starts anew knows of none");
-    assert_eq!(seen(Some(9_000)), Some(9));
 }
 
 #[test]

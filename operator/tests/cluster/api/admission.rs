@@ -16,6 +16,9 @@ pub(super) fn admit(store: &Store, kind: &Kind, old: Option<&Value>, new: &Value
     let problems = match kind.name {
         "Broker" => ours(definition::Kind::Broker, old, new),
         "Queue" => ours(definition::Kind::Queue, old, new),
+        "CronJob" if new["spec"]["schedule"].as_str().is_none_or(|text| text.split(' ').count() != 5) => {
+            Some("spec.schedule: Invalid value: expected exactly 5 fields".into())
+        }
         // The status of other kinds is written by the cluster itself, often.
         _ if old.is_some_and(|old| old["spec"] == new["spec"] && !new["spec"].is_null()) => None,
         _ => of_its_type(kind, new),

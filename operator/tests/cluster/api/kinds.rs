@@ -3,6 +3,7 @@
 use std::fmt;
 
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
+use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{
     ConfigMap, Namespace, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount,
@@ -74,6 +75,8 @@ pub(crate) static KINDS: &[Kind] = &[
         true,
         typed::<PodDisruptionBudget>,
     ),
+    kind("batch", "v1", "CronJob", "cronjobs", true, true, typed::<CronJob>),
+    kind("batch", "v1", "Job", "jobs", true, true, typed::<Job>),
     kind("networking.k8s.io", "v1", "NetworkPolicy", "networkpolicies", true, false, typed::<NetworkPolicy>),
     kind("coordination.k8s.io", "v1", "Lease", "leases", true, false, typed::<Lease>),
     kind("rbac.authorization.k8s.io", "v1", "RoleBinding", "rolebindings", true, false, typed::<RoleBinding>),

@@ -34,12 +34,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         "begin with a backup",
         &[
             |world| {
-                let restore = json!({ "volumeClaimName": "backup", "path": "of-yesterday" });
+                let restore = json!({ "volumeClaimName": "slip", "name": "of-yesterday" });
                 broker(world, "bus", json!({ "replicas": 3, "restore": restore }));
             },
             |world| {
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "False ClaimMissing");
+                set(world, "Broker", "bus", "/spec/restore/volumeClaimName", json!("backup"));
+            },
+            |world| {
                 assert_eq!(condition(world, "Broker", "bus", "Ready"), "False RestoreFailed");
-                set(world, "Broker", "bus", "/spec/restore/path", json!("latest"));
+                set(world, "Broker", "bus", "/spec/restore/name", json!("latest"));
             },
             |world| {
                 assert_eq!(messages(world, "found"), Some(3));

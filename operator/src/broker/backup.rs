@@ -1,0 +1,192 @@
+//! Backups on a schedule: a CronJob makes them, and its Jobs tell how they went.
+
+use cmq_crds::broker::backup::{Backup, Place};
+use cmq_crds::broker::{Broker, BrokerSpec};
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::batch::v1::{CronJob, Job};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::api::ListParams;
+use kube::{Api, ResourceExt};
+
+use super::build::backup::{CREDENTIALS, cron_job};
+use super::model::Model;
+use super::refusal::Refusal;
+use super::{Error, pods};
+use crate::condition::{self, ConditionType, Finding, State};
+use crate::context::Context;
+use crate::reason::Reason;
+use crate::{apply, labels, names};
+
+/// Time that a Job has to get a pod running before that is news: a node or a volume may be on its way.
+const STARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
+
+/// Whether the CronJob is as the spec asks.
+pub(super) type Schedule = Result<(), Refusal>;
+
+/// Applies or removes the CronJob. What is wrong with it holds up nothing else.
+pub(super) async fn ensure(context: &Context, broker: &Broker, model: &Model<'_>) -> kube::Result<Schedule> {
+    let client = &context.client;
+    let Some(backup) = &model.spec.backup else {
+        let cron_jobs: Api<CronJob> = Api::namespaced(client.clone(), model.namespace);
+        apply::remove(&cron_jobs, broker, &names::child(model.name)).await?;
+        let secrets: Api<Secret> = Api::namespaced(client.clone(), model.namespace);
+        return apply::remove(&secrets, broker, &names::backup_tls_secret(model.name)).await.map(Ok);
+    };
+    let missing = missing(context, model.namespace, &backup.place).await?;
+    // A Job that cannot start would hold up those of a corrected spec.
+    let backup = Backup { suspend: backup.suspend || missing.is_some(), ..backup.clone() };
+    let refused = match cron_job(model, &backup) {
+        Ok(wanted) => apply::child(client, broker, wanted).await.err().map(|error| Error::from(error).sort()),
+        Err(problem) => Some(Ok(Refusal::new(Reason::Invalid, problem))),
+    };
+    Ok(refused.transpose()?.or(missing).map_or(Ok(()), Err))
+}
+
+/// What a place names, and is not there.
+pub(super) async fn missing(
+    context: &Context,
+    namespace: &str,
+    place: &Place,
+) -> kube::Result<Option<Refusal>> {
+    if let Some(name) = &place.volume_claim_name {
+        let claims: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), namespace);
+        if claims.get_opt(name).await?.is_none_or(|claim| claim.metadata.deletion_timestamp.is_some()) {
+            let message =
+                format!("PersistentVolumeClaim {name} for backups does not exist, or is being deleted");
+            return Ok(Some(Refusal::waiting(Reason::ClaimMissing, message)));
+        }
+    }
+    let Some(s3) = &place.s3 else { return Ok(None) };
+    let secrets: Api<Secret> = Api::namespaced(context.client.clone(), namespace);
+    let mut needed = CREDENTIALS.map(|key| (&s3.credentials_secret_ref.name, key)).to_vec();
+    needed.extend(s3.ca_secret_ref.as_ref().map(|secret| (&secret.name, secret.key.as_str())));
+    for (name, key) in needed {
+        if secrets.get_opt(name).await?.and_then(|secret| secret.data?.remove(key)).is_none() {
+            let message = format!("Secret {name} with the key {key} for backups does not exist yet");
+            return Ok(Some(Refusal::waiting(Reason::SecretMissing, message)));
+        }
+    }
+    Ok(None)
+}
+
+/// How backups went. Brokers cannot tell: they do not know whether what they sent was stored.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Runs {
+    /// When the last one was stored.
+    pub(super) success: Option<Time>,
+    /// Why one failed since.
+    pub(super) failure: Option<String>,
+}
+
+/// Reads the Jobs of a Broker, also those that somebody made of its CronJob by hand.
+pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<Runs> {
+    let known = broker.status.as_ref().and_then(|status| status.last_backup_time.clone());
+    if broker.spec.backup.is_none() {
+        return Ok(Runs { success: known, failure: None });
+    }
+    let namespace = broker.namespace().unwrap_or_default();
+    let ours = ListParams::default().labels(&labels::text(&labels::of_backups(&broker.name_any())));
+    let mut jobs = Api::<Job>::namespaced(context.client.clone(), &namespace).list(&ours).await?.items;
+    // Those of a former Broker of this name may still be there.
+    jobs.retain(|job| job.creation_timestamp() >= broker.creation_timestamp());
+    let pods = Api::<Pod>::namespaced(context.client.clone(), &namespace).list(&ours).await?.items;
+    Ok(runs(known, &jobs, &pods, context.clock.now()))
+}
+
+fn runs(known: Option<Time>, jobs: &[Job], pods: &[Pod], now: Timestamp) -> Runs {
+    let completed = |job: &Job| job.status.as_ref()?.completion_time.clone();
+    let success = jobs.iter().filter_map(completed).max().max(known);
+    let since = jobs.iter().filter(|job| completed(job).is_none() && job.creation_timestamp() >= success);
+    let failures = since.filter_map(|job| {
+        Some((job.creation_timestamp(), format!("Job {}: {}", job.name_any(), failure(job, pods, now)?)))
+    });
+    Runs { failure: failures.max().map(|(_, why)| why), success }
+}
+
+/// What went wrong last in a Job that has not succeeded.
+fn failure(job: &Job, pods: &[Pod], now: Timestamp) -> Option<String> {
+    let is_late = job.creation_timestamp().is_some_and(|made| now.duration_since(made.0) > STARTS_WITHIN);
+    let is_own =
+        |pod: &&Pod| pod.owner_references().iter().any(|owner| Some(&owner.uid) == job.metadata.uid.as_ref());
+    let mut pods = pods.iter().filter(is_own);
+    let said = pods.clone().filter_map(|pod| {
+        let has_failed = pod.status.as_ref()?.phase.as_deref() == Some("Failed");
+        let trouble = pods::trouble(pod).filter(|trouble| has_failed || trouble.hard || is_late)?;
+        Some((pod.creation_timestamp(), trouble.message))
+    });
+    let mut conditions = job.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    let failed = conditions.find(|condition| condition.type_ == "Failed" && condition.status == "True");
+    let why = said.max().map(|(_, words)| words).or(failed.map(|it| it.message.clone().unwrap_or_default()));
+    let waits =
+        |pod: &Pod| pod.status.as_ref().is_none_or(|status| status.phase.as_deref() == Some("Pending"));
+    why.or_else(|| (is_late && pods.all(waits)).then(|| "no pod of it starts; events say why".into()))
+}
+
+/// The condition `BackupReady`; nothing where no backups are asked for, or nothing is known of them.
+pub(super) fn finding(spec: &BrokerSpec, schedule: Option<&Schedule>, runs: &Runs) -> Option<Finding> {
+    let is_suspended = spec.backup.as_ref()?.suspend || spec.stopped;
+    let plain = |state, reason: Reason| (state, reason, reason.meaning());
+    let (state, reason, message) = match (schedule, &runs.failure) {
+        (Some(Err(refusal)), _) => (State::False, refusal.reason, refusal.message.as_str()),
+        (_, Some(why)) => (State::False, Reason::BackupFailed, why.as_str()),
+        (Some(Ok(())), None) if is_suspended => plain(State::False, Reason::BackupSuspended),
+        (Some(Ok(())), None) => plain(State::True, Reason::BackupScheduled),
+        (None, None) => return None,
+    };
+    Some(Finding::new(ConditionType::BackupReady, state, reason, message))
+}
+
+/// What the status of a Broker says to be wrong with its backups.
+pub(crate) fn trouble(broker: &Broker) -> Option<(Reason, &str)> {
+    let said = condition::find(&broker.status.as_ref()?.conditions, ConditionType::BackupReady)?;
+    Some((Reason::named(&said.reason).filter(|reason| reason.needs_a_person())?, &said.message))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde::de::DeserializeOwned;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn at(minute: i64) -> Time {
+        Time(Timestamp::from_second(minute * 60).unwrap())
+    }
+
+    /// The Job that was made in this minute, or a pod of it.
+    fn made<K: DeserializeOwned>(minute: i64, status: Value) -> K {
+        let name = minute.to_string();
+        let owner = json!({ "apiVersion": "batch/v1", "kind": "Job", "name": name, "uid": name });
+        let metadata =
+            json!({ "name": name, "uid": name, "creationTimestamp": at(minute), "ownerReferences": [owner] });
+        serde_json::from_value(json!({ "metadata": metadata, "status": status })).unwrap()
+    }
+
+    #[test]
+    fn a_failure_shows_until_a_later_success() {
+        let done = |minute| made::<Job>(minute, json!({ "completionTime": at(minute + 1) }));
+        let failed: Job =
+            made(10, json!({ "conditions": [{ "type": "Failed", "status": "True", "message": "late" }] }));
+        let seen = |known, jobs: &[Job]| runs(known, jobs, &[], at(22).0);
+        let failing = Runs { success: Some(at(1)), failure: Some("Job 10: late".into()) };
+        assert_eq!(seen(None, &[done(0), failed.clone(), made(20, json!({}))]), failing);
+        let well = Runs { success: Some(at(21)), failure: None };
+        assert_eq!(seen(Some(at(1)), &[done(20), failed.clone()]), well);
+        assert_eq!(seen(Some(at(21)), &[done(0), failed]), well, "the newest Job was deleted");
+    }
+
+    #[test]
+    fn pods_say_why() {
+        let why = |pods: &[Pod], minute| failure(&made(0, json!({})), pods, at(minute).0);
+        let state = json!({ "terminated": { "exitCode": 1, "message": "403\n" } });
+        let ended = json!({ "phase": "Failed", "containerStatuses": [{ "name": "backup", "state": state }] });
+        let running = || made(0, json!({ "phase": "Running" }));
+        assert_eq!(why(&[made(0, ended.clone()), running()], 1).unwrap(), "403");
+        assert_eq!(why(&[made(1, ended), running()], 50), None, "it is of another Job");
+        let condition = json!({ "type": "PodScheduled", "status": "False", "message": "no node" });
+        let waiting = [made(0, json!({ "phase": "Pending", "conditions": [condition] }))];
+        assert_eq!((why(&waiting, 1), why(&waiting, 6)), (None, Some("no node".into())));
+        assert!(why(&[], 1).is_none() && why(&[], 6).is_some());
+    }
+}

@@ -1,0 +1,96 @@
+//! Backups on a schedule. No CronJob runs here: the scenarios make the Jobs.
+
+use serde_json::{Value, json};
+
+use super::{SHOP, condition, delete, get, orders, ready, remember_pods, same_pod, secret, set};
+use crate::api::created;
+use crate::api::kinds::named;
+use crate::scenario::Scenario;
+use crate::world::World;
+
+fn back_up(world: &World, backup: Value) {
+    set(world, "Queue", "orders", "/spec/broker/backup", backup);
+}
+
+fn to_s3(world: &World) {
+    let s3 = json!({ "bucket": "backups", "credentialsSecretRef": { "name": "s3" } });
+    back_up(world, json!({ "schedule": "0 3 * * *", "s3": s3 }));
+}
+
+fn credentials(world: &World) {
+    secret(world, "s3", &[("AWS_ACCESS_KEY_ID", "a"), ("AWS_SECRET_ACCESS_KEY", "b")]);
+}
+
+/// A Job of the CronJob that has ended so.
+fn job(world: &World, name: &str, status: Value) {
+    let labels = &get(world, "CronJob", "orders-cmq")["spec"]["jobTemplate"]["metadata"]["labels"];
+    let metadata = json!({ "name": name, "namespace": SHOP, "labels": labels });
+    let ended = world.server.write(|store| {
+        created(store, json!({ "apiVersion": "batch/v1", "kind": "Job", "metadata": metadata }));
+        store.change(named("Job"), SHOP, name, "kubernetes", true, |job| {
+            job["status"] = status;
+            Ok(())
+        })
+    });
+    ended.expect("it is there");
+}
+
+/// Both objects serve, and show this reason where users look first.
+fn say(world: &World, reason: &str) {
+    assert_eq!(condition(world, "Broker", "orders", "BackupReady"), format!("False {reason}"));
+    for kind in ["Broker", "Queue"] {
+        assert_eq!(condition(world, kind, "orders", "Ready"), format!("True {reason}"), "{kind}");
+    }
+}
+
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario::new(
+        "backups wait for what they need",
+        &[
+            |world| back_up(world, json!({ "schedule": "nightly", "volumeClaimName": "missing" })),
+            |world| {
+                say(world, "Refused");
+                set(world, "Queue", "orders", "/spec/broker/backup/schedule", json!("0 3 * * *"));
+            },
+            |world| {
+                say(world, "ClaimMissing");
+                to_s3(world);
+            },
+            |world| {
+                say(world, "SecretMissing");
+                assert_eq!(get(world, "CronJob", "orders-cmq")["spec"]["suspend"], true);
+                credentials(world);
+            },
+            |world| delete(world, "CronJob", "orders-cmq"),
+        ],
+        |world| {
+            ready(world, "Broker", &["orders"]);
+            assert_eq!(condition(world, "Broker", "orders", "BackupReady"), "True BackupScheduled");
+            assert!(same_pod(world, "orders-cmq-0"));
+        },
+    )
+    .after(&[orders, remember_pods]),
+    Scenario::new(
+        "backups fail, succeed, and are given up",
+        &[
+            |world| job(world, "first", json!({ "conditions": [{ "type": "Failed", "status": "True" }] })),
+            |world| {
+                say(world, "BackupFailed");
+                assert_eq!(get(world, "Broker", "orders")["status"]["lastBackupTime"], Value::Null);
+                let now = world.server.read().now();
+                job(world, "second", json!({ "completionTime": now }));
+            },
+            |world| {
+                assert_eq!(condition(world, "Queue", "orders", "Ready"), "True Declared");
+                back_up(world, Value::Null);
+            },
+        ],
+        |world| {
+            ready(world, "Broker", &["orders"]);
+            assert!(get(world, "Broker", "orders")["status"]["lastBackupTime"].is_string());
+            assert_eq!(condition(world, "Broker", "orders", "BackupReady"), "");
+            assert_eq!(get(world, "Secret", "orders-cmq-backup-tls"), Value::Null);
+        },
+    )
+    .after(&[orders, credentials, to_s3]),
+];

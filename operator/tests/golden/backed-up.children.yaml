@@ -1,0 +1,500 @@
+apiVersion: v1
+automountServiceAccountToken: false
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: cmq-operator
+    app.kubernetes.io/name: cmq-broker
+    app.kubernetes.io/part-of: cmq
+  name: orders-cmq
+  namespace: shop
+---
+apiVersion: v1
+data:
+  CMQ_SHARDS: "1"
+kind: ConfigMap
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: cmq-operator
+    app.kubernetes.io/name: cmq-broker
+    app.kubernetes.io/part-of: cmq
+  name: orders-cmq
+  namespace: shop
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: cmq-operator
+    app.kubernetes.io/name: cmq-broker
+    app.kubernetes.io/part-of: cmq
+  name: orders-cmq-pods
+  namespace: shop
+spec:
+  clusterIP: None
+  ports:
+  - name: client
+    port: 9324
+    protocol: TCP
+    targetPort: client
+  - name: peer
+    port: 9325
+    protocol: TCP
+    targetPort: peer
+  - name: admin
+    port: 9326
+    protocol: TCP
+    targetPort: admin
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: cmq-broker
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: cmq-operator
+    app.kubernetes.io/name: cmq-broker
+    app.kubernetes.io/part-of: cmq
+  name: orders-cmq
+  namespace: shop
+spec:
+  ports:
+  - name: client
+    port: 9324
+    protocol: TCP
+    targetPort: client
+  selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/name: cmq-broker
+  type: ClusterIP
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: cmq-operator
+    app.kubernetes.io/name: cmq-broker
+    app.kubernetes.io/part-of: cmq
+  name: orders-cmq
+  namespace: shop
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: broker
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: cmq-broker
+  unhealthyPodEvictionPolicy: AlwaysAllow
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: cmq-operator
+    app.kubernetes.io/name: cmq-broker
+    app.kubernetes.io/part-of: cmq
+  name: orders-cmq
+  namespace: shop
+spec:
+  ingress:
+  - from:
+    - podSelector: {}
+    ports:
+    - port: client
+      protocol: TCP
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: broker
+          app.kubernetes.io/instance: orders
+          app.kubernetes.io/name: cmq-broker
+    ports:
+    - port: peer
+      protocol: TCP
+  - from:
+    - namespaceSelector:
+        matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: In
+          values:
+          - cmq-system
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/name: cmq-operator
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: backup
+          app.kubernetes.io/instance: orders
+          app.kubernetes.io/managed-by: cmq-operator
+          app.kubernetes.io/name: cmq-backup
+          app.kubernetes.io/part-of: cmq
+    ports:
+    - port: admin
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: broker
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: cmq-broker
+  policyTypes:
+  - Ingress
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  labels:
+    app.kubernetes.io/component: backup
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: cmq-operator
+    app.kubernetes.io/name: cmq-backup
+    app.kubernetes.io/part-of: cmq
+  name: orders-cmq
+  namespace: shop
+spec:
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    metadata:
+      labels:
+        app.kubernetes.io/component: backup
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/managed-by: cmq-operator
+        app.kubernetes.io/name: cmq-backup
+        app.kubernetes.io/part-of: cmq
+    spec:
+      activeDeadlineSeconds: 7200
+      backoffLimit: 5
+      template:
+        metadata:
+          annotations:
+            cmq.dev/shards: "1"
+          labels:
+            app.kubernetes.io/component: backup
+            app.kubernetes.io/instance: orders
+            app.kubernetes.io/managed-by: cmq-operator
+            app.kubernetes.io/name: cmq-backup
+            app.kubernetes.io/part-of: cmq
+        spec:
+          automountServiceAccountToken: false
+          containers:
+          - args:
+            - backup
+            - --from=https://orders-cmq-pods.shop.svc:9326
+            - --tls=/etc/cmq/tls
+            - --to=s3://backups/shop/orders/
+            - --keep=7
+            env:
+            - name: AWS_ENDPOINT_URL_S3
+              value: https://s3.example
+            - name: AWS_CA_BUNDLE
+              value: /backup/ca.crt
+            - name: AWS_ACCESS_KEY_ID
+              valueFrom:
+                secretKeyRef:
+                  key: AWS_ACCESS_KEY_ID
+                  name: s3
+                  optional: false
+            - name: AWS_SECRET_ACCESS_KEY
+              valueFrom:
+                secretKeyRef:
+                  key: AWS_SECRET_ACCESS_KEY
+                  name: s3
+                  optional: false
+            - name: AWS_SESSION_TOKEN
+              valueFrom:
+                secretKeyRef:
+                  key: AWS_SESSION_TOKEN
+                  name: s3
+                  optional: true
+            image: registry.example/cmq-broker:1.0.0
+            name: backup
+            resources:
+              limits:
+                cpu: "1"
+                memory: 256Mi
+              requests:
+                cpu: 100m
+                memory: 256Mi
+            securityContext:
+              allowPrivilegeEscalation: false
+              capabilities:
+                drop:
+                - ALL
+              readOnlyRootFilesystem: true
+            terminationMessagePolicy: FallbackToLogsOnError
+            volumeMounts:
+            - mountPath: /etc/cmq/tls
+              name: tls
+            - mountPath: /backup
+              name: backup
+          enableServiceLinks: false
+          restartPolicy: Never
+          securityContext:
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            runAsGroup: 65532
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile:
+              type: RuntimeDefault
+          serviceAccountName: orders-cmq
+          volumes:
+          - name: tls
+            secret:
+              defaultMode: 288
+              secretName: orders-cmq-backup-tls
+          - name: backup
+            secret:
+              defaultMode: 288
+              items:
+              - key: ca.crt
+                path: ca.crt
+              secretName: authority
+  schedule: 0 3 * * *
+  suspend: true
+  timeZone: Etc/UTC
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  annotations: {}
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: cmq-operator
+    app.kubernetes.io/name: cmq-broker
+    app.kubernetes.io/part-of: cmq
+  name: orders-cmq
+  namespace: shop
+spec:
+  minReadySeconds: 5
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
+  podManagementPolicy: Parallel
+  replicas: 1
+  revisionHistoryLimit: 5
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: broker
+      app.kubernetes.io/instance: orders
+      app.kubernetes.io/name: cmq-broker
+  serviceName: orders-cmq-pods
+  template:
+    metadata:
+      annotations:
+        cmq.dev/shards: "1"
+      labels:
+        app.kubernetes.io/component: broker
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/managed-by: cmq-operator
+        app.kubernetes.io/name: cmq-broker
+        app.kubernetes.io/part-of: cmq
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - env:
+        - name: CMQ_DATA_DIR
+          value: /data
+        - name: CMQ_CLIENT_ADDR
+          value: 0.0.0.0:9324
+        - name: CMQ_PEER_ADDR
+          value: 0.0.0.0:9325
+        - name: CMQ_ADMIN_ADDR
+          value: 0.0.0.0:9326
+        - name: CMQ_ADMIN_TLS
+          value: /etc/cmq/tls
+        - name: CMQ_PEER_TLS
+          value: /etc/cmq/tls
+        - name: CMQ_JOIN
+          value: "true"
+        - name: CMQ_LOG_FORMAT
+          value: json
+        - name: CMQ_API_QUEUES
+          value: allow
+        envFrom:
+        - configMapRef:
+            name: orders-cmq
+        image: registry.example/cmq-broker:1.0.0
+        lifecycle:
+          preStop:
+            sleep:
+              seconds: 5
+        livenessProbe:
+          failureThreshold: 6
+          httpGet:
+            path: /livez
+            port: admin
+            scheme: HTTPS
+          periodSeconds: 10
+          timeoutSeconds: 5
+        name: broker
+        ports:
+        - containerPort: 9324
+          name: client
+          protocol: TCP
+        - containerPort: 9325
+          name: peer
+          protocol: TCP
+        - containerPort: 9326
+          name: admin
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: admin
+            scheme: HTTPS
+          periodSeconds: 5
+          timeoutSeconds: 3
+        resources:
+          limits:
+            memory: 1Gi
+          requests:
+            cpu: 500m
+            memory: 1Gi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 450
+          httpGet:
+            path: /livez
+            port: admin
+            scheme: HTTPS
+          periodSeconds: 2
+          timeoutSeconds: 2
+        terminationMessagePolicy: FallbackToLogsOnError
+        volumeMounts:
+        - mountPath: /data
+          name: data
+        - mountPath: /etc/cmq/tls
+          name: tls
+          readOnly: true
+      enableServiceLinks: false
+      initContainers:
+      - args:
+        - restore
+        - --from=s3://former/
+        - --data-dir=/data
+        - --shards=1
+        - --if-empty
+        - --only-on=orders-cmq-0
+        env:
+        - name: AWS_REGION
+          value: eu-west-3
+        - name: AWS_ACCESS_KEY_ID
+          valueFrom:
+            secretKeyRef:
+              key: AWS_ACCESS_KEY_ID
+              name: amazon
+              optional: false
+        - name: AWS_SECRET_ACCESS_KEY
+          valueFrom:
+            secretKeyRef:
+              key: AWS_SECRET_ACCESS_KEY
+              name: amazon
+              optional: false
+        - name: AWS_SESSION_TOKEN
+          valueFrom:
+            secretKeyRef:
+              key: AWS_SESSION_TOKEN
+              name: amazon
+              optional: true
+        - name: CMQ_POD
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        image: registry.example/cmq-broker:1.0.0
+        name: restore
+        resources:
+          limits:
+            memory: 1Gi
+          requests:
+            cpu: 500m
+            memory: 1Gi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
+        volumeMounts:
+        - mountPath: /data
+          name: data
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: orders-cmq
+      terminationGracePeriodSeconds: 60
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/component: broker
+            app.kubernetes.io/instance: orders
+            app.kubernetes.io/name: cmq-broker
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/component: broker
+            app.kubernetes.io/instance: orders
+            app.kubernetes.io/name: cmq-broker
+        maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - name: tls
+        secret:
+          defaultMode: 288
+          secretName: orders-cmq-tls
+  updateStrategy:
+    rollingUpdate:
+      partition: 0
+    type: RollingUpdate
+  volumeClaimTemplates:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
+      annotations:
+        cmq.dev/asked-bytes: "10737418240"
+      labels:
+        app.kubernetes.io/component: broker
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/managed-by: cmq-operator
+        app.kubernetes.io/name: cmq-broker
+        app.kubernetes.io/part-of: cmq
+        cmq.dev/broker-uid: 11111111-1111-1111-1111-111111111111
+      name: data
+    spec:
+      accessModes:
+      - ReadWriteOnce
+      resources:
+        requests:
+          storage: 10Gi
