@@ -94,7 +94,7 @@ pub(crate) const AREAS: &[Area] = &[
         false,
         node_lost::replaced,
     ),
-    area("backup", "a backup under load, and a Broker that begins with it", false, backup::restored),
+    area("backup", "backups under load to a volume and to S3, and restores", false, backup::restored),
     area("move", "a Broker gets another name and namespace, and keeps its messages", false, moving::moved),
     area("deletion", "each deletion policy of queues and of volumes", true, deletion::policies),
     area("namespace", "a namespace with a full queue is deleted", true, deletion::namespace),

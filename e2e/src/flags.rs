@@ -21,9 +21,9 @@ pub(crate) struct Flags {
     /// The quickstart's manifests.
     #[arg(long, default_value = "examples/quickstart.yaml")]
     pub(crate) quickstart: PathBuf,
-    /// The manifests of the backup's example.
-    #[arg(long, default_value = "examples/backup.yaml")]
-    pub(crate) backup: PathBuf,
+    /// An image of MinIO that the nodes have or can pull: the S3 server for backups.
+    #[arg(long, value_name = "IMAGE")]
+    pub(crate) s3_image: Option<String>,
     /// Repositories `cmq-operator` and `cmq-broker` of this tag are on the nodes.
     #[arg(long, default_value = "e2e")]
     pub(crate) tag: String,

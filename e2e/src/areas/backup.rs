@@ -1,6 +1,4 @@
-//! A backup that is made under load, and a Broker that begins with it.
-
-use std::fs;
+//! Backups that are made under load, and Brokers that begin with them: what docs/operate.md says.
 
 use serde_json::{Value, json};
 
@@ -13,85 +11,123 @@ use crate::wire;
 
 use super::pods;
 
-/// What the example names, and every user has to change.
-const EXAMPLE_IMAGE: &str = "cmq-broker:0.1.0";
-const EXAMPLE_HOST: &str = "orders-cmq-pods.default.svc";
 /// A queue without load: what it has when the backup is made is known.
 const QUIET: &str = "quiet";
 const MESSAGES: usize = 320;
-/// The Broker that begins with the backup.
-const RESTORED: &str = "restored";
+/// The S3 server, with the bucket `backups`.
+const SERVER: &str = include_str!("backup-s3.yaml");
 
 pub(super) fn restored(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
     scene.queue_with(json!({}))?;
     pods::scale(scene, 3)?;
-    kubectl.apply(&quiet().to_string())?;
+    apply(scene, "Queue", QUIET, json!({ "brokerRef": { "name": QUEUE }, "deletionPolicy": "Delete" }))?;
     scene.settle("queue", QUIET, 30)?;
     let bodies: Vec<String> = (0..MESSAGES).map(|number| format!("{number:04}")).collect();
     wire::send_all(kubectl, QUEUE, QUIET, &bodies)?;
 
     let load = scene.load(&[])?;
-    back_up(scene)?;
+    let mut restores = vec![("from-volume", 3, to_volume(scene)?)];
+    match &scene.flags.s3_image {
+        Some(image) => restores.push(("from-s3", 1, to_s3(scene, image)?)),
+        None => scene.skip("its part with S3, which needs --s3-image")?,
+    }
     load.wait_until_sending()?;
     load.finish("backup")?.expect_no_failed_call()?;
 
-    // The backup is all that the new Broker has: what happens now must not be in it.
+    // The backup is all that a new Broker has: what happens now must not be in it.
     wire::send(kubectl, QUEUE, QUIET)?;
-    kubectl.apply(&broker().to_string())?;
-    let (took, _) = scene.settle("broker", RESTORED, 180)?;
-    let mut found = wire::receive_all(kubectl, RESTORED, QUIET)?;
-    found.sort();
-    check::that(found == bodies, format!("{MESSAGES} messages were in the queue, restored are: {found:?}"))?;
-    check::fact(format!("{MESSAGES} messages restored, with three pods after {:.1} s", took.as_secs_f64()));
+    for (name, replicas, restore) in restores {
+        let storage = json!({ "size": "1Gi", "deletionPolicy": "Delete" });
+        apply(
+            scene,
+            "Broker",
+            name,
+            json!({ "replicas": replicas, "storage": storage, "restore": restore }),
+        )?;
+        let (took, _) = scene.settle("broker", name, 180)?;
+        let mut found = wire::receive_all(kubectl, name, QUIET)?;
+        found.sort();
+        check::that(
+            found == bodies,
+            format!("{MESSAGES} messages were in the queue, {name} has: {found:?}"),
+        )?;
+        check::fact(format!("{name}, replicas {replicas}: all messages after {:.1} s", took.as_secs_f64()));
+    }
     Ok(())
 }
 
-/// Does what docs/operate.md says, with the example's file.
-fn back_up(scene: &Scene<'_>) -> Result<()> {
+/// Makes a backup by hand. Answers the `restore` that names it.
+fn to_volume(scene: &Scene<'_>) -> Result<Value> {
+    set(scene, json!({ "schedule": "0 25 * * *", "suspend": true, "volumeClaimName": "backups" }))?;
+    scene.wait_for_reason("queue", QUEUE, "Refused", 30)?;
+    set(scene, json!({ "schedule": "0 3 * * *" }))?;
+    scene.wait_for_reason("queue", QUEUE, "ClaimMissing", 30)?;
+    let claim = json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": { "name": "backups" },
+        "spec": { "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } } },
+    });
+    scene.kubectl.apply(&claim.to_string())?;
+    set(scene, json!({ "folder": "shop/orders", "keep": 1 }))?;
+    scene.wait_for_reason("broker", QUEUE, "BackupSuspended", 30)?;
+    let log = by_hand(scene, "to-volume")?;
+    let name = log.trim().rsplit('/').next();
+    Ok(json!({ "volumeClaimName": "backups", "folder": "shop/orders", "name": name }))
+}
+
+/// Lets the schedule make a backup, at first with a wrong key, and replaces it by another. Answers the `restore` of the newest.
+fn to_s3(scene: &Scene<'_>, image: &str) -> Result<Value> {
     let kubectl = &scene.kubectl;
-    let example = fs::read_to_string(&scene.flags.backup)?;
-    for name in [EXAMPLE_IMAGE, EXAMPLE_HOST] {
-        check::that(
-            example.contains(name),
-            format!("{} does not name {name}", scene.flags.backup.display()),
-        )?;
-    }
-    let host = EXAMPLE_HOST.replace("default", kubectl.namespace());
-    let image = format!("cmq-broker:{}", scene.flags.tag);
-    kubectl.apply(&example.replace(EXAMPLE_IMAGE, &image).replace(EXAMPLE_HOST, &host))?;
-    kubectl.run(&["create", "job", "--from=cronjob/orders-backup", "first-backup"])?;
-    let look = || kubectl.get("job", "first-backup").map(|job| job["status"].clone());
-    let (took, _) = wait::until("the backup is made", 90, look, |status| status["succeeded"] == 1)?;
-    check::fact(format!("backup made after {:.1} s", took.as_secs_f64()));
+    kubectl.apply(&SERVER.replace("IMAGE", image))?;
+    kubectl.run(&["wait", "--for=condition=Ready", "pod/s3", "--timeout=120s"])?;
+    let (id, secret) = ("--from-literal=AWS_ACCESS_KEY_ID=e2e", "--from-literal=AWS_SECRET_ACCESS_KEY=wrong");
+    kubectl.run(&["create", "secret", "generic", "s3", id, secret])?;
+    let s3 = json!({
+        "bucket": "backups",
+        "endpoint": "https://s3:9000",
+        "credentialsSecretRef": { "name": "s3" },
+        "caSecretRef": { "name": "s3-cmq-client-tls", "key": "ca.crt" },
+    });
+    let before = last_backup(scene)?;
+    set(scene, json!({ "schedule": "* * * * *", "suspend": false, "volumeClaimName": null, "s3": s3 }))?;
+    let queue = scene.wait_for_reason("queue", QUEUE, "BackupFailed", 120)?;
+    let said = kubectl::condition(&queue, "Ready").map_or("", |ready| kubectl::text(ready, "/message"));
+    check::that(said.contains("SignatureDoesNotMatch"), format!("the cause is not in: {said}"))?;
+    check::that(last_backup(scene)? == before, "a backup that failed counts as the last")?;
+    check::fact(said);
 
-    // By itself the operator looks every few minutes.
-    kubectl.annotate("broker", QUEUE, "cmq.dev/reconcile-at=now")?;
-    let look = || {
-        let broker = kubectl.get("broker", QUEUE)?;
-        Ok(kubectl::text(&broker, "/status/lastBackupTime").to_owned())
-    };
-    wait::until("the status has the time of the backup", 30, look, |time| !time.is_empty()).map(drop)
+    // The Job that has begun tries again.
+    set(scene, json!({ "suspend": true }))?;
+    kubectl.patch("secret", "s3", &json!({ "stringData": { "AWS_SECRET_ACCESS_KEY": "only-for-tests" } }))?;
+    scene.wait_for_reason("broker", QUEUE, "BackupSuspended", 120)?;
+    let log = by_hand(scene, "to-s3")?;
+    check::that(log.contains("deleted s3://backups/shop/orders/"), format!("the one before is kept: {log}"))?;
+    check::fact(kubectl.run(&["get", "broker", QUEUE, "-o", "wide"])?.trim());
+    Ok(json!({ "s3": s3, "folder": "shop/orders" }))
 }
 
-fn quiet() -> Value {
-    json!({
-        "apiVersion": "cmq.dev/v1alpha1",
-        "kind": "Queue",
-        "metadata": { "name": QUIET },
-        "spec": { "brokerRef": { "name": QUEUE }, "deletionPolicy": "Delete" },
-    })
+/// Makes a backup now, and waits until the status has it. Answers the log of the Job.
+fn by_hand(scene: &Scene<'_>, job: &str) -> Result<String> {
+    let before = last_backup(scene)?;
+    scene.kubectl.run(&["create", "job", &format!("--from=cronjob/{QUEUE}-cmq"), job])?;
+    let (took, _) =
+        wait::until("the status has the backup", 90, || last_backup(scene), |time| *time > before)?;
+    let log = scene.kubectl.run(&["logs", &format!("job/{job}")])?;
+    check::fact(format!("after {:.1} s: {}", took.as_secs_f64(), log.trim()));
+    Ok(log)
 }
 
-fn broker() -> Value {
-    json!({
-        "apiVersion": "cmq.dev/v1alpha1",
-        "kind": "Broker",
-        "metadata": { "name": RESTORED },
-        "spec": {
-            "replicas": 3,
-            "storage": { "size": "1Gi", "deletionPolicy": "Delete" },
-            "restore": { "volumeClaimName": "orders-backup" },
-        },
-    })
+fn last_backup(scene: &Scene<'_>) -> Result<String> {
+    Ok(kubectl::text(&scene.kubectl.get("broker", QUEUE)?, "/status/lastBackupTime").to_owned())
+}
+
+/// Changes these fields of `backup`.
+fn set(scene: &Scene<'_>, backup: Value) -> Result<()> {
+    scene.kubectl.patch("queue", QUEUE, &json!({ "spec": { "broker": { "backup": backup } } }))
+}
+
+fn apply(scene: &Scene<'_>, kind: &str, name: &str, spec: Value) -> Result<()> {
+    let object =
+        json!({ "apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": { "name": name }, "spec": spec });
+    scene.kubectl.apply(&object.to_string())
 }
