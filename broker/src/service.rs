@@ -144,7 +144,7 @@ impl Service {
 
     /// Shards of the broker, as far as this node has heard.
     pub fn shards(&self) -> u16 {
-        self.inner.directory.shards()
+        self.directory.shards()
     }
 
     /// The time of queues, in Unix milliseconds, and whether it only moves when it is turned.

@@ -75,7 +75,7 @@ async fn a_broker_that_is_behind_purges_no_queue_of_another_team() {
     let teams = Teams::start().await;
     let feed = Feed::default();
     feed.apply(CatalogueEvent::Reloaded(teams.broker.service.queues()));
-    let behind = Service::new(teams.broker.node.handle.clone(), feed, 1, Rules::default());
+    let behind = Service::new(teams.broker.node.handle.clone(), feed, Rules::default());
     let behind = behind.within(Arc::new(Scope::new(vec!["shop".into()])));
     assert_eq!(behind.purge_queue("shop").await, Ok(()));
     teams.declare("bank", "shop", None).await;
