@@ -149,7 +149,11 @@ impl<T: Token> Group<T> {
         let (mut ended, committed) = (Vec::new(), self.raw.raft.raft_log.committed);
         for (peer, sending) in &mut self.sending {
             if sending.id.index < self.raw.store().progress.truncated.0 {
-                // There was no room for the log with which its receiver would go on.
+                tracing::warn!(
+                    group = self.id.0,
+                    peer,
+                    "a snapshot begins anew: no room for the log after it"
+                );
                 ended.push((*peer, SnapshotStatus::Failure));
                 continue;
             }
