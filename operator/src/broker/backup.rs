@@ -27,13 +27,18 @@ pub(super) type Schedule = Result<(), Refusal>;
 /// Applies or removes the CronJob. What is wrong with it holds up nothing else.
 pub(super) async fn ensure(context: &Context, broker: &Broker, model: &Model<'_>) -> kube::Result<Schedule> {
     let client = &context.client;
+    let secrets: Api<Secret> = Api::namespaced(client.clone(), model.namespace);
+    let certificate = names::backup_tls_secret(model.name);
     let Some(backup) = &model.spec.backup else {
         let cron_jobs: Api<CronJob> = Api::namespaced(client.clone(), model.namespace);
         apply::remove(&cron_jobs, broker, &names::child(model.name)).await?;
-        let secrets: Api<Secret> = Api::namespaced(client.clone(), model.namespace);
-        return apply::remove(&secrets, broker, &names::backup_tls_secret(model.name)).await.map(Ok);
+        return apply::remove(&secrets, broker, &certificate).await.map(Ok);
     };
-    let missing = missing(context, model.namespace, &backup.place).await?;
+    let mut missing = missing(context, model.namespace, &backup.place).await?;
+    if model.spec.tls.internal_issuer_ref.is_some() && secrets.get_opt(&certificate).await?.is_none() {
+        let message = format!("cert-manager has not issued Secret {certificate} for backups yet");
+        missing = Some(Refusal::waiting(Reason::SecretMissing, message));
+    }
     // A Job that cannot start would hold up those of a corrected spec.
     let backup = Backup { suspend: backup.suspend || missing.is_some(), ..backup.clone() };
     let refused = match cron_job(model, &backup) {

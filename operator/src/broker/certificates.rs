@@ -98,12 +98,11 @@ pub(super) async fn ensure(
             keeper.issued(&names::operator_tls_secret(model.name), &["tls.crt", "tls.key", "ca.crt"]).await?;
         }
     }
-    if model.spec.backup.is_some() {
-        let secret = names::backup_tls_secret(model.name);
-        match authorities.as_ref().filter(|_| own_pods) {
-            Some(authorities) => keeper.leaf(authorities, secret, &[names::BACKUP_DNS_NAME.into()]).await?,
-            None => keeper.issued(&secret, &["tls.crt", "tls.key", "ca.crt"]).await?,
-        }
+    // Where cert-manager makes this one, only backups wait for it.
+    if let Some(authorities) = authorities.as_ref().filter(|_| own_pods && model.spec.backup.is_some()) {
+        keeper
+            .leaf(authorities, names::backup_tls_secret(model.name), &[names::BACKUP_DNS_NAME.into()])
+            .await?;
     }
     let client_secret = names::client_tls_secret(model.name);
     match (client, authorities.as_ref().filter(|_| own_client)) {
