@@ -181,8 +181,6 @@ spec:
       backoffLimit: 5
       template:
         metadata:
-          annotations:
-            cmq.dev/shards: "1"
           labels:
             app.kubernetes.io/component: backup
             app.kubernetes.io/instance: orders
@@ -297,8 +295,6 @@ spec:
   serviceName: orders-cmq-pods
   template:
     metadata:
-      annotations:
-        cmq.dev/shards: "1"
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -476,7 +472,7 @@ spec:
           secretName: orders-cmq-tls
   updateStrategy:
     rollingUpdate:
-      partition: 0
+      partition: 1
     type: RollingUpdate
   volumeClaimTemplates:
   - apiVersion: v1

@@ -127,8 +127,6 @@ spec:
       backoffLimit: 5
       template:
         metadata:
-          annotations:
-            cmq.dev/shards: "1"
           labels:
             app.kubernetes.io/component: backup
             app.kubernetes.io/instance: orders
