@@ -26,8 +26,10 @@ pub(super) fn build(queue: &Queue) -> Option<Broker> {
     let mut broker = Broker::new(&queue.name_any(), spec);
     broker.metadata.namespace = queue.namespace();
     broker.metadata.labels = Some(crate::labels::of_children(&queue.name_any()));
-    let orders = PASSED_ON.iter().filter_map(|name| queue.annotations().get_key_value(*name));
-    broker.metadata.annotations = Some(orders.map(|(name, value)| (name.clone(), value.clone())).collect());
+    // No empty map: applying one claims the map itself, which is another write whenever somebody else has emptied and filled it.
+    for (name, value) in PASSED_ON.iter().filter_map(|name| queue.annotations().get_key_value(*name)) {
+        broker.annotations_mut().insert(name.clone(), value.clone());
+    }
     Some(broker)
 }
 

@@ -153,7 +153,7 @@ fn a_broker_stays_with_the_first_of_two_operators_while_that_runs() {
         for _ in 0..20 {
             tokio::time::sleep(Duration::from_secs(60)).await;
             let writes = faults.take_writes();
-            assert!(writes.len() <= 2, "{} writes in a minute", writes.len());
+            assert!(writes.len() <= 2, "in one minute: {writes:?}");
         }
         assert_eq!(pod(&world, "orders-cmq-0"), before);
         first.kill();
