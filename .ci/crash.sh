@@ -2,7 +2,7 @@
 
 # Several brokers under harm; then the simulator's checker judges what their clients saw.
 cluster_loop() {
-    target/debug/cluster-loop --broker target/release/cmq-broker --history target/history.jsonl "$@"
+    target/debug/cluster-loop --broker target/release/cmq-broker --slack 4 --history target/history.jsonl "$@"
     target/debug/check-history target/history.jsonl
 }
 

@@ -75,6 +75,18 @@ pub enum Fault {
     Absence,
 }
 
+impl Fault {
+    /// For how long it may stop sends; none if it may take away most voters.
+    fn gap_max(self) -> Option<Duration> {
+        match self {
+            Fault::Outage => None,
+            Fault::Change { from, to, is_harmed: true } if from.min(to) == 1 => None,
+            Fault::Stop => Some(Duration::from_millis(300)),
+            _ => Some(Duration::from_secs(3)),
+        }
+    }
+}
+
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -111,6 +123,8 @@ pub struct Plan {
     pub joins: bool,
     /// Longest time until an ended broker is started again.
     pub down_max: Duration,
+    /// By how much a fault may stop sends for longer than brokers promise.
+    pub slack: Duration,
     /// Acknowledged sends and deletes between two faults, at least.
     pub acknowledged_min: u64,
     /// Connections under load.
@@ -174,6 +188,7 @@ impl Run<'_> {
         let after = self.fleet.ready(&members).await?;
         self.report.restarted(after);
         queues::create(&self.book, &self.plan.visibility_s, self.fleet.doors[0].address).await?;
+        Probe::create_queue(&self.fleet.doors[0]).await?;
         let groups = match self.plan.fifo_groups {
             0 => None,
             groups => Some(Groups::start(&self.book, &self.fleet, groups, &mut self.random).await?),
@@ -239,7 +254,12 @@ impl Run<'_> {
         self.report.gap(None, probe.take_longest());
         self.harm(fault, leader).await?;
         within(probe.acknowledged(self.book.now()), "a send after a fault").await?;
-        self.report.gap(Some(fault), probe.take_longest());
+        let gap = probe.take_longest();
+        self.report.gap(Some(fault), gap);
+        if let Some(most) = fault.gap_max().filter(|most| gap > *most + self.plan.slack) {
+            let text = format!("{fault}: no send was acknowledged for {gap:.2?}; allowed are {most:?}");
+            self.book.queues[0].ledger().findings.add(Finding::NotServing, text);
+        }
         Ok(())
     }
 

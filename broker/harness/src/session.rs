@@ -264,7 +264,7 @@ fn name(book: &Book, queue: usize, place: Place) -> &str {
 
 /// A send to a standard queue, as the history has it.
 #[must_use]
-pub fn sent(body: &str, delay: Duration, answer: Answer<'_>) -> Call {
+fn sent(body: &str, delay: Duration, answer: Answer<'_>) -> Call {
     let id = if let Answer::Done(id) = answer { Some(id.parse().unwrap_or_default()) } else { None };
     Call::Send { body: digest(body), group: None, delay_s: delay.as_secs(), id }
 }

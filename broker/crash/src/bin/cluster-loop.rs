@@ -43,6 +43,9 @@ struct Flags {
     /// Seconds until an ended broker is started again, at most.
     #[arg(long, default_value_t = 3)]
     down: u64,
+    /// Seconds that a busy machine may add to the time without a send: 3 s after a fault, 0.3 s after a stop in order.
+    #[arg(long, default_value_t = 0)]
+    slack: u64,
     /// Message groups of a FIFO queue with 200 consumers beside the other load, each received in its order. 0: no such queue.
     #[arg(long, default_value_t = 0)]
     fifo_groups: usize,
@@ -68,6 +71,7 @@ async fn main() -> ExitCode {
         full,
         outages,
         down,
+        slack,
         fifo_groups,
         members,
         history,
@@ -96,6 +100,7 @@ async fn main() -> ExitCode {
             joins: members > 0,
             faults,
             down_max: Duration::from_secs(down),
+            slack: Duration::from_secs(slack),
             acknowledged_min: common.acks,
             connections: common.connections,
             visibility_s: VISIBILITY_S.to_vec(),

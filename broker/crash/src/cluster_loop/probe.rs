@@ -1,20 +1,23 @@
 //! Sends one message after the other, to brokers that are up, and notes the longest time without an acknowledgement.
+//!
+//! All are of one message group of a FIFO queue: sends to a standard queue could go around a shard that has no leader.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use cmq_harness::cmq::{self, Client};
-use cmq_harness::ledger::{Answer, Finding};
-use cmq_harness::session::{Book, sent};
+use cmq_harness::cmq::Client;
+use cmq_harness::error::{Error, Result};
+use cmq_harness::ledger::Finding;
+use cmq_harness::session::Book;
+use cmq_harness::sqs::{self, Refusal};
+use serde_json::json;
 use tokio::task::JoinHandle;
 
 use super::fleet::{Door, Health};
 
-/// The queue that is watched, by its place in the book.
-const QUEUE: usize = 0;
-const BODY_BYTES: usize = 100;
-/// Before the next call, when one failed or its broker is not there.
+const QUEUE: &str = "probe.fifo";
+/// Between two calls.
 const PAUSE: Duration = Duration::from_millis(2);
 
 /// A sender of single messages.
@@ -29,6 +32,14 @@ pub(super) struct Probe {
 }
 
 impl Probe {
+    /// Makes the queue. Nobody receives from it, so its messages expire soon.
+    pub(super) async fn create_queue(door: &Door) -> Result<()> {
+        let attributes = json!({ "FifoQueue": "true", "MessageRetentionPeriod": "60" });
+        let create = json!({ "QueueName": QUEUE, "Attributes": attributes });
+        let created = sqs::call(&mut Client::new(door.address), "CreateQueue", &create).await?;
+        created.map(drop).map_err(|refusal| Error::Refused { call: "CreateQueue", answer: refusal.answer })
+    }
+
     /// Starts to send. Must run in a `LocalSet`.
     pub(super) fn start(book: &Rc<Book>, doors: &Rc<[Door]>) -> (Rc<Probe>, JoinHandle<()>) {
         let probe = Rc::new(Probe {
@@ -65,39 +76,32 @@ impl Probe {
         while !self.is_closing.get() {
             at = (at + 1) % clients.len();
             let is_up = self.doors[at].health.get() == Health::Up;
-            if !is_up || clients[at].connect().await.is_err() || !self.send(&mut clients[at], at).await {
-                tokio::time::sleep(PAUSE).await;
+            if is_up && clients[at].connect().await.is_ok() {
+                self.send(&mut clients[at], at).await;
             }
+            tokio::time::sleep(PAUSE).await;
         }
     }
 
-    /// Sends one message; whether it was acknowledged.
-    async fn send(&self, client: &mut Client, at: usize) -> bool {
-        let queue = &self.book.queues[QUEUE];
-        let start = self.book.now();
-        let (number, body) = queue.ledger().sending(start, Duration::ZERO, BODY_BYTES);
-        let reply = tokio::select! {
-            reply = client.call("SendMessage", &queue.name, [("msgBody", &body)]) => reply.ok(),
-            () = self.gone(at) => None,
+    async fn send(&self, client: &mut Client, at: usize) {
+        let id = self.book.now().as_nanos().to_string();
+        let send = json!({ "QueueUrl": QUEUE, "MessageBody": id, "MessageGroupId": "probe", "MessageDeduplicationId": id });
+        let answer = tokio::select! {
+            answer = sqs::call(client, "SendMessage", &send) => answer,
+            () = self.gone(at) => return,
         };
-        let (now, mut ledger) = (self.book.now(), queue.ledger());
-        let answer = match &reply {
-            Some(reply) if reply.code == cmq::OK => Answer::Done(&reply.one.msg_id),
-            Some(reply) if reply.code != cmq::SERVER_ERROR => {
-                let text = format!("SendMessage: {} {}", reply.code, reply.message);
-                ledger.findings.add(Finding::Unexpected, text);
-                Answer::Refused
+        match answer {
+            Ok(Ok(_)) => {
+                let now = self.book.now();
+                let gap = self.last.replace(Some(now)).map_or(Duration::ZERO, |last| now - last);
+                self.longest.set(self.longest.get().max(gap));
             }
-            _ => Answer::InDoubt,
-        };
-        ledger.sent(number, now, answer);
-        self.book.record(&queue.name, start, || sent(&body, Duration::ZERO, answer));
-        let is_done = matches!(answer, Answer::Done(_));
-        if is_done {
-            let gap = self.last.replace(Some(now)).map_or(Duration::ZERO, |last| now - last);
-            self.longest.set(self.longest.get().max(gap));
+            Ok(Err(Refusal { status: ..500, answer })) => {
+                let text = format!("SendMessage on {QUEUE}: {answer}");
+                self.book.queues[0].ledger().findings.add(Finding::Unexpected, text);
+            }
+            Ok(Err(_)) | Err(_) => {}
         }
-        is_done
     }
 
     /// Waits until a broker is gone: nobody waits for the answer of one that is known to be.

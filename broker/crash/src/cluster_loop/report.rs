@@ -95,7 +95,8 @@ impl fmt::Display for Report {
         for (fault, gaps) in &self.gaps {
             let (median, longest) = median_and_longest(gaps);
             let name = fault.map_or("no fault".to_owned(), |fault| fault.to_string());
-            writeln!(f, "| {name} | {} | {median:.0?} | {longest:.0?} |", gaps.len())?;
+            let (median, longest) = (median.as_secs_f64(), longest.as_secs_f64());
+            writeln!(f, "| {name} | {} | {median:.2} s | {longest:.2} s |", gaps.len())?;
         }
         let (median, slowest) = median_and_longest(&self.restarts);
         writeln!(f, "\n| what | how many |\n|---|--:|")?;

@@ -15,7 +15,7 @@ pub enum Finding {
     Missing,
     /// A queue that was made is not there.
     QueueLost,
-    /// The broker did not come up again, or ended by itself.
+    /// The broker did not serve again in time, or ended by itself.
     NotServing,
     /// A message that nobody sent, or to another queue, or whose send was refused.
     Invented,
