@@ -84,9 +84,15 @@ pub(crate) const AREAS: &[Area] = &[
     ),
     area(
         "three-pods",
-        "a killed pod, a roll, a bad image, a partition and drains stop sends to three pods for less than 3 s",
+        "a killed pod, a roll, a bad image, a partition and drains stop clients of three pods for less than 3 s",
         false,
         three_pods::disturbed,
+    ),
+    area(
+        "three-maintained",
+        "the same for new certificates, an operator that is killed while pods come and go, a chart upgrade and its rollback",
+        false,
+        three_pods::maintained,
     ),
     area(
         "node-lost",

@@ -17,6 +17,8 @@ use crate::wait;
 const FLOWING: u64 = 50;
 /// The longest gap that a killed or replaced pod may cause.
 pub(crate) const GAP_MAX_SECONDS: f64 = 15.0;
+/// The same where other pods go on: they must notice that a leader is gone, and choose another.
+const FAILOVER_MAX_SECONDS: f64 = 3.0;
 
 /// A line of the load program; the last one has the verdict.
 #[derive(Deserialize, Clone, Debug, Default)]
@@ -132,17 +134,17 @@ impl Report {
     }
 
     pub(crate) fn expect_gap_within_bound(&self) -> Result<()> {
-        let gap = self.gap_seconds();
-        check::that(
-            gap <= GAP_MAX_SECONDS,
-            format!("a client gap of {gap:.1} s, more than {GAP_MAX_SECONDS} s"),
-        )
+        self.expect_gap_within(GAP_MAX_SECONDS)
     }
 
-    /// Where clients go on at other pods, sends have a closer bound. Receives may wait for a dead pod that has their messages.
-    pub(crate) fn expect_send_gap_within(&self, seconds: f64) -> Result<()> {
-        let gap = self.send_gap_seconds;
-        check::that(gap <= seconds, format!("no send succeeded for {gap:.1} s, more than {seconds} s"))
+    /// The closer bound of a Broker with several pods.
+    pub(crate) fn expect_gap_within_failover(&self) -> Result<()> {
+        self.expect_gap_within(FAILOVER_MAX_SECONDS)
+    }
+
+    fn expect_gap_within(&self, seconds: f64) -> Result<()> {
+        let gap = self.gap_seconds();
+        check::that(gap <= seconds, format!("a client gap of {gap:.1} s, more than {seconds} s"))
     }
 
     pub(crate) fn expect_no_failed_call(&self) -> Result<()> {

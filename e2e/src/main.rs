@@ -70,7 +70,7 @@ fn run(flags: &Flags) -> Result<()> {
             }
         }
     }
-    println!("::: uninstall: what is left is what was there before, but for what is kept on purpose");
+    println!("::: uninstall: what is left is what was there before, except for what is kept on purpose");
     if let Err(failure) = areas::uninstall::run(&release, &before) {
         artefacts::keep(flags, "uninstall");
         return Err(Failure::new(format!("uninstall: {failure}")));

@@ -14,6 +14,13 @@ const ROTATED_WITHIN_SECONDS: u64 = 300;
 pub(super) fn rotated(scene: &Scene<'_>) -> Result<()> {
     let load = scene.queue_under_load(json!({}))?;
     let uid = scene.pod_uid()?;
+    rotate(scene)?;
+    load.finish("certificates rotated")?.expect_no_failed_call()?;
+    check::same("the pod", &uid, &scene.pod_uid()?)
+}
+
+/// Orders another authority, and waits until the old one is no longer trusted.
+pub(super) fn rotate(scene: &Scene<'_>) -> Result<()> {
     let (authority, leaf) = (secret(scene, "tls", "ca.crt")?, secret(scene, "tls", "tls.crt")?);
 
     scene.kubectl.annotate("broker", QUEUE, "cmq.dev/rotate-certificates=now")?;
@@ -28,9 +35,7 @@ pub(super) fn rotated(scene: &Scene<'_>) -> Result<()> {
 
     // The operator still gets through: what it declares arrives.
     scene.kubectl.patch("queue", QUEUE, &json!({ "spec": { "retentionSeconds": 86_400 } }))?;
-    scene.settle("queue", QUEUE, READY_MAX_SECONDS)?;
-    load.finish("certificates rotated")?.expect_no_failed_call()?;
-    check::same("the pod", &uid, &scene.pod_uid()?)
+    scene.settle("queue", QUEUE, READY_MAX_SECONDS).map(drop)
 }
 
 pub(super) fn client(scene: &Scene<'_>) -> Result<()> {

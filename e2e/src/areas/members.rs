@@ -16,7 +16,7 @@ pub(super) fn changed(scene: &Scene<'_>) -> Result<()> {
         let load = scene.load(&[])?;
         scale(scene, step[1])?;
         load.wait_until_sending()?;
-        load.finish(&format!("pods from {} to {}", step[0], step[1]))?.expect_gap_within_bound()?;
+        load.finish(&format!("pods from {} to {}", step[0], step[1]))?.expect_gap_within_failover()?;
         volumes_left(scene, step[1])?;
     }
     Ok(())

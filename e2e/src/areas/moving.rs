@@ -12,6 +12,8 @@ use crate::wire;
 use super::pods;
 
 const NEW: &str = "sales";
+/// A second queue on the same Broker.
+const GUEST: &str = "orders-dead";
 
 pub(super) fn moved(scene: &Scene<'_>) -> Result<()> {
     let old = &scene.kubectl;
@@ -19,6 +21,8 @@ pub(super) fn moved(scene: &Scene<'_>) -> Result<()> {
     pods::scale(scene, 3)?;
     let bodies: Vec<_> = (10..50).map(|number| number.to_string()).collect();
     wire::send_all(old, QUEUE, QUEUE, &bodies)?;
+    guest(scene, QUEUE)?;
+    wire::send_all(old, QUEUE, GUEST, &bodies)?;
 
     old.patch(
         "queue",
@@ -32,7 +36,7 @@ pub(super) fn moved(scene: &Scene<'_>) -> Result<()> {
     };
     reclaim("Retain")?;
     pods::volumes_left(scene, 1)?;
-    old.run(&["delete", "queue", QUEUE, "--timeout=90s"])?;
+    old.run(&["delete", "queue", QUEUE, GUEST, "--timeout=90s"])?;
     old.run(&["delete", "pvc", kubectl::text(&claim, "/metadata/name"), "--timeout=90s"])?;
 
     let there = Scene::open(scene.flags, scene.release, "moved")?;
@@ -55,13 +59,27 @@ pub(super) fn moved(scene: &Scene<'_>) -> Result<()> {
     });
     new.apply(&queue.to_string())?;
     there.settle("queue", NEW, 90)?;
+    guest(&there, NEW)?;
     new.run(&["scale", "queue", NEW, "--replicas=3"])?;
     let serving = || Ok(new.get("broker", NEW)?["status"]["readyReplicas"].take());
     wait::until("three pods serve", 180, serving, |seen| *seen == 3)?;
     reclaim("Delete")?;
 
-    let mut found = wire::receive_all(new, NEW, QUEUE)?;
-    found.sort();
-    check::same("the messages", &bodies, &found)?;
+    for queue in [QUEUE, GUEST] {
+        let mut found = wire::receive_all(new, NEW, queue)?;
+        found.sort();
+        check::same(&format!("the messages of {queue}"), &bodies, &found)?;
+    }
     there.close().map(drop)
+}
+
+fn guest(scene: &Scene<'_>, broker: &str) -> Result<()> {
+    let queue = json!({
+        "apiVersion": "cmq.dev/v1alpha1",
+        "kind": "Queue",
+        "metadata": { "name": GUEST, "annotations": { "cmq.dev/adopt": "true" } },
+        "spec": { "brokerRef": { "name": broker }, "deletionPolicy": "Retain" },
+    });
+    scene.kubectl.apply(&queue.to_string())?;
+    scene.settle("queue", GUEST, 90).map(drop)
 }

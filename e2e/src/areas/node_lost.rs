@@ -18,8 +18,6 @@ use super::pods;
 /// Until the cluster calls the node lost, it sends some of the new connections to the dead pod, where a client waits in vain. With so
 /// many clients there is always one that has reached another pod, and the gap is that of the brokers.
 pub(super) const CLIENTS: &str = "12";
-/// The longest gap between sends: the others must notice that a leader is gone, and choose another.
-pub(super) const SEND_GAP_MAX_SECONDS: f64 = 3.0;
 /// What tells Kubernetes that the node is off for good.
 const TAINT: &str = "node.kubernetes.io/out-of-service";
 
@@ -46,7 +44,7 @@ pub(super) fn replaced(scene: &Scene<'_>) -> Result<()> {
     let untainted = command::output("kubectl", &["taint", "node", &node, &format!("{TAINT}-")]);
     let ready = wait_for_node(&node);
     replaced.and(started).and(rejoined).and(untainted).and(ready)?;
-    load.finish("node lost for good")?.expect_send_gap_within(SEND_GAP_MAX_SECONDS)?;
+    load.finish("node lost for good")?.expect_gap_within_failover()?;
     scene.settle("queue", QUEUE, 60).map(drop)
 }
 

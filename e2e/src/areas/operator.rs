@@ -27,7 +27,7 @@ pub(super) fn dead(scene: &Scene<'_>) -> Result<()> {
 
 pub(super) fn killed(scene: &Scene<'_>) -> Result<()> {
     let load = scene.queue_under_load(json!({}))?;
-    let mut random = Random(scene.flags.seed);
+    let mut random = fastrand::Rng::with_seed(scene.flags.seed);
     check::fact(format!("seed {}", scene.flags.seed));
     for round in 0..8 {
         // What is under way when the operator dies: a change of a queue, a roll, a second queue, one that goes.
@@ -37,9 +37,9 @@ pub(super) fn killed(scene: &Scene<'_>) -> Result<()> {
             2 => scene.kubectl.apply(&second_queue().to_string())?,
             _ => scene.kubectl.run(&["delete", "queue", "second", "--wait=false"]).map(drop)?,
         }
-        sleep(Duration::from_millis(random.below(3_000)));
+        sleep(Duration::from_millis(random.u64(..3_000)));
         scene.release.kill()?;
-        sleep(Duration::from_millis(random.below(3_000)));
+        sleep(Duration::from_millis(random.u64(..3_000)));
     }
     scene.release.wait_for_pods(1)?;
     scene.settle("queue", QUEUE, 2 * SUCCESSION_MAX_SECONDS)?;
@@ -138,17 +138,4 @@ fn second_queue() -> Value {
         "metadata": { "name": "second" },
         "spec": { "brokerRef": { "name": QUEUE }, "deletionPolicy": "Delete" },
     })
-}
-
-/// Random enough for moments (xorshift), and the same for the same seed.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.max(1);
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0 % bound
-    }
 }

@@ -1,5 +1,8 @@
 //! What stops a Broker of one pod for a while, and must not stop one of three.
 
+use std::thread::sleep;
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use crate::check;
@@ -10,9 +13,9 @@ use crate::load::Load;
 use crate::scene::{PODS, QUEUE, Scene, nodes};
 use crate::wait;
 
-use super::node_lost::{CLIENTS, SEND_GAP_MAX_SECONDS};
+use super::node_lost::CLIENTS;
 use super::nodes::{is_node_ready, wait_for_node};
-use super::pods;
+use super::{certificates, pods};
 
 pub(super) fn disturbed(scene: &Scene<'_>) -> Result<()> {
     let (Some(isolate), Some(rejoin)) = (&scene.flags.node_isolate, &scene.flags.node_rejoin) else {
@@ -54,6 +57,39 @@ pub(super) fn disturbed(scene: &Scene<'_>) -> Result<()> {
     Ok(())
 }
 
+pub(super) fn maintained(scene: &Scene<'_>) -> Result<()> {
+    scene.queue_with(json!({}))?;
+    pods::scale(scene, 3)?;
+    // First, so that the pods that come later must trust certificates that the others loaded while they ran.
+    under_load(scene, "certificates rotated", |_| certificates::rotate(scene))?;
+    under_load(scene, "operator killed while three pods become five and three", |_| {
+        let mut random = fastrand::Rng::with_seed(scene.flags.seed);
+        [5, 3].into_iter().try_for_each(|replicas| {
+            scene.kubectl.run(&["scale", "queue", QUEUE, &format!("--replicas={replicas}")])?;
+            for _ in 0..3 {
+                sleep(Duration::from_millis(random.u64(..6_000)));
+                scene.release.kill()?;
+            }
+            pods::wait_for_replicas(scene, replicas)
+        })
+    })?;
+    under_load(scene, "helm upgrade to another image", |_| {
+        scene.release.upgrade(&[&format!("broker.image.tag={}", scene.flags.next_tag)])?;
+        wait_for_image(scene, &scene.flags.next_tag)
+    })?;
+    under_load(scene, "helm rollback", |_| {
+        scene.release.rollback()?;
+        wait_for_image(scene, &scene.flags.tag)
+    })
+}
+
+fn wait_for_image(scene: &Scene<'_>, tag: &str) -> Result<()> {
+    let images =
+        || scene.kubectl.run(&["get", "pods", "--output=jsonpath={.items[*].spec.containers[0].image}"]);
+    let wanted = vec![format!("cmq-broker:{tag}"); 3].join(" ");
+    wait::until(&format!("three pods have the tag {tag}"), 240, images, |seen| *seen == wanted).map(drop)
+}
+
 /// Restarts the pods on order, and sees that the leader is the last one.
 fn leader_last(scene: &Scene<'_>) -> Result<()> {
     let leads = |pod: &Value| {
@@ -74,11 +110,11 @@ fn leader_last(scene: &Scene<'_>) -> Result<()> {
     check::same("the last pod", &Some(leader), &last.map(|pod| kubectl::text(pod, "/metadata/name")))
 }
 
-/// Disturbs the Broker, waits until three pods serve again, and sees that sends went on all the time.
+/// Disturbs the Broker, waits until three pods serve again, and sees that sends and receives went on all the time.
 fn under_load(scene: &Scene<'_>, scenario: &str, disturb: impl FnOnce(&Load) -> Result<()>) -> Result<()> {
     let load = scene.load(&["--senders", CLIENTS, "--receivers", CLIENTS])?;
     disturb(&load)?;
     pods::wait_for_replicas(scene, 3)?;
     load.wait_until_sending()?;
-    load.finish(scenario)?.expect_send_gap_within(SEND_GAP_MAX_SECONDS)
+    load.finish(scenario)?.expect_gap_within_failover()
 }

@@ -69,7 +69,7 @@ pub(super) fn replaced(scene: &Scene<'_>) -> Result<()> {
     scene.settle("broker", QUEUE, 120)?;
     check::fact(format!("three volumes of another class after {:.1} s", took.as_secs_f64()));
     load.wait_until_sending()?;
-    load.finish("another storage class")?.expect_gap_within_bound()
+    load.finish("another storage class")?.expect_gap_within_failover()
 }
 
 pub(super) fn full(scene: &Scene<'_>, pods: usize) -> Result<()> {
