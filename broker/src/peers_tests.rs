@@ -175,6 +175,8 @@ fn a_member_that_others_cannot_replace_keeps_its_data() {
     trust_again(dir.path()).unwrap();
     let repaired = Members::open(dir.path(), None, 8).unwrap();
     assert_eq!((repaired.volume(), node(&repaired)), (7, Some(1)));
+    assert!(repaired.accepts_loss());
+    assert!(!Members::open(dir.path(), None, 8).unwrap().accepts_loss(), "only once");
 }
 
 #[test]

@@ -29,6 +29,7 @@ mod share;
 mod shared;
 mod sizes;
 pub mod snapshot;
+pub mod tails;
 pub mod upgrade;
 pub mod waiters;
 
@@ -288,6 +289,8 @@ pub enum PeerBody {
     },
     /// How the sender is.
     Pulse(pulse::Pulse),
+    /// How far the logs of both have come.
+    Report(Box<tails::Report>),
     /// A client of the sender asks for something that the receiver can do, as the group's leader.
     Call(Box<PeerCall>),
     /// A call was not done, and the sender will not do it.
@@ -308,6 +311,7 @@ impl PeerBody {
             + match self {
                 Self::Raft(message) => message.entries.iter().map(|entry| entry.data.len()).sum(),
                 Self::SnapshotPage(page) => page.rows.iter().map(|(_, key, row)| key.len() + row.len()).sum(),
+                Self::Report(report) => size_of_val(&report.own[..]) + size_of_val(&report.yours[..]),
                 Self::Call(call) => call.work.body_bytes(),
                 Self::SnapshotAck(_) | Self::Hash { .. } | Self::Pulse(_) | Self::Rejected { .. } => 0,
             }
@@ -323,14 +327,15 @@ pub enum Fatal {
     /// The storage failed, or what it holds is damaged.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The leader knows of entries that this replica acknowledged and does not have.
+    /// Another member knows of entries that this replica acknowledged and does not have.
     #[error(
-        "group {group} lost entries that it had acknowledged: entry {committed} is committed, the log ends at {last}"
+        "group {group} lost entries that it had acknowledged, perhaps because the volume is an older copy: entry {committed} \
+         is committed, the log ends at {last}"
     )]
     LostTail {
         /// The group.
         group: u16,
-        /// Index that the leader says is committed here.
+        /// Index that the other says is committed here.
         committed: u64,
         /// Index of the newest entry.
         last: u64,

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use cmq_broker::api::{admin, http::limits as http};
-use cmq_broker::replication::{browse, calls, copy, driver, pending, runtime, snapshot, waiters};
+use cmq_broker::replication::{browse, calls, copy, driver, pending, runtime, snapshot, tails, waiters};
 use cmq_broker::service::{operator, types};
 use cmq_broker::storage::options;
 use cmq_broker::{access, backup, manifests, peers, server, tls};
@@ -84,6 +84,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("replication::calls::CALL_WITHIN_MS", time(Duration::from_millis(calls::CALL_WITHIN_MS))),
         ("replication::driver::KEPT_LOG_BYTES_MAX", bytes(driver::KEPT_LOG_BYTES_MAX)),
         ("replication::driver::CATCH_UP_BYTES_MAX", bytes(driver::CATCH_UP_BYTES_MAX)),
+        ("replication::tails::HEARD_MAX", number(tails::HEARD_MAX)),
         ("replication::snapshot::PAGES_AHEAD", number(snapshot::PAGES_AHEAD)),
         ("replication::snapshot::SILENCE_MS", time(Duration::from_millis(snapshot::SILENCE_MS))),
         ("replication::runtime::PEER_BYTES_MAX", bytes(runtime::PEER_BYTES_MAX)),

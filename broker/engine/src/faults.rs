@@ -12,6 +12,8 @@ pub enum Fault {
     StaleLease,
     /// A replica that lost synced data votes on.
     VoteAfterLostDisk,
+    /// What others remember of how far a volume had come is ignored.
+    TailIgnored,
     /// Overwriting a log index leaves the rows of the old tail behind.
     KeptRowsAfterTruncation,
     /// Bodies are read from entries that are not committed.
@@ -137,6 +139,7 @@ impl Fault {
         Self::ApplyTwice,
         Self::StaleLease,
         Self::VoteAfterLostDisk,
+        Self::TailIgnored,
         Self::KeptRowsAfterTruncation,
         Self::ReadUncommittedBody,
         Self::DeadLetterLate,

@@ -36,7 +36,7 @@ impl Key {
 type Rows = [BTreeMap<Key, Bytes>; 3];
 
 /// A written batch, with what its rows were before, in the order in which they were written.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Written {
     number: u64,
     before: Vec<(Tree, Key, Option<Bytes>)>,
@@ -276,6 +276,16 @@ impl SimDisk {
         inner.synced.extend(found);
         inner.settle();
         Ok(inner.newest)
+    }
+
+    /// A snapshot of the whole volume, without the batch in flight.
+    pub fn snapshot(&self) -> Self {
+        let inner = self.lock();
+        let (mut view, newest, side_file) = (inner.view.clone(), inner.newest, inner.side_file);
+        if let Some(in_flight) = &inner.in_flight {
+            take_back(&mut view, in_flight.written.clone());
+        }
+        Self { inner: Mutex::new(Inner { view, newest, settled_to: newest, side_file, ..Inner::default() }) }
     }
 
     /// Damages a random row of the log or of the state, so that reading it fails. Answers whether there was one.

@@ -73,6 +73,8 @@ pub struct Plan {
     pub has_upgrade: bool,
     /// What keeps one node away for 10 seconds, while all others are well.
     pub absence: Option<Blow>,
+    /// Whether a node starts on an older copy of its volume.
+    pub has_rollback: bool,
     /// What the driver is told, but for the node.
     pub config: Config,
 }
@@ -148,6 +150,7 @@ impl Plan {
             silence_ms: is_silent.then(|| rng.u64(155_000..330_000)),
             has_upgrade: rng.u8(..3) == 0,
             absence,
+            has_rollback: machines == 3 && load == 1 && rng.u8(..4) == 0,
             config,
         }
     }
@@ -178,6 +181,7 @@ impl Plan {
             Fault::LogCutShort => self.absence.is_some(),
             Fault::LeadUnconfirmed => self.absence == Some(Blow::Pause),
             Fault::VoteAfterLostDisk => has(Blow::LostSynced),
+            Fault::TailIgnored => self.has_rollback,
             Fault::OneWordStops => has(Blow::WrongState),
             Fault::EngineRaisedEarly | Fault::EngineForgotten => self.has_upgrade,
             Fault::RedriveLoses | Fault::RedrivesForgotten => self.has_redrives,

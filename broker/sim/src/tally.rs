@@ -186,6 +186,8 @@ kinds! {
         Absence => "one away for 10 s",
         /// A node recovered from its disk.
         Restart => "node restarted",
+        /// A node started on an older copy of its volume, while the only other one with the newest entries was down.
+        RolledBack => "volume rolled back",
         /// The last page of a snapshot arrived.
         Snapshot => "snapshot sent",
         /// A node whose data could not be trusted got that of the others, under a new number.

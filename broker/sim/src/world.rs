@@ -17,6 +17,7 @@ mod output;
 mod process;
 mod replicas;
 mod request;
+mod rollback;
 mod shards;
 mod sights;
 mod turn;
@@ -147,6 +148,8 @@ pub(crate) struct World {
     arrivals: BTreeMap<OperationId, freshness::Arrival>,
     /// The node that is away while all others are well, and since when.
     absent: Option<(NodeId, u64)>,
+    /// The node that got an older copy of its volume.
+    rolled_back: Option<NodeId>,
 }
 
 /// Runs a seed, with a bug switched on if one is given; prints what happens if `prints`.
@@ -194,6 +197,7 @@ impl World {
             replicas: replicas::Replicas::default(),
             arrivals: BTreeMap::new(),
             absent: None,
+            rolled_back: None,
             forwards: forwards::Forwards::default(),
         }
     }

@@ -8,6 +8,7 @@ use super::hello::{Answer, Card, Hello};
 use super::wire::{self, HEAD_BYTES};
 use crate::fuzzing::Target;
 use crate::replication::pulse::{DiskState, Pulse};
+use crate::replication::tails::Report;
 use crate::replication::{
     GroupId, PeerBody, PeerCall, PeerMessage, Receipt, Rejection, SnapshotAck, SnapshotId, SnapshotPage, Work,
 };
@@ -76,6 +77,12 @@ pub(super) fn messages() -> Vec<PeerBody> {
         call(Work::Shard(send, vec![b"ab".to_vec().into(), b"cd".to_vec().into()])),
         call(Work::Catalogue(crate::fuzzing::catalogue_commands().remove(0))),
         PeerBody::Rejected { term: 4, number: 7, rejection: Rejection::DiskFull },
+        PeerBody::Report(Box::new(Report {
+            own: vec![(9, 2), (1 << 40, 3)],
+            yours: vec![(7, 1)],
+            asks: true,
+            accepts_loss: false,
+        })),
     ]
 }
 

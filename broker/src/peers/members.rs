@@ -29,7 +29,7 @@ pub enum MembersError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The file holds something else.
-    #[error("{}: expected what cmq-broker writes there: lines that begin with volume, node, founder, others and anew", .0.display())]
+    #[error("{}: expected what cmq-broker writes there: lines that begin with volume, node, founder, others, trusted and anew", .0.display())]
     Damaged(PathBuf),
     /// The volume has data, and is of no cluster.
     #[error(
@@ -83,6 +83,7 @@ pub struct Members {
     volume: u128,
     /// The number that this volume had, if its data could not be trusted when this process began.
     replaces: Option<u128>,
+    accepts_loss: bool,
     state: Arc<Mutex<State>>,
     joined: watch::Sender<Option<Identity>>,
 }
@@ -110,11 +111,17 @@ impl Members {
                     DiskStore::check_unused(dir)?;
                     tracing::warn!("begins a cluster with the data of a broker that ran alone");
                 }
-                let memory = Memory { volume: fresh, identity, has_others: false, anew: None };
+                let memory =
+                    Memory { volume: fresh, identity, has_others: false, anew: None, accepts_loss: false };
                 memory.write(dir)?;
                 memory
             }
         };
+        let accepts_loss = memory.accepts_loss;
+        if accepts_loss {
+            // It does not hold for a later loss.
+            Memory { accepts_loss: false, ..memory.clone() }.write(dir)?;
+        }
         let (volume, identity, replaces) = match memory.anew {
             Some(volume) => (volume, None, Some(memory.volume)),
             None => (memory.volume, memory.identity, None),
@@ -133,7 +140,7 @@ impl Members {
         };
         let (joined, _) = watch::channel(identity.clone());
         let state = Arc::new(Mutex::new(State { identity, has_others: memory.has_others, candidates }));
-        Ok(Self { dir: dir.to_owned(), volume, replaces, state, joined })
+        Ok(Self { dir: dir.to_owned(), volume, replaces, accepts_loss, state, joined })
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -155,6 +162,11 @@ impl Members {
         self.replaces.is_some() && self.lock().identity.is_none()
     }
 
+    /// Whether a person let this process go on with data that could not be trusted.
+    pub fn accepts_loss(&self) -> bool {
+        self.accepts_loss
+    }
+
     /// Whether this volume is to take the place of one whose data cannot be trusted.
     pub(super) fn replaces(&self, volume: u128) -> bool {
         self.replaces == Some(volume) && self.is_lost()
@@ -170,8 +182,14 @@ impl Members {
         let others = seats.iter().filter(|seat| seat.is_wanted && seat.node() != identity.node);
         let has_others = others.count() >= OTHERS_MIN;
         if has_others != state.has_others {
-            Memory { volume: self.volume, identity: Some(identity), has_others, anew: None }
-                .write(&self.dir)?;
+            Memory {
+                volume: self.volume,
+                identity: Some(identity),
+                has_others,
+                anew: None,
+                accepts_loss: false,
+            }
+            .write(&self.dir)?;
             state.has_others = has_others;
         }
         Ok(())
@@ -195,8 +213,14 @@ impl Members {
             DiskStore::set_aside(&self.dir)?;
         }
         let has_others = false;
-        Memory { volume: self.volume, identity: Some(identity.clone()), has_others, anew: None }
-            .write(&self.dir)?;
+        Memory {
+            volume: self.volume,
+            identity: Some(identity.clone()),
+            has_others,
+            anew: None,
+            accepts_loss: false,
+        }
+        .write(&self.dir)?;
         tracing::info!(
             node = identity.node,
             founders = identity.founders.len(),
@@ -313,7 +337,7 @@ pub fn begins_anew(dir: &Path) -> Result<bool, MembersError> {
 /// The file cannot be read or written.
 pub fn trust_again(dir: &Path) -> Result<(), MembersError> {
     match Memory::read(dir)? {
-        Some(memory) => Ok(Memory { anew: None, ..memory }.write(dir)?),
+        Some(memory) => Ok(Memory { anew: None, accepts_loss: true, ..memory }.write(dir)?),
         None => Ok(()),
     }
 }

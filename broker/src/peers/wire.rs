@@ -13,6 +13,7 @@ use protobuf::Message as _;
 use raft::eraftpb::Message;
 
 use crate::replication::pulse::{DiskState, Pulse};
+use crate::replication::tails::Report;
 use crate::replication::{
     GroupId, PeerBody, PeerCall, PeerMessage, Receipt, Rejection, SnapshotAck, SnapshotId, SnapshotPage, Work,
 };
@@ -56,6 +57,7 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
             };
         }
         PeerBody::Hash { index, hash } => _ = out.u8(4).int(group).int(index).int(hash),
+        PeerBody::Report(report) => report.encode(out.u8(8).int(group)),
         PeerBody::Call(call) => {
             let PeerCall { term, first, settled, number, revision, work } = *call;
             out.u8(5).int(group).int(term).int(first).int(settled).int(number).int(revision);
@@ -194,6 +196,7 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
             },
             hears_you: from.flag()?,
         }),
+        8 => PeerBody::Report(Box::new(Report::decode(&mut from)?)),
         _ => return Err(from.error()),
     };
     Ok(PeerMessage { group, body })

@@ -8,6 +8,7 @@ mod copy;
 mod leads;
 mod orders;
 mod pulses;
+mod reports;
 mod requests;
 mod shards;
 mod view;
@@ -33,6 +34,7 @@ use super::pulse::{DiskState, Pulses};
 use super::reads::Reads;
 use super::shared::Shared;
 use super::sizes::Sizes;
+use super::tails::Tails;
 use super::upgrade::Upgrade;
 use super::waiters::Waiters;
 use super::{Fatal, GroupId, Input, NodeId, Output, Token, World};
@@ -69,6 +71,8 @@ pub struct Config {
     pub entropy: (u128, [u8; 32]),
     /// Whether this node founds a cluster where there is none; else it waits for one.
     pub founds: bool,
+    /// Whether a person let this node go on, although it may lack what it had acknowledged.
+    pub accepts_loss: bool,
     /// Seeds the election time-outs.
     pub seed: u64,
     /// Memory for bodies, bytes.
@@ -117,6 +121,7 @@ impl Config {
             shards,
             entropy,
             founds: true,
+            accepts_loss: false,
             seed: 1,
             body_bytes: 32 << 20,
             page_bytes: 8 << 20,
@@ -146,6 +151,8 @@ pub type GroupState = (u64, u64, Vec<(RowKey, Vec<u8>)>);
 pub struct Driver<T> {
     groups: Vec<Group<T>>,
     shared: Shared<T>,
+    tails: Tails,
+    started_ms: u64,
     next_tick_ms: u64,
     outstanding: bool,
     /// When the newest batch left.
@@ -227,6 +234,8 @@ impl<T: Token> Driver<T> {
         let out = std::mem::take(&mut shared.out);
         let next_tick_ms = world.monotonic_ms + TICK_MS;
         let driver = Self {
+            tails: reports::read_tails(&*shared.store)?,
+            started_ms: world.monotonic_ms,
             groups,
             shared,
             next_tick_ms,
@@ -258,6 +267,9 @@ impl<T: Token> Driver<T> {
                 Input::Request(token, request) => self.request(token, request),
                 Input::Left(queue, ticket) => self.shared.waiters.leave(queue, ticket),
                 Input::Peer(from, message) => {
+                    if !self.admit(from, &message)? {
+                        continue;
+                    }
                     self.hear(from, &message.body);
                     if let Some(group) = self.groups.get_mut(usize::from(message.group.0)) {
                         group.step(from, message.body, &mut self.shared)?;
@@ -353,6 +365,7 @@ impl<T: Token> Driver<T> {
             self.next_tick_ms += TICK_MS;
             self.share_leads();
             self.send_pulses();
+            self.send_reports();
             let wanted = self.wanted();
             self.compare_engines(&wanted);
             // Others whose disks work can lead.

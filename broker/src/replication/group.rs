@@ -34,6 +34,7 @@ use super::pulse::DiskState;
 use super::reads::Rounds;
 use super::shared::Shared;
 use super::snapshot::{Ack, Receiving, Sending, SnapshotId};
+use super::tails::Tail;
 use super::upgrade::check_engine;
 use super::{Fatal, GroupId, NodeId, PeerBody, Token};
 use crate::storage::{ScanLimit, StoreError, Tree};
@@ -324,6 +325,16 @@ impl<T: Token> Group<T> {
         self.raw.store().applied
     }
 
+    /// The newest entry that is committed, and on this disk. None is named while a snapshot is on its way there.
+    pub(crate) fn tail(&self) -> Tail {
+        if self.raw.raft.raft_log.applied == self.applied().0 { self.applied() } else { (0, 0) }
+    }
+
+    /// The newest entry of the log.
+    pub(crate) fn last(&self) -> Tail {
+        (self.raw.raft.raft_log.last_index(), self.raw.raft.raft_log.last_term())
+    }
+
     /// A chunk page that is in memory.
     pub(crate) fn peek_page(&self, key: &ChunkKey) -> Option<Peeked> {
         self.pages.peek(key)
@@ -379,7 +390,7 @@ impl<T: Token> Group<T> {
                 Ok(())
             }
             PeerBody::Hash { index, hash } => self.hear_hash(from, index, hash, shared),
-            PeerBody::Pulse(_) => Ok(()),
+            PeerBody::Pulse(_) | PeerBody::Report(_) => Ok(()),
             PeerBody::Call(call) => {
                 self.take_call(from, *call, shared);
                 Ok(())

@@ -11,6 +11,7 @@
 //! | meta | `s` | number of shards |
 //! | meta | `t` | what the clock of queues shows, where it only moves when it is turned |
 //! | meta | `u` | a newer engine version, and for how many milliseconds all members knew it |
+//! | meta | `w` | how far the logs of the other members have come |
 //!
 //! Integers are big-endian. An incarnation is one copy of a group's data on this volume: a snapshot is received into the
 //! next one, and the switch is one row.
@@ -38,6 +39,9 @@ pub const CLOCK: &[u8] = b"t";
 
 /// Key of how long a newer engine version is known.
 pub const UPGRADE: &[u8] = b"u";
+
+/// Key of how far the logs of the other members have come.
+pub const TAILS: &[u8] = b"w";
 
 /// Bits of a message's number that say where its body is: [`BodyRef::packed`]. The shard stands above them.
 const ADDRESS_BITS: u32 = 54;

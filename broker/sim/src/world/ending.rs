@@ -38,6 +38,7 @@ impl World {
         self.phase = Phase::Fair;
         self.run_for(FAIR_US)?;
         self.be_away()?;
+        self.roll_back()?;
         self.create_many();
         self.phase = Phase::Clearing;
         self.run_until("queues are removed", |world| world.half_removed().is_none())?;

@@ -118,7 +118,9 @@ impl World {
         }
         let is_damage = matches!(fatal, Fatal::Store(StoreError::Damaged { .. }));
         let is_odd = matches!(fatal, Fatal::Diverged { .. }) && self.node(id).is_odd;
-        if is_odd || is_damage && self.node(id).disk.damage_found() {
+        let number = self.node(id).number;
+        let is_older = matches!(fatal, Fatal::LostTail { .. }) && self.rolled_back == Some(number);
+        if is_odd || is_older || is_damage && self.node(id).disk.damage_found() {
             return self.begin_anew(id, &fatal.to_string());
         }
         self.find("a replica gives up", format!("node {id}: {fatal}"));

@@ -20,6 +20,8 @@ pub(super) struct Memory {
     pub(super) has_others: bool,
     /// The number that the volume gets when the others take it in anew, because its data cannot be trusted.
     pub(super) anew: Option<u128>,
+    /// Whether a person lets the next process go on with this data, whatever it lacks.
+    pub(super) accepts_loss: bool,
 }
 
 impl Memory {
@@ -50,6 +52,9 @@ impl Memory {
         if self.has_others {
             text += "others\n";
         }
+        if self.accepts_loss {
+            text += "trusted\n";
+        }
         if let Some(volume) = self.anew {
             text += &format!("anew {volume:032x}\n");
         }
@@ -74,10 +79,11 @@ impl Memory {
             }
         };
         let has_others = lines.next_if_eq(&"others").is_some();
+        let accepts_loss = lines.next_if_eq(&"trusted").is_some();
         let anew = match lines.next() {
             None => None,
             Some(line) => Some(number(line.strip_prefix("anew ")?)?),
         };
-        lines.next().is_none().then_some(Self { volume, identity, has_others, anew })
+        lines.next().is_none().then_some(Self { volume, identity, has_others, anew, accepts_loss })
     }
 }

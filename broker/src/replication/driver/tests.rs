@@ -240,6 +240,11 @@ fn a_program_refuses_data_that_is_too_old_for_it() {
     );
 }
 
+/// A node says that it knows nothing of this one.
+fn report(from: NodeId) -> Input<u64> {
+    Input::Peer(from, PeerMessage { group: GroupId::CATALOGUE, body: PeerBody::Report(Box::default()) })
+}
+
 /// Entries of a shard from the node that leads it, which has committed up to `commit`.
 fn append(first: u64, last: u64, commit: u64) -> Input<u64> {
     let entry = |index| Entry { index, term: 1, ..Entry::default() };
@@ -264,6 +269,7 @@ fn a_copy_waits_for_what_was_finished_when_the_entries_were_sent() {
     let config = Config { founders: vec![1, 2, 3], ..Config::standalone(1, (1, [7; 32])) };
     let (driver, _) = Driver::open(config, disk.clone(), 0, world).unwrap();
     let mut bench = Bench { driver, disk, world };
+    bench.settle(vec![report(2)]);
     // An entry that came in time, and is committed by the next one.
     bench.settle(vec![append(1, 1, 0)]);
     bench.settle(vec![append(2, 2, 1)]);

@@ -70,6 +70,10 @@ impl<T: Token> Group<T> {
         members.voters == [self.raw.raft.id] && members.voters_outgoing.is_empty()
     }
 
+    pub(crate) fn has_several_voters(&self) -> bool {
+        self.raw.store().members.voters.len() > 1
+    }
+
     pub(crate) fn has_member(&self, node: NodeId) -> bool {
         self.raw.raft.prs().get(node).is_some()
     }

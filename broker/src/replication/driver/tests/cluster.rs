@@ -1,6 +1,7 @@
 //! Several drivers on a network without delay, where one of them is set up wrongly, or is given a wrong order.
 
 mod behind;
+mod rolled_back;
 mod shards;
 
 use super::*;
@@ -274,5 +275,5 @@ fn a_full_disk_stops_sends_only_while_deletes_can_free_it() {
 fn a_message_that_raft_only_sends_to_itself_is_dropped() {
     let message = Message { msg_type: MessageType::MsgHup, from: 2, to: 1, ..Message::default() };
     let body = PeerBody::Raft(Box::new(message));
-    assert_eq!(Bench::new(1).settle(vec![Input::Peer(2, PeerMessage { group: SHARD, body })]), []);
+    assert_eq!(Bench::new(1).settle(vec![report(2), Input::Peer(2, PeerMessage { group: SHARD, body })]), []);
 }

@@ -1,0 +1,90 @@
+//! Reports on the logs, out and in. After a start, Raft hears nobody who has not said how far this node had come.
+
+use cmq_engine::faults::{self, Fault};
+use raft::eraftpb::MessageType::{MsgRequestPreVote, MsgRequestVote};
+
+use super::Driver;
+use crate::replication::group::Group;
+use crate::replication::tails::{Report, Tail, Tails};
+use crate::replication::{Fatal, GroupId, NodeId, PeerBody, PeerMessage, Token, keys};
+use crate::storage::{Store, StoreError, Tree};
+
+/// Milliseconds after a start in which votes wait for the reports of a majority. Not for ever: the members that this node knows may
+/// have left long ago.
+const MAJORITY_WITHIN_MS: u64 = 3_000;
+
+/// What the process before knew of the others.
+pub(super) fn read_tails(store: &dyn Store) -> Result<Tails, StoreError> {
+    let Some(row) = store.get(Tree::Meta, keys::TAILS)? else { return Ok(Tails::default()) };
+    Tails::decode(&row).map_err(|error| StoreError::Damaged {
+        place: "the row on other members".into(),
+        detail: error.to_string(),
+    })
+}
+
+impl<T: Token> Driver<T> {
+    /// Reports to all members when it is time, and at every tick to those that were not heard yet.
+    pub(super) fn send_reports(&mut self) {
+        let mut others = self.groups[0].others();
+        if self.tails.take_turn(self.shared.world.monotonic_ms) {
+            self.tails.keep(&others);
+            if let Some(row) = self.tails.take_row() {
+                self.shared.put(Tree::Meta, keys::TAILS.into(), row);
+            }
+        } else {
+            others.retain(|node| !self.tails.heard.contains(node));
+        }
+        others.into_iter().for_each(|node| self.send_report(node));
+    }
+
+    fn send_report(&mut self, to: NodeId) {
+        // Nobody can replace the data of an only voter, and a repair may shorten it.
+        let echo =
+            |(group, tail): (&Group<T>, &Tail)| if group.has_several_voters() { *tail } else { (0, 0) };
+        let report = Report {
+            own: self.groups.iter().map(Group::tail).collect(),
+            yours: self.groups.iter().zip(self.tails.of(to)).map(echo).collect(),
+            asks: !self.tails.heard.contains(&to),
+            accepts_loss: self.shared.config.accepts_loss,
+        };
+        self.shared.send(to, GroupId::CATALOGUE, PeerBody::Report(Box::new(report)));
+    }
+
+    /// Takes reports. Of other messages it says whether their group may have them; Raft repeats those that it may not.
+    pub(super) fn admit(&mut self, from: NodeId, message: &PeerMessage) -> Result<bool, Fatal> {
+        match &message.body {
+            PeerBody::Report(report) => self.take_report(from, report).map(|()| false),
+            PeerBody::Raft(_) if !self.tails.heard.contains(&from) => {
+                // It may be a member of which this node knows nothing yet.
+                self.send_report(from);
+                Ok(false)
+            }
+            PeerBody::Raft(raft) if matches!(raft.get_msg_type(), MsgRequestPreVote | MsgRequestVote) => {
+                let heard = self.tails.heard.iter().copied().chain([self.shared.config.node]);
+                let group = self.groups.get(usize::from(message.group.0));
+                let has_waited = self.started_ms + MAJORITY_WITHIN_MS <= self.shared.world.monotonic_ms;
+                Ok(has_waited || group.is_some_and(|group| group.has_majority(heard)))
+            }
+            _ => Ok(true),
+        }
+    }
+
+    fn take_report(&mut self, from: NodeId, report: &Report) -> Result<(), Fatal> {
+        if !self.shared.config.accepts_loss && !faults::is_active(Fault::TailIgnored) {
+            for (group, &(committed, term)) in (0_u16..).zip(&report.yours) {
+                let (last, last_term) = self.groups.get(usize::from(group)).map_or((0, 0), Group::last);
+                if last < committed || last_term < term {
+                    return Err(Fatal::LostTail { group, committed, last });
+                }
+            }
+        }
+        self.tails.heard.insert(from);
+        if self.groups[0].has_member(from) && self.groups[0].has_several_voters() {
+            self.tails.note(from, report);
+        }
+        if report.asks {
+            self.send_report(from);
+        }
+        Ok(())
+    }
+}

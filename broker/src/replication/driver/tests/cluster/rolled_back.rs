@@ -1,0 +1,63 @@
+//! A node starts on an older copy of its volume.
+
+use super::*;
+
+/// Nodes 1 and 2 have stored a message that 3 lacks. Then 1 is gone, and 2 has a volume from before. 2 and 3 have just started.
+fn rolled_back() -> Cluster {
+    let mut cluster = Cluster::new(3, &[1; 3]);
+    assert!(cluster.takes(creation("q")));
+    let copy = cluster.node(2).disk.with(|rows| rows.clone());
+    cluster.deaf = Some((3, SHARD));
+    cluster.pass(5_000);
+    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+    cluster.pass(4_000);
+    cluster.nodes.remove(&1);
+    cluster.deaf = None;
+    cluster.node(2).disk.with(|rows| *rows = copy);
+    cluster.restart(2);
+    cluster.restart(3);
+    cluster
+}
+
+#[test]
+#[should_panic(expected = "LostTail { group: 1")]
+fn an_older_copy_is_told_so_by_a_node_that_lacks_the_entries_too() {
+    rolled_back().pass(TICK_MS);
+}
+
+#[test]
+fn a_loss_that_a_person_accepted_is_forgotten() {
+    let mut cluster = rolled_back();
+    // No new entry makes up for the lost ones.
+    cluster.muted = Some(SHARD);
+    for accepts_loss in [true, false] {
+        cluster.node(2).driver.shared.config.accepts_loss = accepts_loss;
+        cluster.restart(2);
+        cluster.pass(5_000);
+    }
+    cluster.muted = None;
+    cluster.pass(5_000);
+    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+}
+
+#[test]
+fn votes_wait_for_the_report_of_the_candidate_and_a_while_for_a_majority() {
+    let mut cluster = Cluster::new(5, &[1; 5]);
+    let cases: [(&[NodeId], u64, bool); 4] =
+        [(&[3, 4], 3_000, false), (&[2], 0, false), (&[2, 3], 0, true), (&[2], 3_000, true)];
+    for (heard, waited_ms, votes) in cases {
+        cluster.restart(1);
+        let bench = cluster.node(1);
+        bench.world.monotonic_ms += waited_ms;
+        bench.settle(heard.iter().copied().map(report).collect());
+        let msg_type = MessageType::MsgRequestPreVote;
+        let ask = Message { msg_type, from: 2, to: 1, term: 99, log_term: 98, ..Message::default() };
+        let body = PeerBody::Raft(Box::new(ask));
+        let said = bench.turn(vec![Input::Peer(2, PeerMessage { group: SHARD, body })]).messages;
+        assert_eq!(
+            said.iter().any(|(_, message)| message.group == SHARD),
+            votes,
+            "{heard:?}, {waited_ms} ms"
+        );
+    }
+}

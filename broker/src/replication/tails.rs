@@ -1,0 +1,120 @@
+//! Members remember for each other how far their logs have come. An older copy of a whole volume fits together in itself: only the
+//! others can tell that it lacks what it had acknowledged.
+//!
+//! A member names only entries that are committed, and on its disk. No kill, power cut or new leader takes such an entry away.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use cmq_engine::codec::{DecodeError, Reader, Writer};
+use cmq_engine::limits::SHARDS_MAX;
+
+use super::NodeId;
+
+const FORMAT: u8 = 1;
+const GROUPS_MAX: usize = SHARDS_MAX as usize + 1;
+/// Milliseconds between two reports to a member.
+const REPORT_MS: u64 = 1_000;
+/// Nodes that count as heard. Beyond that, those that are no members have to report again.
+pub const HEARD_MAX: usize = 64;
+
+/// Index and term of an entry; zeros: none is known.
+pub type Tail = (u64, u64);
+
+/// What a member tells another one of their logs. Lists go by the number of the group.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Report {
+    /// The newest entries that the sender has for good.
+    pub own: Vec<Tail>,
+    /// The newest that the receiver ever said it has.
+    pub yours: Vec<Tail>,
+    /// Whether the sender has had no report of the receiver since it started.
+    pub asks: bool,
+    /// Whether a person let the sender go on with less than it had.
+    pub accepts_loss: bool,
+}
+
+impl Report {
+    pub(crate) fn encode(&self, out: &mut Writer) {
+        put_tails(out, &self.own);
+        put_tails(out, &self.yours);
+        out.u8(u8::from(self.asks)).u8(u8::from(self.accepts_loss));
+    }
+
+    pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            own: get_tails(from)?,
+            yours: get_tails(from)?,
+            asks: from.flag()?,
+            accepts_loss: from.flag()?,
+        })
+    }
+}
+
+/// What a node knows of the logs of others.
+#[derive(Debug, Default)]
+pub(super) struct Tails {
+    known: BTreeMap<NodeId, Vec<Tail>>,
+    /// Whether the disk lacks some of that.
+    is_changed: bool,
+    /// Who has reported since this node started, and knew of nothing that it lacks.
+    pub(super) heard: BTreeSet<NodeId>,
+    /// When the next reports are due, monotonic milliseconds.
+    due_ms: u64,
+}
+
+impl Tails {
+    pub(super) fn decode(row: &[u8]) -> Result<Self, DecodeError> {
+        let mut from = Reader::with_format(row, FORMAT, "how far other members have come")?;
+        let known = from.list(row.len(), |from| Ok((from.int()?, get_tails(from)?)))?;
+        Ok(Self { known: known.into_iter().collect(), ..Self::default() })
+    }
+
+    /// The row to write, if there is something new.
+    pub(super) fn take_row(&mut self) -> Option<Bytes> {
+        std::mem::take(&mut self.is_changed).then(|| {
+            let mut out = Writer::with_format(FORMAT);
+            out.int(self.known.len() as u64);
+            self.known.iter().for_each(|(node, tails)| put_tails(out.int(*node), tails));
+            out.bytes.into()
+        })
+    }
+
+    /// Whether all members are to get a report again.
+    pub(super) fn take_turn(&mut self, now_ms: u64) -> bool {
+        let is_due = self.due_ms <= now_ms;
+        if is_due {
+            self.due_ms = now_ms + REPORT_MS;
+        }
+        is_due
+    }
+
+    pub(super) fn of(&self, member: NodeId) -> &[Tail] {
+        self.known.get(&member).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn note(&mut self, member: NodeId, report: &Report) {
+        let mut tails = if report.accepts_loss { Vec::new() } else { self.of(member).to_vec() };
+        tails.resize(tails.len().max(report.own.len()), (0, 0));
+        tails.iter_mut().zip(&report.own).for_each(|(known, told)| *known = (*known).max(*told));
+        self.is_changed |= tails != self.of(member);
+        self.known.insert(member, tails);
+    }
+
+    /// Forgets those that have left.
+    pub(super) fn keep(&mut self, members: &[NodeId]) {
+        self.known.retain(|node, _| members.contains(node));
+        if self.heard.len() > HEARD_MAX {
+            self.heard.retain(|node| members.contains(node));
+        }
+    }
+}
+
+fn put_tails(out: &mut Writer, tails: &[Tail]) {
+    out.int(tails.len() as u64);
+    tails.iter().for_each(|(index, term)| _ = out.int(*index).int(*term));
+}
+
+fn get_tails(from: &mut Reader<'_>) -> Result<Vec<Tail>, DecodeError> {
+    from.list(GROUPS_MAX, |from| Ok((from.int()?, from.int()?)))
+}
