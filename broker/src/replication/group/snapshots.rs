@@ -22,6 +22,10 @@ impl<T: Token> Group<T> {
         page: Page,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
+        if self.is_installing() {
+            // The sender tries again.
+            return Ok(());
+        }
         let is_needed = page.id.index > self.applied().0;
         if is_needed && !shared.world.has_room && self.id != GroupId::CATALOGUE {
             let now_ms = shared.world.monotonic_ms;
@@ -66,6 +70,11 @@ impl<T: Token> Group<T> {
             self.step_raft(message, shared)?;
         }
         Ok(())
+    }
+
+    /// Whether Raft has taken the snapshot that was received, which now waits for room in a batch. There is no way back.
+    pub(super) fn is_installing(&self) -> bool {
+        self.raw.snap().is_some()
     }
 
     pub(super) fn abandon_receiving(&mut self, shared: &Shared<T>) {

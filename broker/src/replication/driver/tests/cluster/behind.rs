@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::replication::keys::KeyPrefix;
-use crate::replication::snapshot::PAGES_AHEAD;
+use crate::replication::snapshot::{PAGES_AHEAD, SILENCE_MS};
 
 const QUEUE: QueueId = QueueId(0);
 const SPACE: KeyPrefix = KeyPrefix { group: SHARD, incarnation: 0 };
@@ -181,4 +181,25 @@ fn a_turn_reads_only_a_part_of_what_a_node_lacks() {
     assert_eq!(cluster.node(BEHIND).driver.counts(QUEUE).active, 400);
     assert!(cluster.turn_bytes <= CATCH_UP_BYTES_MAX + (2 << 20), "{} bytes", cluster.turn_bytes);
     cluster.assert_level();
+}
+
+#[test]
+fn a_whole_snapshot_that_waits_for_a_batch_is_not_given_up() {
+    for is_silent in [false, true] {
+        let mut cluster = Cluster::with_snapshot();
+        let mut other = cluster.carry().remove(0);
+        other.id.attempt += 1;
+        while cluster.pages.iter().flatten().all(|page| page.last.is_none()) {
+            assert!(!cluster.carry().is_empty());
+        }
+        let pages = cluster.take_pages();
+        let bench = cluster.node(BEHIND);
+        let batch_rows = std::mem::take(&mut bench.driver.shared.config.batch_rows);
+        bench.settle(pages.iter().map(arrival).collect());
+        bench.world.monotonic_ms += if is_silent { SILENCE_MS } else { 0 };
+        bench.settle(Vec::from_iter((!is_silent).then(|| arrival(&other))));
+        bench.driver.shared.config.batch_rows = batch_rows;
+        bench.settle(Vec::new());
+        assert_eq!(bench.driver.counts(QUEUE).active, 1_600);
+    }
 }
