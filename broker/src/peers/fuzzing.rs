@@ -80,6 +80,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
         PeerBody::Report(Box::new(Report {
             own: vec![(9, 2), (1 << 40, 3)],
             yours: vec![(7, 1)],
+            floors: vec![0, 5],
             asks: true,
             accepts_loss: false,
         })),

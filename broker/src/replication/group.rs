@@ -111,6 +111,8 @@ pub(crate) struct Group<T> {
     spent: VecDeque<(u64, Bytes)>,
     /// Bytes of log that were written during a snapshot. They stay on top of the bound, until its receiver has caught up.
     snapshot_log_bytes: u64,
+    /// The entry up to which the leader has cut its log off.
+    leader_floor: u64,
     receiving: Option<Receiving>,
     /// From this entry on, the state has the bodies of all its messages. Those that others had finished before came without.
     whole_from: u64,
@@ -231,6 +233,7 @@ impl<T: Token> Group<T> {
             sending: BTreeMap::new(),
             spent: VecDeque::new(),
             snapshot_log_bytes: 0,
+            leader_floor: 0,
             receiving: None,
             whole_from: 0,
             hold: None,

@@ -28,6 +28,8 @@ pub struct Report {
     pub own: Vec<Tail>,
     /// The newest that the receiver ever said it has.
     pub yours: Vec<Tail>,
+    /// The entries up to which the sender has cut its logs off.
+    pub floors: Vec<u64>,
     /// Whether the sender has had no report of the receiver since it started.
     pub asks: bool,
     /// Whether a person let the sender go on with less than it had.
@@ -38,6 +40,8 @@ impl Report {
     pub(crate) fn encode(&self, out: &mut Writer) {
         put_tails(out, &self.own);
         put_tails(out, &self.yours);
+        out.int(self.floors.len() as u64);
+        self.floors.iter().for_each(|floor| _ = out.int(*floor));
         out.u8(u8::from(self.asks)).u8(u8::from(self.accepts_loss));
     }
 
@@ -45,6 +49,7 @@ impl Report {
         Ok(Self {
             own: get_tails(from)?,
             yours: get_tails(from)?,
+            floors: from.list(GROUPS_MAX, Reader::int)?,
             asks: from.flag()?,
             accepts_loss: from.flag()?,
         })

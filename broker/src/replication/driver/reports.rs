@@ -44,6 +44,7 @@ impl<T: Token> Driver<T> {
         let report = Report {
             own: self.groups.iter().map(Group::tail).collect(),
             yours: self.groups.iter().zip(self.tails.of(to)).map(echo).collect(),
+            floors: self.groups.iter().map(Group::floor).collect(),
             asks: !self.tails.heard.contains(&to),
             accepts_loss: self.shared.config.accepts_loss,
         };
@@ -82,6 +83,7 @@ impl<T: Token> Driver<T> {
         if self.groups[0].has_member(from) && self.groups[0].has_several_voters() {
             self.tails.note(from, report);
         }
+        self.groups.iter_mut().zip(&report.floors).for_each(|(group, floor)| group.hear_floor(from, *floor));
         if report.asks {
             self.send_report(from);
         }

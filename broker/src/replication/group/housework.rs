@@ -11,7 +11,7 @@ use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::machine::Machine;
 use crate::replication::pulse::DiskState;
 use crate::replication::shared::Shared;
-use crate::replication::{Fatal, GroupId, Token, World};
+use crate::replication::{Fatal, GroupId, NodeId, Token, World};
 use crate::storage::{ScanLimit, Tree, Write};
 
 /// Rows of a dead incarnation that are deleted in one turn.
@@ -149,8 +149,20 @@ impl<T: Token> Group<T> {
         }
     }
 
+    /// The entry up to which the log is cut off.
+    pub(crate) fn floor(&self) -> u64 {
+        self.raw.store().progress.truncated.0
+    }
+
+    /// Takes note of the same of another node.
+    pub(crate) fn hear_floor(&mut self, from: NodeId, floor: u64) {
+        if self.leader() == Some(from) {
+            self.leader_floor = floor;
+        }
+    }
+
     /// The entry up to which the log may be cut off. A leader keeps all that a member lacks; for one that is stuck, or without room on
-    /// the disk, only some. Who follows may lead next, and keeps some too. All of it is bounded by bytes.
+    /// the disk, only some. Who follows may lead next, and keeps what its leader does. All of it is bounded by bytes.
     fn log_floor(&mut self, bytes_max: u64, shared: &Shared<T>) -> u64 {
         let (applied, least, spans) =
             (self.applied().0, shared.config.log_keep, &self.raw.store().progress.spans);
@@ -158,7 +170,7 @@ impl<T: Token> Group<T> {
         let World { monotonic_ms: now_ms, has_room, .. } = shared.world;
         let granted = mem::take(&mut self.snapshot_log_bytes);
         if !self.leads() {
-            return spans.floor(bytes_max).max(if has_room { some } else { usual });
+            return spans.floor(bytes_max).max(if has_room { usual.min(self.leader_floor) } else { usual });
         }
         let mut floor = usual;
         for (node, progress) in self.raw.raft.prs().iter() {

@@ -203,3 +203,23 @@ fn a_whole_snapshot_that_waits_for_a_batch_is_not_given_up() {
         assert_eq!(bench.driver.counts(QUEUE).active, 1_600);
     }
 }
+
+#[test]
+fn the_next_leader_has_the_log_for_a_node_that_is_away() {
+    let mut cluster = Cluster::new(3, &[1; 3]);
+    assert!(cluster.takes(creation("q")));
+    let leader = cluster.leader();
+    let (next, absent) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    let away = cluster.nodes.remove(&absent).unwrap();
+    cluster.fill(40, 1, 1);
+    let former = cluster.nodes.remove(&leader).unwrap();
+    cluster.nodes.insert(absent, away);
+    cluster.pages = Some(Vec::new());
+    cluster.pass(5_000);
+    assert_eq!((cluster.leader(), cluster.take_pages().len()), (next, 0));
+    assert_eq!(cluster.node(absent).driver.counts(QUEUE).active, 40);
+
+    cluster.nodes.insert(leader, former);
+    (0..3).for_each(|_| cluster.fill(1, 1, 1));
+    assert!(cluster.nodes.values().all(|bench| bench.driver.groups[1].floor() > 40), "nobody lacks it now");
+}
