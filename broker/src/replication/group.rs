@@ -114,6 +114,8 @@ pub(crate) struct Group<T> {
     /// The entry up to which the leader has cut its log off.
     leader_floor: u64,
     receiving: Option<Receiving>,
+    /// The latest snapshot for which there was no room.
+    refused: Option<SnapshotId>,
     /// From this entry on, the state has the bodies of all its messages. Those that others had finished before came without.
     whole_from: u64,
     /// What a backup still has to read.
@@ -235,6 +237,7 @@ impl<T: Token> Group<T> {
             snapshot_log_bytes: 0,
             leader_floor: 0,
             receiving: None,
+            refused: None,
             whole_from: 0,
             hold: None,
             released: Vec::new(),

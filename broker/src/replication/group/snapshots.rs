@@ -28,6 +28,13 @@ impl<T: Token> Group<T> {
         }
         let is_needed = page.id.index > self.applied().0;
         if is_needed && !shared.world.has_room && self.id != GroupId::CATALOGUE {
+            if self.refused.replace(page.id) != Some(page.id) {
+                tracing::error!(
+                    group = self.id.0,
+                    "cannot catch up: the volume has no room for a snapshot beside the old data of the shard. Give this \
+                     broker a larger volume, or an empty one while the others serve"
+                );
+            }
             let now_ms = shared.world.monotonic_ms;
             if self.has_majority(shared.pulses.with_disk(DiskState::HasRoom, now_ms)) {
                 shared.snapshot_refused_ms = Some(now_ms);
