@@ -132,6 +132,19 @@ pub enum StoreError {
         /// Version of the program that wrote it.
         written_by: String,
     },
+    /// An older program wrote the volume, in a way that this one does not understand any more.
+    #[error(
+        "the data was written by version {written_by} in an older format ({format}, this program reads {known} and later): \
+         use the program that wrote it, or an empty data directory"
+    )]
+    TooOld {
+        /// Format of the volume.
+        format: u32,
+        /// The oldest format that this program reads.
+        known: u32,
+        /// Version of the program that wrote it.
+        written_by: String,
+    },
     /// A newer program wrote what is to be read, whose commands mean what this one does not know.
     #[error("{place} is written for engine version {version}, this broker knows {known}: use {remedy}")]
     NewerEngine {

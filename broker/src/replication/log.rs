@@ -23,6 +23,7 @@ use crate::storage::{Store, StoreError, Tree, Write};
 use spans::Spans;
 use stored::Stored;
 
+/// Raise the format of the volume with it (`storage/side_file.rs`), or older volumes count as damaged.
 const FORMAT: u8 = 2;
 
 /// Applied entries that stay in memory for followers, in bytes of their data.

@@ -16,10 +16,12 @@ use std::path::Path;
 use super::StoreError;
 use super::files::{io_error, write_whole};
 
-/// What this program writes.
-pub(super) const FORMAT: u32 = 2;
+/// What this program writes. It stands for the rows too: one that cannot be read counts as damage.
+pub(super) const FORMAT: u32 = 3;
 /// The oldest format that can read what this program writes.
-const OLDEST_READER: u32 = 2;
+const OLDEST_READER: u32 = 3;
+/// The oldest format that this program can read.
+const OLDEST_READ: u32 = 3;
 
 const SLOT_BYTES: usize = 56;
 /// Slots are this far apart, so that no sector or page holds both.
@@ -76,7 +78,7 @@ impl SideFile {
     /// Opens it and reads the newer of the slots that are whole.
     ///
     /// # Errors
-    /// When there is none, and when only a newer program understands the volume.
+    /// When there is none, and when only a newer or an older program understands the volume.
     pub(super) fn open(path: &Path) -> Result<Self, StoreError> {
         let file = File::options()
             .read(true)
@@ -130,6 +132,10 @@ fn newest_slot(file: &File, path: &Path) -> Result<(u64, Durable, Writer), Store
     if writer.oldest_reader > FORMAT {
         let (format, written_by) = (writer.format, writer.version.clone());
         return Err(StoreError::TooNew { format, known: FORMAT, written_by });
+    }
+    if writer.format < OLDEST_READ {
+        let (format, written_by) = (writer.format, writer.version.clone());
+        return Err(StoreError::TooOld { format, known: OLDEST_READ, written_by });
     }
     Ok(newest)
 }
@@ -219,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_format_is_refused_with_the_version_that_wrote_it() {
+    fn another_format_is_refused_with_the_version_that_wrote_it() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("durable");
         let open = |format, oldest_reader| {
@@ -229,6 +235,8 @@ mod tests {
         };
         let error = open(FORMAT + 2, FORMAT + 1).unwrap_err();
         assert!(error.contains("9.8.7"), "{error}");
+        let error = open(2, 2).unwrap_err();
+        assert!(error.contains("9.8.7 in an older format"), "{error}");
         assert_eq!(open(FORMAT + 1, FORMAT), Ok(durable(1)), "a newer writer that says we may read it");
     }
 }
