@@ -1,7 +1,7 @@
 //! What a seed decides before anything happens: the size of things, how bad the network is, how long the clocks differ.
 
 use cmq_broker::replication::NodeId;
-use cmq_broker::replication::driver::Config;
+use cmq_broker::replication::driver::{Config, KEPT_LOG_BYTES_MAX};
 use cmq_engine::catalogue::Member;
 use cmq_engine::faults::{self, Fault};
 use fastrand::Rng;
@@ -127,9 +127,8 @@ impl Plan {
         }
         let absence = (replicas > 1 && load == 1 && rng.u8(..4) == 0).then(|| *pick(&mut rng, ABSENCES));
         if absence.is_some() {
-            // As the product has it.
-            let product = Config::standalone(shards, config.entropy);
-            (config.log_keep, config.log_bytes) = (product.log_keep, product.log_bytes);
+            // As the product has it. Few entries stay anyway: the others only because somebody lacks them.
+            config.log_bytes = KEPT_LOG_BYTES_MAX;
         }
         Self {
             seed,

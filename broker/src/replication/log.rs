@@ -321,7 +321,6 @@ impl GroupLog {
     /// When the storage fails.
     pub(crate) fn truncate(&mut self, floor: u64, rows: &mut Vec<Write>) -> Result<(), StoreError> {
         let truncated = self.progress.truncated.0;
-        let floor = if faults::is_active(Fault::LogCutShort) { u64::MAX } else { floor };
         let target = floor.min(self.applied.0).min(truncated + TRUNCATED_MAX);
         if target <= truncated {
             return Ok(());

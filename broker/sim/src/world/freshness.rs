@@ -75,7 +75,9 @@ impl World {
         let Some(arrival) = self.arrivals.remove(&id) else { return };
         let Some(process) = self.nodes[node as usize - 1].process() else { return };
         let replicas = || process.driver.replicas();
-        let behind = || replicas().zip(&arrival.applied).map(|(replica, applied)| replica.applied < *applied);
+        // Of a shard that it lacks, the node has applied nothing.
+        let own = || replicas().map(|replica| replica.applied).chain(std::iter::repeat(0));
+        let behind = || own().zip(&arrival.applied).map(|(own, applied)| own < *applied);
         let is_old = match (&self.history.operation(id).action, reply) {
             (_, Reply::Refreshed) => behind().next() == Some(true),
             (_, Reply::Counted(_)) => behind().skip(1).any(|is_behind| is_behind),

@@ -1,6 +1,6 @@
 //! What makes a change of members safe. Clients would see it broken only after several more faults at the worst moments.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use cmq_broker::replication::{GroupId, NodeId};
 use raft::eraftpb::{ConfState, Message, MessageType};
@@ -16,8 +16,8 @@ const JOINT_US: u64 = 1_200_000;
 pub(super) struct Replicas {
     /// The members of each group at applied entries.
     members: BTreeMap<GroupId, BTreeMap<u64, ConfState>>,
-    /// Nodes that told a leader that they have data of a group.
-    with_data: BTreeSet<(GroupId, NodeId)>,
+    /// The newest entry of a group that a node has acknowledged to a leader.
+    acknowledged: BTreeMap<(GroupId, NodeId), u64>,
     /// What a machine had applied of each group when a batch left.
     batches: BTreeMap<(NodeId, u64), Vec<u64>>,
 }
@@ -30,8 +30,9 @@ impl Replicas {
 
     /// Looks at a message that a node sends.
     pub(super) fn hear(&mut self, group: GroupId, message: &Message) {
-        if message.get_msg_type() == MessageType::MsgAppendResponse && !message.reject && message.index > 0 {
-            self.with_data.insert((group, message.from));
+        if message.get_msg_type() == MessageType::MsgAppendResponse && !message.reject {
+            let newest = self.acknowledged.entry((group, message.from)).or_default();
+            *newest = message.index.max(*newest);
         }
     }
 }
@@ -43,7 +44,7 @@ fn sorted(mut members: ConfState) -> ConfState {
 }
 
 impl World {
-    /// Replicas have the same members after the same entry, and nobody gets a vote who has no data.
+    /// Replicas have the same members after the same entry, and nobody gets a vote who lacks the log up to the change before.
     pub(super) fn compare_members(&mut self, id: NodeId, group: GroupId) {
         let driver = self.nodes[id as usize - 1].driver();
         let Some(replica) = driver.and_then(|driver| driver.replicas().nth(usize::from(group.0))) else {
@@ -55,8 +56,12 @@ impl World {
             return;
         }
         let before = known.range(..index).next_back().map_or(&own, |(_, before)| before);
-        let is_empty = |node: &NodeId| !self.replicas.with_data.contains(&(group, *node));
-        let is_early = own.voters.iter().filter(|node| !before.voters.contains(node)).any(is_empty);
+        let is_behind = |node: &NodeId| {
+            let earlier = known.range(..index).rfind(|(_, members)| *members != before);
+            let acknowledged = self.replicas.acknowledged.get(&(group, *node)).copied().unwrap_or(0);
+            acknowledged <= earlier.map_or(0, |(index, _)| *index)
+        };
+        let is_early = own.voters.iter().filter(|node| !before.voters.contains(node)).any(is_behind);
         let begins_change = before.voters_outgoing.is_empty() && !own.voters_outgoing.is_empty();
         let detail = || format!("node {id}, group {}, entry {index}: {own:?}", group.0);
         if *known.entry(index).or_insert_with(|| own.clone()) != own {

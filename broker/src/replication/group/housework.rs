@@ -3,6 +3,7 @@
 use std::mem;
 
 use cmq_engine::chunk::Pages;
+use cmq_engine::faults::{self, Fault};
 use cmq_engine::row::RowKey;
 
 use super::propose::expire_interval_ms;
@@ -169,6 +170,9 @@ impl<T: Token> Group<T> {
         let (usual, some) = (applied.saturating_sub(least), applied.saturating_sub(LAG_FACTOR * least));
         let World { monotonic_ms: now_ms, has_room, .. } = shared.world;
         let granted = mem::take(&mut self.snapshot_log_bytes);
+        if faults::is_active(Fault::LogCutShort) {
+            return usual;
+        }
         if !self.leads() {
             return spans.floor(bytes_max).max(if has_room { usual.min(self.leader_floor) } else { usual });
         }

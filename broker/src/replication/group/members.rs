@@ -167,6 +167,8 @@ impl<T: Token> Group<T> {
                 .propose_members(changes([change(ConfChangeType::AddLearnerNode, *newcomer)]), shared);
         }
         if next != voters {
+            // The sample may be of a time when this node followed, and was far behind.
+            let level = level.max(raft.pending_conf_index);
             if !next.iter().all(|node| self.is_level(*node, level))
                 && !faults::is_active(Fault::PromotedEarly)
             {
