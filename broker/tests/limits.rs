@@ -89,6 +89,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("replication::snapshot::SILENCE_MS", time(Duration::from_millis(snapshot::SILENCE_MS))),
         ("replication::runtime::PEER_BYTES_MAX", bytes(runtime::PEER_BYTES_MAX)),
         ("peers::OUTBOX_BYTES_MAX", bytes(peers::OUTBOX_BYTES_MAX)),
+        ("peers::OUTBOX_RESERVE_BYTES", bytes(peers::OUTBOX_RESERVE_BYTES)),
         ("peers::FRAME_BYTES_MAX", bytes(peers::FRAME_BYTES_MAX)),
         ("replication::waiters::WAITERS_PER_QUEUE_MAX", number(waiters::WAITERS_PER_QUEUE_MAX)),
         ("replication::waiters::WAITERS_MAX", number(waiters::WAITERS_MAX)),

@@ -3,18 +3,24 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
+use raft::eraftpb::MessageType;
 use tokio::sync::Notify;
 
-use crate::replication::{NodeId, PeerMessage};
+use crate::replication::{NodeId, PeerBody, PeerMessage};
 
 /// Bytes that wait for one broker at most; what comes on top is dropped, and repeated by whoever needs it.
 pub const OUTBOX_BYTES_MAX: usize = 32 << 20;
+/// Bytes on top of that for messages without data, such as heartbeats and votes.
+pub const OUTBOX_RESERVE_BYTES: usize = 1 << 20;
+/// Bytes of large messages after which the small ones have their turn again.
+const TURN_BYTES: usize = 64 << 10;
 /// Bytes up to which a message goes before the larger ones: a heartbeat that waits behind entries costs an election.
 const SMALL_BYTES: usize = 4 << 10;
 
 #[derive(Debug, Default)]
 struct Waiting {
     small: VecDeque<PeerMessage>,
+    /// Also small appends behind large ones of their group: a follower refuses entries that come too early.
     large: VecDeque<PeerMessage>,
     bytes: usize,
 }
@@ -43,12 +49,18 @@ impl Outbox {
         let lines = self.lines.read().unwrap_or_else(PoisonError::into_inner);
         let Some(line) = lines.get(&to) else { return };
         let bytes = message.body.bytes();
+        let has_data =
+            is_append(&message) || matches!(message.body, PeerBody::SnapshotPage(_) | PeerBody::Call(_));
+        let bytes_max = OUTBOX_BYTES_MAX + if has_data { 0 } else { OUTBOX_RESERVE_BYTES };
         let mut waiting = line.lock();
-        if waiting.bytes + bytes > OUTBOX_BYTES_MAX {
+        if waiting.bytes + bytes > bytes_max {
             return;
         }
         waiting.bytes += bytes;
-        let queue = if bytes <= SMALL_BYTES { &mut waiting.small } else { &mut waiting.large };
+        let is_before = |other: &PeerMessage| other.group == message.group && is_append(other);
+        let goes_behind = has_data && bytes > SMALL_BYTES
+            || is_append(&message) && waiting.large.iter().rev().any(is_before);
+        let queue = if goes_behind { &mut waiting.large } else { &mut waiting.small };
         queue.push_back(message);
         drop(waiting);
         line.arrived.notify_one();
@@ -62,6 +74,10 @@ impl Outbox {
     }
 }
 
+fn is_append(message: &PeerMessage) -> bool {
+    matches!(&message.body, PeerBody::Raft(raft) if raft.get_msg_type() == MessageType::MsgAppend)
+}
+
 /// The messages for one broker, as long as there is a connection.
 pub(super) struct Open {
     outbox: Outbox,
@@ -70,13 +86,17 @@ pub(super) struct Open {
 }
 
 impl Open {
-    /// Waits for messages; gives all small ones, and one large one behind them.
+    /// Waits for messages; gives all small ones, and a few large ones behind them.
     pub(super) async fn next(&self) -> Vec<PeerMessage> {
         loop {
             {
                 let mut waiting = self.line.lock();
                 let mut next: Vec<PeerMessage> = waiting.small.drain(..).collect();
-                next.extend(waiting.large.pop_front());
+                let mut bytes = 0;
+                while let Some(message) = waiting.large.pop_front_if(|_| bytes < TURN_BYTES) {
+                    bytes += message.body.bytes();
+                    next.push(message);
+                }
                 waiting.bytes -= next.iter().map(|message| message.body.bytes()).sum::<usize>();
                 if !next.is_empty() {
                     return next;
@@ -94,5 +114,45 @@ impl Drop for Open {
         if lines.get(&self.to).is_some_and(|line| Arc::ptr_eq(line, &self.line)) {
             lines.remove(&self.to);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raft::eraftpb::MessageType::{MsgAppend, MsgHeartbeat};
+    use raft::eraftpb::{Entry, Message};
+
+    use super::*;
+    use crate::replication::GroupId;
+
+    /// The places of messages, each of a group, a type and so many bytes, in the order in which they leave.
+    async fn order(messages: &[(u16, MessageType, usize)]) -> Vec<u64> {
+        let outbox = Outbox::default();
+        let open = outbox.open(2);
+        for (index, &(group, msg_type, bytes)) in (0..).zip(messages) {
+            let entries = vec![Entry { data: vec![0; bytes].into(), ..Entry::default() }].into();
+            let body = PeerBody::Raft(Box::new(Message { msg_type, index, entries, ..Message::default() }));
+            outbox.send(2, PeerMessage { group: GroupId(group), body });
+        }
+        let mut order = Vec::new();
+        while open.line.lock().bytes > 0 {
+            for message in open.next().await {
+                let PeerBody::Raft(raft) = message.body else { panic!() };
+                order.push(raft.index);
+            }
+        }
+        order
+    }
+
+    #[tokio::test]
+    async fn appends_of_a_group_keep_their_order_and_others_pass_them() {
+        let sent = [(1, MsgAppend, 1 << 20), (1, MsgAppend, 1), (2, MsgAppend, 1), (1, MsgHeartbeat, 0)];
+        assert_eq!(order(&sent).await, [2, 3, 0, 1]);
+    }
+
+    #[tokio::test]
+    async fn a_full_outbox_takes_heartbeats() {
+        let sent = [(1, MsgAppend, OUTBOX_BYTES_MAX - 200), (1, MsgAppend, 0), (1, MsgHeartbeat, 0)];
+        assert_eq!(order(&sent).await, [2, 0]);
     }
 }
