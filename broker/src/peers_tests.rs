@@ -328,3 +328,45 @@ async fn a_broker_is_found_although_another_has_its_old_address() {
     timeout(Duration::from_secs(20), new.accept()).await.unwrap().unwrap();
     link.abort();
 }
+
+#[tokio::test]
+async fn connections_do_not_outlive_their_certificates() {
+    use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+    use tokio::io::AsyncReadExt;
+
+    let (dir, old, new) = (tempfile::tempdir().unwrap(), Authority::new("old"), Authority::new("new"));
+    let (client_dir, server_dir) = (dir.path().join("client"), dir.path().join("server"));
+    let [client, server] = [(&client_dir, ClientAuth), (&server_dir, ServerAuth)].map(|(dir, usage)| {
+        testing::write(dir, &old.leaf("127.0.0.1", usage), &[&old, &new]);
+        let tls = Tls::open(dir, crate::tls::Peers::MustShowCertificate).unwrap();
+        let members = Members::open(&dir.join("data"), None, 7).unwrap();
+        members.found(1).unwrap();
+        Arc::new(Cluster::new(None, members, Contacts::new(&[]), Some(tls), watch::channel(None).1))
+    });
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string().parse().unwrap();
+    let link =
+        tokio::spawn(link::keep(client.clone(), Contact { node: 2, volume: 7, address }, Outbox::default()));
+    let patience = Duration::from_secs(20);
+    let welcome = || async {
+        let (stream, _) = timeout(patience, listener.accept()).await.unwrap().unwrap();
+        let (mut stream, shown) = stream::accept(&server, stream).await.unwrap();
+        hello::read(&mut stream).await.unwrap();
+        hello::write(&mut stream, &hello::Answer::Welcome(server.members.card()).encode()).await.unwrap();
+        (stream, shown)
+    };
+    let (mut first, of_old) = welcome().await;
+    testing::write(&client_dir, &new.leaf("127.0.0.1", ClientAuth), &[&old, &new]);
+    testing::reload(client.tls.as_ref().unwrap());
+    let (_second, of_new) = welcome().await;
+    assert!(timeout(patience, first.read_u8()).await.unwrap().is_err());
+
+    let tls = server.tls.as_ref().unwrap();
+    let mut disowned = std::pin::pin!(tls.disowned(&of_old));
+    assert!(timeout(Duration::ZERO, &mut disowned).await.is_err());
+    testing::write(&server_dir, &new.broker(), &[&new]);
+    testing::reload(tls);
+    timeout(patience, disowned).await.unwrap();
+    assert!(timeout(Duration::ZERO, tls.disowned(&of_new)).await.is_err());
+    link.abort();
+}

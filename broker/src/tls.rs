@@ -9,7 +9,7 @@ pub(crate) mod testing;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::ring;
@@ -19,6 +19,7 @@ use rustls::sign::SingleCertAndKey;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ServerConfig};
 use sha2::{Digest, Sha256};
+use tokio::sync::watch;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer;
@@ -49,7 +50,7 @@ pub struct Tls {
 struct Shared {
     dir: PathBuf,
     peers: Peers,
-    state: RwLock<Arc<State>>,
+    state: watch::Sender<Arc<State>>,
 }
 
 /// What one state of the files means.
@@ -83,7 +84,7 @@ impl Tls {
     /// A file is missing, too large or not what it should be, or key and certificate do not belong together.
     pub fn open(dir: &Path, peers: Peers) -> Result<Self, Error> {
         let state = State::new(&Files::read(dir, peers)?, peers)?;
-        let state = RwLock::new(Arc::new(state));
+        let state = watch::Sender::new(Arc::new(state));
         Ok(Self { shared: Arc::new(Shared { dir: dir.to_owned(), peers, state }) })
     }
 
@@ -102,12 +103,18 @@ impl Tls {
         self.state().facts.clone()
     }
 
+    /// Ends when other files are in use than at this call.
+    pub(crate) fn replaced(&self) -> impl Future<Output = ()> {
+        let mut state = self.shared.state.subscribe();
+        async move { _ = state.changed().await }
+    }
+
     fn state(&self) -> Arc<State> {
-        self.shared.state.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.shared.state.borrow().clone()
     }
 
     fn replace(&self, state: State) {
-        *self.shared.state.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(state);
+        self.shared.state.send_replace(Arc::new(state));
     }
 }
 

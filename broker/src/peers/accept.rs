@@ -1,8 +1,8 @@
 //! Connections that other brokers opened: their messages go to the node.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -19,6 +19,7 @@ use super::stream::{self, Stream};
 use super::wire::{self, FRAME_BYTES_MAX, HEAD_BYTES};
 use crate::replication::NodeId;
 use crate::replication::runtime::NodeHandle;
+use crate::tls::PeerCertificates;
 
 /// Connections that may be greeting at once. One more ends the oldest, which is most likely silent.
 const GREETINGS_MAX: usize = 64;
@@ -29,6 +30,8 @@ const BUFFER_BYTES: usize = 64 << 10;
 pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
     let mut greetings: VecDeque<oneshot::Sender<()>> = VecDeque::with_capacity(GREETINGS_MAX);
     let mut connections = JoinSet::new();
+    // The task of the newest connection of each broker. The end of one that was replaced says nothing of the broker.
+    let newest = Arc::new(Mutex::new(BTreeMap::new()));
     loop {
         while connections.try_join_next().is_some() {}
         let Ok((stream, _)) = listener.accept().await else {
@@ -42,14 +45,23 @@ pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
         }
         let (greeting, ended) = oneshot::channel();
         greetings.push_back(greeting);
-        let cluster = cluster.clone();
+        let (cluster, newest) = (cluster.clone(), newest.clone());
         connections.spawn(async move {
             let greeted = tokio::select! {
                 greeted = timeout(GREETING_WITHIN, greet(&cluster, stream)) => greeted,
                 _ = ended => return,
             };
-            if let Ok(Ok(Some((stream, peer, node)))) = greeted {
-                let end = receive(stream, peer, &node).await;
+            let Ok(Ok(Some((stream, shown, peer, node)))) = greeted else { return };
+            let task = tokio::task::id();
+            newest.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, task);
+            let disowned = stream::if_ever(cluster.tls.as_ref().map(|tls| tls.disowned(&shown)));
+            let end = tokio::select! {
+                end = receive(stream, peer, &node) => end,
+                () = disowned => Err(invalid("its certificate is not trusted any more")),
+            };
+            let mut newest = newest.lock().unwrap_or_else(PoisonError::into_inner);
+            if newest.get(&peer) == Some(&task) {
+                newest.remove(&peer);
                 tracing::debug!(peer, reason = ?end, "another broker is gone");
                 node.lost(peer);
             }
@@ -61,8 +73,8 @@ pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
 async fn greet(
     cluster: &Cluster,
     stream: TcpStream,
-) -> io::Result<Option<(Box<dyn Stream>, NodeId, NodeHandle)>> {
-    let mut stream = stream::accept(cluster, stream).await?;
+) -> io::Result<Option<(Box<dyn Stream>, PeerCertificates, NodeId, NodeHandle)>> {
+    let (mut stream, shown) = stream::accept(cluster, stream).await?;
     let hello = Hello::decode(&hello::read(&mut stream).await?).map_err(invalid)?;
     let node = cluster.node.borrow().clone();
     let is_member = !hello.card.founders.is_empty();
@@ -77,7 +89,7 @@ async fn greet(
     };
     let is_welcome = matches!(answer, Answer::Welcome(_));
     hello::write(&mut stream, &answer.encode()).await?;
-    Ok(node.filter(|_| is_welcome).map(|node| (stream, hello.from, node)))
+    Ok(node.filter(|_| is_welcome).map(|node| (stream, shown, hello.from, node)))
 }
 
 /// Whether somebody is of this cluster, or invites this broker to his.

@@ -12,6 +12,7 @@ use super::outbox::{Open, Outbox};
 use super::stream::{self, Stream};
 use super::{Cluster, Contact, PeerAddress, wire};
 use crate::replication::NodeId;
+use crate::tls::Tls;
 
 /// How long connecting and greeting may take.
 const GREETING_WITHIN: Duration = Duration::from_secs(3);
@@ -43,14 +44,33 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
             continue;
         };
         let address = &addresses[at];
-        let greeted = timeout(GREETING_WITHIN, connect(&cluster, own, &contact, address)).await;
-        let greeted = greeted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        let greet = || async {
+            let greeted = timeout(GREETING_WITHIN, connect(&cluster, own, &contact, address)).await;
+            greeted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+        };
+        let new_files = || stream::if_ever(cluster.tls.as_ref().map(Tls::replaced));
+        let mut replaced = new_files();
+        let greeted = greet().await;
         // Another broker may be there now.
         let has_failed = matches!(greeted, Err(_) | Ok((_, Answer::Refused(_))));
         let (pause, what, reason) = match greeted {
-            Ok((stream, Answer::Welcome(_))) => {
+            Ok((mut stream, Answer::Welcome(_))) => {
                 tracing::info!(peer, %address, "connected");
-                let end = send(stream, &outbox.open(peer)).await;
+                let waiting = outbox.open(peer);
+                let end = loop {
+                    let renewed = async {
+                        replaced.await;
+                        let replaced = new_files();
+                        match greet().await? {
+                            (stream, Answer::Welcome(_)) => Ok((stream, replaced)),
+                            _ => Err(invalid("not welcome with the new certificate")),
+                        }
+                    };
+                    match send(stream, &waiting, renewed).await {
+                        Ok(next) => (stream, replaced) = next,
+                        Err(end) => break end,
+                    }
+                };
                 tracing::info!(peer, reason = %end, "the connection ended");
                 heard = Instant::now();
                 told.fill(String::new());
@@ -124,13 +144,21 @@ pub(super) fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>
     io::Error::new(io::ErrorKind::InvalidData, error)
 }
 
-/// Sends until the connection ends, and says why it did.
-async fn send(stream: Box<dyn Stream>, waiting: &Open) -> io::Error {
+/// Sends until the connection ends, and says why it did; or until the one is there that takes its place. No message is lost by that.
+async fn send<Next>(
+    stream: Box<dyn Stream>,
+    waiting: &Open,
+    renewed: impl Future<Output = io::Result<Next>>,
+) -> io::Result<Next> {
+    let mut renewed = std::pin::pin!(renewed);
     let (mut reading, writing) = tokio::io::split(stream);
     let mut writing = BufWriter::with_capacity(BUFFER_BYTES, writing);
     let send = async {
         loop {
-            let messages = waiting.next().await;
+            let messages = tokio::select! {
+                messages = waiting.next() => messages,
+                next = &mut renewed => return next,
+            };
             let write = async {
                 for part in messages.into_iter().flat_map(wire::encode) {
                     writing.write_all(&part).await?;
@@ -139,14 +167,14 @@ async fn send(stream: Box<dyn Stream>, waiting: &Open) -> io::Error {
             };
             match timeout(WRITTEN_WITHIN, write).await {
                 Ok(Ok(())) => {}
-                Ok(Err(error)) => return error,
-                Err(_) => return io::ErrorKind::TimedOut.into(),
+                Ok(Err(error)) => return Err(error),
+                Err(_) => return Err(io::ErrorKind::TimedOut.into()),
             }
         }
     };
     tokio::select! {
-        error = send => error,
+        end = send => end,
         // The other side never says anything: its end is all that can be read.
-        read = reading.read_u8() => read.err().unwrap_or_else(|| invalid("it spoke out of turn")),
+        read = reading.read_u8() => Err(read.err().unwrap_or_else(|| invalid("it spoke out of turn"))),
     }
 }

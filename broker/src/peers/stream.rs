@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::{Cluster, PeerAddress};
-use crate::tls::{BACKUP_NAME, OPERATOR_NAME, dns_names};
+use crate::tls::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates, dns_names};
 
 /// Either kind.
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -46,15 +46,26 @@ pub(super) async fn connect(cluster: &Cluster, address: &PeerAddress) -> io::Res
     Ok(Box::new(TlsConnector::from(config).connect(name, stream).await?))
 }
 
-/// Takes a connection of another broker.
-pub(super) async fn accept(cluster: &Cluster, stream: TcpStream) -> io::Result<Box<dyn Stream>> {
+/// Takes a connection of another broker; gives it with the certificates that were shown.
+pub(super) async fn accept(
+    cluster: &Cluster,
+    stream: TcpStream,
+) -> io::Result<(Box<dyn Stream>, PeerCertificates)> {
     prepare(&stream)?;
-    let Some(tls) = &cluster.tls else { return Ok(Box::new(stream)) };
+    let Some(tls) = &cluster.tls else { return Ok((Box::new(stream), PeerCertificates::default())) };
     let stream = TlsAcceptor::from(tls.config()).accept(stream).await?;
-    let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-    let names = shown.map(|leaf| dns_names(leaf)).unwrap_or_default();
+    let shown = PeerCertificates(stream.get_ref().1.peer_certificates().unwrap_or_default().into());
+    let names = shown.0.first().map(|leaf| dns_names(leaf)).unwrap_or_default();
     if names.iter().eq([OPERATOR_NAME]) || names.iter().eq([BACKUP_NAME]) {
         return Err(super::link::invalid("the certificate is that of the operator, or of backups"));
     }
-    Ok(Box::new(stream))
+    Ok((Box::new(stream), shown))
+}
+
+/// Waits for something that only happens with TLS.
+pub(super) async fn if_ever(event: Option<impl Future<Output = ()>>) {
+    match event {
+        Some(event) => event.await,
+        None => std::future::pending().await,
+    }
 }

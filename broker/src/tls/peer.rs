@@ -59,6 +59,12 @@ impl Tls {
         self.check_operator(peer).map_err(|_| NotOperator::NoBroker)
     }
 
+    /// Ends when the files in use have no authority that vouches for a peer.
+    pub(crate) async fn disowned(&self, peer: &PeerCertificates) {
+        let mut state = self.shared.state.subscribe();
+        while self.vouched_for(peer).is_ok() && state.changed().await.is_ok() {}
+    }
+
     /// The peer's own certificate, if the authority vouches for it.
     fn vouched_for<'a>(
         &self,

@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::OPERATOR_NAME;
+use super::{Files, OPERATOR_NAME, State, Tls};
 
 /// The name in the certificates of brokers.
 pub(crate) const BROKER_NAME: &str = "orders-cmq-0.orders-cmq-pods.shop.svc";
@@ -77,6 +77,12 @@ pub(crate) fn write(dir: &Path, leaf: &Leaf, authorities: &[&Authority]) {
     for (name, text) in [("tls.crt", &leaf.pem), ("tls.key", &leaf.key), ("ca.crt", &bundle)] {
         std::fs::write(dir.join(name), text).unwrap();
     }
+}
+
+/// Uses the files as they are now.
+pub(crate) fn reload(tls: &Tls) {
+    let files = Files::read(&tls.shared.dir, tls.shared.peers).unwrap();
+    tls.replace(State::new(&files, tls.shared.peers).unwrap());
 }
 
 /// A client that trusts these authorities and may have a certificate.
