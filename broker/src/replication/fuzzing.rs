@@ -149,6 +149,7 @@ fn progresses() -> Vec<Vec<u8>> {
 
 fn log_progress(input: &[u8]) {
     let Some((kind, row)) = input.split_first() else { return };
+    _ = super::tails::Tails::decode(row);
     if kind % 2 == 0 {
         if let Ok(progress) = Progress::decode(row) {
             assert!(progress.members.voters.len() <= row.len());

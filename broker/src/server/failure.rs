@@ -86,6 +86,9 @@ impl Failure {
                      can be saved; both change nothing"
                 )
             }
+            Self::Fatal(Fatal::LostTail { .. }) => {
+                ". Mount the newest volume of this broker, or give it an empty one".into()
+            }
             _ => String::new(),
         }
     }

@@ -20,7 +20,7 @@ const COMMITTED_US: u64 = 3_000_000;
 impl World {
     /// Rolls a volume back, if the plan says so and all are well. The usual rules judge what comes of it.
     pub(super) fn roll_back(&mut self) -> Verdict {
-        if !self.plan.has_rollback {
+        if !self.plan.has_rollback || !self.may_mark() {
             return Ok(());
         }
         self.phase = Phase::Calm;
@@ -34,7 +34,7 @@ impl World {
         self.phase = Phase::Absence;
         self.run_for(APPLIED_US)?;
         self.phase = Phase::Calm;
-        if self.replicas.applied() == copied || !self.may_mark() {
+        if self.replicas.applied() == copied {
             return Ok(());
         }
         self.run_for(REPORTED_US)?;
