@@ -245,3 +245,15 @@ groups:
           summary: Backups of Broker {{ $labels.broker_namespace }}/{{ $labels.broker }} fail.
           description: The last backup failed, or none can start. The condition BackupReady of the Broker says why.
           runbook_url: docs/metrics.md#cmqbackupfailing
+
+      - alert: CmqOperatorWithoutLeader
+        expr: >-
+          count by (namespace, job) (max_over_time(cmq_operator_leader[1d]))
+          unless on (namespace, job) cmq_operator_leader == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: No operator in {{ $labels.namespace }} leads.
+          description: For 5 minutes nobody has applied changes of Brokers and Queues, or written their status.
+          runbook_url: docs/metrics.md#cmqoperatorwithoutleader

@@ -378,3 +378,30 @@ tests:
               summary: Backups of Broker shop/orders fail.
               description: The last backup failed, or none can start. The condition BackupReady of the Broker says why.
               runbook_url: docs/metrics.md#cmqbackupfailing
+
+  - name: operators that never lead, one that is gone, and one that takes over
+    interval: 1m
+    input_series:
+      - series: cmq_operator_leader{namespace="idle", job="operator", instance="a"}
+        values: 0x20
+      - series: cmq_operator_leader{namespace="gone", job="operator", instance="a"}
+        values: 1x4 stale
+      - series: cmq_operator_leader{namespace="well", job="operator", instance="a"}
+        values: 1x4 stale
+      - series: cmq_operator_leader{namespace="well", job="operator", instance="b"}
+        values: 0x6 1x13
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CmqOperatorWithoutLeader, exp_alerts: []}
+      - eval_time: 12m
+        alertname: CmqOperatorWithoutLeader
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: idle, job: operator}
+            exp_annotations:
+              summary: No operator in idle leads.
+              description: For 5 minutes nobody has applied changes of Brokers and Queues, or written their status.
+              runbook_url: docs/metrics.md#cmqoperatorwithoutleader
+          - exp_labels: {severity: warning, namespace: gone, job: operator}
+            exp_annotations:
+              summary: No operator in gone leads.
+              description: For 5 minutes nobody has applied changes of Brokers and Queues, or written their status.
+              runbook_url: docs/metrics.md#cmqoperatorwithoutleader
