@@ -45,6 +45,7 @@ mod observe;
 mod pods;
 pub mod refusal;
 mod roll;
+mod served;
 mod set;
 mod status;
 pub(crate) mod turns;
@@ -212,6 +213,7 @@ async fn reconcile_once(broker: &Broker, context: &Context) -> kube::Result<Opti
     let observed = observe::observe(context, broker).await?;
     let mut outcome = Outcome { paused, queues: queues(broker, context), ..seen(broker, &observed) };
     if paused {
+        outcome.is_open = served::read(context, broker, &observed).await?.is_open;
         set::end_turn(context, &Key::new(broker.namespace().unwrap_or_default(), broker.name_any())).await;
     } else {
         advance(broker, context, &observed, &mut outcome).await?;
@@ -228,7 +230,11 @@ async fn advance(
     observed: &Observed,
     outcome: &mut Outcome<'_>,
 ) -> kube::Result<()> {
-    let Err(error) = advance::advance(context, broker, observed, outcome).await else { return Ok(()) };
+    let served = served::read(context, broker, observed).await?;
+    outcome.is_open = served.is_open;
+    let Err(error) = advance::advance(context, broker, observed, &served, outcome).await else {
+        return Ok(());
+    };
     let (namespace, name) = (broker.namespace().unwrap_or_default(), broker.name_any());
     match error.sort() {
         Ok(refusal) => {
@@ -318,7 +324,7 @@ fn next(broker: &Broker, outcome: &Outcome<'_>) -> Duration {
 }
 
 fn is_paused(broker: &Broker) -> bool {
-    broker.annotations().get(labels::PAUSED).is_some_and(|value| value == "true")
+    labels::is_paused(broker)
 }
 
 /// A look at a Broker that is being deleted. As long as something blocks that, it is kept as any other.

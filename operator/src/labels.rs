@@ -6,6 +6,7 @@ pub use cmq_crds::annotation::{
     ADOPT, FORCE_DELETE, MAY_ADOPT, PAUSED, RECONCILE_AT, REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::ResourceExt;
 
 /// Name of what runs; part of every selector.
 pub const NAME: &str = "app.kubernetes.io/name";
@@ -50,6 +51,13 @@ pub const ASKED_CLASS: &str = "cmq.dev/asked-class";
 pub const FIELD_MANAGER: &str = "cmq-operator";
 /// Field manager of status.
 pub const STATUS_MANAGER: &str = "cmq-operator-status";
+/// Field manager of [`PAUSED`] on the Broker of a Queue that is paused.
+pub const PAUSE_MANAGER: &str = "cmq-operator-pause";
+
+/// Whether the operator is asked to change nothing of an object.
+pub fn is_paused(object: &impl ResourceExt) -> bool {
+    object.annotations().get(PAUSED).is_some_and(|value| value == "true")
+}
 
 /// What selects the pods of a Broker. Selectors cannot be changed: nothing may be added here.
 pub fn selector(broker: &str) -> BTreeMap<String, String> {

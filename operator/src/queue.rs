@@ -116,8 +116,7 @@ async fn reconcile(queue: Arc<Queue>, context: Arc<Context>) -> Result<Action, s
         tracing::warn!(namespace, name, error = status.message, "the API server refuses a call");
         // What it says of its Broker stays.
         let known = queue.status.as_ref().filter(|status| status.broker.is_some());
-        let broker = broker_of(&queue);
-        let broker = known.and_then(|_| context.brokers.get(&broker.namespace, &broker.name));
+        let broker = known.and_then(|_| seen_broker(&queue, &context));
         // Without the right to write the status nothing is left but the log.
         let _ = report(&queue, &context, &verdict, broker.as_deref(), Standing::noted(&queue)).await;
         return Ok(Action::requeue(retry::FORBIDDEN));
@@ -132,8 +131,10 @@ async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
     if queue.metadata.deletion_timestamp.is_some() {
         return delete(queue, context).await;
     }
-    if queue.annotations().get(labels::PAUSED).is_some_and(|value| value == "true") {
-        let status = status::paused(queue, context.clock.now());
+    let broker = seen_broker(queue, context);
+    own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
+    if labels::is_paused(queue) {
+        let status = status::paused(queue, broker.as_deref(), context.clock.now());
         write_status(queue, context, status).await?;
         return Ok(Action::requeue(retry::jittered(retry::SETTLED)));
     }
@@ -187,9 +188,17 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
             context.events.normal(queue, reason, "Delete", note).await;
             Ok(Action::await_change())
         }
-        Cleanup::Blocked(verdict) => {
-            let broker = broker_of(queue);
-            let broker = context.brokers.get(&broker.namespace, &broker.name);
+        Cleanup::Blocked(mut verdict) => {
+            let broker = seen_broker(queue, context);
+            // A change of its pods may be what lets it go.
+            own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
+            if !labels::is_paused(queue) {
+                match own_broker::apply(context, queue).await {
+                    Ok(_) => {}
+                    Err(OwnBrokerError::Verdict(refused)) => verdict = refused,
+                    Err(OwnBrokerError::Api(error)) => return Err(error),
+                }
+            }
             report(queue, context, &verdict, broker.as_deref(), Standing::noted(queue)).await
         }
     }
@@ -222,10 +231,16 @@ async fn report(
     };
     let status = status::status(queue, &found, context.clock.now());
     write_status(queue, context, status).await?;
-    Ok(Action::requeue(match (verdict.kind, failing) {
+    Ok(Action::requeue(wait(&found, failing)))
+}
+
+/// When a Queue is looked at again if nothing changes.
+fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
+    let verdict = found.verdict;
+    match (verdict.kind, failing) {
         // The batcher bounds what a broker that does not answer costs; the queues should be back soon when it is.
         (Kind::Failing, Some(failing)) => failing.backoff().min(BROKER_WAIT_MAX),
-        (Kind::Settled, _) => match found.binding.trouble.map(|trouble| trouble.kind) {
+        (Kind::Settled, _) => match found.binding.trouble.as_ref().map(|trouble| trouble.kind) {
             None | Some(Kind::Settled) => retry::jittered(retry::SETTLED),
             Some(Kind::Refused) => retry::FORBIDDEN,
             // No watch shows a Secret.
@@ -233,11 +248,13 @@ async fn report(
         },
         (Kind::UserError, _) if verdict.ends_unseen() => retry::jittered(retry::SETTLED),
         (Kind::UserError, _) => retry::jittered(retry::USER_ERROR),
+        // Time changes its status no more, and the watch tells when the Broker does.
+        (Kind::Down, _) if found.failing_for >= status::GRACE => retry::jittered(retry::SETTLED),
         (Kind::Refused, _) => retry::FORBIDDEN,
         (Kind::Resting, _) => retry::jittered(retry::SETTLED),
         _ if verdict.reason == Reason::NotEmpty => retry::jittered(NOT_EMPTY_WAIT),
         _ => retry::jittered(retry::WAITING),
-    }))
+    }
 }
 
 /// Writes the status by server-side apply, unless it is there already.
@@ -265,6 +282,12 @@ fn log_change(queue: &Queue, before: &QueueStatus, after: &QueueStatus) {
         let is_ready = state == State::True.as_str();
         tracing::info!(queue = %key_of(queue), ready = is_ready, reason, message, "the state of a queue changed");
     }
+}
+
+/// The Broker of a Queue, as the watch knows it.
+fn seen_broker(queue: &Queue, context: &Context) -> Option<Arc<Broker>> {
+    let broker = broker_of(queue);
+    context.brokers.get(&broker.namespace, &broker.name)
 }
 
 fn api(queue: &Queue, context: &Context) -> Api<Queue> {

@@ -110,6 +110,8 @@ reasons! {
         => "Create the Secret. The operator sees it within a minute.",
     SecretInvalid: "The data of a Secret is wrong."
         => "Correct the Secret. The message says what is wrong.",
+    CallsNotChecked: "The spec names access keys, but pods from before still take calls without a signature."
+        => "This ends when all pods have changed. If it lasts, the other conditions of the Broker say why they do not.",
     KindNotInstalled: "The spec needs a kind of object that is not installed in this cluster."
         => "Install what has this kind (Prometheus Operator, cert-manager), or remove the field.",
     CertificatesPending: "Certificates are not there yet."
@@ -144,7 +146,7 @@ reasons! {
     BrokerNotReady: "No pod of the Broker serves."
         => "Wait.",
     BrokerStopped: "The Broker is stopped. The queue and its messages are kept."
-        => "Set spec.stopped of the Broker to false.",
+        => "Set spec.stopped of the Broker to false, or spec.broker.stopped of the Queue that made it.",
     BrokerDeleting: "The Broker is being deleted."
         => "Wait. If nobody creates it again, delete the Queue too.",
     BrokerBusy: "The broker has too much to do. The operator tries again."

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cmq_crds::broker::storage::Storage;
-use cmq_crds::broker::{Broker, DisruptionBudget};
+use cmq_crds::broker::{Broker, BrokerSpec, DisruptionBudget};
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -23,6 +23,7 @@ use super::observe::Observed;
 use super::pods::PodView;
 use super::refusal::Refusal;
 use super::roll::Step;
+use super::served::{self, Served};
 use super::status::Outcome;
 use super::volumes::{self, ClaimView, Growth, Ownership, Template, Wanted};
 use super::{Error, backup, certificates, members, set};
@@ -47,6 +48,7 @@ pub(super) async fn advance(
     context: &Context,
     broker: &Broker,
     observed: &Observed,
+    served: &Served,
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Error> {
     let (told, followed) = observed.told(broker);
@@ -66,6 +68,17 @@ pub(super) async fn advance(
         model.restore = None;
     }
     outcome.refusal = keys_are_there(context, &model).await?;
+    // Access does not fail open: pods without keys end if they can get none, and start again only with keys.
+    let stopped = BrokerSpec { stopped: true, ..broker.spec.clone() };
+    if let Some(set) = observed.set.as_ref().filter(|set| served::makes_open_pods(set))
+        && broker.spec.access.is_some()
+        && (outcome.refusal.is_some() || set.spec.as_ref().is_some_and(|spec| spec.replicas == Some(0)))
+    {
+        model.spec = &stopped;
+        if let Some(refusal) = &mut outcome.refusal {
+            refusal.message.push_str("; pods that have no keys are stopped");
+        }
+    }
     if let Some(restore) = model.restore.filter(|_| outcome.refusal.is_none()) {
         outcome.refusal = backup::missing(context, model.namespace, &restore.place).await?;
     }
@@ -73,7 +86,9 @@ pub(super) async fn advance(
     // A pod that started now could not read what it needs.
     let may_start = outcome.refusal.is_none() && outcome.certificates.pending.is_none();
     children(context, broker, &model, outcome).await?;
-    outcome.schedule = Some(backup::ensure(context, broker, &model).await?);
+    let spec = &served.image_in(model.spec);
+    let of_backups = Model { spec, cluster_id: model.cluster_id.clone(), replaced_volume: None, ..model };
+    outcome.schedule = Some(backup::ensure(context, broker, &of_backups).await?);
     restart_pods(context, &model, &restart).await?;
     let members::Plan { pods, step } = members::ensure(context, broker, &model, observed).await?;
     outcome.members = Some(step);

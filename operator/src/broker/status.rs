@@ -53,6 +53,8 @@ pub(super) struct Outcome<'a> {
     pub(super) backups: backup::Runs,
     /// Queues that refer to the Broker.
     pub(super) queues: usize,
+    /// Whether pods take any call, though the spec names access keys.
+    pub(super) is_open: bool,
     /// Whether somebody asked for no writes.
     pub(super) paused: bool,
     /// What holds up a deletion, and whether there is one.
@@ -141,7 +143,7 @@ fn findings(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Vec<Finding
             ConditionType::Paused,
             State::True,
             Reason::Paused,
-            Reason::Paused.meaning(),
+            format!("Broker {name} is paused: no change reaches its pods"),
         ));
     }
     if let Some(Some(blocked)) = &outcome.leaving {
@@ -150,7 +152,8 @@ fn findings(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Vec<Finding
     }
     let progress = progress(name, spec, outcome);
     // A problem shows where users look first, also while pods serve.
-    let failing = found[1..].iter().filter(|finding| finding.state == State::False);
+    let failing =
+        found[1..].iter().filter(|finding| finding.state == State::False || finding.reason == Reason::Paused);
     let problem = progress.iter().chain(failing).find(|finding| finding.reason.needs_a_person());
     if let Some(problem) = problem.filter(|_| found[0].state == State::True) {
         found[0] = Finding { condition: ConditionType::Ready, state: State::True, ..problem.clone() };
@@ -262,6 +265,9 @@ fn ready(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
     let serving = outcome.pods.iter().filter(|pod| pod.ready).count();
     if spec.stopped && serving == 0 {
         return finding(State::False, Reason::Stopped, Reason::Stopped.meaning().into());
+    }
+    if serving > 0 && outcome.is_open {
+        return finding(State::False, Reason::CallsNotChecked, Reason::CallsNotChecked.meaning().into());
     }
     // A pod is ready only while it reaches most of the others.
     if serving > 0 {

@@ -45,7 +45,7 @@ struct Facts {
     guests: Vec<Key>,
     /// The same, being deleted.
     leaving: Vec<Key>,
-    /// Whether the volumes with the messages outlive the Broker that goes with this one.
+    /// Whether the volumes with the messages outlive the Broker.
     volumes_stay: bool,
     waited: Duration,
 }
@@ -155,6 +155,16 @@ fn plan(facts: &Facts) -> Step {
         }
         BrokerState::Deleting => {
             return done(Reason::BrokerGone, format!("Broker {broker} is being deleted"));
+        }
+        BrokerState::Stopped
+            if facts.policy == DeletionPolicy::DeleteIfEmpty
+                && !facts.volumes_stay
+                && !facts.namespace_goes =>
+        {
+            let detail = format!(
+                "Broker {broker} is stopped, and cannot say whether the queue is empty; with spec.deletionPolicy: Delete it is not asked"
+            );
+            return blocked(Verdict::resting(Reason::BrokerStopped, detail));
         }
         BrokerState::Stopped if facts.own_broker => {
             return done(Reason::BrokerGone, format!("Broker {broker} is stopped"));

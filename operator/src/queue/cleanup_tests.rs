@@ -71,6 +71,16 @@ fn what_lets_the_object_go_for_certain_comes_first() {
 }
 
 #[test]
+fn a_stopped_broker_whose_volumes_go_with_it_is_waited_for() {
+    for own_broker in [true, false] {
+        let stopped = || Facts { state: BrokerState::Stopped, volumes_stay: false, own_broker, ..facts() };
+        assert_eq!(planned(&stopped()), "blocked BrokerStopped");
+        assert_eq!(planned(&Facts { policy: DeletionPolicy::Delete, ..stopped() }), "done BrokerGone");
+        assert_eq!(planned(&Facts { namespace_goes: true, ..stopped() }), "done BrokerGone");
+    }
+}
+
+#[test]
 fn what_the_broker_says_decides() {
     let (orders, facts) = (queue("orders", 0, json!({})), facts());
     let told = |facts: &Facts, state, reason| told(&answered(facts, &orders, &withdrawn(state, reason)));

@@ -39,6 +39,8 @@ pub struct Facts {
     pub dead_letter: Option<Key>,
     /// Whether the broker has it as declared.
     pub declared: bool,
+    /// Whether it gets no further without a person.
+    pub stalled: bool,
     /// Whether the broker may know it: it has our finalizer.
     pub bound: bool,
 }
@@ -60,6 +62,11 @@ impl Facts {
                 .as_ref()
                 .map(|rule| Key::new(namespace, rule.queue_ref.name.clone())),
             declared: status::is_on_broker(queue),
+            stalled: labels::is_paused(queue)
+                || queue
+                    .status
+                    .as_ref()
+                    .is_some_and(|status| condition::is_true(&status.conditions, ConditionType::Stalled)),
             bound: finalizer::is_set(queue),
         }
     }
@@ -110,6 +117,7 @@ impl BrokerFacts {
             // Binding Secrets have the authorities, which change with a rotation.
             certificates.map(|certificates| &certificates.reason),
             serves,
+            status::is_open(broker),
             ready.filter(|_| !serves).map(said),
             status::volume_trouble(broker).map(|(_, message)| message),
         ]);

@@ -5,14 +5,15 @@ use std::sync::Arc;
 use cmq_crds::broker::Broker;
 use cmq_crds::queue::Queue;
 use kube::api::{Patch, PatchParams};
-use kube::{Resource, ResourceExt};
+use kube::{Api, Resource, ResourceExt};
 use serde_json::json;
 
 use super::verdict::Verdict;
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
 use crate::labels::{
-    ADOPT, FIELD_MANAGER, MAY_ADOPT, RECONCILE_AT, REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES,
+    ADOPT, FIELD_MANAGER, MAY_ADOPT, PAUSE_MANAGER, PAUSED, RECONCILE_AT, REPLACE_VOLUME, RESTART_AT,
+    ROTATE_CERTIFICATES, is_paused,
 };
 use crate::reason::Reason;
 
@@ -52,6 +53,34 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
             Err(Verdict::of_refusal(&error).map_or(OwnBrokerError::Api(error), OwnBrokerError::Verdict))
         }
     }
+}
+
+/// Pauses its own Broker with a Queue, and ends that. A manager of its own leaves all else as it is, also a pause that a user set there.
+///
+/// # Errors
+/// As the API server says.
+pub(super) async fn pass_on_pause(
+    context: &Context,
+    queue: &Queue,
+    broker: Option<&Broker>,
+) -> kube::Result<()> {
+    let is_own =
+        |broker: &&Broker| apply::owned(&broker.metadata, "Broker", &apply::owner_reference(queue)).is_ok();
+    let Some(broker) = broker.filter(|broker| is_paused(*broker) != is_paused(queue)).filter(is_own) else {
+        return Ok(());
+    };
+    let mut pause = json!({
+        "apiVersion": Broker::api_version(&()),
+        "kind": Broker::kind(&()),
+        "metadata": { "name": broker.name_any(), "uid": broker.uid() },
+    });
+    if is_paused(queue) {
+        pause["metadata"]["annotations"] = json!({ PAUSED: "true" });
+    }
+    let brokers: Api<Broker> =
+        Api::namespaced(context.client.clone(), &queue.namespace().unwrap_or_default());
+    let parameters = PatchParams::apply(PAUSE_MANAGER).force();
+    brokers.patch(&broker.name_any(), &parameters, &Patch::Apply(pause)).await.map(drop)
 }
 
 /// Becomes a second owner of a map under `spec.broker`, and of no value in it. A user who changes from plain to server-side apply

@@ -10,6 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::binding::Standing;
 use super::coarse::Coarse;
+use super::declare;
 use super::neighbours::broker_of;
 use super::verdict::{Kind, Verdict};
 use crate::broker::backup_trouble;
@@ -101,10 +102,16 @@ fn attributes(queue: &Queue, verdict: &Verdict) -> Option<EffectiveAttributes> {
 }
 
 /// The status of a Queue that is paused: as before, with the word that nothing is written.
-pub(super) fn paused(queue: &Queue, now: Timestamp) -> QueueStatus {
+pub(super) fn paused(queue: &Queue, broker: Option<&Broker>, now: Timestamp) -> QueueStatus {
     let before = queue.status.clone().unwrap_or_default();
     let generation = queue.metadata.generation.unwrap_or_default();
-    let serves = if serves(&before.conditions) { State::True } else { State::Unknown };
+    let serves = if serves(&before.conditions)
+        && broker.is_some_and(|broker| declare::serves(broker) && !is_open(broker))
+    {
+        State::True
+    } else {
+        State::Unknown
+    };
     let message = told(Reason::Paused, "");
     let findings = [
         Finding::new(ConditionType::Ready, serves, Reason::Paused, message.clone()),
@@ -151,7 +158,12 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Findi
     let finding = |condition, state| Finding::new(condition, state, *reason, message.clone());
     let mut findings = vec![finding(ConditionType::Ready, ready(before, found))];
     match kind {
-        Kind::Waiting | Kind::Down | Kind::Failing => {
+        Kind::Down => {
+            let pods = found.broker.and_then(|broker| of_own_pods(queue, broker));
+            let held = pods.filter(|pods| pods.condition != ConditionType::Reconciling);
+            findings.push(held.unwrap_or_else(|| finding(ConditionType::Reconciling, State::True)));
+        }
+        Kind::Waiting | Kind::Failing => {
             findings.push(finding(ConditionType::Reconciling, State::True));
         }
         Kind::UserError | Kind::Refused => findings.push(finding(ConditionType::Stalled, State::True)),
@@ -171,6 +183,15 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Findi
         Kind::Resting => {}
     }
     bind(found, &mut findings);
+    if findings[0].state == State::True && found.broker.is_some_and(is_open) {
+        let reason = Reason::CallsNotChecked;
+        findings[0] = Finding::new(
+            ConditionType::Ready,
+            State::False,
+            reason,
+            of_broker(queue, reason, reason.meaning()),
+        );
+    }
     if found.deleting {
         findings.push(finding(ConditionType::DeletionBlocked, State::True));
     } else {
@@ -199,7 +220,10 @@ fn bind(found: &Found<'_>, findings: &mut Vec<Finding>) {
     }
     let Some(trouble) = trouble.as_ref().filter(|_| found.verdict.kind == Kind::Settled) else { return };
     let message = told(trouble.reason, &trouble.detail);
-    *ready = Finding::new(ConditionType::Ready, ready.state, trouble.reason, message.clone());
+    // What is wrong with the Broker says more than what a Secret lacks that is there.
+    if *missing || ready.reason == Reason::Declared {
+        *ready = Finding::new(ConditionType::Ready, ready.state, trouble.reason, message.clone());
+    }
     let condition = match trouble.kind {
         Kind::Settled => return,
         Kind::UserError | Kind::Refused => ConditionType::Stalled,
@@ -215,6 +239,13 @@ pub(super) fn volume_trouble(broker: &Broker) -> Option<(Reason, &str)> {
     matches!(reason, Reason::DiskFull | Reason::VolumeDeleted).then_some((reason, &said.message))
 }
 
+/// Whether a Broker takes any call, though its spec names access keys.
+pub(super) fn is_open(broker: &Broker) -> bool {
+    let ready =
+        broker.status.as_ref().and_then(|status| condition::find(&status.conditions, ConditionType::Ready));
+    ready.is_some_and(|ready| ready.reason == Reason::CallsNotChecked.as_str())
+}
+
 /// Why the pods of a Queue with a Broker of its own are not yet as the spec says, of which they are a part.
 fn of_own_pods(queue: &Queue, broker: &Broker) -> Option<Finding> {
     queue.spec.broker.as_ref()?;
@@ -223,7 +254,7 @@ fn of_own_pods(queue: &Queue, broker: &Broker) -> Option<Finding> {
         let reason = Reason::Changing;
         return Some(Finding::new(ConditionType::Reconciling, State::True, reason, reason.meaning()));
     }
-    [ConditionType::Stalled, ConditionType::Reconciling].into_iter().find_map(|kind| {
+    [ConditionType::Paused, ConditionType::Stalled, ConditionType::Reconciling].into_iter().find_map(|kind| {
         let said = condition::find(&status.conditions, kind)?;
         let reason = Reason::named(&said.reason)?;
         Some(Finding::new(kind, State::True, reason, of_broker(queue, reason, &said.message)))
@@ -247,7 +278,8 @@ fn ready(before: &[Condition], found: &Found<'_>) -> State {
                 State::False
             }
         }
-        _ if served => State::True,
+        (Kind::Down, _) => State::True,
+        _ if served && found.broker.is_some_and(declare::serves) => State::True,
         _ => State::False,
     }
 }

@@ -121,6 +121,15 @@ fn what_no_watch_shows_is_looked_at_again_soon() {
 }
 
 #[test]
+fn a_broker_that_stays_down_is_left_to_the_watch() {
+    let (orders, main) = (queue("orders", 0, json!({})), Broker::new("main", Default::default()));
+    let down = Verdict::down(&broker_of(&orders), &main);
+    let wait = |failing_for| crate::queue::wait(&Found { failing_for, ..found(&down, &main) }, None);
+    assert!(wait(Duration::ZERO) < GRACE, "Ready has to end in time");
+    assert!(wait(GRACE) >= crate::retry::SETTLED);
+}
+
+#[test]
 fn own_pods_and_tls_show() {
     let (orders, mut own) = (queue("orders", 0, json!({ "broker": {} })), broker("orders"));
     own.spec.tls.client = Some(Default::default());
@@ -163,7 +172,7 @@ fn pausing_keeps_what_is_known() {
     let (mut orders, main) = (queue("orders", 0, json!({})), broker("main"));
     orders.status = Some(status(&orders, &found(&Verdict::settled(), &main), at(10)));
     orders.metadata.generation = Some(2);
-    let paused = paused(&orders, at(20));
+    let paused = paused(&orders, Some(&main), at(20));
     assert_eq!(conditions(&paused), "Ready=True/Paused Paused=True/Paused");
     assert_eq!((paused.observed_generation, paused.address.is_some()), (Some(2), true));
 }

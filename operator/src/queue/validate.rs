@@ -58,12 +58,12 @@ fn shared_broker(queue: &Queue, world: &World) -> Result<(), Verdict> {
 }
 
 /// Of objects that want one name the broker keeps the one that has it; of several that do not have it yet the oldest goes
-/// first.
+/// first, unless it may never get there.
 fn wire_name(queue: &Queue, world: &World) -> Result<(), Verdict> {
     let own = (queue.metadata.creation_timestamp.as_ref().map(|time| time.0), key_of(queue));
     let declared = super::status::is_on_broker(queue);
     let first = |(key, rival): &&(Key, Facts)| {
-        !rival.deleting && (rival.declared || (rival.created, key) < (own.0, &own.1))
+        !rival.deleting && (rival.declared || (!rival.stalled && (rival.created, key) < (own.0, &own.1)))
     };
     match world.rivals.iter().find(first) {
         Some((rival, _)) if !declared => {

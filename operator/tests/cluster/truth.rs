@@ -145,6 +145,7 @@ fn queue(world: &World, object: &Value) -> Vec<String> {
         }
         Some(_) => {}
     }
+    drop(brokers);
     if let Some(binding) = &spec.binding_secret_name {
         let secret = world.server.read().get(named("Secret"), &namespace, binding).cloned();
         let address = secret.map(|secret| decoded(&secret["data"]["AWS_ENDPOINT_URL_SQS"]));
@@ -154,6 +155,7 @@ fn queue(world: &World, object: &Value) -> Vec<String> {
     }
     if let Some(wanted) = spec.broker {
         let own = world.server.read().get(named("Broker"), &namespace, &name).cloned();
+        lies.extend(own.iter().flat_map(|own| broker(world, own)));
         let own = own.and_then(|own| serde_json::from_value::<Broker>(Value::clone(&own)).ok());
         if own.is_none_or(|own| own.spec != wanted) {
             lies.push("its Broker has another spec".into());

@@ -263,7 +263,7 @@ fn a_table_of_looks() {
             "paused",
             &plain,
             Outcome { paused: true, roll: None, growth: None, ..settled(&serving, &claims) },
-            vec!["Ready=True/Serving", "Paused=True/Paused"],
+            vec!["Ready=True/Paused", "Paused=True/Paused"],
         ),
         (
             "leaving",

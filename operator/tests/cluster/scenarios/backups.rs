@@ -35,6 +35,12 @@ fn job(world: &World, name: &str, status: Value) {
     ended.expect("it is there");
 }
 
+/// The image of the next Job.
+fn image(world: &World) -> Value {
+    let job = &get(world, "CronJob", "orders-cmq")["spec"]["jobTemplate"];
+    job["spec"]["template"]["spec"]["containers"][0]["image"].clone()
+}
+
 /// Both objects serve, and show this reason where users look first.
 fn say(world: &World, reason: &str) {
     assert_eq!(condition(world, "Broker", "orders", "BackupReady"), format!("False {reason}"));
@@ -91,6 +97,20 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             assert_eq!(condition(world, "Broker", "orders", "BackupReady"), "");
             assert_eq!(get(world, "Secret", "orders-cmq-backup-tls"), Value::Null);
         },
+    )
+    .after(&[orders, credentials, to_s3]),
+    Scenario::new(
+        "backups are made with the image that serves",
+        &[
+            |world| {
+                set(world, "Queue", "orders", "/spec/broker/image", json!("registry.test/cmq-broker:bad"))
+            },
+            |world| {
+                assert_eq!(image(world), crate::operator::IMAGE);
+                set(world, "Queue", "orders", "/spec/broker/image", json!("registry.test/cmq-broker:2"));
+            },
+        ],
+        |world| assert_eq!(image(world), "registry.test/cmq-broker:2"),
     )
     .after(&[orders, credentials, to_s3]),
 ];

@@ -47,6 +47,11 @@ fn vault(world: &World) {
     apply_in(world, BANK, "Broker", "vault", spec);
 }
 
+fn work_in_vault(world: &World) {
+    let vault = json!({ "name": "vault", "namespace": BANK });
+    queue(world, "work", json!({ "brokerRef": vault, "bindingSecretName": "work-binding" }));
+}
+
 /// Keys that are not for the shop, and one for these namespaces.
 fn vault_keys(namespaces: &str) -> Value {
     let others = "{id: all, secret: s}, {id: bank, secret: s, namespaces: [bank]}";
@@ -164,10 +169,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "a binding of a team has only keys of its own",
         &[
-            |world| {
-                let vault = json!({ "name": "vault", "namespace": BANK });
-                queue(world, "work", json!({ "brokerRef": vault, "bindingSecretName": "work-binding" }));
-            },
+            work_in_vault,
             |world| {
                 has_no_key(world);
                 give_key_to(world, "shop");
@@ -181,4 +183,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         has_no_key,
     )
     .after(&[vault]),
+    Scenario::new(
+        "a binding without a key hides no full volume",
+        &[|world| world.brokers().are_full = true],
+        |world| {
+            assert_eq!(condition(world, "Queue", "work", "Ready"), "True DiskFull");
+        },
+    )
+    .after(&[vault, work_in_vault, has_no_key]),
 ];

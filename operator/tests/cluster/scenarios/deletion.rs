@@ -296,4 +296,24 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[shared, orders, orders_are_placed])
     .losing(),
+    Scenario::new(
+        "delete a stopped queue whose volume goes with it",
+        &[
+            delete_orders,
+            |world| {
+                assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True BrokerStopped");
+                super::set(world, "Queue", "orders", "/spec/broker/stopped", json!(false));
+            },
+            |world| {
+                assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True NotEmpty");
+                world.brokers().put_messages("orders", 0);
+            },
+        ],
+        |world| gone(world, "PersistentVolumeClaim", "data-orders-cmq-0"),
+    )
+    .after(&[
+        |world| queue(world, "orders", json!({ "broker": { "storage": { "deletionPolicy": "Delete" } } })),
+        orders_are_placed,
+        |world| super::set(world, "Queue", "orders", "/spec/broker/stopped", json!(true)),
+    ]),
 ];

@@ -21,6 +21,17 @@ fn they_are_refused(world: &World, reason: &str) {
     assert_eq!((&status["conditions"][0]["reason"], &status["backlog"]), (&json!(reason), &Value::Null));
 }
 
+fn they_want_invoices(world: &World) {
+    let spec = json!({ "brokerRef": { "name": "bus", "namespace": SHOP } });
+    super::apply_in(world, "default", "Queue", "invoices", spec);
+}
+
+fn both_are_paused(world: &World) {
+    for (kind, said) in [("Broker", "Paused"), ("Broker", "Ready"), ("Queue", "Paused"), ("Queue", "Ready")] {
+        assert_eq!(condition(world, kind, "orders", said), "True Paused", "{said} of the {kind}");
+    }
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new("create with own pods", &[orders], |world| {
         ready(world, "Queue", &["orders"]);
@@ -154,4 +165,77 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| assert_eq!(condition(world, "Queue", "work", "Ready"), "True Declared"),
     )
     .after(&[shared]),
+    Scenario::new(
+        "a team that is not let in holds no name",
+        &[|world| queue(world, "invoices", json!({ "brokerRef": { "name": "bus" } }))],
+        |world| {
+            ready(world, "Queue", &["invoices"]);
+            they_are_refused(world, "NamespaceNotAllowed");
+        },
+    )
+    .after(&[|world| broker(world, "bus", json!({})), they_want_invoices]),
+    Scenario::new(
+        "a team that may not adopt holds no name",
+        &[|world| {
+            they_are_refused(world, "AdoptionNotAllowed");
+            queue(world, "invoices", json!({ "brokerRef": { "name": "bus" } }));
+            annotate(world, "Queue", "invoices", "cmq.dev/adopt", json!("true"));
+        }],
+        |world| ready(world, "Queue", &["invoices"]),
+    )
+    .after(&[
+        |world| broker(world, "bus", json!({ "allowedNamespaces": { "names": ["default"] } })),
+        |world| world.brokers().make_queue("invoices", 3),
+        they_want_invoices,
+    ]),
+    Scenario::new(
+        "a queue is scaled while its broker is paused",
+        &[|world| set(world, "Queue", "orders", "/spec/broker/replicas", json!(3))],
+        both_are_paused,
+    )
+    .after(&[orders, |world| annotate(world, "Broker", "orders", "cmq.dev/paused", json!("true"))]),
+    Scenario::new(
+        "a queue is paused with its broker",
+        &[
+            |world| {
+                annotate(world, "Queue", "orders", "cmq.dev/paused", json!("true"));
+                set(world, "Queue", "orders", "/spec/broker/apiQueues", json!("Deny"));
+            },
+            |world| {
+                both_are_paused(world);
+                assert_eq!(get(world, "Broker", "orders")["spec"]["apiQueues"], "Allow");
+                annotate(world, "Queue", "orders", "cmq.dev/paused", Value::Null);
+            },
+        ],
+        |world| assert_eq!(condition(world, "Queue", "orders", "Ready"), "True Declared"),
+    )
+    .after(&[orders]),
+    Scenario::new(
+        "the pods of queues that are wrong or paused end",
+        &[|world| {
+            assert_eq!(condition(world, "Queue", "dead", "Ready"), "True DeadLetterCycle");
+            set(world, "Broker", "bus", "/spec/stopped", json!(true));
+        }],
+        |world| {
+            assert_eq!(condition(world, "Queue", "dead", "Ready"), "False DeadLetterCycle");
+            assert_eq!(condition(world, "Queue", "work", "Ready"), "Unknown Paused");
+        },
+    )
+    .after(&[shared, |world| {
+        annotate(world, "Queue", "work", "cmq.dev/paused", json!("true"));
+        let back = json!({ "queueRef": { "name": "work" }, "maxReceiveCount": 3 });
+        set(world, "Queue", "dead", "/spec/deadLetter", back);
+    }]),
+    Scenario::new(
+        "a new queue asks for pods that cannot be",
+        &[
+            |world| queue(world, "orders", json!({ "broker": { "memory": "2Gi" } })),
+            |world| {
+                assert_eq!(condition(world, "Queue", "orders", "Stalled"), "True Invalid");
+                assert_eq!(condition(world, "Queue", "orders", "Reconciling"), "");
+                set(world, "Queue", "orders", "/spec/broker/memory", json!("128Mi"));
+            },
+        ],
+        |world| ready(world, "Queue", &["orders"]),
+    ),
 ];

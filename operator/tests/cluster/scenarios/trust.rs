@@ -17,6 +17,16 @@ fn waits(world: &World, reason: &str) {
     assert!(same_pod(world, "bus-cmq-0"), "a pod that started now could not read it");
 }
 
+fn ask_for_keys(world: &World) {
+    let keys = json!({ "keysSecretRef": { "name": "keys", "key": "keys.yaml" } });
+    set(world, "Broker", "bus", "/spec/access", keys);
+}
+
+fn is_closed(world: &World) {
+    assert_eq!(condition(world, "Broker", "bus", "Ready"), "False SecretMissing");
+    assert!(get(world, "Pod", "bus-cmq-0").is_null(), "it would take any call");
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "rotate certificates",
@@ -43,12 +53,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "access keys come later",
         &[
+            ask_for_keys,
             |world| {
-                let keys = json!({ "keysSecretRef": { "name": "keys", "key": "keys.yaml" } });
-                set(world, "Broker", "bus", "/spec/access", keys);
-            },
-            |world| {
-                waits(world, "SecretMissing");
+                is_closed(world);
+                assert_eq!(condition(world, "Queue", "work", "Ready"), "False SecretMissing");
                 secret(world, "keys", &[("keys.yaml", "- {id: a, secret: b}")]);
             },
             |world| {
@@ -128,4 +136,32 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[shared, remember_pods]),
+    Scenario::new(
+        "access keys for three pods never come",
+        &[ask_for_keys, |world| {
+            is_closed(world);
+            let claim = |pod| get(world, "PersistentVolumeClaim", &format!("data-bus-cmq-{pod}"));
+            assert!((0..3).all(|pod| claim(pod).is_object()));
+            set(world, "Broker", "bus", "/spec/access", json!(null));
+        }],
+        |world| ready(world, "Broker", &["bus"]),
+    )
+    .after(&[super::three]),
+    Scenario::new(
+        "access keys come with a change that is taken back",
+        &[
+            |world| {
+                secret(world, "keys", &[("keys.yaml", "- {id: a, secret: b}")]);
+                ask_for_keys(world);
+                set(world, "Broker", "bus", "/spec/image", json!("registry.test/cmq-broker:bad"));
+            },
+            |world| {
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "False CallsNotChecked");
+                assert_eq!(condition(world, "Queue", "work", "Ready"), "False CallsNotChecked");
+                set(world, "Broker", "bus", "/spec/image", json!(null));
+            },
+        ],
+        |world| ready(world, "Queue", &["work"]),
+    )
+    .after(&[shared]),
 ];
