@@ -157,6 +157,14 @@ pub struct Catalogue {
     dirty: Dirty,
 }
 
+/// Which queues the sender of a command reaches.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Caller {
+    Any,
+    /// Only those of some namespaces.
+    Owner,
+}
+
 impl Catalogue {
     /// Does a command at a stamp. Answers what readers must know.
     pub fn apply(
@@ -165,7 +173,7 @@ impl Catalogue {
         stamp_ms: u64,
     ) -> (CatalogueOutcome, Option<CatalogueEvent>) {
         self.stamp_ms = self.stamp_ms.max(stamp_ms);
-        let (outcome, event) = match self.carry_out(command) {
+        let (outcome, event) = match self.carry_out(command, Caller::Any) {
             Ok((id, event)) => (Ok(id), event),
             Err(refusal) => (Err(refusal), None),
         };
@@ -177,7 +185,7 @@ impl Catalogue {
         (outcome, event)
     }
 
-    fn carry_out(&mut self, command: &CatalogueCommand) -> Applied {
+    fn carry_out(&mut self, command: &CatalogueCommand, caller: Caller) -> Applied {
         match command {
             CatalogueCommand::Found { cluster_id, handle_key, members } => {
                 if self.cluster_id == 0 {
@@ -197,7 +205,7 @@ impl Catalogue {
             CatalogueCommand::Purge { name, wait_ms } => self.purge(name, *wait_ms),
             CatalogueCommand::Rewind { name, start_ms } => self.rewind(name, *start_ms),
             CatalogueCommand::Redrive { name, target, rate, shards, ended } => {
-                self.redrive(name, target.as_deref(), (*rate, *shards), ended.as_ref())
+                self.redrive(name, target.as_deref(), (*rate, *shards), ended.as_ref(), caller)
             }
             CatalogueCommand::StopRedrive { name } => self.stop_redrive(name),
             CatalogueCommand::Withdraw { name, owner } => self.withdraw(name, owner),
@@ -210,7 +218,7 @@ impl Catalogue {
                 let holds = owners.iter().all(|(name, namespace)| {
                     self.queues.get(name).is_some_and(|entry| entry.namespace() == Some(namespace))
                 });
-                if holds { self.carry_out(command) } else { Err(CatalogueRefusal::Missing) }
+                if holds { self.carry_out(command, Caller::Owner) } else { Err(CatalogueRefusal::Missing) }
             }
         }
     }

@@ -65,6 +65,8 @@ pub(crate) struct Move {
     pub(crate) slot: Slot,
     /// Whether it is the way back, which begins a new life.
     pub(crate) is_redrive: bool,
+    /// Whether it goes back only if the dead letters of the target still come to this queue.
+    pub(crate) to_sources_only: bool,
 }
 
 /// What a receive would get first, for the choice between shards.

@@ -324,7 +324,8 @@ impl Shard {
                 if !self.queues.contains_key(&to) {
                     self.on_queue(from, &Pages::default(), |queue, _| queue.miss_target(to));
                 }
-                let is_taken = self.takes_redriven(from, to);
+                let is_source = self.queues.get(&to).and_then(Queue::dead_letter_queue) == Some(from);
+                let is_taken = self.takes_redriven(from, to) && (is_source || !message.to_sources_only);
                 self.on_queue(from, &Pages::default(), |queue, context| match is_taken {
                     true => queue.count_redriven(context),
                     false => queue.keep_dead_letter(

@@ -86,10 +86,11 @@ fn stale_handle() -> impl Strategy<Value = StaleHandle> {
 
 fn command() -> impl Strategy<Value = Command> {
     let rewind = any::<(u64, u64)>().prop_map(|(number, start_ms)| Rewind { number, start_ms });
-    let redrive = prop::option::of(any::<(u64, Option<u32>, bool, u64, Option<u16>, u16)>().prop_map(
-        |(number, target, is_stopped, started_ms, rate, shards)| Redrive {
+    let redrive = prop::option::of(any::<(u64, Option<u32>, [bool; 2], u64, Option<u16>, u16)>().prop_map(
+        |(number, target, [to_sources_only, is_stopped], started_ms, rate, shards)| Redrive {
             number: number.max(1),
             target: target.map(QueueId),
+            to_sources_only,
             is_stopped,
             started_ms,
             rate,

@@ -155,6 +155,7 @@ fn commands() -> Vec<Command> {
         redrive: (epoch == 1).then_some(Redrive {
             number: 1,
             target: None,
+            to_sources_only: false,
             is_stopped: false,
             started_ms: 1,
             rate: Some(10),

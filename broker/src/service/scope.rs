@@ -49,8 +49,7 @@ impl Service {
         Self { inner: self.inner.clone(), directory, sources_max: self.sources_max }
     }
 
-    /// Makes of a command one that changes nothing outside of the scope, or refuses it. One exception: dead letters may go back to
-    /// a queue that is no source any more, whoever owns it.
+    /// Makes of a command one that changes nothing outside of the scope, or refuses it.
     pub(super) async fn confine(&self, command: CatalogueCommand) -> Result<CatalogueCommand, ServiceError> {
         use CatalogueCommand as C;
         if self.directory.scope().is_none() {

@@ -139,7 +139,7 @@ pub enum CatalogueCommand {
     /// From here on, commands mean what a newer engine version says. The shards follow.
     Raise(EngineVersion),
     /// Another command, if its queues still belong to whom the caller saw; else they are missing. Commands name queues, and a name
-    /// may pass to another team while one is on its way.
+    /// may pass to another team while one is on its way. A redrive without a target leaves out former sources, which may be anybody's.
     IfOwned {
         /// One or two queues: the name on the wire, and the namespace of the object that declares it.
         owners: Vec<(Box<str>, Box<str>)>,

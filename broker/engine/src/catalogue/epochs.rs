@@ -1,6 +1,8 @@
 //! Purge, rewind and redrive: what becomes of all messages of a queue at once, on every shard.
 
-use super::{Applied, Catalogue, CatalogueEvent, CatalogueRefusal, PastRedrive, QueueEntry, Redrive, Rewind};
+use super::{
+    Applied, Caller, Catalogue, CatalogueEvent, CatalogueRefusal, PastRedrive, QueueEntry, Redrive, Rewind,
+};
 use crate::attributes::{QueueId, QueueKind};
 use crate::faults::{self, Fault};
 use crate::limits::{REDRIVES_MAX, REWINDS_MAX};
@@ -49,6 +51,7 @@ impl Catalogue {
         target: Option<&str>,
         (rate, shards): (Option<u16>, u16),
         ended: Option<&RedriveProgress>,
+        caller: Caller,
     ) -> Applied {
         let old = self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)?;
         let target = match target {
@@ -72,7 +75,8 @@ impl Catalogue {
         }
         let number = ended.number + 1;
         let started_ms = self.stamp_ms;
-        let order = Redrive { number, target, is_stopped: false, started_ms, rate, shards };
+        let to_sources_only = caller == Caller::Owner && target.is_none();
+        let order = Redrive { number, target, to_sources_only, is_stopped: false, started_ms, rate, shards };
         let mut entry = QueueEntry::clone(&old);
         entry.note_redrive(&ended);
         Ok(self.order_redrive(&entry, order))

@@ -222,6 +222,7 @@ impl Queue {
             priority: priority_of(id),
             slot,
             is_redrive: false,
+            to_sources_only: false,
         });
         self.totals.dead_lettered += 1;
     }

@@ -1,6 +1,7 @@
 //! What an operator does to single messages: removes them whatever their state, makes them ready before their time, or sends
 //! them back to where they came from.
 
+use super::redrive::Way;
 use super::{Context, Queue};
 use crate::attributes::QueueId;
 use crate::chunk::{ChunkKey, NamedPages};
@@ -76,7 +77,7 @@ impl Queue {
     ) -> Outcome {
         match self.take_out(message, has_room, context) {
             Ok(slot) => {
-                self.give_away(message.lane, slot, target, context);
+                self.give_away(message.lane, slot, Way { target, to_sources_only: false }, context);
                 self.settle_after(message, context);
                 Outcome::Handled(Handled::Done)
             }

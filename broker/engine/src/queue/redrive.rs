@@ -59,12 +59,20 @@ impl RedriveProgress {
     }
 }
 
+/// Where dead letters go.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Way {
+    /// None: each message goes to the queue that gave it up.
+    pub(super) target: Option<QueueId>,
+    /// As [`Redrive::to_sources_only`].
+    pub(super) to_sources_only: bool,
+}
+
 /// The latest redrive as a queue knows it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Task {
     pub(super) number: u64,
-    /// None: each message goes to the queue that gave it up.
-    target: Option<QueueId>,
+    way: Way,
     total: u64,
     moved: u64,
     kept: u64,
@@ -103,7 +111,8 @@ impl Task {
     pub(super) fn encode(&self, out: &mut Writer) {
         out.int(self.number);
         if self.number > 0 {
-            out.int_option(self.target.map(|target| u64::from(target.0)));
+            out.int_option(self.way.target.map(|target| u64::from(target.0)));
+            out.u8(u8::from(self.way.to_sources_only));
             out.int(self.total).int(self.moved).int(self.kept).int(self.pause_us).int(self.open_us);
         }
     }
@@ -116,7 +125,7 @@ impl Task {
         let target = from.int32_option()?;
         Ok(Self {
             number,
-            target: target.map(QueueId),
+            way: Way { target: target.map(QueueId), to_sources_only: from.flag()? },
             total: from.int()?,
             moved: from.int()?,
             kept: from.int()?,
@@ -147,7 +156,7 @@ impl Queue {
                 |rate: u16| (u64::from(order.shards.max(1)) * 1_000_000).div_ceil(u64::from(rate.max(1)));
             self.redrive = Task {
                 number: order.number,
-                target: order.target,
+                way: Way { target: order.target, to_sources_only: order.to_sources_only },
                 total,
                 pause_us: order.rate.map_or(0, pause_us),
                 open_us: context.stamp_ms.saturating_mul(1_000),
@@ -208,7 +217,7 @@ impl Queue {
             if self.ages().is_too_old(&slot, role, context.stamp_ms) {
                 self.age_out(id, slot, context);
             } else {
-                self.give_away(id, slot, self.redrive.target, context);
+                self.give_away(id, slot, self.redrive.way, context);
             }
         }
     }
@@ -218,14 +227,22 @@ impl Queue {
         &mut self,
         id: LaneId,
         slot: Slot,
-        target: Option<QueueId>,
+        Way { target, to_sources_only }: Way,
         context: &mut Context<'_>,
     ) {
         let group = self.lanes.get(&id).and_then(|lane| lane.group.clone());
         let (source, priority) = (self.epoch.queue, priority_of(id));
         match self.redrive_target(&slot, target) {
             Some(target) => {
-                context.moves.push(Move { source, target, group, priority, slot, is_redrive: true });
+                context.moves.push(Move {
+                    source,
+                    target,
+                    group,
+                    priority,
+                    slot,
+                    is_redrive: true,
+                    to_sources_only,
+                });
             }
             None => self.keep_dead_letter(group.as_deref(), priority, slot, context),
         }
@@ -256,7 +273,7 @@ impl Queue {
 
     /// Lets a redrive to a queue that is gone end soon. It still puts each message behind the others, which keeps their order.
     pub(crate) fn miss_target(&mut self, target: QueueId) {
-        if self.redrive.target == Some(target) {
+        if self.redrive.way.target == Some(target) {
             self.redrive.pause_us = 0;
         }
     }

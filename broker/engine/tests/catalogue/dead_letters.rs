@@ -16,8 +16,15 @@ fn a_redrive_between_fifo_queues_only_goes_back() {
     // It is remembered as it was ordered, also when it is stopped.
     assert_eq!(catalogue.apply(&stop_redrive("dead"), 10).0, queue(0));
     let entry = restored(&catalogue).queues().find(|entry| &*entry.name == "dead").cloned();
-    let order =
-        Redrive { number: 2, target: None, is_stopped: true, started_ms: 9, rate: Some(7), shards: 3 };
+    let order = Redrive {
+        number: 2,
+        target: None,
+        to_sources_only: false,
+        is_stopped: true,
+        started_ms: 9,
+        rate: Some(7),
+        shards: 3,
+    };
     assert_eq!(entry.and_then(|entry| entry.redrive), Some(order));
 }
 

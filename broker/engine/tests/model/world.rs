@@ -275,7 +275,15 @@ impl World {
                 let started_ms = self.now_ms;
                 self.order_redrive(*slot, |latest| {
                     let number = latest.map_or(0, |latest| latest.number) + 1;
-                    Some(Redrive { number, target, is_stopped: false, started_ms, rate: *rate, shards: 3 })
+                    Some(Redrive {
+                        number,
+                        target,
+                        to_sources_only: false,
+                        is_stopped: false,
+                        started_ms,
+                        rate: *rate,
+                        shards: 3,
+                    })
                 });
             }
             Op::StopRedrive { slot } => {

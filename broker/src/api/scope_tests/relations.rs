@@ -70,3 +70,41 @@ async fn sources_and_targets_of_another_team_are_not_named() {
         check(teams.cmq(key, "GetQueueAttributes", "queueName=shop-source").await, "shop");
     }
 }
+
+#[tokio::test]
+async fn dead_letters_go_back_to_no_former_source_of_another() {
+    let teams = Teams::start().await;
+    let bind = async |policy: String| {
+        let asked = json!({"QueueUrl": "free", "Attributes": {"RedrivePolicy": policy}});
+        teams.sqs("all", "SetQueueAttributes", asked).await.unwrap();
+    };
+    bind(json!({"deadLetterTargetArn": arn("shop"), "maxReceiveCount": 1}).to_string()).await;
+    let mut dead = Vec::new();
+    for source in ["free", "shop-source"] {
+        let handle = teams.fill(source, 1).await;
+        let give_up = json!({"QueueUrl": source, "ReceiptHandle": handle, "VisibilityTimeout": 0});
+        teams.sqs("all", "ChangeMessageVisibility", give_up.clone()).await.unwrap();
+        teams.sqs("all", "ReceiveMessage", give_up).await.unwrap();
+        let wait = json!({"QueueUrl": "shop", "WaitTimeSeconds": 20, "VisibilityTimeout": 600});
+        dead.push(
+            teams.sqs("all", "ReceiveMessage", wait).await.unwrap()["Messages"][0]["ReceiptHandle"].take(),
+        );
+    }
+    for handle in dead {
+        let release = json!({"QueueUrl": "shop", "ReceiptHandle": handle, "VisibilityTimeout": 0});
+        teams.sqs("all", "ChangeMessageVisibility", release).await.unwrap();
+    }
+    bind(String::new()).await;
+
+    for (key, moved_and_kept) in [("shop", (1, 1)), ("all", (1, 0))] {
+        teams.sqs(key, "StartMessageMoveTask", json!({"SourceArn": arn("shop")})).await.unwrap();
+        let ended = loop {
+            let progress = teams.broker.service.redrive_progress("shop").await.unwrap().progress;
+            if !progress.is_running {
+                break progress;
+            }
+            tokio::task::yield_now().await;
+        };
+        assert_eq!((ended.moved, ended.kept), moved_and_kept, "{key}");
+    }
+}

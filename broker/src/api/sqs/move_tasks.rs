@@ -18,7 +18,7 @@ use crate::service::types::ServiceError;
 
 const RATE_MAX: i64 = 500;
 const TARGET_GONE: &str = "AWS.SimpleQueueService.NonExistentQueue";
-const SOME_STAY: &str = "Some messages stay: their queue is unknown, deleted or full.";
+const SOME_STAY: &str = "Some messages stay: their queue is unknown, deleted, full or out of reach.";
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
