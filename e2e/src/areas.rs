@@ -3,6 +3,7 @@
 use crate::failure::Result;
 use crate::scene::Scene;
 
+mod access;
 mod attributes;
 mod backup;
 mod certificates;
@@ -52,6 +53,12 @@ pub(crate) const AREAS: &[Area] = &[
         "the authority of a Broker is rotated under load: no failed call",
         true,
         certificates::rotated,
+    ),
+    area(
+        "access",
+        "an open Broker stops while its keys are missing, and starts only with them",
+        false,
+        access::closed,
     ),
     area("client-tls", "clients over TLS, and their certificate replaced", false, certificates::client),
     area("volume-grown", "a volume grows under load; one that cannot says so", true, volumes::grown),

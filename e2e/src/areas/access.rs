@@ -1,0 +1,41 @@
+//! Access keys for a Broker that was open, with a Secret that comes late.
+
+use serde_json::json;
+
+use crate::check;
+use crate::failure::Result;
+use crate::scene::{PODS, QUEUE, Scene};
+use crate::wait;
+use crate::wire;
+
+/// Code of a call that no key has signed.
+const NOT_SIGNED: i64 = 4100;
+
+pub(super) fn closed(scene: &Scene<'_>) -> Result<()> {
+    let kubectl = &scene.kubectl;
+    let set = |access| kubectl.patch("queue", QUEUE, &json!({ "spec": { "broker": { "access": access } } }));
+    scene.queue_with(json!({}))?;
+    let bodies = vec!["kept".to_owned()];
+    wire::send_all(kubectl, QUEUE, QUEUE, &bodies)?;
+
+    set(json!({ "keysSecretRef": { "name": "keys", "key": "keys.yaml" } }))?;
+    wait::until("the open pod is gone", 60, || kubectl.list("pod", PODS), Vec::is_empty)?;
+    scene.wait_for_reason("queue", QUEUE, "SecretMissing", 30)?;
+
+    let keys = "--from-literal=keys.yaml=- {id: AKIDshop, secret: a-long-random-text}";
+    kubectl.run(&["create", "secret", "generic", "keys", keys])?;
+    let (_, pods) = wait::until("a pod", 90, || kubectl.list("pod", PODS), |pods| !pods.is_empty())?;
+    check::that(pods[0]["spec"].to_string().contains("CMQ_ACCESS_KEYS"), "a pod started without keys")?;
+    scene.settle("queue", QUEUE, 90)?;
+    check::same(
+        "the code of an unsigned call",
+        &json!(NOT_SIGNED),
+        &wire::send(kubectl, QUEUE, QUEUE)?["code"],
+    )?;
+
+    let uid = scene.pod_uid()?;
+    set(json!(null))?;
+    scene.wait_for_another_pod(&uid, 90)?;
+    scene.settle("queue", QUEUE, 90)?;
+    check::same("the messages", &bodies, &wire::receive_all(kubectl, QUEUE, QUEUE)?)
+}
