@@ -13,6 +13,7 @@ pub mod copy;
 pub mod driver;
 pub mod entry;
 pub mod figures;
+pub mod fitness;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
 mod group;
@@ -67,6 +68,8 @@ pub struct World {
     pub wall_ms: u64,
     /// Whether the disk has room for more messages.
     pub has_room: bool,
+    /// Whether it has none even for those that other nodes took.
+    pub is_on_last_reserve: bool,
 }
 
 /// One thing that happened. `T` is the caller's token for the answer.

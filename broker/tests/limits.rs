@@ -5,7 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use cmq_broker::api::{admin, http::limits as http};
-use cmq_broker::replication::{browse, calls, copy, driver, pending, runtime, snapshot, tails, waiters};
+use cmq_broker::replication::{
+    browse, calls, copy, driver, fitness, pending, pulse, runtime, snapshot, tails, waiters,
+};
 use cmq_broker::service::{operator, types};
 use cmq_broker::storage::options;
 use cmq_broker::{access, backup, manifests, peers, server, tls};
@@ -88,6 +90,10 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("replication::snapshot::PAGES_AHEAD", number(snapshot::PAGES_AHEAD)),
         ("replication::snapshot::SILENCE_MS", time(Duration::from_millis(snapshot::SILENCE_MS))),
         ("replication::runtime::PEER_BYTES_MAX", bytes(runtime::PEER_BYTES_MAX)),
+        ("replication::fitness::DISK_HANGS_MS", time(Duration::from_millis(fitness::DISK_HANGS_MS))),
+        ("replication::fitness::SLOW_SYNC_MS", format!("{} ms", fitness::SLOW_SYNC_MS)),
+        ("replication::fitness::HEIR_WITHIN_MS", format!("{} ms", fitness::HEIR_WITHIN_MS)),
+        ("replication::pulse::CLOCK_OFF_MS", format!("{} ms", pulse::CLOCK_OFF_MS)),
         ("peers::OUTBOX_BYTES_MAX", bytes(peers::OUTBOX_BYTES_MAX)),
         ("peers::OUTBOX_RESERVE_BYTES", bytes(peers::OUTBOX_RESERVE_BYTES)),
         ("peers::FRAME_BYTES_MAX", bytes(peers::FRAME_BYTES_MAX)),
@@ -138,6 +144,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("storage::options::LOG_BYTES_MAX", bytes(options::LOG_BYTES_MAX)),
         ("storage::options::LOG_BYTES_SMALL", bytes(options::LOG_BYTES_SMALL)),
         ("storage::options::RESERVE_BYTES", bytes(options::RESERVE_BYTES)),
+        ("storage::options::LAST_RESERVE_BYTES", bytes(options::LAST_RESERVE_BYTES)),
         ("storage::options::VOLUME_BYTES_MIN", bytes(options::VOLUME_BYTES_MIN)),
     ])
 }

@@ -75,13 +75,13 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
                 Rejection::DiskFull => 1,
             });
         }
-        PeerBody::Pulse(Pulse { engine, wall_ms, disk, hears_you }) => {
+        PeerBody::Pulse(Pulse { engine, wall_ms, disk, sync_ms, is_clock_off, hears_you }) => {
             out.u8(7).int(group).int(u64::from(engine)).int(wall_ms).u8(match disk {
                 DiskState::HasRoom => 0,
                 DiskState::Full => 1,
                 DiskState::Stuck => 2,
             });
-            out.u8(u8::from(hears_you));
+            out.int(sync_ms).u8(u8::from(is_clock_off)).u8(u8::from(hears_you));
         }
     }
     out.int(bodies.len() as u64);
@@ -194,6 +194,8 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
                 2 => DiskState::Stuck,
                 _ => return Err(from.error()),
             },
+            sync_ms: from.int()?,
+            is_clock_off: from.flag()?,
             hears_you: from.flag()?,
         }),
         8 => PeerBody::Report(Box::new(Report::decode(&mut from)?)),

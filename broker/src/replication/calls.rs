@@ -77,7 +77,7 @@ pub struct PeerCall {
 pub enum Rejection {
     /// Too much waits there.
     Busy,
-    /// Its disk is full.
+    /// Its disk is full, or no majority has room.
     DiskFull,
 }
 

@@ -28,9 +28,10 @@ use super::bodies::BodyCache;
 use super::calls::Calls;
 use super::copy::KEPT_MAX;
 use super::figures::Counters;
+use super::fitness::Fitness;
 use super::group::Group;
 use super::keys;
-use super::pulse::{DiskState, Pulses};
+use super::pulse::Pulses;
 use super::reads::Reads;
 use super::shared::Shared;
 use super::sizes::Sizes;
@@ -43,8 +44,6 @@ use leads::Leads;
 
 /// Milliseconds between two ticks of the Raft protocol.
 pub const TICK_MS: u64 = 50;
-/// Time after which a batch that is not on disk yet costs this node its leads, milliseconds.
-const DISK_HANGS_MS: u64 = 1_000;
 /// Ticks that are made up for after a pause; more would let every follower stand for election at once.
 const TICKS_MAX: u64 = 3;
 /// Milliseconds after which rows that nobody waits for are written.
@@ -193,7 +192,8 @@ impl<T: Token> Driver<T> {
             sizes: Sizes::default(),
             out: Output::default(),
             pulses: Pulses::default(),
-            snapshot_refused_ms: None,
+            fitness: Fitness::default(),
+            stuck_ms: None,
             read_bytes: Arc::default(),
             writes: Vec::new(),
             entry_bytes: 0,
@@ -363,20 +363,22 @@ impl<T: Token> Driver<T> {
                 return Ok(());
             }
             self.next_tick_ms += TICK_MS;
+            let fitter = self.find_fitter();
             self.share_leads();
             self.send_pulses();
             self.send_reports();
             let wanted = self.wanted();
             self.compare_engines(&wanted);
-            // Others whose disks work can lead.
-            let is_unfit = self.disk_hangs() || self.shared.disk() == DiskState::Stuck;
             let (staying, nobody) = (self.staying(), BTreeSet::new());
             for group in &mut self.groups {
                 let staying = if group.id == GroupId::CATALOGUE { &staying } else { &nobody };
                 group.settle_members(&wanted, staying, &mut self.shared)?;
+                group.hold_back(&fitter, &mut self.shared);
                 group.tick(&mut self.shared);
-                if self.shared.is_stopping || is_unfit {
+                if self.shared.is_stopping {
                     group.hand_over(&mut self.shared);
+                } else {
+                    group.give_way(&fitter, &mut self.shared);
                 }
             }
             self.look_after_calls();
@@ -416,6 +418,7 @@ impl<T: Token> Driver<T> {
 
     fn persisted(&mut self, batch: u64) {
         self.outstanding = false;
+        self.shared.fitness.synced(self.shared.world.monotonic_ms - self.left_ms);
         self.shared.persisted_batch = batch;
         for group in &mut self.groups {
             group.persisted(batch, &mut self.shared);

@@ -3,10 +3,12 @@
 mod apply;
 mod figures;
 mod hashes;
+mod heirs;
 pub(crate) mod hold;
 mod housework;
 mod members;
 mod propose;
+mod room;
 mod snapshots;
 mod spent;
 
@@ -30,7 +32,6 @@ use super::machine::Machine;
 use super::offline::row_name;
 use super::pages::{PageCache, Peeked};
 use super::pending::{Caller, Pending};
-use super::pulse::DiskState;
 use super::reads::Rounds;
 use super::shared::Shared;
 use super::snapshot::{Ack, Receiving, Sending, SnapshotId};
@@ -39,6 +40,7 @@ use super::upgrade::check_engine;
 use super::{Fatal, GroupId, NodeId, PeerBody, Token};
 use crate::storage::{ScanLimit, StoreError, Tree};
 use hashes::Hashes;
+use heirs::Offers;
 use hold::Hold;
 
 /// Ticks of silence after which a follower stands for election.
@@ -91,6 +93,11 @@ pub(crate) struct Group<T> {
     clock: Option<(u64, u64)>,
     last_stamp_ms: u64,
     led_term: Option<u64>,
+    offers: Offers,
+    /// Whether this node lets fitter ones stand for election first.
+    holds_back: bool,
+    /// Since when requests wait, and none of them got into an entry.
+    stalled_ms: Option<u64>,
     /// Who takes requests, as the driver was last told.
     known_leader: Option<NodeId>,
     proposed_revision: u64,
@@ -220,6 +227,9 @@ impl<T: Token> Group<T> {
             clock: None,
             last_stamp_ms: 0,
             led_term: None,
+            offers: Offers::default(),
+            holds_back: false,
+            stalled_ms: None,
             known_leader: None,
             proposed_revision: 0,
             proposed_engine: 0,
@@ -432,13 +442,8 @@ impl<T: Token> Group<T> {
             // The disk is slower than the leader, which sends them again.
             return Ok(());
         }
-        if brings_entries && shared.disk() == DiskState::Stuck {
-            // Sends would fill the rest of the disk. Once their messages are finished, they come without bodies.
-            let taken = message.entries.iter().take_while(|sent| !entry::has_bodies(sent, self.id)).count();
-            if taken == 0 {
-                return Ok(());
-            }
-            message.entries.truncate(taken);
+        if brings_entries && !self.keep_what_fits(&mut message, shared) {
+            return Ok(());
         }
         let is_behind = message.entries.first().is_some_and(|first| first.index <= message.commit);
         if is_behind || message.get_msg_type() == MessageType::MsgSnapshot {

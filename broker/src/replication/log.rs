@@ -281,7 +281,12 @@ impl GroupLog {
     pub(crate) fn set_applied(&mut self, index: u64, term: u64) {
         self.applied = (index, term);
         let is_alone = self.members.voters.len() + self.members.learners.len() == 1;
-        let budget = if is_alone { 0 } else { WINDOW_BYTES };
+        self.shrink_window(if is_alone { 0 } else { WINDOW_BYTES });
+    }
+
+    /// Lets applied entries go from memory, down to so many bytes.
+    pub(crate) fn shrink_window(&mut self, budget: usize) {
+        let index = self.applied.0;
         while self.window_bytes > budget
             && self.window.len() > 1
             && self.window.front().is_some_and(|first| first.index <= index)

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::fitness::SLOW_SYNC_MS;
 use super::{NodeId, World};
 
 /// Milliseconds between two pulses, unless the disk changes.
@@ -10,6 +11,8 @@ const PULSE_MS: u64 = 1_000;
 pub(super) const PRESENT_MS: u64 = 3 * PULSE_MS;
 /// Milliseconds by which a clock may differ from those of the others, and still be believed. Pulses may be some seconds on their way.
 pub const CLOCK_ERROR_MS_MAX: u64 = 10_000;
+/// Milliseconds by which the clock of a node that is fit to lead may differ from the median.
+pub const CLOCK_OFF_MS: u64 = 500;
 
 /// What a member says of itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,18 +23,29 @@ pub struct Pulse {
     pub wall_ms: u64,
     /// How its disk is.
     pub disk: DiskState,
+    /// The median of its newest syncs, or for how long its disk hangs, milliseconds.
+    pub sync_ms: u64,
+    /// Whether its clock differs from those that it hears of.
+    pub is_clock_off: bool,
     /// Whether pulses of the receiver reach it.
     pub hears_you: bool,
 }
 
-/// Whether a member can store more messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+impl Pulse {
+    /// Whether nothing speaks against its sender as a leader.
+    pub(super) fn is_fit(&self) -> bool {
+        self.disk == DiskState::HasRoom && self.sync_ms <= SLOW_SYNC_MS && !self.is_clock_off
+    }
+}
+
+/// Whether a member can store more messages; the best first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DiskState {
     /// It can.
     HasRoom,
-    /// It cannot, and all refuse sends until deletes have made room.
+    /// It follows the others on its reserve, and does not count for the majority that sends need.
     Full,
-    /// It is full, and needs a snapshot. Deletes do not reach it, so it takes no messages, and a majority with room goes on without it.
+    /// It is behind, and has no room for the entries or the snapshot that it lacks.
     Stuck,
 }
 
@@ -40,13 +54,13 @@ pub enum DiskState {
 pub(crate) struct Pulses {
     /// The latest of each other member, and when it came, monotonic milliseconds.
     heard: BTreeMap<NodeId, (Pulse, u64)>,
-    /// What the own one said last of the disk, and when.
-    said: Option<(DiskState, u64)>,
+    /// What the own one said last of the disk, whether that hung, and when.
+    said: Option<((DiskState, bool), u64)>,
 }
 
 impl Pulses {
     /// Whether the others are to hear of this node again.
-    pub(super) fn take_turn(&mut self, disk: DiskState, now_ms: u64) -> bool {
+    pub(super) fn take_turn(&mut self, disk: (DiskState, bool), now_ms: u64) -> bool {
         let is_due = self.said.is_none_or(|(said, said_ms)| said != disk || said_ms + PULSE_MS <= now_ms);
         if is_due {
             self.said = Some((disk, now_ms));
@@ -79,14 +93,24 @@ impl Pulses {
         self.present(now_ms, move |pulse| pulse.disk == disk)
     }
 
-    /// The time with which a leader begins: its own, unless that is far from the median of all clocks. Of two in the middle the earlier
-    /// one counts, because what has expired is gone; except when the group's newest stamp shows that it is wrong.
-    pub(super) fn wall_ms(&self, world: World, stamp_ms: u64) -> u64 {
+    /// What the two clocks in the middle of all show; of an odd number it is the same one.
+    fn middle_clocks(&self, world: World) -> (u64, u64) {
         let by_now =
             |(pulse, heard_ms): &(Pulse, u64)| pulse.wall_ms.saturating_add(world.monotonic_ms - heard_ms);
         let mut clocks: Vec<u64> = self.heard.values().map(by_now).chain([world.wall_ms]).collect();
         clocks.sort_unstable();
-        let (earlier_ms, later_ms) = (clocks[(clocks.len() - 1) / 2], clocks[clocks.len() / 2]);
+        (clocks[(clocks.len() - 1) / 2], clocks[clocks.len() / 2])
+    }
+
+    pub(super) fn is_clock_off(&self, world: World) -> bool {
+        let (earlier_ms, later_ms) = self.middle_clocks(world);
+        world.wall_ms.clamp(earlier_ms, later_ms).abs_diff(world.wall_ms) > CLOCK_OFF_MS
+    }
+
+    /// The time with which a leader begins: its own, unless that is far from the median of all clocks. Of two in the middle the earlier
+    /// one counts, because what has expired is gone; except when the group's newest stamp shows that it is wrong.
+    pub(super) fn wall_ms(&self, world: World, stamp_ms: u64) -> u64 {
+        let (earlier_ms, later_ms) = self.middle_clocks(world);
         let median_ms =
             if earlier_ms < stamp_ms.saturating_sub(CLOCK_ERROR_MS_MAX) { later_ms } else { earlier_ms };
         if median_ms.abs_diff(world.wall_ms) <= CLOCK_ERROR_MS_MAX {
@@ -121,9 +145,13 @@ mod tests {
             let mut pulses = Pulses::default();
             for (member, &wall_ms) in (2..).zip(others) {
                 let disk = DiskState::HasRoom;
-                pulses.hear(member, Pulse { engine: 1, wall_ms, disk, hears_you: true }, 0);
+                pulses.hear(
+                    member,
+                    Pulse { engine: 1, wall_ms, disk, sync_ms: 0, is_clock_off: false, hears_you: true },
+                    0,
+                );
             }
-            let world = World { monotonic_ms: 0, wall_ms: own, has_room: true };
+            let world = World { monotonic_ms: 0, wall_ms: own, has_room: true, is_on_last_reserve: false };
             assert_eq!(pulses.wall_ms(world, right - 60_000), right, "{own} beside {others:?}");
         }
     }

@@ -24,6 +24,7 @@ use crate::storage::Room;
 use crate::storage::StoreError;
 use crate::storage::committer::{CommitEvent, Committer};
 use crate::storage::disk::DiskStore;
+use crate::storage::options::LAST_RESERVE_BYTES;
 use clock::Clock;
 use inbox::{Inbox, Query, Urgency, Waiting};
 
@@ -127,6 +128,7 @@ fn world(clock: &Clock, store: &DiskStore) -> World {
         monotonic_ms: clock.started.elapsed().as_millis() as u64,
         wall_ms: clock.now_ms(),
         has_room: store.room() == Room::AboveReserve,
+        is_on_last_reserve: store.free_bytes() < LAST_RESERVE_BYTES,
     }
 }
 
@@ -196,7 +198,7 @@ impl Turning {
                 if self.driver.is_ready() {
                     ready_until = started + READY_WITHOUT_LEADER;
                 }
-                let is_ready = started < ready_until && !self.driver.disk_hangs();
+                let is_ready = started < ready_until && !self.driver.is_held_up_by_disk();
                 self.ready.send_if_modified(|ready| std::mem::replace(ready, is_ready) != is_ready);
             }
             if let Some(stops_at) = stops_at {

@@ -13,6 +13,7 @@ use super::bodies::BodyCache;
 use super::calls::{CALL_WITHIN_MS, Call, Calls, Work};
 use super::driver::{BATCH_BYTES, Config, next_random};
 use super::figures::Counters;
+use super::fitness::Fitness;
 use super::pending::Caller;
 use super::pulse::{DiskState, PRESENT_MS, Pulses};
 use super::reads::Reads;
@@ -64,8 +65,9 @@ pub(crate) struct Shared<T> {
     pub(crate) sizes: Sizes,
     pub(crate) out: Output<T>,
     pub(crate) pulses: Pulses,
-    /// When this node last had no room for a snapshot that it needs, while the others could do without it, monotonic milliseconds.
-    pub(crate) snapshot_refused_ms: Option<u64>,
+    pub(crate) fitness: Fitness,
+    /// When this node last had no room for entries or a snapshot that the others go on from, monotonic milliseconds.
+    pub(crate) stuck_ms: Option<u64>,
     /// Bytes of entries that were read from the disk in this turn. Raft owns the logs that count them.
     pub(crate) read_bytes: Arc<AtomicUsize>,
     /// The batch that is being built.
@@ -123,15 +125,15 @@ impl<T> Shared<T> {
         self.out.messages.push((to, PeerMessage { group, body }));
     }
 
-    /// Whether every member has room for what a client sends: all of them get it, and one whose disk fails ends.
-    pub(crate) fn has_room(&self) -> bool {
-        self.world.has_room
-            && self.pulses.with_disk(DiskState::Full, self.world.monotonic_ms).next().is_none()
+    /// Whether clients have to go to other nodes: this one would not learn from its log what became of their calls.
+    pub(crate) fn is_left_behind(&self) -> bool {
+        let mut level = self.pulses.present(self.world.monotonic_ms, |pulse| pulse.disk != DiskState::Stuck);
+        self.disk() == DiskState::Stuck && level.next().is_some()
     }
 
     /// How the disk of this node is.
     pub(crate) fn disk(&self) -> DiskState {
-        match self.snapshot_refused_ms {
+        match self.stuck_ms {
             _ if self.world.has_room => DiskState::HasRoom,
             // Its leader offers it again every second.
             Some(refused_ms) if self.world.monotonic_ms < refused_ms + PRESENT_MS => DiskState::Stuck,

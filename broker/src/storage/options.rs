@@ -91,6 +91,9 @@ pub const COMPACTION_BYTES_MAX: u64 = 12 * TABLE_BYTES;
 /// Below this much free space sends are refused, in bytes: all of the log may have to be moved to the tables, and the largest
 /// compaction must find room, so that receives and deletes go on and win space back.
 pub const RESERVE_BYTES: u64 = LOG_BYTES_MAX + COMPACTION_BYTES_MAX;
+/// Below this much free space a broker no longer stores what the others take, in bytes: what the log usually holds, and the largest
+/// compaction. The way down from [`RESERVE_BYTES`] lets equal volumes, which never fill at the same moment, stay level.
+pub const LAST_RESERVE_BYTES: u64 = LOG_BYTES_MAX / 2 + COMPACTION_BYTES_MAX;
 /// Sends come back when this much more than the reserve is free, in bytes, so that they do not flap.
 pub const RESERVE_HYSTERESIS_BYTES: u64 = 32 * MIB;
 /// Size of the file that gives way when a volume is too full to open, in bytes.

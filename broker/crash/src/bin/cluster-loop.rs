@@ -34,7 +34,7 @@ struct Flags {
     /// Times that the disk of the leader hangs, for 3 to 8 seconds.
     #[arg(long, default_value_t = 0, requires = "forget")]
     hangs: usize,
-    /// Times that the disk of the leader is full, for 3 to 8 seconds. All refuse sends meanwhile.
+    /// Times that the disk of the leader is full, for 3 to 8 seconds. The others go on without it.
     #[arg(long, default_value_t = 0, requires = "forget")]
     full: usize,
     /// Kills of all three at once.

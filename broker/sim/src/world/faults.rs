@@ -87,6 +87,7 @@ impl World {
             }
             Blow::DiskFull => {
                 self.node(node).has_room = false;
+                self.node(node).last_reserve_us = self.now_us + self.rng.u64(..1_000_000);
                 self.end_later(Relief::Room(node));
                 true
             }

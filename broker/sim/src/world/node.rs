@@ -88,6 +88,8 @@ pub(super) struct Node {
     /// Before this time no process starts.
     pub(super) down_until_us: u64,
     pub(super) has_room: bool,
+    /// From when on a disk without room is on its last reserve.
+    pub(super) last_reserve_us: u64,
     /// Whether writes fail for lack of room.
     pub(super) is_full: bool,
     /// Whether something was done to it that makes its data useless.
@@ -118,6 +120,7 @@ impl Node {
             hangs_until_us: 0,
             down_until_us: 0,
             has_room: true,
+            last_reserve_us: 0,
             is_full: false,
             is_marked: false,
             is_odd: false,

@@ -21,7 +21,13 @@ const IDLE_TURNS_MAX: u32 = 500;
 impl World {
     pub(super) fn surroundings(&self, node: NodeId, monotonic_ms: u64) -> Surroundings {
         let node = &self.nodes[node as usize - 1];
-        Surroundings { monotonic_ms, wall_ms: node.wall_ms(self.now_us), has_room: node.has_room }
+        let is_on_last_reserve = !node.has_room && node.last_reserve_us <= self.now_us;
+        Surroundings {
+            monotonic_ms,
+            wall_ms: node.wall_ms(self.now_us),
+            has_room: node.has_room,
+            is_on_last_reserve,
+        }
     }
 
     /// Hands an input to the process of a node, if there is one.

@@ -14,6 +14,16 @@ pub(super) struct Leads {
 }
 
 impl<T: Token> Driver<T> {
+    /// Looks at disk and clock, and says which nodes should lead instead of this one.
+    pub(super) fn find_fitter(&mut self) -> Vec<NodeId> {
+        let now_ms = self.shared.world.monotonic_ms;
+        let hung_ms = if self.disk_hangs() { now_ms - self.left_ms } else { 0 };
+        let shared = &mut self.shared;
+        shared.fitness.look(hung_ms, shared.pulses.is_clock_off(shared.world), now_ms);
+        let disk = shared.disk();
+        shared.pulses.present(now_ms, |other| shared.fitness.gives_way_to(other, disk)).collect()
+    }
+
     /// Hands over shards, while this node leads two more than another one that could take them.
     pub(super) fn share_leads(&mut self) {
         let shared = &mut self.shared;

@@ -9,7 +9,8 @@ use crate::replication::{GroupId, NodeId, PeerBody, Token};
 impl<T: Token> Driver<T> {
     /// Tells the other members how this node is, when it is time.
     pub(super) fn send_pulses(&mut self) {
-        if self.shared.pulses.take_turn(self.shared.disk(), self.shared.world.monotonic_ms) {
+        let disk = (self.shared.disk(), self.shared.fitness.hangs());
+        if self.shared.pulses.take_turn(disk, self.shared.world.monotonic_ms) {
             let others = self.groups[0].others();
             self.shared.pulses.keep(&others);
             others.into_iter().for_each(|node| self.send_pulse(node));
@@ -21,6 +22,8 @@ impl<T: Token> Driver<T> {
             engine: *self.shared.config.engines.end(),
             wall_ms: self.shared.world.wall_ms,
             disk: self.shared.disk(),
+            sync_ms: self.shared.fitness.sync_ms(),
+            is_clock_off: self.shared.fitness.is_clock_off(),
             hears_you: self
                 .shared
                 .pulses

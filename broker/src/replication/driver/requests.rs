@@ -118,6 +118,8 @@ impl<T: Token> Driver<T> {
         let group = &mut self.groups[usize::from(call.group.0)];
         if group.is_serving() {
             group.take(call, &mut self.shared);
+        } else if call.group != GroupId::CATALOGUE && self.shared.is_left_behind() {
+            self.shared.answer(call.caller, Reply::DiskFull);
         } else if self.shared.calls.has_room(call.work.body_bytes()) {
             self.shared.calls.wait(call);
         } else {

@@ -81,7 +81,7 @@ struct Bench {
 impl Bench {
     fn new(shards: u16) -> Self {
         let disk = Arc::new(Memory::default());
-        let world = World { monotonic_ms: 0, wall_ms: 1_000_000, has_room: true };
+        let world = World { monotonic_ms: 0, wall_ms: 1_000_000, has_room: true, is_on_last_reserve: false };
         let config = Config::standalone(shards, (1, [7; 32]));
         let (driver, _) = Driver::open(config, disk.clone(), 0, world).unwrap();
         let mut bench = Self { driver, disk, world };
@@ -177,7 +177,7 @@ fn a_stop_does_not_wait_for_what_falls_due() {
 
 /// A driver on a disk, with a program that knows these engine versions.
 fn open(disk: &Arc<Memory>, engines: RangeInclusive<u32>) -> Result<Bench, Fatal> {
-    let world = World { monotonic_ms: 0, wall_ms: 1_000_000, has_room: true };
+    let world = World { monotonic_ms: 0, wall_ms: 1_000_000, has_room: true, is_on_last_reserve: false };
     let config = Config { engines, upgrade_wait_ms: 60_000, ..Config::standalone(1, (1, [7; 32])) };
     let (driver, _) = Driver::open(config, disk.clone(), 0, world)?;
     let mut bench = Bench { driver, disk: disk.clone(), world };
@@ -264,8 +264,10 @@ fn append(first: u64, last: u64, commit: u64) -> Input<u64> {
 
 #[test]
 fn a_copy_waits_for_what_was_finished_when_the_entries_were_sent() {
-    let (disk, world) =
-        (Arc::<Memory>::default(), World { monotonic_ms: 0, wall_ms: 1_000_000, has_room: true });
+    let (disk, world) = (
+        Arc::<Memory>::default(),
+        World { monotonic_ms: 0, wall_ms: 1_000_000, has_room: true, is_on_last_reserve: false },
+    );
     let config = Config { founders: vec![1, 2, 3], ..Config::standalone(1, (1, [7; 32])) };
     let (driver, _) = Driver::open(config, disk.clone(), 0, world).unwrap();
     let mut bench = Bench { driver, disk, world };
@@ -283,8 +285,10 @@ fn a_copy_waits_for_what_was_finished_when_the_entries_were_sent() {
 
 #[test]
 fn a_copy_is_given_up_before_it_keeps_too_much() {
-    let (disk, world) =
-        (Arc::<Memory>::default(), World { monotonic_ms: 0, wall_ms: 1_000_000, has_room: true });
+    let (disk, world) = (
+        Arc::<Memory>::default(),
+        World { monotonic_ms: 0, wall_ms: 1_000_000, has_room: true, is_on_last_reserve: false },
+    );
     let config = Config { kept_max: 10, ..Config::standalone(1, (1, [7; 32])) };
     let (driver, _) = Driver::open(config, disk.clone(), 0, world).unwrap();
     let mut bench = Bench { driver, disk, world };

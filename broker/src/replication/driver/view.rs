@@ -5,10 +5,10 @@ use cmq_engine::catalogue::{Catalogue, Seat};
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::shard::{Counts, RedriveProgress, Shard};
 
-use super::{DISK_HANGS_MS, Driver, GroupState};
+use super::{Driver, GroupState};
 use crate::replication::figures::{DriverFigures, Replica, SURVEY_QUEUES, SurveyCursor, SurveyPage};
+use crate::replication::fitness::DISK_HANGS_MS;
 use crate::replication::group::Group;
-use crate::replication::pulse::DiskState;
 use crate::replication::upgrade::EngineWait;
 use crate::replication::{GroupId, NodeId, Token};
 
@@ -16,11 +16,15 @@ impl<T: Token> Driver<T> {
     /// Whether every group has a leader that answers, and can follow it; on a single replica that is the end of the recovery.
     pub fn is_ready(&self) -> bool {
         let has_shards = self.catalogue().is_some_and(|known| self.shared.shards_due(known).is_none());
-        has_shards && self.groups.iter().all(Group::is_in_touch) && self.shared.disk() != DiskState::Stuck
+        has_shards && self.groups.iter().all(Group::is_in_touch) && !self.shared.is_left_behind()
     }
 
     /// Whether the disk keeps this node from answering, while others could.
-    pub fn disk_hangs(&self) -> bool {
+    pub fn is_held_up_by_disk(&self) -> bool {
+        self.disk_hangs() || self.shared.is_left_behind()
+    }
+
+    pub(super) fn disk_hangs(&self) -> bool {
         let is_late = self.left_ms + DISK_HANGS_MS <= self.shared.world.monotonic_ms;
         self.outstanding && is_late && !self.shared.is_alone && !faults::is_active(Fault::HungLeaderStays)
     }

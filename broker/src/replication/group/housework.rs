@@ -162,8 +162,8 @@ impl<T: Token> Group<T> {
         }
     }
 
-    /// The entry up to which the log may be cut off. A leader keeps all that a member lacks; for one that is stuck, or without room on
-    /// the disk, only some. Who follows may lead next, and keeps what its leader does. All of it is bounded by bytes.
+    /// The entry up to which the log may be cut off. A leader keeps all that a member lacks; for one that is stuck at a snapshot, or without
+    /// room on the disk, only some. Who follows may lead next, and keeps what its leader does. All of it is bounded by bytes.
     fn log_floor(&mut self, bytes_max: u64, shared: &Shared<T>) -> u64 {
         let (applied, least, spans) =
             (self.applied().0, shared.config.log_keep, &self.raw.store().progress.spans);
@@ -180,7 +180,8 @@ impl<T: Token> Group<T> {
         for (node, progress) in self.raw.raft.prs().iter() {
             let snapshot = self.sending.get(node).map(|sending| sending.id.index);
             let has = snapshot.unwrap_or(progress.matched);
-            if !has_room || shared.pulses.with_disk(DiskState::Stuck, now_ms).any(|stuck| stuck == *node) {
+            let is_stuck = shared.pulses.with_disk(DiskState::Stuck, now_ms).any(|stuck| stuck == *node);
+            if !has_room || is_stuck && snapshot.is_some() {
                 floor = floor.min(has.max(some));
                 continue;
             }
@@ -211,6 +212,10 @@ impl<T: Token> Group<T> {
                 }
                 (None, _) => shared.writes.push(Write::Delete(Tree::State, space.row(&key))),
             }
+        }
+        if shared.pulses.with_disk(DiskState::Stuck, shared.world.monotonic_ms).next().is_some() {
+            // Entries in memory still have the bodies of finished messages, for which it has no room.
+            self.raw.mut_store().shrink_window(0);
         }
         let bytes_max = shared.config.log_bytes / u64::from(shared.shards);
         self.raw.mut_store().measure(bytes_max);

@@ -15,6 +15,7 @@ use raft::eraftpb::{
 };
 
 use super::{Group, raft_failure};
+use crate::replication::pulse::Pulse;
 use crate::replication::shared::Shared;
 use crate::replication::{Fatal, NodeId, Token};
 use crate::storage::StoreError;
@@ -204,13 +205,13 @@ impl<T: Token> Group<T> {
     }
 
     /// Whether a node has what was committed some time ago, as far as this leader has heard.
-    fn is_level(&self, node: NodeId, level: u64) -> bool {
+    pub(super) fn is_level(&self, node: NodeId, level: u64) -> bool {
         let raft = &self.raw.raft;
         let has_all = |progress: &Progress| progress.recent_active && progress.matched >= level;
         node == raft.id || raft.prs().get(node).is_some_and(has_all)
     }
 
-    /// Hands the lead to the voter that leads the fewest shards, if it has two less than this node. `led` has how many each
+    /// Hands the lead to the fit voter that leads the fewest shards, if it has two less than this node. `led` has how many each
     /// leads.
     pub(crate) fn share_lead(
         &mut self,
@@ -223,7 +224,8 @@ impl<T: Token> Group<T> {
         let is_free = self.is_serving() && self.sending.is_empty() && self.has_settled(wanted);
         let Some((level, _)) = self.level.filter(|_| is_free) else { return };
         let count = |node: &NodeId| led.get(node).copied().unwrap_or(0);
-        let able = self.members().voters.into_iter().filter(|node| self.is_level(*node, level));
+        let fit = shared.pulses.present(shared.world.monotonic_ms, Pulse::is_fit);
+        let able = fit.filter(|node| self.has_vote(*node) && self.is_level(*node, level));
         let Some(heir) = able.min_by_key(count).filter(|heir| count(heir) + 2 <= count(&own)) else {
             return;
         };

@@ -10,7 +10,7 @@ use cmq_engine::limits::{CHANGES_MAX, LOG_INDEX_MAX};
 use cmq_engine::version::EngineVersion;
 use raft::StateRole;
 
-use super::{Group, Proposal, raft_failure};
+use super::{Group, Offers, Proposal, raft_failure};
 use crate::replication::body;
 use crate::replication::calls::{CALL_WITHIN_MS, Call, CallId, PeerCall, Rejection, Work};
 use crate::replication::driver::Config;
@@ -99,7 +99,7 @@ impl<T: Token> Group<T> {
             return Some(Rejection::Busy);
         }
         let is_send = matches!(work, Work::Shard(Command::Send { .. } | Command::Follow { .. }, _));
-        (is_send && !shared.has_room()).then_some(Rejection::DiskFull)
+        (is_send && !self.has_room(shared)).then_some(Rejection::DiskFull)
     }
 
     fn push(&mut self, caller: Caller<T>, work: Work, shared: &Shared<T>) {
@@ -151,6 +151,27 @@ impl<T: Token> Group<T> {
             .flat_map(|proposal| mem::take(&mut proposal.callers))
             .collect();
         late.into_iter().for_each(|caller| shared.answer(caller, Reply::Unknown));
+        self.give_up_pending(shared);
+    }
+
+    /// Refuses what waits for an entry, when this leader could make none for too long and nobody took its place.
+    fn give_up_pending(&mut self, shared: &mut Shared<T>) {
+        let now_ms = shared.world.monotonic_ms;
+        let waits = !self.pending.is_empty() && !shared.is_alone;
+        self.stalled_ms = waits.then_some(self.stalled_ms.unwrap_or(now_ms));
+        if self.stalled_ms.take_if(|since_ms| *since_ms + CALL_WITHIN_MS <= now_ms).is_none() {
+            return;
+        }
+        for (caller, _) in self.pending.drain() {
+            match caller {
+                Caller::Own => self.forget_own(),
+                Caller::Elsewhere(CallId { node, number }) => {
+                    let (term, rejection) = (self.raw.raft.term, Rejection::Busy);
+                    shared.send(node, self.id, PeerBody::Rejected { term, number, rejection });
+                }
+                caller => shared.answer(caller, Reply::NoLeader),
+            }
+        }
     }
 
     pub(super) fn notice_leadership(&mut self, shared: &mut Shared<T>) {
@@ -172,6 +193,7 @@ impl<T: Token> Group<T> {
             return;
         }
         self.led_term = term;
+        (self.offers, self.stalled_ms) = (Offers::default(), None);
         self.clock = None;
         self.last_stamp_ms = 0;
         self.growth_index = 0;
@@ -227,6 +249,7 @@ impl<T: Token> Group<T> {
             }
             let stamp_ms = self.stamp_ms(shared);
             let (callers, commands, bodies) = self.next_entry(&mut allowance, shared);
+            self.stalled_ms = None;
             if callers.is_empty() {
                 continue;
             }
@@ -365,23 +388,5 @@ impl<T: Token> Group<T> {
             }
         };
         (next.number > self.machine.engine().number.max(self.proposed_engine)).then_some(next)
-    }
-
-    /// Hands the lead to the peer that is furthest. Raft gives up after a while, so this is repeated until it worked.
-    pub(crate) fn hand_over(&mut self, shared: &mut Shared<T>) {
-        let raft = &self.raw.raft;
-        if raft.state != StateRole::Leader || raft.lead_transferee.is_some() {
-            return;
-        }
-        let own = shared.config.node;
-        let voters = self.members().voters;
-        let others = raft
-            .prs()
-            .iter()
-            .filter(|(id, progress)| **id != own && voters.contains(*id) && progress.recent_active);
-        if let Some((peer, _)) = others.max_by_key(|(_, progress)| progress.matched) {
-            let peer = *peer;
-            self.with_raft(shared, |raw| raw.transfer_leader(peer));
-        }
     }
 }

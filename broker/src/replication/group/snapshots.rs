@@ -37,7 +37,7 @@ impl<T: Token> Group<T> {
             }
             let now_ms = shared.world.monotonic_ms;
             if self.has_majority(shared.pulses.with_disk(DiskState::HasRoom, now_ms)) {
-                shared.snapshot_refused_ms = Some(now_ms);
+                shared.stuck_ms = Some(now_ms);
             }
             return Ok(());
         }

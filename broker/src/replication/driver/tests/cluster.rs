@@ -1,11 +1,14 @@
 //! Several drivers on a network without delay, where one of them is set up wrongly, or is given a wrong order.
 
 mod behind;
+mod fitness;
+mod full;
 mod rolled_back;
 mod shards;
 
 use super::*;
 use crate::replication::SnapshotPage;
+use full::Free;
 
 const DAY_MS: u64 = 24 * 3_600_000;
 const START_MS: u64 = 1_000 * DAY_MS;
@@ -24,6 +27,10 @@ struct Cluster {
     /// A node that hears nothing of a group.
     deaf: Option<(NodeId, GroupId)>,
     replies: Vec<Reply>,
+    /// How long the syncs of slow nodes take.
+    sync_ms: BTreeMap<NodeId, u64>,
+    /// Their batches, and when each is durable.
+    syncing: BTreeMap<NodeId, (Batch, u64)>,
     /// The most bytes that one turn has sent.
     turn_bytes: usize,
     /// Pages of snapshots that have left, where a test carries them itself.
@@ -46,7 +53,8 @@ impl Cluster {
                 ..Config::standalone(*shards, (1, [7; 32]))
             };
             let disk = Arc::<Memory>::default();
-            let world = World { monotonic_ms: 0, wall_ms: START_MS, has_room: true };
+            let world =
+                World { monotonic_ms: 0, wall_ms: START_MS, has_room: true, is_on_last_reserve: false };
             let (driver, _) = Driver::open(config, disk.clone(), 0, world).unwrap();
             cluster.nodes.insert(node, Bench { driver, disk, world });
         }
@@ -72,7 +80,14 @@ impl Cluster {
             let output = bench.turn(Vec::from_iter(input));
             let bytes = output.messages.iter().map(|(_, message)| message.body.bytes()).sum();
             self.turn_bytes = self.turn_bytes.max(bytes);
-            inputs.extend(output.batch.map(|(batch, _)| (node, Some(bench.write(batch)))));
+            if let Some((batch, _)) = output.batch {
+                match self.sync_ms.get(&node) {
+                    Some(sync_ms) => {
+                        _ = self.syncing.insert(node, (batch, bench.world.monotonic_ms + sync_ms))
+                    }
+                    None => inputs.push_back((node, Some(bench.write(batch)))),
+                }
+            }
             let sent = output.messages.into_iter().filter(|(_, message)| Some(message.group) != self.muted);
             let sent = sent.filter(|(to, message)| Some((*to, message.group)) != self.deaf);
             for (to, PeerMessage { group, body }) in sent {
@@ -92,7 +107,10 @@ impl Cluster {
                 bench.world.wall_ms += TICK_MS;
             }
             for node in Vec::from_iter(self.nodes.keys().copied()) {
-                self.settle(node, None);
+                let now_ms = self.node(node).world.monotonic_ms;
+                let due = self.syncing.extract_if(node..=node, |_, (_, due_ms)| *due_ms <= now_ms).next();
+                let persisted = due.map(|(_, (batch, _))| self.node(node).write(batch));
+                self.settle(node, persisted);
             }
         }
     }
@@ -122,6 +140,26 @@ impl Cluster {
     fn send(&mut self, shard: GroupId) -> Reply {
         let (messages, bodies) = (vec![MESSAGE], vec![Bytes::from_static(b"x")]);
         self.ask(Request::Send { queue: QueueId(0), messages, bodies, home: Some(shard) })
+    }
+
+    /// Three nodes with a queue; the leader of its shard, and the two others.
+    fn of_three() -> (Self, [NodeId; 3]) {
+        let mut cluster = Self::new(3, &[1; 3]);
+        assert!(cluster.takes(creation("q")));
+        cluster.pass(2_500);
+        let leader = cluster.leader();
+        (cluster, [leader, leader % 3 + 1, (leader + 1) % 3 + 1])
+    }
+
+    /// Asks a node; gives an answer if there is one at once.
+    fn ask_at(&mut self, node: NodeId, request: Request) -> Option<Reply> {
+        self.settle(node, Some(Input::Request(0, request)));
+        self.replies.pop()
+    }
+
+    fn send_at(&mut self, node: NodeId) -> Option<Reply> {
+        let (messages, bodies) = (vec![MESSAGE], vec![Bytes::from_static(b"x")]);
+        self.ask_at(node, Request::Send { queue: QueueId(0), messages, bodies, home: None })
     }
 
     fn leader(&self) -> NodeId {
@@ -229,19 +267,18 @@ fn one_wrong_clock_lets_no_message_expire() {
     assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
     cluster.nodes.remove(&leader);
     cluster.nodes.insert(behind, away);
-    cluster.pass(5_000);
+    cluster.pass(3_000);
     assert_eq!(cluster.leader(), wrong);
+    cluster.pass(2_000);
     assert_eq!(cluster.node(wrong).driver.counts(QueueId(0)).active, 1);
 }
 
 #[test]
-fn a_full_disk_stops_sends_only_while_deletes_can_free_it() {
+fn a_node_without_room_for_a_snapshot_waits_until_it_has_some() {
     let mut cluster = Cluster::new(3, &[2; 3]);
     assert!(cluster.takes(creation("q")));
     assert!(matches!(cluster.send(GroupId(2)), Reply::Sent(..)));
-    cluster.node(3).world.has_room = false;
-    cluster.pass(2 * TICK_MS);
-    assert_eq!(cluster.send(SHARD), Reply::DiskFull);
+    cluster.set_free(3, Free::LastReserve);
 
     // It misses more than the log keeps, and has no room for a snapshot.
     let full = cluster.nodes.remove(&3).unwrap();
@@ -265,7 +302,7 @@ fn a_full_disk_stops_sends_only_while_deletes_can_free_it() {
     let counts = cluster.node(3).driver.counts(QueueId(0));
     assert_eq!((counts.in_flight, counts.active), (1, 0));
 
-    cluster.node(3).world.has_room = true;
+    cluster.set_free(3, Free::Plenty);
     cluster.pass(5_000);
     assert!(cluster.node(3).driver.is_ready());
     assert_eq!(cluster.node(3).driver.counts(QueueId(0)).active, 121);

@@ -1,0 +1,83 @@
+//! Leaders that are slow, hang, leave or have a wrong clock.
+
+use super::*;
+
+impl Cluster {
+    /// Sends for so long; says how often the first node saw the leader change.
+    fn changes_under_load(&mut self, time_ms: u64) -> usize {
+        let mut leaders = Vec::new();
+        for _ in 0..time_ms / 100 {
+            leaders.extend(self.node(1).driver.leaders()[1]);
+            self.send_at(1);
+            self.pass(100);
+        }
+        leaders.dedup();
+        leaders.len() - 1
+    }
+}
+
+#[test]
+fn a_leader_whose_syncs_stay_slow_gives_way_to_a_fast_one() {
+    let (mut cluster, [leader, slow, fast]) = Cluster::of_three();
+    cluster.sync_ms = [(leader, 900), (slow, 600)].into();
+    assert_eq!(cluster.changes_under_load(3_000), 0);
+    assert_eq!(cluster.changes_under_load(20_000), 1);
+    assert_eq!(cluster.leader(), fast);
+}
+
+#[test]
+fn the_lead_stays_when_all_disks_are_slow() {
+    let (mut cluster, [leader, second, third]) = Cluster::of_three();
+    for sync_ms in [900, 1_200] {
+        cluster.sync_ms = [(leader, sync_ms), (second, sync_ms - 200), (third, sync_ms - 100)].into();
+        assert_eq!(cluster.changes_under_load(20_000), 0, "{sync_ms} ms");
+    }
+}
+
+#[test]
+fn a_leader_whose_clock_stays_off_gives_way() {
+    let (mut cluster, [leader, ..]) = Cluster::of_three();
+    cluster.node(leader).world.wall_ms += 9_000;
+    assert_eq!(cluster.changes_under_load(3_000), 0);
+    assert_eq!(cluster.changes_under_load(20_000), 1);
+}
+
+#[test]
+fn the_next_heir_is_asked_when_the_first_is_silent() {
+    for silent in [1, 2] {
+        let (mut cluster, nodes) = Cluster::of_three();
+        cluster.send_at(nodes[0]);
+        cluster.nodes.remove(&nodes[silent]);
+        cluster.settle(nodes[0], Some(Input::Stop));
+        cluster.pass(350);
+        assert_eq!(cluster.leader(), nodes[3 - silent]);
+    }
+}
+
+#[test]
+fn an_unfit_node_lets_the_other_stand_first() {
+    for unfit in [1, 2] {
+        let (mut cluster, nodes) = Cluster::of_three();
+        cluster.set_free(nodes[unfit], Free::Reserve);
+        cluster.nodes.remove(&nodes[0]);
+        nodes[1..].iter().for_each(|node| cluster.settle(*node, Some(Input::Lost(nodes[0]))));
+        let term = |cluster: &mut Cluster| cluster.node(nodes[1]).driver.groups[1].applied().1;
+        let before = term(&mut cluster);
+        cluster.pass(1_000);
+        assert_eq!((cluster.leader(), term(&mut cluster)), (nodes[3 - unfit], before + 1));
+    }
+}
+
+#[test]
+fn a_hung_leader_without_an_heir_answers_in_time() {
+    let mut cluster = Cluster::new(1, &[1; 2]);
+    assert!(cluster.order([1, 2].map(member)) && cluster.takes(creation("q")));
+    cluster.pass(8_000);
+    cluster.sync_ms.insert(1, 10_000);
+    assert_eq!([cluster.send_at(1), cluster.send_at(1)], [None, None]);
+    cluster.pass(3_100);
+    assert_eq!(cluster.replies, [Reply::Unknown, Reply::NoLeader]);
+    cluster.sync_ms.clear();
+    cluster.pass(10_000);
+    assert_eq!(cluster.node(1).driver.counts(QueueId(0)).active, 1, "what was refused is not done");
+}

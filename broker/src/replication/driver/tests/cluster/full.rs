@@ -1,0 +1,99 @@
+//! Disks fill up.
+
+use super::*;
+
+const RECEIVE: Request = Request::Receive {
+    ticket: 0,
+    receive: Receive { queue: QueueId(0), max: 1, wait_ms: 0, visibility_ms: None, attempt: None },
+};
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Free {
+    Plenty,
+    Reserve,
+    LastReserve,
+}
+
+impl Cluster {
+    pub(super) fn set_free(&mut self, node: NodeId, free: Free) {
+        let world = &mut self.node(node).world;
+        (world.has_room, world.is_on_last_reserve) = (free == Free::Plenty, free == Free::LastReserve);
+    }
+
+    /// Receives and deletes so many messages.
+    fn drain_at(&mut self, node: NodeId, count: usize) {
+        for _ in 0..count {
+            let Some(Reply::Received(held)) = self.ask_at(node, RECEIVE) else { panic!() };
+            let deliveries = vec![held[0].delivery.id];
+            let delete = Request::Delete { shard: SHARD, deliveries, stale: StaleHandle::Refuse };
+            assert!(matches!(self.ask_at(node, delete), Some(Reply::Deleted(_))));
+            self.pass(500);
+        }
+    }
+}
+
+#[test]
+fn a_full_leader_hands_over_and_follows_down_to_its_last_reserve() {
+    let (mut cluster, [full, other, _]) = Cluster::of_three();
+    cluster.set_free(full, Free::Reserve);
+    cluster.pass(200);
+    assert!(matches!(cluster.send_at(full), Some(Reply::Sent(..))));
+
+    cluster.set_free(full, Free::LastReserve);
+    assert!(matches!(cluster.send_at(other), Some(Reply::Sent(..))));
+    cluster.pass(5_000);
+    assert_eq!(cluster.node(full).driver.counts(QueueId(0)).active, 1);
+    assert!(cluster.node(full).driver.is_held_up_by_disk());
+    assert_eq!(cluster.ask_at(full, RECEIVE), Some(Reply::DiskFull), "it could not hand the message out");
+
+    cluster.set_free(full, Free::Plenty);
+    cluster.pass(200);
+    cluster.drain_at(full, 2);
+}
+
+#[test]
+fn a_full_learner_stops_nothing() {
+    let mut cluster = Cluster::new(1, &[1; 2]);
+    assert!(cluster.order([1, 2].map(member)) && cluster.takes(creation("q")));
+    cluster.pass(5_000);
+    cluster.set_free(2, Free::LastReserve);
+    cluster.pass(200);
+    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+}
+
+#[test]
+fn one_that_is_away_has_no_room_to_count_on() {
+    let (mut cluster, [leader, full, away]) = Cluster::of_three();
+    cluster.set_free(full, Free::Reserve);
+    cluster.nodes.remove(&away);
+    cluster.pass(3_000);
+    assert_eq!(cluster.send_at(leader), Some(Reply::DiskFull));
+}
+
+#[test]
+fn a_send_that_meets_a_full_majority_holds_up_no_delete() {
+    let (mut cluster, nodes @ [leader, ..]) = Cluster::of_three();
+    nodes[1..].iter().for_each(|node| cluster.set_free(*node, Free::LastReserve));
+    assert_eq!(cluster.send_at(leader), None, "each of the two counts on the other");
+    cluster.set_free(leader, Free::LastReserve);
+    cluster.pass(4_000);
+    assert!(matches!(cluster.replies.pop(), Some(Reply::Sent(..))));
+    nodes.iter().for_each(|node| assert_eq!(cluster.send_at(*node), Some(Reply::DiskFull)));
+    cluster.drain_at(nodes[1], 1);
+}
+
+#[test]
+fn deletes_reach_a_node_that_stayed_behind() {
+    let (mut cluster, [leader, first, second]) = Cluster::of_three();
+    cluster.node(leader).driver.shared.config.log_bytes = KEPT_LOG_BYTES_MAX;
+    cluster.send_at(leader);
+    cluster.set_free(first, Free::LastReserve);
+    for _ in 0..30 {
+        assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+        cluster.pass(200);
+    }
+    cluster.drain_at(second, 31);
+    cluster.pass(6_000);
+    assert!(cluster.node(first).driver.is_ready());
+    assert_eq!(cluster.node(first).driver.hash(SHARD), cluster.node(leader).driver.hash(SHARD));
+}

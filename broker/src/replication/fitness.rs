@@ -1,0 +1,76 @@
+//! Whether another node would lead better than this one.
+//!
+//! A node judges itself by what lasts, and others by what they say now. It gives way only to one that is clearly better, so that
+//! leads stay where they are when all have the same trouble.
+
+use super::pulse::{DiskState, Pulse};
+
+/// Time after which a disk counts as hung, with a batch that is not on it yet, milliseconds.
+pub const DISK_HANGS_MS: u64 = 1_000;
+/// Milliseconds above which a sync is slow.
+pub const SLOW_SYNC_MS: u64 = 500;
+/// Milliseconds after which the lead is offered to the next voter.
+pub const HEIR_WITHIN_MS: u64 = 300;
+/// Syncs by which a disk is judged.
+const SYNCS: usize = 8;
+/// How many times as fast another disk must be, to be better.
+const FASTER: u64 = 2;
+/// Milliseconds for which a clock must seem wrong: a pulse that was held up looks the same.
+const CLOCK_OFF_FOR_MS: u64 = 5_000;
+
+/// What this node has seen of its disk and its clock.
+#[derive(Debug, Default)]
+pub(crate) struct Fitness {
+    /// How long the newest syncs took.
+    syncs_ms: [u64; SYNCS],
+    /// For how long the disk hangs; 0: it does not.
+    hung_ms: u64,
+    /// When the clock began to differ from the others, and when that was seen last.
+    clock_off: Option<(u64, u64)>,
+}
+
+impl Fitness {
+    pub(super) fn synced(&mut self, took_ms: u64) {
+        self.syncs_ms.rotate_right(1);
+        (self.syncs_ms[0], self.hung_ms) = (took_ms, 0);
+    }
+
+    /// Takes what is seen at a tick.
+    pub(super) fn look(&mut self, hung_ms: u64, is_clock_off: bool, now_ms: u64) {
+        let since_ms = self.clock_off.map_or(now_ms, |(since_ms, _)| since_ms);
+        (self.hung_ms, self.clock_off) = (hung_ms, is_clock_off.then_some((since_ms, now_ms)));
+    }
+
+    pub(super) fn hangs(&self) -> bool {
+        self.hung_ms > 0
+    }
+
+    pub(super) fn is_clock_off(&self) -> bool {
+        self.clock_off.is_some()
+    }
+
+    /// See [`Pulse::sync_ms`].
+    pub(super) fn sync_ms(&self) -> u64 {
+        let mut syncs_ms = self.syncs_ms;
+        syncs_ms.sort_unstable();
+        syncs_ms[SYNCS / 2].max(self.hung_ms)
+    }
+
+    /// Whether the sender of a pulse should lead instead of this node. A disk that works counts most, then room, speed, and the clock.
+    pub(super) fn gives_way_to(&self, other: &Pulse, disk: DiskState) -> bool {
+        if other.disk == DiskState::Stuck {
+            return false;
+        }
+        if self.hangs() {
+            return other.sync_ms < self.hung_ms / FASTER;
+        }
+        if other.disk != disk {
+            let would_hand_back = other.sync_ms >= DISK_HANGS_MS && self.sync_ms() < other.sync_ms / FASTER;
+            return other.disk < disk && !would_hand_back;
+        }
+        let is_slower = |took_ms: &u64| *took_ms > SLOW_SYNC_MS && other.sync_ms < took_ms / FASTER;
+        let stays_off =
+            self.clock_off.is_some_and(|(since_ms, seen_ms)| since_ms + CLOCK_OFF_FOR_MS <= seen_ms);
+        self.syncs_ms.iter().all(is_slower) || stays_off && other.is_fit()
+    }
+}

@@ -1,0 +1,88 @@
+//! The lead goes to another node, because this one leaves or others are fitter.
+
+use super::{ELECTION_TICKS, Group};
+use crate::replication::fitness::HEIR_WITHIN_MS;
+use crate::replication::pulse::Pulse;
+use crate::replication::shared::Shared;
+use crate::replication::{NodeId, Token};
+
+/// Milliseconds after the last offer at which a leader that still works asks all again. It makes no entries while an offer stands.
+const AGAIN_MS: u64 = 2_000;
+
+/// To whom the lead was offered, and when to the last.
+#[derive(Debug, Default)]
+pub(super) struct Offers {
+    asked: Vec<NodeId>,
+    at_ms: u64,
+}
+
+impl<T: Token> Group<T> {
+    /// Hands the lead to any other voter. To be repeated until it worked.
+    pub(crate) fn hand_over(&mut self, shared: &mut Shared<T>) {
+        if self.leads() {
+            self.offer(self.others(), 0, shared);
+        }
+    }
+
+    /// Hands the lead to one of the `fitter` nodes, if there are any. To be repeated until it worked.
+    pub(crate) fn give_way(&mut self, fitter: &[NodeId], shared: &mut Shared<T>) {
+        if fitter.is_empty() || !self.leads() {
+            return;
+        }
+        let (level, again_ms) = match self.level {
+            Some((level, _)) if !shared.fitness.hangs() => (level, AGAIN_MS),
+            _ => (0, 0),
+        };
+        let heirs = fitter.iter().copied().filter(|node| self.is_level(*node, level)).collect();
+        self.offer(heirs, again_ms, shared);
+    }
+
+    /// Offers the lead to one voter after the other: fit ones first, and of those the furthest. The last offer stands until Raft gives
+    /// it up, for only then does Raft look whether a majority still answers.
+    fn offer(&mut self, mut heirs: Vec<NodeId>, again_ms: u64, shared: &mut Shared<T>) {
+        let (raft, now_ms, voters) = (&self.raw.raft, shared.world.monotonic_ms, self.members().voters);
+        let wait_ms = if raft.lead_transferee.is_some() { HEIR_WITHIN_MS } else { again_ms };
+        if !self.offers.asked.is_empty() && now_ms < self.offers.at_ms + wait_ms {
+            return;
+        }
+        match raft.lead_transferee {
+            None => self.offers.asked.clear(),
+            Some(heir) if !self.offers.asked.contains(&heir) => {
+                // It was asked for another reason, and has its time too.
+                self.offers = Offers { asked: vec![heir], at_ms: now_ms };
+                return;
+            }
+            Some(_) => {}
+        }
+        heirs.retain(|node| voters.contains(node) && !self.offers.asked.contains(node));
+        let rank = |node: NodeId| {
+            let progress = raft.prs().get(node).filter(|progress| progress.recent_active)?;
+            Some((
+                shared.pulses.present(now_ms, Pulse::is_fit).any(|fit| fit == node),
+                progress.matched,
+                node,
+            ))
+        };
+        if let Some((.., heir)) = heirs.into_iter().filter_map(rank).max() {
+            let (disk, sync_ms, is_clock_off) =
+                (shared.disk(), shared.fitness.sync_ms(), shared.fitness.is_clock_off());
+            tracing::info!(group = self.id.0, heir, ?disk, sync_ms, is_clock_off, "offers the lead");
+            self.offers.asked.push(heir);
+            self.offers.at_ms = now_ms;
+            self.with_raft(shared, |raw| raw.transfer_leader(heir));
+        }
+    }
+
+    /// Uses the longest election time-out while a `fitter` voter could follow the leader. After a first attempt chance decides again,
+    /// or two that are unfit would split their votes for ever.
+    pub(crate) fn hold_back(&mut self, fitter: &[NodeId], shared: &mut Shared<T>) {
+        let has_heir = |(leader, _)| fitter.iter().any(|node| *node != leader && self.has_vote(*node));
+        let holds_back = self.leader_elsewhere().is_some_and(has_heir);
+        if holds_back {
+            self.raw.raft.set_randomized_election_timeout(2 * ELECTION_TICKS - 1);
+        } else if self.holds_back {
+            self.randomize_election(shared);
+        }
+        self.holds_back = holds_back;
+    }
+}
