@@ -279,6 +279,10 @@ impl Queue {
         u64::from(leases).min((OUT_MAX as u64).saturating_sub(self.in_flight))
     }
 
+    pub(crate) fn leased(&self) -> u32 {
+        self.leased
+    }
+
     /// See [`crate::shard::Shard::is_at_flight_limit`].
     pub(crate) fn is_at_flight_limit(&self) -> bool {
         !self.is_fifo() && !self.attributes.paused && self.room() == 0 && !self.ready.is_empty()

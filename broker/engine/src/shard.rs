@@ -6,6 +6,7 @@
 
 mod browse;
 mod follow;
+mod headroom;
 mod queues;
 mod rows;
 mod salvage;
@@ -28,6 +29,7 @@ use crate::row::{Dirty, RowKey};
 use crate::version::EngineVersion;
 
 pub use crate::queue::{Next, RedriveProgress};
+pub use headroom::Headroom;
 pub use view::{Counts, Sizes};
 
 /// The state machine of one shard.

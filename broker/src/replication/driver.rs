@@ -6,6 +6,7 @@
 pub mod browse;
 mod copy;
 mod leads;
+mod limits;
 mod orders;
 mod pulses;
 mod reports;

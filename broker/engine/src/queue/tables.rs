@@ -28,9 +28,10 @@ impl Queue {
             self.next_ticket += 1;
             context.dirty.mark(RowKey::Queue(self.epoch));
         }
-        let was_full = self.room() == 0;
+        let (was_full, leased) = (self.room() == 0, self.leased);
         self.index_lane(id, is_ready);
-        if was_full && self.room() > 0 {
+        // The limit in flight may have been reached by all shards together.
+        if self.leased < leased || was_full && self.room() > 0 {
             context.effects.wake(self.epoch.queue);
         }
         let lane = &self.lanes[&id];

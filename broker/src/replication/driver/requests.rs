@@ -173,19 +173,14 @@ impl<T: Token> Driver<T> {
         home: Option<GroupId>,
     ) {
         let at = home.map_or_else(|| self.choose_for_send(), |home| usize::from(home.0));
-        let Some(shard) = self.groups.get(at).and_then(|group| group.machine.shard()) else {
+        if !(1..self.groups.len()).contains(&at) {
             return self.shared.out.replies.push((token, Reply::NoLeader));
-        };
-        // What would be refused is not worth an entry. A queue that the shard does not know yet, or not as open again, comes
-        // with the catalogue's changes, before the send.
-        let is_behind = shard.revision() < self.shared.catalogue_revision;
-        match shard.refusal(queue, &messages) {
-            Some(refusal)
-                if !is_behind || !matches!(refusal, Refusal::QueueMissing | Refusal::QueueClosed) =>
-            {
-                self.shared.out.replies.push((token, Reply::Refused(refusal)));
-            }
-            _ => {
+        }
+        let others =
+            (1..self.groups.len()).filter(|at| home.is_none() && self.groups[*at].leader().is_some());
+        match self.admit_send(queue, &messages, at, others) {
+            Err(refusal) => self.shared.out.replies.push((token, Reply::Refused(refusal))),
+            Ok(at) => {
                 let group = self.groups[at].id;
                 self.call(token, group, Work::Shard(Command::Send { queue, messages }, bodies));
             }
@@ -250,7 +245,7 @@ impl<T: Token> Driver<T> {
             has_groups |= next.has_groups;
         }
         let chosen = if has_groups { any } else { oldest };
-        chosen.map(|(.., at)| at)
+        chosen.map(|(.., at)| at).filter(|_| self.leases_left(queue) > 0)
     }
 
     /// A shard that may have messages ready, and no leader that this node knows of.
@@ -260,7 +255,9 @@ impl<T: Token> Driver<T> {
             group.machine.shard().is_some_and(|shard| shard.next(queue, stamp_ms).is_some())
         };
         let is_led = |group: &Group<T>| group.is_serving() || group.leader_elsewhere().is_some();
-        (1..self.groups.len()).find(|at| !is_led(&self.groups[*at]) && may_have(&self.groups[*at]))
+        let found =
+            (1..self.groups.len()).find(|at| !is_led(&self.groups[*at]) && may_have(&self.groups[*at]));
+        found.filter(|_| self.leases_left(queue) > 0)
     }
 
     fn receive(&mut self, waiter: Waiter<T>) {
@@ -273,7 +270,7 @@ impl<T: Token> Driver<T> {
         match self.choose_for_receive(waiter.queue) {
             Some(at) if is_first || !waits => {
                 let available = self.available(waiter.queue);
-                let claimed = self.shared.claims.get(&waiter.queue).copied().unwrap_or(0);
+                let claimed = self.claimed(waiter.queue);
                 if waits && available <= claimed && claimed > 0 {
                     self.shared.park(waiter);
                 } else {
@@ -281,7 +278,7 @@ impl<T: Token> Driver<T> {
                 }
             }
             _ if waits => self.shared.park(waiter),
-            _ if self.shard_machines().any(|shard| shard.is_at_flight_limit(waiter.queue)) => {
+            _ if self.is_at_flight_limit(waiter.queue) => {
                 self.shared.out.replies.push((waiter.token, Reply::Refused(Refusal::TooManyInFlight)));
             }
             _ => self.shared.answer_empty(waiter),
@@ -399,14 +396,17 @@ impl<T: Token> Driver<T> {
     /// its place already.
     fn forward(&mut self, mut waiter: Waiter<T>, at: usize, unclaimed: u64) {
         let queue = waiter.queue;
+        // The messages of a receive that is repeated are out already.
+        let left = if self.shard_of_attempt(&waiter).is_some() { u64::MAX } else { self.leases_left(queue) };
+        let max = left.clamp(1, u64::from(waiter.max)) as u16;
         let group = &mut self.groups[at];
-        waiter.claim = unclaimed.clamp(1, u64::from(waiter.max));
+        waiter.claim = unclaimed.clamp(1, u64::from(max));
         *self.shared.claims.entry(queue).or_default() += waiter.claim;
         let message_bytes = self.shared.sizes.of(queue);
         let max_bytes = waiter.needs_bytes.max(receive_bytes(waiter.max, message_bytes));
         let command = Command::Receive {
             queue,
-            max: waiter.max,
+            max,
             max_bytes,
             visibility_ms: waiter.visibility_ms,
             attempt: waiter.attempt,
@@ -420,7 +420,7 @@ impl<T: Token> Driver<T> {
         }
     }
 
-    fn available(&self, queue: QueueId) -> u64 {
+    pub(super) fn available(&self, queue: QueueId) -> u64 {
         self.shard_machines().map(|shard| shard.available(queue)).sum()
     }
 
@@ -476,7 +476,7 @@ impl<T: Token> Driver<T> {
             return Some((at, 1));
         }
         let at = self.choose_for_receive(waiter.queue)?;
-        let claimed = self.shared.claims.get(&waiter.queue).copied().unwrap_or(0);
+        let claimed = self.claimed(waiter.queue);
         let available = self.available(waiter.queue).max(u64::from(claimed == 0));
         (available > claimed).then(|| (at, available - claimed))
     }

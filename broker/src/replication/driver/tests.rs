@@ -1,6 +1,7 @@
 //! Turns of one replica, with the disk as slow as the test wants it.
 
 mod cluster;
+mod limits;
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

@@ -91,7 +91,7 @@ impl<T: Token> Driver<T> {
         group.is_some_and(|group| group.is_serving() && group.has_vote(node))
     }
 
-    pub(super) fn shard_machines(&self) -> impl Iterator<Item = &Shard> {
+    pub(super) fn shard_machines(&self) -> impl Iterator<Item = &Shard> + Clone {
         self.groups.iter().filter_map(|group| group.machine.shard())
     }
 

@@ -1,0 +1,72 @@
+//! Limits of a queue on three shards.
+
+use cmq_engine::outcome::Refusal;
+
+use super::*;
+
+const QUEUE: QueueId = QueueId(0);
+
+fn with_queue(limited: QueueAttributes) -> Bench {
+    let (mut bench, mut command) = (Bench::new(3), creation("q"));
+    if let CatalogueCommand::Put { attributes, .. } = &mut command {
+        *attributes = limited;
+    }
+    bench.ask(Request::Catalogue(command));
+    bench
+}
+
+fn send(delay_ms: u64, home: Option<GroupId>) -> Request {
+    let messages = vec![NewMessage { delay_ms: Some(delay_ms), ..MESSAGE }];
+    Request::Send { queue: QUEUE, messages, bodies: vec![Bytes::from_static(b"x")], home }
+}
+
+fn receive(ticket: u64, wait_ms: u64) -> Input<u64> {
+    let receive = Receive { queue: QUEUE, max: 16, wait_ms, visibility_ms: None, attempt: None };
+    Input::Request(0, Request::Receive { ticket, receive })
+}
+
+fn delete(held: &Received) -> Request {
+    Request::Delete { shard: held.shard, deliveries: vec![held.delivery.id], stale: StaleHandle::Refuse }
+}
+
+#[test]
+fn stored_messages_count_over_all_shards() {
+    let mut bench = with_queue(QueueAttributes { max_messages: 4, ..QueueAttributes::default() });
+    (0..4).for_each(|_| bench.send(QUEUE, 1, 0));
+    for home in [None, Some(GroupId(1))] {
+        assert_eq!(bench.ask(send(0, home)), Reply::Refused(Refusal::HeapFull));
+    }
+    let held = bench.receive(QUEUE);
+    bench.ask(delete(&held));
+    bench.send(QUEUE, 1, 0);
+}
+
+#[test]
+fn messages_in_flight_count_over_all_shards() {
+    let mut bench = with_queue(QueueAttributes { max_in_flight: 3, ..QueueAttributes::default() });
+    (0..3).for_each(|_| bench.send(QUEUE, 2, 0));
+    let held = [bench.receive(QUEUE), bench.receive(QUEUE)];
+    let replies = bench.settle(vec![receive(1, 0), receive(2, 0), receive(3, 10_000)]);
+    assert!(
+        matches!(&replies[..], [Reply::Refused(Refusal::TooManyInFlight), Reply::Received(one)] if one.len() == 1),
+        "{replies:?}"
+    );
+    // No shard is at the limit by itself, and yet a delete wakes the long poll.
+    let replies = bench.settle(vec![Input::Request(0, delete(&held[0]))]);
+    assert!(
+        matches!(&replies[..], [Reply::Deleted(_), Reply::Received(one)] if one.len() == 1),
+        "{replies:?}"
+    );
+}
+
+#[test]
+fn a_send_goes_to_the_shard_that_has_room() {
+    let mut bench = with_queue(QueueAttributes { max_delayed: 2, ..QueueAttributes::default() });
+    for shard in [1, 1, 2, 2] {
+        bench.ask(send(1_000, Some(GroupId(shard))));
+    }
+    let full = Reply::Refused(Refusal::TooManyDelayed);
+    assert_eq!(bench.ask(send(1_000, Some(GroupId(1)))), full, "a message with a home goes nowhere else");
+    (0..2).for_each(|_| bench.send(QUEUE, 1, 1_000));
+    assert_eq!(bench.ask(send(1_000, None)), full);
+}
