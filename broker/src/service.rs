@@ -109,7 +109,7 @@ struct Inner {
 impl Service {
     /// The service of a node whose catalogue `feed` follows.
     pub fn new(node: NodeHandle, feed: Feed, rules: Rules) -> Self {
-        let (limiter, handles) = (Limiter::new(rules.rates), OnceCell::new());
+        let (limiter, handles) = (Limiter::new(rules.rates, feed.directory.clone()), OnceCell::new());
         let (directory, walks) = (feed.directory, Semaphore::new(WALKS_MAX));
         let is_leaving = AtomicBool::new(false);
         let inner = Inner { node, rules, limiter, handles, walks, is_leaving };

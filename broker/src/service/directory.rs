@@ -31,6 +31,7 @@ struct Queues {
     by_name: BTreeMap<Box<str>, Arc<QueueEntry>>,
     by_id: HashMap<QueueId, Arc<QueueEntry>>,
     members: usize,
+    wanted: usize,
     shards: u16,
 }
 
@@ -54,7 +55,10 @@ impl Directory {
     pub(super) fn apply(&self, event: CatalogueEvent) {
         let mut queues = self.shared.queues.write().unwrap_or_else(PoisonError::into_inner);
         match event {
-            CatalogueEvent::Members(seats) => queues.members = seats.len(),
+            CatalogueEvent::Members(seats) => {
+                queues.members = seats.len();
+                queues.wanted = seats.iter().filter(|seat| seat.is_wanted).count();
+            }
             CatalogueEvent::Shards(shards) => queues.shards = shards,
             CatalogueEvent::Reloaded(entries) => {
                 queues.by_id = entries.iter().map(|entry| (entry.id, entry.clone())).collect();
@@ -78,6 +82,11 @@ impl Directory {
     /// Brokers that answer as one.
     pub(super) fn members(&self) -> usize {
         self.read(|queues| queues.members)
+    }
+
+    /// Those of them that are to stay; one for a broker that runs alone.
+    pub(super) fn wanted(&self) -> usize {
+        self.read(|queues| queues.wanted.max(1))
     }
 
     /// Shards that exist.

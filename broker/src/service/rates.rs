@@ -9,6 +9,8 @@ use std::time::Instant;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::limits::QUEUES_MAX;
 
+use super::directory::Directory;
+
 /// The calls of one of so many parts of a second may come at once.
 const BURST_SHARE: u32 = 10;
 /// But at least so many calls, where a second has them.
@@ -16,7 +18,7 @@ const BURST_MIN: u32 = 10;
 /// Queues whose calls are remembered: all that there are, and as many that were deleted a moment ago.
 const METERS_MAX: usize = 2 * QUEUES_MAX;
 
-/// Calls a second; None: as many as come.
+/// Calls a second at all members together; None: as many as come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rates {
     /// Sends to one queue. Receives from it may be a tenth more.
@@ -29,6 +31,7 @@ pub struct Rates {
 #[derive(Debug)]
 pub(super) struct Limiter {
     started: Instant,
+    directory: Directory,
     manage: Option<(Pace, Mutex<u64>)>,
     queues: Option<Queues>,
 }
@@ -63,6 +66,12 @@ impl Pace {
         Self { call_ns, full_ns: call_ns * u64::from(burst) }
     }
 
+    /// The part of one of so many members. Its bucket holds one call at least.
+    fn shared_by(self, members: usize) -> Self {
+        let call_ns = self.call_ns * members as u64;
+        Self { call_ns, full_ns: self.full_ns.max(call_ns) }
+    }
+
     /// Takes a call out of the bucket that is full at `full_at`, if it has one.
     fn take(self, full_at: &mut u64, now: u64) -> bool {
         let then = now.max(*full_at) + self.call_ns;
@@ -86,34 +95,34 @@ impl Queues {
 }
 
 impl Limiter {
-    pub(super) fn new(rates: Rates) -> Self {
+    pub(super) fn new(rates: Rates, directory: Directory) -> Self {
         let queues = rates.queue.map(NonZeroU32::get).map(|sends| Queues {
             send: Pace::new(sends),
             receive: Pace::new(sends.saturating_add(sends / 10)),
             meters: Mutex::default(),
         });
         let manage = rates.manage.map(|calls| (Pace::new(calls.get()), Mutex::default()));
-        Self { started: Instant::now(), manage, queues }
+        Self { started: Instant::now(), directory, manage, queues }
     }
 
     /// Whether another management call may be done.
     pub(super) fn manage(&self) -> bool {
         let Some((pace, full_at)) = &self.manage else { return true };
-        pace.take(&mut lock(full_at), self.now())
+        pace.shared_by(self.directory.wanted()).take(&mut lock(full_at), self.now())
     }
 
     /// Whether another send to the queue may be done.
     pub(super) fn send(&self, queue: QueueId) -> bool {
         let Some(queues) = &self.queues else { return true };
-        let now = self.now();
-        queues.take(queue, now, |meters| queues.send.take(&mut meters.send, now))
+        let (now, pace) = (self.now(), queues.send.shared_by(self.directory.wanted()));
+        queues.take(queue, now, |meters| pace.take(&mut meters.send, now))
     }
 
     /// Whether another receive from the queue may be done.
     pub(super) fn receive(&self, queue: QueueId) -> bool {
         let Some(queues) = &self.queues else { return true };
-        let now = self.now();
-        queues.take(queue, now, |meters| queues.receive.take(&mut meters.receive, now))
+        let (now, pace) = (self.now(), queues.receive.shared_by(self.directory.wanted()));
+        queues.take(queue, now, |meters| pace.take(&mut meters.receive, now))
     }
 
     fn now(&self) -> u64 {
@@ -127,6 +136,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 #[cfg(test)]
 mod tests {
+    use cmq_engine::catalogue::{CatalogueEvent, Member, Seat};
+
     use super::*;
 
     const SECOND: u64 = 1_000_000_000;
@@ -148,8 +159,21 @@ mod tests {
     }
 
     #[test]
+    fn members_that_stay_share_a_rate() {
+        let seat = |slot| {
+            let member = Member { slot, volume: 1, address: "".into() };
+            Seat { member, life: 0, former: None, is_wanted: slot <= 3 }
+        };
+        let limiter = Limiter::new(Rates { queue: None, manage: NonZeroU32::new(1) }, Directory::default());
+        limiter.directory.apply(CatalogueEvent::Members((1..=5).map(seat).collect()));
+        assert!(limiter.manage(), "a third of a call a second is not none");
+        let next = *lock(&limiter.manage.as_ref().unwrap().1);
+        assert!((3 * SECOND..=limiter.now() + 3 * SECOND).contains(&next), "{next}");
+    }
+
+    #[test]
     fn queues_and_directions_do_not_share() {
-        let limiter = Limiter::new(Rates { queue: NonZeroU32::new(1), manage: None });
+        let limiter = Limiter::new(Rates { queue: NonZeroU32::new(1), manage: None }, Directory::default());
         for queue in [QueueId(1), QueueId(2)] {
             assert!(limiter.send(queue) && limiter.receive(queue));
             assert!(!limiter.send(queue) && !limiter.receive(queue));
@@ -159,7 +183,8 @@ mod tests {
 
     #[test]
     fn meters_of_queues_that_are_gone_are_forgotten() {
-        let limiter = Limiter::new(Rates { queue: NonZeroU32::new(u32::MAX), manage: None });
+        let limiter =
+            Limiter::new(Rates { queue: NonZeroU32::new(u32::MAX), manage: None }, Directory::default());
         for queue in 0..3 * METERS_MAX as u32 {
             assert!(limiter.send(QueueId(queue)));
         }
