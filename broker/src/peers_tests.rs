@@ -126,7 +126,7 @@ fn a_member_whose_data_is_gone_does_not_begin_anew() {
 }
 
 fn seat(slot: u8, life: u64, address: &str, is_wanted: bool) -> Seat {
-    let member = Member { slot, volume: u128::from(life) + 1, address: address.into() };
+    let member = Member { slot, volume: u128::from(life) + 1, address: address.into(), zone: "".into() };
     Seat { member, life, former: None, is_wanted }
 }
 

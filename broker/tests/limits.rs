@@ -12,7 +12,7 @@ use cmq_broker::service::{operator, types};
 use cmq_broker::storage::options;
 use cmq_broker::{access, backup, manifests, peers, server, tls};
 use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
-use cmq_engine::catalogue::MEMBERS_MAX;
+use cmq_engine::catalogue::{MEMBERS_MAX, ZONE_BYTES_MAX};
 use cmq_engine::limits as engine;
 
 fn number(number: impl TryInto<u64>) -> String {
@@ -81,6 +81,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("engine::limits::PRIORITY_MAX", number(engine::PRIORITY_MAX)),
         ("engine::limits::RECEIVE_BYTES_MAX", bytes(engine::RECEIVE_BYTES_MAX as usize)),
         ("engine::catalogue::MEMBERS_MAX", number(MEMBERS_MAX)),
+        ("engine::catalogue::ZONE_BYTES_MAX", number(ZONE_BYTES_MAX)),
         ("replication::calls::CALLS_MAX", number(calls::CALLS_MAX)),
         ("replication::calls::CALL_BYTES_MAX", bytes(calls::CALL_BYTES_MAX)),
         ("replication::calls::CALL_WITHIN_MS", time(Duration::from_millis(calls::CALL_WITHIN_MS))),

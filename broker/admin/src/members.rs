@@ -23,6 +23,9 @@ pub struct Member {
     pub volume: String,
     /// Its peer address: a host name or IP address, and a port.
     pub address: String,
+    /// What it may fail together with, up to 63 bytes; empty: unknown. Votes are spread over zones.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub zone: String,
 }
 
 /// What a broker knows of its cluster.
@@ -51,6 +54,9 @@ pub struct MemberStatus {
     pub volume: String,
     /// Its peer address.
     pub address: String,
+    /// Its zone; empty: unknown.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub zone: String,
     /// Its number as a node: another one with each volume.
     pub node: u64,
     /// Whether it is to stay.

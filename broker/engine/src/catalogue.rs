@@ -29,7 +29,7 @@ use crate::version::EngineVersion;
 pub use change::{Change, PastRedrive, Redrive, Rewind};
 pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, PutMode};
 pub use labels::{LabelChange, Labels};
-pub use members::{MEMBERS_MAX, Member, Seat};
+pub use members::{MEMBERS_MAX, Member, Seat, ZONE_BYTES_MAX};
 pub use owner::{DeletionPolicy, ObjectRef, Owner, Realm};
 pub use shards::Growth;
 

@@ -152,7 +152,12 @@ fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
     let owner =
         prop::option::of((object(), deletion).prop_map(|(object, deletion)| Owner { object, deletion }));
     let member = || {
-        (any::<(u8, u128)>(), text()).prop_map(|((slot, volume), address)| Member { slot, volume, address })
+        (any::<(u8, u128)>(), text(), text()).prop_map(|((slot, volume), address, zone)| Member {
+            slot,
+            volume,
+            address,
+            zone,
+        })
     };
     let members = || prop::collection::vec(member(), 0..4);
     let labels = prop::collection::vec((text(), text()), 0..4).prop_map(Labels::from_iter);

@@ -191,7 +191,12 @@ impl Plan {
 
 /// A machine as a member, with one of the volumes that it had.
 pub(crate) fn member(machine: u64, volume: u64) -> Member {
-    Member { slot: machine as u8, volume: u128::from(machine) << 64 | u128::from(volume), address: "".into() }
+    Member {
+        slot: machine as u8,
+        volume: u128::from(machine) << 64 | u128::from(volume),
+        address: "".into(),
+        zone: machine.div_ceil(3).to_string().into(),
+    }
 }
 
 /// Some kinds of faults, often few, among them some that can happen again and again.

@@ -271,7 +271,8 @@ pub(crate) fn catalogue_commands() -> Vec<CatalogueCommand> {
         owner: Some(Owner { object: owner(), deletion: DeletionPolicy::DeleteIfEmpty }),
         recreate_wait_ms: 0,
     };
-    let members = vec![Member { slot: 1, volume: 3 << 100, address: "127.0.0.1:9325".into() }];
+    let members =
+        vec![Member { slot: 1, volume: 3 << 100, address: "127.0.0.1:9325".into(), zone: "".into() }];
     vec![
         CatalogueCommand::Found { cluster_id: 7 << 90, handle_key: [9; 32], members: members.clone() },
         CatalogueCommand::SetMembers { members },

@@ -218,6 +218,7 @@ impl<T: Token> Driver<T> {
             leadership_changed: false,
             is_alone: config.founders == [config.node],
             members_changed: true,
+            zones: BTreeMap::new(),
             ordered_ms: world.monotonic_ms,
             knows_all: false,
             first_round,

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicUsize;
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{Catalogue, CatalogueEvent};
+use cmq_engine::catalogue::{Catalogue, CatalogueEvent, Seat};
 use cmq_engine::faults::{self, Fault};
 
 use super::bodies::BodyCache;
@@ -106,6 +106,8 @@ pub(crate) struct Shared<T> {
     pub(crate) is_alone: bool,
     /// Whether the members of a group, or those that are wanted, changed.
     pub(crate) members_changed: bool,
+    /// The zones of the members that have one.
+    pub(crate) zones: BTreeMap<NodeId, Box<str>>,
     /// When this node heard last which members are wanted.
     pub(crate) ordered_ms: u64,
     /// Whether this node is the whole Broker, and leads all groups: nobody can know more.
@@ -278,10 +280,16 @@ impl<T> Shared<T> {
         }
     }
 
-    pub(crate) fn reload_catalogue(&mut self, catalogue: &Catalogue) {
-        self.catalogue_revision = catalogue.revision();
+    pub(crate) fn note_members(&mut self, seats: &[Seat]) {
         self.members_changed = true;
         self.ordered_ms = self.world.monotonic_ms;
+        let placed = seats.iter().filter(|seat| !seat.member.zone.is_empty());
+        self.zones = placed.map(|seat| (seat.node(), seat.member.zone.clone())).collect();
+    }
+
+    pub(crate) fn reload_catalogue(&mut self, catalogue: &Catalogue) {
+        self.catalogue_revision = catalogue.revision();
+        self.note_members(catalogue.seats());
         self.woken.extend(self.waiters.queues());
         self.out.events.push(CatalogueEvent::Members(catalogue.seats().to_vec()));
         self.out.events.push(CatalogueEvent::Shards(catalogue.shards()));

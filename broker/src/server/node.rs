@@ -88,7 +88,7 @@ impl Peers {
     fn members(&self) -> Vec<Member> {
         let member = |(node, volume): &(NodeId, u128)| {
             let address = self.contacts.address(*node).unwrap_or_default();
-            Member { slot: *node as u8, volume: *volume, address: address.into() }
+            Member { slot: *node as u8, volume: *volume, address: address.into(), zone: "".into() }
         };
         self.identity.founders.iter().map(member).collect()
     }

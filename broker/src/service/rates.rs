@@ -161,7 +161,7 @@ mod tests {
     #[test]
     fn members_that_stay_share_a_rate() {
         let seat = |slot| {
-            let member = Member { slot, volume: 1, address: "".into() };
+            let member = Member { slot, volume: 1, address: "".into(), zone: "".into() };
             Seat { member, life: 0, former: None, is_wanted: slot <= 3 }
         };
         let limiter = Limiter::new(Rates { queue: None, manage: NonZeroU32::new(1) }, Directory::default());

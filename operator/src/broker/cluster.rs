@@ -119,6 +119,7 @@ mod tests {
             uid: "u".into(),
             revision: String::new(),
             startup: std::time::Duration::ZERO,
+            zone: None,
             leads: None,
             runs: ready,
             ready,

@@ -14,6 +14,7 @@ use kube::{Api, ResourceExt};
 use super::advance::restart_pods;
 use super::model::Model;
 use super::observe::Observed;
+use super::pods::PodView;
 use super::refusal::Refusal;
 use super::volumes::{ClaimView, REPLACING_PODS};
 use super::{Error, cluster};
@@ -46,6 +47,8 @@ pub(super) struct Seen<'a> {
     may_have_data: bool,
     /// Pods that the StatefulSet has.
     pods: i32,
+    /// Those that exist.
+    views: &'a [PodView],
     /// Its claims, in the order of ordinals.
     claims: &'a [ClaimView],
     /// What each pod that runs says of the cluster.
@@ -112,6 +115,7 @@ impl<'a> Seen<'a> {
                 || broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some())
                 || observed.claims.iter().any(|claim| claim.adopted),
             pods: set.and_then(|set| set.replicas).unwrap_or(0),
+            views: &observed.pods,
             claims: &observed.claims,
             said: &observed.said,
         }
@@ -136,12 +140,15 @@ impl<'a> Seen<'a> {
         kept.map(|claim| claim.ordinal + 1).max().unwrap_or(0)
     }
 
-    fn member(&self, ordinal: i32, volume: &str) -> Member {
+    fn member(&self, ordinal: i32, volume: &str, seat: Option<&MemberStatus>) -> Member {
+        // A pod that is away, or has no node yet, stays in its zone.
+        let zone = self.views.iter().find(|pod| pod.ordinal == ordinal).and_then(|pod| pod.zone.as_ref());
         let host = names::pod_host(self.name, self.namespace, ordinal);
         Member {
             slot: u8::try_from(ordinal + 1).expect("a Broker has at most nine pods"),
             volume: volume.to_owned(),
             address: format!("{host}:{}", names::PEER_PORT),
+            zone: zone.or(seat.map(|seat| &seat.zone)).cloned().unwrap_or_default(),
         }
     }
 }
@@ -181,7 +188,7 @@ fn begin(seen: &Seen<'_>) -> Step {
             Step::Blocked(Refusal::waiting(Reason::VolumeLost, message))
         }
         Some(first) => {
-            Step::Order(Order { pod: 0, members: vec![seen.member(0, &first.volume)], shards: None })
+            Step::Order(Order { pod: 0, members: vec![seen.member(0, &first.volume, None)], shards: None })
         }
     }
 }
@@ -222,7 +229,7 @@ fn wanted(seen: &Seen<'_>, cluster: &MembersAnswer) -> Wanted {
                 continue;
             }
         };
-        wanted.members.push(seen.member(ordinal, volume));
+        wanted.members.push(seen.member(ordinal, volume, seat));
     }
     wanted
 }
@@ -258,6 +265,7 @@ fn change(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Plan {
         slot: seat.slot,
         volume: seat.volume.clone(),
         address: seat.address.clone(),
+        zone: seat.zone.clone(),
     };
     let present: Vec<Member> = cluster.members.iter().filter(|seat| seat.wanted).map(member).collect();
     let is_present = |member: &Member| {

@@ -11,6 +11,8 @@ use crate::reason::Reason;
 
 /// Label that the StatefulSet controller puts on a pod: its revision.
 const REVISION: &str = "controller-revision-hash";
+/// Label that Kubernetes copies from a node to its pods.
+const ZONE: &str = "topology.kubernetes.io/zone";
 /// Starts after which a pod that ends again and again is taken for broken.
 const RESTARTS_MAX: i32 = 2;
 /// What a broker says on a volume that is not the one it should have.
@@ -29,6 +31,8 @@ pub(super) struct PodView {
     pub(super) uid: String,
     /// The revision of the StatefulSet that it is of.
     pub(super) revision: String,
+    /// The zone of its node, where Kubernetes says it.
+    pub(super) zone: Option<String>,
     /// Shards that its broker leads; nothing unless it serves and has said so.
     pub(super) leads: Option<u16>,
     /// Whether its broker answers, though it may not serve yet, and it is not ending.
@@ -76,6 +80,7 @@ pub(super) fn view(broker: &str, pod: &Pod) -> Option<PodView> {
             .and_then(|labels| labels.get(REVISION))
             .cloned()
             .unwrap_or_default(),
+        zone: pod.metadata.labels.as_ref().and_then(|labels| labels.get(ZONE)).cloned(),
         leads: None,
         runs: started && !ending && unreachable.is_none(),
         ready,

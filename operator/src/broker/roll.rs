@@ -285,6 +285,7 @@ mod tests {
                     name: format!("orders-cmq-{ordinal}"),
                     uid: ordinal.to_owned(),
                     revision: revision.to_owned(),
+                    zone: None,
                     leads: matches!(state, "+" | "*").then_some(u16::from(state == "*")),
                     runs: matches!(state, "+" | "*" | "_" | "="),
                     ready: matches!(state, "+" | "*" | "_"),

@@ -10,6 +10,8 @@ use crate::faults::{self, Fault};
 
 /// Members of a Broker at most.
 pub const MEMBERS_MAX: usize = 9;
+/// Bytes of the name of a zone at most, as of a label in Kubernetes.
+pub const ZONE_BYTES_MAX: usize = 63;
 
 /// A node as whoever orders it describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,17 +22,20 @@ pub struct Member {
     pub volume: u128,
     /// Where it listens for the others.
     pub address: Box<str>,
+    /// What it may fail together with; empty: unknown.
+    pub zone: Box<str>,
 }
 
 impl Member {
     fn encode(&self, out: &mut Writer) {
         out.u8(self.slot).bytes.extend_from_slice(&self.volume.to_be_bytes());
         out.blob(self.address.as_bytes());
+        out.blob(self.zone.as_bytes());
     }
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let (slot, volume) = (from.u8()?, u128::from_be_bytes(from.array()?));
-        Ok(Self { slot, volume, address: from.text()?.into() })
+        Ok(Self { slot, volume, address: from.text()?.into(), zone: from.text()?.into() })
     }
 
     pub(super) fn encode_all(members: &[Self], out: &mut Writer) {
@@ -121,7 +126,7 @@ impl Catalogue {
             match seats.iter_mut().find(|seat| seat.member.slot == member.slot) {
                 Some(seat) => {
                     seat.take_volume(member.volume);
-                    (seat.member.address, seat.is_wanted) = (member.address.clone(), true);
+                    (seat.member, seat.is_wanted) = (member.clone(), true);
                 }
                 None => seats.push(Seat { member: member.clone(), life: 0, former: None, is_wanted: true }),
             }

@@ -28,7 +28,7 @@ fn a_broker_that_ran_alone_gets_members_once() {
 }
 
 fn member(slot: u8, volume: u128) -> Member {
-    Member { slot, volume, address: format!("{slot}:9325").into() }
+    Member { slot, volume, address: format!("{slot}:9325").into(), zone: "".into() }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The calls that order and show the brokers of a cluster. They are answered before there is one: somebody has to begin it.
 
 use cmq_admin::{MemberStatus, MembersAnswer, MembersRequest};
-use cmq_engine::catalogue::{MEMBERS_MAX, Member};
+use cmq_engine::catalogue::{MEMBERS_MAX, Member, ZONE_BYTES_MAX};
 use cmq_engine::limits::SHARDS_MAX;
 use hyper::StatusCode;
 
@@ -12,7 +12,7 @@ use crate::peers::{Members, PeerAddress};
 use crate::service::Service;
 
 /// What is allowed as a body.
-const FORM: &str = "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal digits, \"address\": \"host:port\"}], \"shards\": 1 to 511, optional}";
+const FORM: &str = "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal digits, \"address\": \"host:port\", \"zone\": up to 63 bytes, optional}], \"shards\": 1 to 511, optional}";
 
 /// Reads an order.
 pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
@@ -25,8 +25,16 @@ pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
         if !(1..=MEMBERS_MAX).contains(&usize::from(member.slot)) {
             return Err(invalid(format!("slot {} is none", member.slot)));
         }
+        if member.zone.len() > ZONE_BYTES_MAX {
+            return Err(invalid(format!("the zone of slot {} is too long", member.slot)));
+        }
         let address: PeerAddress = member.address.parse().map_err(invalid)?;
-        Ok(Member { slot: member.slot, volume, address: address.to_string().into() })
+        Ok(Member {
+            slot: member.slot,
+            volume,
+            address: address.to_string().into(),
+            zone: member.zone.into(),
+        })
     };
     if let Some(shards) = request.shards.filter(|shards| !(1..=SHARDS_MAX).contains(shards)) {
         return Err(invalid(format!("there cannot be {shards} shards")));
@@ -78,6 +86,7 @@ pub(super) async fn answer(
         slot: seat.member.slot,
         volume: format!("{:032x}", seat.member.volume),
         address: seat.member.address.to_string(),
+        zone: seat.member.zone.to_string(),
         node: seat.node(),
         wanted: seat.is_wanted,
         votes,
@@ -129,8 +138,11 @@ mod tests {
         let volume = "0000000000000000000000000000002a";
         let member = |volume: &str| format!(r#"{{"slot": 1, "volume": "{volume}", "address": "a:1"}}"#);
         let read_one = |member: String| read(format!(r#"{{"members": [{member}]}}"#).as_bytes());
-        let expected = Member { slot: 1, volume: 42, address: "a:1".into() };
+        let expected = Member { slot: 1, volume: 42, address: "a:1".into(), zone: "".into() };
         assert_eq!(read_one(member(volume)).unwrap().members, [expected]);
+        let in_zone = |zone: &str| read_one(member(volume).replace('}', &format!(r#", "zone": "{zone}"}}"#)));
+        assert_eq!(&*in_zone("west").unwrap().members[0].zone, "west");
+        in_zone(&"z".repeat(ZONE_BYTES_MAX + 1)).unwrap_err();
         for (shards, is_allowed) in [(0, false), (1, true), (SHARDS_MAX, true), (SHARDS_MAX + 1, false)] {
             let order = read(format!(r#"{{"members": [], "shards": {shards}}}"#).as_bytes());
             assert_eq!(order.ok().and_then(|order| order.shards), is_allowed.then_some(shards));

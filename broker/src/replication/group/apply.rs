@@ -118,11 +118,8 @@ impl<T: Token> Group<T> {
         let mut callers = callers.into_iter();
         for command in commands {
             let (outcome, event) = catalogue.apply(command, stamp_ms);
-            if let Some(CatalogueEvent::Members(_)) = event {
-                shared.members_changed = true;
-                shared.ordered_ms = shared.world.monotonic_ms;
-            }
             match &event {
+                Some(CatalogueEvent::Members(seats)) => shared.note_members(seats),
                 Some(CatalogueEvent::Removed(queue)) => _ = shared.woken.insert(queue.id),
                 Some(CatalogueEvent::Reloaded(_)) => shared.woken.extend(shared.waiters.queues()),
                 _ => {}

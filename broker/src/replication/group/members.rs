@@ -32,17 +32,26 @@ fn voters_of(nodes: usize) -> usize {
     }
 }
 
-/// The nodes that are to vote: those that do already, as far as they are wanted, then others. Of each, those that are level come first.
+/// The nodes that are to vote: as few of one zone as can be, and else those that do already. Nobody waits for a learner that is
+/// behind while another node could vote. A node without a zone has one of its own.
 fn wanted_voters(
     wanted: &BTreeSet<NodeId>,
     voters: &BTreeSet<NodeId>,
+    zones: &BTreeMap<NodeId, Box<str>>,
     is_level: impl Fn(NodeId) -> bool,
 ) -> BTreeSet<NodeId> {
-    let mut nodes = Vec::from_iter(wanted.iter().copied());
-    let count = voters_of(wanted.len());
-    // A single vote must be the same in all groups, or each of two nodes would be needed.
-    nodes.sort_by_key(|node| (!voters.contains(node), count > 1 && !is_level(*node)));
-    nodes.into_iter().take(count).collect()
+    let (count, mut chosen) = (voters_of(wanted.len()), BTreeSet::<NodeId>::new());
+    for _ in 0..count {
+        let best = wanted.difference(&chosen).copied().min_by_key(|node| {
+            // A single vote must be the same in all groups, or each of two nodes would be needed.
+            let (is_new, is_behind) = (!voters.contains(node), count > 1 && !is_level(*node));
+            let taken = chosen.iter().filter_map(|voter| zones.get(voter));
+            let neighbours = taken.filter(|zone| zones.get(node) == Some(*zone)).count();
+            (is_new && is_behind, neighbours, is_new, is_behind)
+        });
+        chosen.extend(best);
+    }
+    chosen
 }
 
 fn change(kind: ConfChangeType, node: NodeId) -> ConfChangeSingle {
@@ -157,7 +166,7 @@ impl<T: Token> Group<T> {
         let hears = |node: &NodeId| self.raw.raft.prs().get(*node).is_some_and(|other| self.is_there(other));
         let stays =
             |node: &NodeId| wanted.contains(node) || staying.contains(node) || (is_farewell && hears(node));
-        let mut next = wanted_voters(wanted, &voters, |node| self.is_level(node, level));
+        let mut next = wanted_voters(wanted, &voters, &shared.zones, |node| self.is_level(node, level));
         if next.is_disjoint(&voters) {
             // Nobody could take the lead: this node stays until somebody can.
             next.insert(raft.id);
@@ -302,11 +311,32 @@ mod tests {
             (&[3], &[1, 2, 3], &[3]),
         ] {
             assert_eq!(
-                wanted_voters(&set(wanted), &set(voters), |_| true),
+                wanted_voters(&set(wanted), &set(voters), &BTreeMap::new(), |_| true),
                 set(next),
                 "{wanted:?} of {voters:?}"
             );
         }
-        assert_eq!(wanted_voters(&set(&[1, 2]), &set(&[1, 2, 3]), |node| node != 1), set(&[1]));
+        assert_eq!(
+            wanted_voters(&set(&[1, 2]), &set(&[1, 2, 3]), &BTreeMap::new(), |node| node != 1),
+            set(&[1])
+        );
+    }
+
+    #[test]
+    fn votes_spread_over_zones_and_then_stay() {
+        for (names, behind, next) in [
+            ("aabc", 0, &[1, 3, 4][..]),
+            ("aabc", 4, &[1, 2, 3]),
+            ("aabb", 0, &[1, 2, 3]),
+            ("aaabbc", 0, &[1, 2, 4, 5, 6]),
+            ("aaabbbccc", 7, &[1, 2, 4, 5, 8]),
+        ] {
+            let zones: BTreeMap<NodeId, Box<str>> =
+                (1..).zip(names.chars().map(|name| name.to_string().into())).collect();
+            let (wanted, first) = (zones.keys().copied().collect(), (1..=next.len() as u64).collect());
+            let voters = wanted_voters(&wanted, &first, &zones, |node| node != behind);
+            assert!(voters.iter().eq(next), "{names}: {voters:?}");
+            assert_eq!(wanted_voters(&wanted, &voters, &zones, |node| node != behind && node != 1), voters);
+        }
     }
 }

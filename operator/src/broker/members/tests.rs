@@ -75,6 +75,7 @@ fn seen<'a>(
     said: &'a BTreeMap<i32, MembersAnswer>,
 ) -> Seen<'a> {
     Seen {
+        views: &[],
         name: "orders",
         namespace: "shop",
         replicas,
@@ -188,4 +189,17 @@ fn the_founder_is_told_its_address() {
     assert_eq!(told(&plan(&seen(1, 1, &claims, &said))), "1: settled");
     said.get_mut(&0).unwrap().members[0].address.clear();
     assert_eq!(told(&plan(&seen(1, 1, &claims, &said))), "1: order 1:a");
+}
+
+#[test]
+fn a_member_has_the_zone_of_its_pod_and_keeps_it_while_that_is_away() {
+    let pod = serde_json::json!({ "metadata": {
+        "name": "orders-cmq-0", "creationTimestamp": "2030-01-01T00:00:00Z",
+        "labels": { "topology.kubernetes.io/zone": "west" },
+    }});
+    let views = [crate::broker::pods::view("orders", &serde_json::from_value(pod).unwrap()).unwrap()];
+    let mut said = said("0:a/1", "1:a/1 2:b/2");
+    said.get_mut(&0).unwrap().members[1].zone = "east".into();
+    let Step::Order(order) = plan(&Seen { views: &views, ..seen(2, 2, &[], &said) }).step else { panic!() };
+    assert_eq!(Vec::from_iter(order.members.iter().map(|member| member.zone.as_str())), ["west", "east"]);
 }

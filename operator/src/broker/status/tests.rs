@@ -23,6 +23,7 @@ fn pod(ready: bool, revision: &str, trouble: Option<(Reason, &str)>) -> PodView 
         uid: "p".into(),
         revision: revision.into(),
         startup: std::time::Duration::ZERO,
+        zone: None,
         leads: None,
         runs: ready,
         ready,

@@ -95,6 +95,7 @@ impl Cluster {
                 slot: seat.member.slot,
                 volume: seat.member.volume.clone(),
                 address: seat.member.address.clone(),
+                zone: seat.member.zone.clone(),
                 node,
                 wanted: seat.wanted,
                 votes: (1 + self.shards) * u16::from(votes),
@@ -263,7 +264,7 @@ impl Brokers {
         let id = format!("{:032x}", self.begun);
         let volume = self.volumes.get_mut(volume).expect("it was made before");
         // A founder does not know its own address: it comes with the next order.
-        let member = Member { slot: 1, volume: volume.number.clone(), address: String::new() };
+        let member = Member { slot: 1, volume: volume.number.clone(), ..Member::default() };
         let seat = Seat { member, life: 0, wanted: true };
         volume.member = Some((id.clone(), seat.node()));
         self.clusters.insert(id, Cluster { seats: vec![seat], shards: 1, queues, ..Cluster::default() });

@@ -16,7 +16,7 @@ const SHARD: GroupId = GroupId(1);
 const LOG_BYTES: u64 = 4_000;
 
 fn member(slot: u8) -> Member {
-    Member { slot, volume: u128::from(slot), address: format!("{slot}:1").into() }
+    Member { slot, volume: u128::from(slot), address: format!("{slot}:1").into(), zone: "".into() }
 }
 
 #[derive(Default)]
@@ -214,6 +214,18 @@ fn a_vote_goes_to_a_member_that_is_there() {
     cluster.pass(15_000);
     let leader = cluster.leader();
     assert!(cluster.node(leader).driver.has_vote(SHARD, 5));
+}
+
+#[test]
+fn four_members_outlive_the_zone_that_has_two() {
+    let mut cluster = Cluster::new(3, &[1; 4]);
+    let placed = |(slot, zone): (u8, &str)| Member { zone: zone.into(), ..member(slot) };
+    assert!(cluster.order([(1, "a"), (2, "a"), (3, "b"), (4, "c")].map(placed)));
+    cluster.pass(20_000);
+    cluster.nodes.retain(|node, _| *node >= 3);
+    cluster.pass(3_000);
+    assert!(cluster.takes(creation("q")));
+    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
 }
 
 #[test]

@@ -134,10 +134,15 @@ impl Both {
         let (mut real, mut memory) = (Vec::new(), Vec::new());
         for (slot, of) in members {
             let volume = self.real[*of].members().await.volume;
-            real.push(Member { slot: *slot, volume, address: self.real[*of].peer.to_string() });
+            real.push(Member {
+                slot: *slot,
+                volume,
+                address: self.real[*of].peer.to_string(),
+                zone: String::new(),
+            });
             let process = &self.processes[*of];
             let volume = self.memory.volumes[&process.volume].number.clone();
-            memory.push(Member { slot: *slot, volume, address: process.peer_address() });
+            memory.push(Member { slot: *slot, volume, address: process.peer_address(), zone: String::new() });
         }
         let body = json!({ "members": real, "shards": self.shards }).to_string();
         let memory = MembersRequest { members: memory, shards: self.shards };
