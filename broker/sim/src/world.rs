@@ -147,7 +147,7 @@ pub(crate) struct World {
     /// What was true when a call came that is not answered yet.
     arrivals: BTreeMap<OperationId, freshness::Arrival>,
     /// The node that is away while all others are well, and since when.
-    absent: Option<(NodeId, u64)>,
+    absent: Option<absence::Absent>,
     /// The node that got an older copy of its volume.
     rolled_back: Option<NodeId>,
 }

@@ -12,8 +12,24 @@ use crate::tally::{Blow, Sight};
 const AWAY_US: u64 = 10_000_000;
 /// Time after that in which only clients reach a node that was cut off, microseconds.
 const UNHEARD_US: u64 = 10_000;
-/// Calls that come sooner after a node went away may fail, microseconds: votes may be split several times in a row.
+/// No call may fail that comes so long after a node went away, microseconds. A send that comes sooner has this time at least: a disk
+/// hangs only from its next batch on.
 const ELECTION_US: u64 = 2_000_000;
+/// Time after a node went away in which those sends are done, microseconds.
+const OUTAGE_US: u64 = 3_000_000;
+/// What each election after the first adds to both, microseconds: by chance, votes are split several times in a row.
+const SPLIT_VOTE_US: u64 = 1_300_000;
+/// What a leader that is deaf adds, microseconds: if it offers its lead just then, it notices later that nobody answers.
+const DEAF_US: u64 = 600_000;
+
+/// The node that is away.
+#[derive(Debug)]
+pub(super) struct Absent {
+    node: NodeId,
+    since_us: u64,
+    /// The term of each group until then.
+    terms: Vec<u64>,
+}
 
 impl World {
     /// Keeps a node away, if the plan says so and the others are a majority that is well.
@@ -28,7 +44,8 @@ impl World {
         let snapshots = self.tally.sights[Sight::Snapshot as usize];
         self.trace.note(self.now_us, || format!("node {node} is away: {kind}"));
         self.tally.sight(Sight::Absence);
-        (self.phase, self.absent) = (Phase::Absence, Some((node, self.now_us)));
+        let absent = Absent { node, since_us: self.now_us, terms: self.terms(self.running()[0]) };
+        (self.phase, self.absent) = (Phase::Absence, Some(absent));
         self.node(node).down_until_us = until_us;
         match kind {
             Blow::Kill => _ = self.crash(node, Loss::None),
@@ -54,15 +71,36 @@ impl World {
         Ok(())
     }
 
+    /// The term of each group, as a node knows it.
+    fn terms(&self, node: NodeId) -> Vec<u64> {
+        let driver = self.nodes[node as usize - 1].driver();
+        driver.into_iter().flat_map(|driver| driver.figures().groups).map(|group| group.term).collect()
+    }
+
+    /// How much longer than usual an outage may last, which began in these terms. A group that was added since has had all its own.
+    fn bad_luck_us(&self, node: NodeId, before: &[u64]) -> u64 {
+        let terms = self.terms(node).into_iter().zip(before.iter().chain(std::iter::repeat(&0)));
+        let split_votes = terms.map(|(now, before)| now.saturating_sub(before + 1)).max().unwrap_or(0);
+        let may_be_deaf = self.plan.absence == Some(Blow::AsymmetricPartition);
+        split_votes * SPLIT_VOTE_US + u64::from(may_be_deaf) * DEAF_US
+    }
+
     /// The nodes that are not away answer in time, and for certain.
     pub(super) fn check_served(&mut self, node: NodeId, id: OperationId, reply: &Reply) {
-        let Some((absent, since_us)) = self.absent else { return };
+        let Some(Absent { node: absent, since_us, ref terms }) = self.absent else { return };
         let operation = self.history.operation(id);
         let wait_ms = if let Action::Receive { wait_ms, .. } = operation.action { wait_ms } else { 0 };
         let took_ms = (self.now_us - operation.asked_us) / 1_000;
         let has_failed =
             took_ms > wait_ms + CALL_WITHIN_MS || matches!(reply, Reply::NoLeader | Reply::Unknown);
-        if has_failed && node != absent && since_us + ELECTION_US <= operation.asked_us {
+        let is_wrong = if since_us + ELECTION_US <= operation.asked_us {
+            has_failed
+        } else {
+            let due_us = (since_us + OUTAGE_US).max(operation.asked_us + ELECTION_US);
+            matches!(operation.action, Action::Send { .. })
+                && self.now_us > due_us + self.bad_luck_us(node, terms)
+        };
+        if is_wrong && node != absent {
             let detail =
                 format!("node {node}, operation {id} after {took_ms} ms, without node {absent}: {reply:?}");
             self.find("no call waits over 3 s while a majority is well", detail);
