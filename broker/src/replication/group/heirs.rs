@@ -1,7 +1,7 @@
 //! The lead goes to another node, because this one leaves or others are fitter.
 
 use super::{ELECTION_TICKS, Group};
-use crate::replication::fitness::HEIR_WITHIN_MS;
+use crate::replication::fitness::{HEIR_WITHIN_MS, SLOW_SYNC_MS};
 use crate::replication::pulse::Pulse;
 use crate::replication::shared::Shared;
 use crate::replication::{NodeId, Token};
@@ -29,12 +29,23 @@ impl<T: Token> Group<T> {
         if fitter.is_empty() || !self.leads() {
             return;
         }
+        let can_work = shared.world.has_room && !shared.fitness.hangs();
+        if can_work && !self.has_fast_majority(shared) {
+            return;
+        }
         let (level, again_ms) = match self.level {
             Some((level, _)) if !shared.fitness.hangs() => (level, AGAIN_MS),
             _ => (0, 0),
         };
         let heirs = fitter.iter().copied().filter(|node| self.is_level(*node, level)).collect();
         self.offer(heirs, again_ms, shared);
+    }
+
+    /// Whether an election would be quick: each vote costs a sync.
+    fn has_fast_majority(&self, shared: &Shared<T>) -> bool {
+        let own = (shared.fitness.sync_ms() <= SLOW_SYNC_MS).then_some(shared.config.node);
+        let others = shared.pulses.present(shared.world.monotonic_ms, |pulse| pulse.sync_ms <= SLOW_SYNC_MS);
+        self.has_majority(others.chain(own))
     }
 
     /// Offers the lead to one voter after the other: fit ones first, and of those the furthest. The last offer stands until Raft gives

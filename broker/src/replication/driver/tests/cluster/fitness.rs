@@ -17,12 +17,12 @@ impl Cluster {
 }
 
 #[test]
-fn a_leader_whose_syncs_stay_slow_gives_way_to_a_fast_one() {
-    let (mut cluster, [leader, slow, fast]) = Cluster::of_three();
+fn a_leader_whose_syncs_stay_slow_gives_way_to_a_fast_majority() {
+    let (mut cluster, [leader, slow, _]) = Cluster::of_three();
     cluster.sync_ms = [(leader, 900), (slow, 600)].into();
-    assert_eq!(cluster.changes_under_load(3_000), 0);
+    assert_eq!(cluster.changes_under_load(20_000), 0, "any leader would wait for one of the two");
+    cluster.sync_ms.remove(&slow);
     assert_eq!(cluster.changes_under_load(20_000), 1);
-    assert_eq!(cluster.leader(), fast);
 }
 
 #[test]
