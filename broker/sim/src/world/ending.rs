@@ -77,6 +77,8 @@ impl World {
         for id in 1..=self.plan.machines {
             let node = self.node(id);
             node.sync_delay_us = 0;
+            // Clocks still differ, but by so little that all are fit to lead.
+            node.skew_ms /= 2;
             node.has_room = true;
             node.is_full = false;
             if let Some(process) = node.process() {
