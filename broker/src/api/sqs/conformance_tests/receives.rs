@@ -42,9 +42,10 @@ async fn woken<T>(poll: impl Future<Output = T>, event: impl Future) -> T {
 
 #[tokio::test]
 async fn at_the_limit_only_a_short_poll_of_a_standard_queue_fails() {
-    let broker = Broker::start(Setup::default()).await;
     let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
-    for (name, kind) in [("q", QueueKind::Standard), ("q.fifo", fifo)] {
+    let kinds = [("q", QueueKind::Standard), ("q.fifo", fifo)];
+    for ((name, kind), shards) in kinds.into_iter().flat_map(|kind| [(kind, 1), (kind, 3)]) {
+        let broker = Broker::start(Setup { shards, ..Setup::default() }).await;
         let attributes = QueueAttributes {
             kind,
             content_based_deduplication: kind == fifo,
@@ -63,19 +64,6 @@ async fn at_the_limit_only_a_short_poll_of_a_standard_queue_fails() {
         }
         assert_eq!(woken(queue.next(), queue.call("DeleteMessage", handle)).await["Body"], "2");
     }
-}
-
-#[tokio::test]
-async fn a_shard_at_the_limit_leaves_receives_to_others() {
-    let broker = Broker::start(Setup { shards: 3, ..Setup::default() }).await;
-    let attributes = QueueAttributes { max_in_flight: 1, ..QueueAttributes::default() };
-    let queue = Queue::declare(&broker, "q", attributes).await;
-    let entries = ["1", "2"].map(|id| json!({"Id": id, "MessageBody": id}));
-    queue.call("SendMessageBatch", json!({"Entries": entries})).await;
-    assert_eq!(queue.bodies().await, ["1"]);
-    sleep(MOMENT).await;
-    queue.send("3").await;
-    assert_eq!(queue.bodies().await, ["3"]);
 }
 
 #[tokio::test]

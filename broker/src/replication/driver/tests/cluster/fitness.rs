@@ -3,11 +3,11 @@
 use super::*;
 
 impl Cluster {
-    /// Sends for so long; says how often the first node saw the leader change.
+    /// Sends for so long; says how often the first node saw the leader change or get lost.
     fn changes_under_load(&mut self, time_ms: u64) -> usize {
         let mut leaders = Vec::new();
         for _ in 0..time_ms / 100 {
-            leaders.extend(self.node(1).driver.leaders()[1]);
+            leaders.push(self.node(1).driver.leaders()[1]);
             self.send_at(1);
             self.pass(100);
         }
@@ -28,10 +28,16 @@ fn a_leader_whose_syncs_stay_slow_gives_way_to_a_fast_majority() {
 #[test]
 fn the_lead_stays_when_all_disks_are_slow() {
     let (mut cluster, [leader, second, third]) = Cluster::of_three();
-    for sync_ms in [900, 1_200] {
+    for sync_ms in [900, 1_200, 1_800] {
         cluster.sync_ms = [(leader, sync_ms), (second, sync_ms - 200), (third, sync_ms - 100)].into();
         assert_eq!(cluster.changes_under_load(20_000), 0, "{sync_ms} ms");
     }
+    cluster.pass(5_000);
+    assert_eq!(
+        cluster.node(leader).driver.counts(QueueId(0)).active,
+        600,
+        "offers of the lead hold sends up"
+    );
 }
 
 #[test]
