@@ -14,7 +14,7 @@ use super::observe::Observed;
 use super::refusal::Refusal;
 use crate::apply;
 use crate::context::Context;
-use crate::labels::{BROKER_UID, FORCE_DELETE, KEPT, VOLUME};
+use crate::labels::{BROKER_UID, FORCE_DELETE, KEPT, MANAGED_BY, MANAGED_BY_VALUE, VOLUME};
 use crate::reason::Reason;
 use crate::watch::api;
 use crate::{finalizer, names, namespaces};
@@ -27,6 +27,8 @@ const NAMED_MAX: usize = 5;
 pub(super) struct Leaving {
     /// Whether nothing may hold it up: by the user's order, or because the namespace goes.
     pub(super) forced: bool,
+    /// Whether its children stay and serve on, as `--cascade=orphan` asks.
+    pub(super) orphans: bool,
     /// Queues that refer to it.
     pub(super) users: Vec<String>,
     /// Whether volumes go too.
@@ -62,6 +64,9 @@ pub(super) enum Step {
 
 /// What is done next.
 pub(super) fn step(leaving: &Leaving) -> Step {
+    if leaving.orphans {
+        return Step::Finish;
+    }
     if !leaving.forced && !leaving.users.is_empty() {
         let named = leaving.users.iter().take(NAMED_MAX).cloned().collect::<Vec<_>>().join(", ");
         let more = leaving.users.len().saturating_sub(NAMED_MAX);
@@ -101,6 +106,7 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
     let running = observed.pods.iter().filter(|pod| !pod.ending);
     let leaving = Leaving {
         forced,
+        orphans: orphans(broker, observed),
         users,
         with_volumes: broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Delete && heir.is_none(),
         set: own_set.is_some(),
@@ -134,8 +140,12 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
         }
         Step::Finish => {
             let holds = heir.and_then(|queue| queue.uid()).unwrap_or(uid);
+            let mut labels = json!({ BROKER_UID: holds });
+            // People delete unused volumes by this label.
+            if !leaving.orphans {
+                labels[VOLUME] = KEPT.into();
+            }
             for (name, _) in &leaving.claims {
-                let labels = json!({ VOLUME: KEPT, BROKER_UID: holds });
                 match patch(&claims, name, json!({ "metadata": { "labels": labels } })).await {
                     Err(error) if apply::is_absent(&error) => {}
                     result => result?,
@@ -147,6 +157,18 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
         Step::Blocked(_) | Step::Wait => {}
     }
     Ok(step)
+}
+
+/// Whether a Broker is deleted without its children. The garbage collector takes its finalizer off when they have no owner any more.
+/// The ConfigMap tells so while the StatefulSet is made anew.
+fn orphans(broker: &Broker, observed: &Observed) -> bool {
+    fn is_orphan(child: &impl ResourceExt) -> bool {
+        child.owner_references().is_empty()
+            && child.labels().get(MANAGED_BY).is_some_and(|by| by == MANAGED_BY_VALUE)
+    }
+    broker.finalizers().iter().any(|name| name == "orphan")
+        || observed.set.as_ref().is_some_and(is_orphan)
+        || observed.config_map.as_ref().is_some_and(is_orphan)
 }
 
 /// The Queue that made a Broker, if it is there.

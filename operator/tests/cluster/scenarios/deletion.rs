@@ -10,7 +10,7 @@ use super::{
 };
 use crate::api::kinds::named;
 use crate::api::store::Deletion;
-use crate::scenario::Scenario;
+use crate::scenario::{Act, Scenario};
 use crate::world::World;
 
 fn own(world: &World, deletion: &str, volumes: &str) {
@@ -57,6 +57,19 @@ fn delete_orders_while_they_grow(world: &World) {
 
 fn delete_orders(world: &World) {
     delete(world, "Queue", "orders");
+}
+
+const WITH_VOLUMES_TO_DELETE: &[Act] = &[
+    |world| broker(world, "bus", json!({ "storage": { "deletionPolicy": "Delete" } })),
+    |world| world.brokers().make_queue("found", 3),
+    super::remember_pods,
+];
+
+fn bus_serves_on(world: &World) {
+    assert!(super::same_pod(world, "bus-cmq-0"));
+    let claim = &get(world, "PersistentVolumeClaim", "data-bus-cmq-0")["metadata"];
+    assert!(claim["deletionTimestamp"].is_null());
+    assert!(claim["labels"]["cmq.dev/volume"].is_null(), "it is not listed as unused");
 }
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -269,6 +282,32 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| gone(world, "Queue", "orders"),
     )
     .after(&[|world| on_bus(world, "DeleteIfEmpty"), orders_are_placed]),
+    Scenario::new(
+        "delete a Broker and orphan its children",
+        &[|world| {
+            let how = Deletion { orphan: true, ..Deletion::default() };
+            world.server.write(|store| store.delete(named("Broker"), SHOP, "bus", &how)).unwrap();
+        }],
+        |world| {
+            gone(world, "Broker", "bus");
+            bus_serves_on(world);
+        },
+    )
+    .after(WITH_VOLUMES_TO_DELETE),
+    Scenario::new(
+        "the garbage collector has yet to orphan the children",
+        &[|world| {
+            super::edit(world, "Broker", "bus", &mut |broker| {
+                broker["metadata"]["finalizers"].as_array_mut().unwrap().push(json!("orphan"));
+            });
+            delete(world, "Broker", "bus");
+        }],
+        |world| {
+            assert_eq!(get(world, "Broker", "bus")["metadata"]["finalizers"], json!(["orphan"]));
+            bus_serves_on(world);
+        },
+    )
+    .after(WITH_VOLUMES_TO_DELETE),
     Scenario::new(
         "delete a stopped queue",
         &[|world| super::set(world, "Queue", "orders", "/spec/broker/stopped", json!(true)), delete_orders],
