@@ -76,11 +76,12 @@ pub(super) async fn ensure(
     let own_pods = tls.internal_issuer_ref.is_none();
     let client = tls.client.as_ref();
     let own_client = client.is_some_and(|client| client.secret_ref.is_none() && client.issuer_ref.is_none());
+    let (pods_secret, client_secret) = (names::tls_secret(model.name), names::client_tls_secret(model.name));
 
     // Where cert-manager makes the pods' certificates, those of clients may still need an authority, which no pod has to trust.
     let authorities = match (own_pods, own_client) {
-        (true, _) => Some(keeper.rotate(pods).await),
-        (false, true) => Some(keeper.rotate(&[]).await),
+        (true, _) => Some(keeper.rotate(&pods_secret, pods).await),
+        (false, true) => Some(keeper.rotate(&client_secret, &[]).await),
         (false, false) => None,
     };
     if keeper.turned {
@@ -88,7 +89,6 @@ pub(super) async fn ensure(
         context.identities.forget(&Key::new(model.namespace, model.name));
     }
     let authorities = authorities.transpose()?;
-    let pods_secret = names::tls_secret(model.name);
     match authorities.as_ref().filter(|_| own_pods) {
         Some(authorities) => {
             keeper.leaf(authorities, pods_secret, &pod_names(model.name, model.namespace)).await?;
@@ -104,7 +104,6 @@ pub(super) async fn ensure(
             .leaf(authorities, names::backup_tls_secret(model.name), &[names::BACKUP_DNS_NAME.into()])
             .await?;
     }
-    let client_secret = names::client_tls_secret(model.name);
     match (client, authorities.as_ref().filter(|_| own_client)) {
         (Some(_), Some(authorities)) => {
             keeper.leaf(authorities, client_secret, &client_names(model)).await?;
@@ -131,8 +130,8 @@ struct Keeper<'a> {
 }
 
 impl Keeper<'_> {
-    /// The authorities after the next step of their rotation.
-    async fn rotate(&mut self, pods: &[Option<LoadedCertificate>]) -> Result<Authorities, Error> {
+    /// The authorities after the next step of their rotation. `leaf` names a Secret with a certificate that they sign.
+    async fn rotate(&mut self, leaf: &str, pods: &[Option<LoadedCertificate>]) -> Result<Authorities, Error> {
         let (namespace, name) = (self.model.namespace, self.model.name);
         let order = self.broker.annotations().get(ROTATE_CERTIFICATES).map(String::as_str);
         let title = format!("CMQ authority of {namespace}/{name}");
@@ -150,7 +149,7 @@ impl Keeper<'_> {
         let authorities = match known {
             None => Authorities::new(certificate::authority(title, self.now)?, order.map(str::to_owned)),
             Some(authorities) => {
-                let leaf = self.own(&names::tls_secret(name)).await?;
+                let leaf = self.own(leaf).await?;
                 let leaf = leaf.and_then(|secret| text(&secret, "tls.crt").ok());
                 let step = rotation::step(&authorities, order, leaf.as_deref(), pods, self.now)?;
                 let fresh =
