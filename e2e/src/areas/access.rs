@@ -8,8 +8,8 @@ use crate::scene::{PODS, QUEUE, Scene};
 use crate::wait;
 use crate::wire;
 
-/// Code of a call that no key has signed.
-const NOT_SIGNED: i64 = 4100;
+/// Code of a call that lacks a parameter, here `SecretId`.
+const NOT_SIGNED: i64 = 4000;
 
 pub(super) fn closed(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
