@@ -1,8 +1,8 @@
 //! The controller of `Broker`: pods, volumes, certificates, and everything around them.
 //!
 //! One look at a Broker goes through the same steps, each decided from what exists: observe → validate → volumes of a former
-//! Broker → certificates → children → members → growth of volumes → roll of the pods → status. What is looked at again, and when,
-//! hangs on how far the look came. A look that is cut off anywhere is taken up by the next one.
+//! Broker → certificates → children → members → growth of volumes → roll of the pods → extras → status. What is looked at again,
+//! and when, hangs on how far the look came. A look that is cut off anywhere is taken up by the next one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -244,8 +244,7 @@ async fn advance(
         }
         Err(error) => {
             if context.broker_failures.attempts(&namespace, &name) >= FAILURES_UNTOLD {
-                let message = format!("the API server fails: {error}");
-                outcome.refusal = Some(Refusal::waiting(Reason::Changing, message));
+                outcome.refusal = Some(Refusal::of_failure(&error));
                 write_status(broker, context, outcome).await?;
             }
             Err(error)
@@ -305,12 +304,12 @@ fn next(broker: &Broker, outcome: &Outcome<'_>) -> Duration {
     // Members that wait for a pod may wait for long, and the watch tells when it serves.
     let changing = outcome.members.as_ref().is_some_and(members::Step::is_under_way)
         && outcome.pods.iter().all(|pod| pod.ready || pod.ordinal >= broker.spec.replicas);
-    let refused = outcome.refusal.iter().chain(&outcome.notes).any(Refusal::is_of_api);
+    let has_failed = outcome.notes.iter().any(|note| note.reason == Reason::Changing);
     // No watch shows a quota or a storage class, and the volume may be filling up.
     let growth_waits = matches!(&outcome.growth, Some(volumes::Growth::Refused(refusal))
         if refusal.is_of_api() || refusal.reason == Reason::ClassMissing);
     let next = match &outcome.refusal {
-        _ if refused => retry::FORBIDDEN,
+        Some(refusal) if refusal.is_of_api() => retry::FORBIDDEN,
         Some(refusal) if !refusal.recoverable => retry::USER_ERROR,
         Some(_) => retry::jittered(retry::WAITING),
         None if outcome.paused => retry::jittered(retry::SETTLED),
@@ -320,7 +319,7 @@ fn next(broker: &Broker, outcome: &Outcome<'_>) -> Duration {
         None if changing => CHANGING,
         None => UNDER_WAY,
     };
-    if growth_waits { next.min(PERSON_WAIT_MAX) } else { next }
+    if growth_waits || has_failed { next.min(PERSON_WAIT_MAX) } else { next }
 }
 
 fn is_paused(broker: &Broker) -> bool {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::broker::storage::Storage;
-use cmq_crds::broker::{Broker, BrokerSpec, DisruptionBudget};
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -55,10 +55,18 @@ pub(super) async fn advance(
     let order = broker.annotations().get(REPLACE_VOLUME).map(String::as_str);
     let told = cluster::tell(&Known { told, order, followed }, observed);
     let restart = told.restart.clone();
-    let mut model = match model::validate(broker, &context.settings, told) {
-        Ok(model) => model,
-        Err(refusal) => return refuse(outcome, refusal),
-    };
+    let irreplaceable = observed.irreplaceable();
+    let mut model =
+        Model { is_at_risk: irreplaceable.is_some(), ..Model::unchecked(broker, &context.settings, told) };
+    outcome.stop_waits_for = irreplaceable.filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
+    if let Err(refusal) = model::check(&broker.spec) {
+        // The pods serve on, maybe for months. What is invalid is no part of what protects them.
+        if !observed.pods.is_empty() {
+            apply::child(&context.client, broker, build::network::disruption_budget(&model)).await?;
+            outcome.certificates = certificates::ensure(context, broker, &model, &observed.loaded()).await?;
+        }
+        return refuse(outcome, refusal);
+    }
     if let Some(refusal) = claims_are_ours(context, broker, &model, &observed.claims).await? {
         return refuse(outcome, refusal);
     }
@@ -83,20 +91,32 @@ pub(super) async fn advance(
         outcome.refusal = backup::missing(context, model.namespace, &restore.place).await?;
     }
     outcome.certificates = certificates::ensure(context, broker, &model, &observed.loaded()).await?;
+    let all = build::children(&model);
+    children(context, broker, &model, &all, outcome).await?;
+    restart_pods(context, &model, &restart).await?;
+    let done = pods_and_volumes(context, broker, &model, observed, outcome).await;
+    // Last: a webhook may take long to fail, and what was seen of the pods would be old by then.
+    extras(context, broker, &model, served, all, outcome).await;
+    done
+}
+
+/// The next step for the members, the volumes and the roll.
+async fn pods_and_volumes(
+    context: &Context,
+    broker: &Broker,
+    model: &Model<'_>,
+    observed: &Observed,
+    outcome: &mut Outcome<'_>,
+) -> Result<(), Error> {
     // A pod that started now could not read what it needs.
     let may_start = outcome.refusal.is_none() && outcome.certificates.pending.is_none();
-    children(context, broker, &model, outcome).await?;
-    let spec = &served.image_in(model.spec);
-    let of_backups = Model { spec, cluster_id: model.cluster_id.clone(), replaced_volume: None, ..model };
-    outcome.schedule = Some(backup::ensure(context, broker, &of_backups).await?);
-    restart_pods(context, &model, &restart).await?;
-    let members::Plan { pods, step } = members::ensure(context, broker, &model, observed).await?;
+    let members::Plan { pods, step } = members::ensure(context, broker, model, observed).await?;
     outcome.members = Some(step);
     // The volume with the backup may be for one node only. The other pods come when they need it no more.
     let restores = model.restore.is_some() || observed.set.as_ref().is_some_and(set::restores);
     let pods = if restores { pods.min(1) } else { pods };
-    let growth = grow(context, broker, &model, observed).await?;
-    let done = set::ensure(context, broker, &model, observed, &growth, pods, may_start).await;
+    let growth = grow(context, broker, model, observed).await?;
+    let done = set::ensure(context, broker, model, observed, &growth, pods, may_start).await;
     let growth = outcome.growth.insert(growth);
     let done = done?;
     let in_force = done.step == Step::Settled && done.given_up.is_none() && done.waits.is_none();
@@ -105,7 +125,7 @@ pub(super) async fn advance(
         let (is_its_turn, except) = if claim.ending { (true, Some(claim.ordinal)) } else { (in_force, None) };
         let is_settled = outcome.members == Some(members::Step::Settled);
         if claim.is_new || (may_start && is_its_turn && is_settled && observed.others_serve(pods, except)) {
-            replace(context, broker, &model, observed, claim).await?;
+            replace(context, broker, model, observed, claim).await?;
         }
     }
     if in_force && model.spec.tls.client.is_none() {
@@ -178,51 +198,65 @@ async fn keys_are_there(context: &Context, model: &Model<'_>) -> Result<Option<R
     }))
 }
 
-/// Applies every child but the StatefulSet, and removes those that are no longer wanted.
+/// Applies the children that pods and clients need, and removes those that are no longer wanted.
 async fn children(
     context: &Context,
     broker: &Broker,
     model: &Model<'_>,
+    all: &Children,
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Error> {
     let client = &context.client;
-    let Children {
-        service_account,
-        config_map,
-        pods_service,
-        client_service,
-        disruption_budget,
-        network_policy,
-        pod_monitor,
-        certificates,
-    } = build::children(model);
-    apply::child(client, broker, service_account).await?;
-    apply::child(client, broker, config_map).await?;
+    apply::child(client, broker, all.service_account.clone()).await?;
+    apply::child(client, broker, all.config_map.clone()).await?;
     // Before what a spec can make wrong: nobody is let in because something else is refused.
-    match network_policy {
+    match all.network_policy.clone() {
         Some(policy) => _ = apply::child(client, broker, policy).await?,
         None => {
             let policies: Api<NetworkPolicy> = Api::namespaced(client.clone(), model.namespace);
             apply::remove(&policies, broker, &names::child(model.name)).await?;
         }
     }
-    apply::child(client, broker, pods_service).await?;
-    apply::child(client, broker, disruption_budget).await?;
-    match apply::child(client, broker, client_service).await {
+    apply::child(client, broker, all.pods_service.clone()).await?;
+    apply::child(client, broker, all.disruption_budget.clone()).await?;
+    match apply::child(client, broker, all.client_service.clone()).await {
         // The pods do not need it to change.
         Err(ApplyError::Api(error)) => outcome.notes.push(Refusal::of_api(&error).ok_or(error)?),
         result => _ = result?,
     }
-    let monitors = build::monitor::resource();
-    let wanted: Vec<_> = pod_monitor.into_iter().collect();
-    optional(context, broker, model, &monitors, &[names::child(model.name)], wanted, outcome).await?;
-    let possible = [
+    Ok(())
+}
+
+/// Applies or removes the CronJob, the PodMonitor and Certificates. What fails is noted, and holds up nothing else.
+async fn extras(
+    context: &Context,
+    broker: &Broker,
+    model: &Model<'_>,
+    served: &Served,
+    all: Children,
+    outcome: &mut Outcome<'_>,
+) {
+    let note = |error: Error| error.sort().unwrap_or_else(|error| Refusal::of_failure(&error));
+    let spec = &served.image_in(model.spec);
+    let of_backups = Model { spec, cluster_id: model.cluster_id.clone(), replaced_volume: None, ..*model };
+    match backup::ensure(context, broker, &of_backups).await {
+        Ok(schedule) => outcome.schedule = Some(schedule),
+        Err(error) => outcome.notes.push(note(error.into())),
+    }
+    let secrets = vec![
         names::tls_secret(model.name),
         names::operator_tls_secret(model.name),
         names::client_tls_secret(model.name),
         names::backup_tls_secret(model.name),
     ];
-    optional(context, broker, model, &build::certificates::resource(), &possible, certificates, outcome).await
+    for (kind, possible, wanted) in [
+        (build::monitor::resource(), vec![names::child(model.name)], Vec::from_iter(all.pod_monitor)),
+        (build::certificates::resource(), secrets, all.certificates),
+    ] {
+        if let Err(error) = optional(context, broker, model, &kind, &possible, wanted, outcome).await {
+            outcome.notes.push(note(error));
+        }
+    }
 }
 
 /// Children of a kind that the cluster may not have: those that are wanted, of all that there may be.
@@ -308,7 +342,7 @@ async fn replace(
 /// never let a pod go, it is deleted: that was asked for.
 pub(super) async fn end_pod(context: &Context, model: &Model<'_>, pod: &PodView) -> Result<bool, Error> {
     let api: Api<Pod> = Api::namespaced(context.client.clone(), model.namespace);
-    if model.spec.disruption_budget == DisruptionBudget::Block {
+    if model.blocks_evictions() {
         apply::delete(&api, &pod.name, &pod.uid, PropagationPolicy::Background).await?;
         return Ok(true);
     }

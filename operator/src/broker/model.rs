@@ -3,7 +3,7 @@
 use cmq_admin::byte_size;
 use cmq_crds::broker::backup::Restore;
 use cmq_crds::broker::pods::Quantity;
-use cmq_crds::broker::{Broker, BrokerSpec};
+use cmq_crds::broker::{Broker, BrokerSpec, DisruptionBudget};
 use kube::ResourceExt;
 
 use super::build::overrides;
@@ -36,12 +36,38 @@ pub struct Model<'a> {
     pub replaced_volume: Option<String>,
     /// The last order to restart.
     pub restart_at: Option<&'a str>,
+    /// Whether messages may go with a pod that ends, because claims are being deleted. A stop and drains wait then.
+    pub is_at_risk: bool,
 }
 
-impl Model<'_> {
+impl<'a> Model<'a> {
+    /// A Broker that is not checked yet: no pods may be built from it before [`check`].
+    pub(super) fn unchecked(broker: &'a Broker, settings: &'a Settings, told: Told) -> Self {
+        let spec = &broker.spec;
+        let has_data =
+            told.id.is_some() || broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some());
+        Self {
+            name: broker.metadata.name.as_deref().unwrap_or_default(),
+            namespace: broker.metadata.namespace.as_deref().unwrap_or_default(),
+            uid: broker.metadata.uid.as_deref().unwrap_or_default(),
+            spec,
+            settings,
+            restore: spec.restore.as_ref().filter(|_| !has_data),
+            cluster_id: told.id,
+            replaced_volume: told.followed,
+            restart_at: broker.annotations().get(RESTART_AT).map(String::as_str),
+            is_at_risk: false,
+        }
+    }
+
+    /// Whether the disruption budget lets no pod go.
+    pub fn blocks_evictions(&self) -> bool {
+        self.is_at_risk || self.spec.disruption_budget == DisruptionBudget::Block
+    }
+
     /// Pods that should run.
     pub fn replicas(&self) -> i32 {
-        if self.spec.stopped { 0 } else { self.spec.replicas }
+        if self.spec.stopped && !self.is_at_risk { 0 } else { self.spec.replicas }
     }
 
     /// The broker's image.
@@ -50,12 +76,16 @@ impl Model<'_> {
     }
 }
 
-/// Checks what the schema cannot.
+/// The model of a Broker whose spec is right.
 ///
 /// # Errors
 /// With the field that is wrong, and what is allowed.
 pub fn validate<'a>(broker: &'a Broker, settings: &'a Settings, told: Told) -> Result<Model<'a>, Refusal> {
-    let spec = &broker.spec;
+    check(&broker.spec).map(|()| Model::unchecked(broker, settings, told))
+}
+
+/// Checks what the schema cannot.
+pub(super) fn check(spec: &BrokerSpec) -> Result<(), Refusal> {
     let invalid = |message: String| Refusal::new(Reason::Invalid, message);
     let size = &spec.storage.size;
     byte_size(size)
@@ -72,20 +102,7 @@ pub fn validate<'a>(broker: &'a Broker, settings: &'a Settings, told: Told) -> R
             return Err(invalid(format!("spec.memory is {text}; allowed is from 64Mi to {most}")));
         }
     }
-    overrides::check(spec).map_err(invalid)?;
-    let has_data =
-        told.id.is_some() || broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some());
-    Ok(Model {
-        name: broker.metadata.name.as_deref().unwrap_or_default(),
-        namespace: broker.metadata.namespace.as_deref().unwrap_or_default(),
-        uid: broker.metadata.uid.as_deref().unwrap_or_default(),
-        spec,
-        settings,
-        restore: spec.restore.as_ref().filter(|_| !has_data),
-        cluster_id: told.id,
-        replaced_volume: told.followed,
-        restart_at: broker.annotations().get(RESTART_AT).map(String::as_str),
-    })
+    overrides::check(spec).map_err(invalid)
 }
 
 /// Bytes of a quantity that is a whole number with a usual suffix; nothing for the rarer forms.

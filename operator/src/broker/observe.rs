@@ -13,7 +13,7 @@ use super::backup::{self, Runs};
 use super::build::config::CLUSTER_ID;
 use super::pods::{self, PodView, Trouble};
 use super::volumes::{self, ClaimView};
-use crate::admin::{BrokerInfo, CallError, LoadedCertificate, MembersAnswer, PodAddress};
+use crate::admin::{BrokerInfo, CallError, LoadedCertificate, MemberStatus, MembersAnswer, PodAddress};
 use crate::context::Context;
 use crate::labels::REPLACE_VOLUME;
 use crate::pki::IdentityError;
@@ -79,6 +79,31 @@ impl Observed {
     pub(super) fn have_volumes(&self, pods: i32) -> bool {
         let stays = |claim: &&ClaimView| claim.bound && !claim.ending;
         (0..pods).all(|ordinal| self.claims.iter().filter(stays).any(|claim| claim.ordinal == ordinal))
+    }
+
+    /// Whether the claim of a pod is being deleted.
+    pub(super) fn loses_volume(&self, ordinal: i32) -> bool {
+        self.claims.iter().any(|claim| claim.ordinal == ordinal && claim.ending)
+    }
+
+    /// A pod whose end may lose messages: its claim is being deleted, and it is not known that most voters keep their volumes. Claims
+    /// alone do not tell, for new ones are empty.
+    pub(super) fn irreplaceable(&self) -> Option<&PodView> {
+        let mut losing = self.pods.iter().filter(|pod| !pod.ending && self.loses_volume(pod.ordinal));
+        let Some(cluster) = self.said.values().find(|said| !said.members.is_empty()) else {
+            return losing.next();
+        };
+        let ordinal = |seat: &MemberStatus| i32::from(seat.slot) - 1;
+        let voters = || cluster.members.iter().filter(|seat| seat.votes > 0);
+        let stays = |seat: &&MemberStatus| {
+            self.claims.iter().any(|claim| claim.ordinal == ordinal(seat) && claim.bound && !claim.ending)
+                && self.said.get(&ordinal(seat)).is_some_and(|said| said.node == seat.node)
+        };
+        // While members change, a voter may lack some shards.
+        if cluster.settled && 2 * voters().filter(stays).count() > voters().count() {
+            return None;
+        }
+        losing.find(|pod| voters().any(|seat| ordinal(seat) == pod.ordinal))
     }
 
     /// The most bytes that are in use on a volume, as pods say; nothing while none does. A volume that is a part of a larger disk tells

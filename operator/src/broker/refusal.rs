@@ -24,6 +24,11 @@ impl Refusal {
         Reason::of_refusal(error).map(|(reason, message)| Self::new(reason, message))
     }
 
+    /// An error of the API server that may pass.
+    pub fn of_failure(error: &kube::Error) -> Self {
+        Self::waiting(Reason::Changing, format!("the API server fails: {error}"))
+    }
+
     /// Whether the API server said so: what helps may be something else than the spec, and then nothing tells.
     pub fn is_of_api(&self) -> bool {
         [Reason::Forbidden, Reason::QuotaExceeded, Reason::Refused].contains(&self.reason)

@@ -140,6 +140,10 @@ pub(super) fn step(
     absence: Option<&str>,
     now: Timestamp,
 ) -> Step {
+    // A StatefulSet that was made anew takes the first template that its controller sees for the one that served.
+    if set.current.is_empty() && !pods.is_empty() {
+        return Step::Wait;
+    }
     let refused = set.memory.refused.as_ref().is_some_and(|(hash, _)| hash == wanted);
     if set.memory.template.as_deref() != Some(wanted) && !refused {
         return Step::Begin;
@@ -422,5 +426,6 @@ mod tests {
         let set = SetView { observed: false, ..set(CLOSED, "a", "b") };
         assert_eq!(step(&set, &pods("0:a+"), 1, "new", None, now()), Step::Wait);
         assert_eq!(step(&set, &pods("0:a+"), 1, "newer", None, now()), Step::Begin);
+        assert_eq!(step(&SetView::default(), &pods("0:a+"), 1, "new", None, now()), Step::Wait);
     }
 }

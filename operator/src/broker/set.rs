@@ -6,7 +6,7 @@ use std::time::Duration;
 use cmq_admin::byte_size;
 use cmq_crds::broker::Broker;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
-use k8s_openapi::api::core::v1::PodTemplateSpec;
+use k8s_openapi::api::core::v1::{Container, LocalObjectReference, PodTemplateSpec};
 use kube::api::{ListParams, PropagationPolicy};
 use kube::{Api, ResourceExt};
 use serde::Serialize;
@@ -102,7 +102,9 @@ pub(super) async fn ensure(
     {
         refused.clone_from(&wanted);
     }
-    let staying: Vec<_> = observed.pods.iter().filter(|pod| pod.ordinal < pods).cloned().collect();
+    let mut staying: Vec<_> = observed.pods.iter().filter(|pod| pod.ordinal < pods).cloned().collect();
+    // Of pods that are equally broken, the roll takes the first.
+    staying.sort_by_key(|pod| observed.loses_volume(pod.ordinal));
     let absent = roll::absent(&staying, pods);
     let absent_for = match absent {
         Some(_) => context.absences.waits(model.namespace, model.name).since.elapsed(),
@@ -143,10 +145,18 @@ pub(super) async fn ensure(
     }
     // A pod whose claim is being deleted loses its data, and so that has to happen alone.
     let ends_data = observed.claims.iter().any(|claim| claim.ending && claim.ordinal < pods);
+    // That waits until the others serve, so a change may still reach those that do not.
+    let needs_mending = |ordinal: i32| {
+        !observed.loses_volume(ordinal) && !staying.iter().any(|pod| pod.ordinal == ordinal && pod.ready)
+    };
+    let mends = match next(&SetView { open: true, ..view.clone() }) {
+        Step::Evict(ordinal) => needs_mending(ordinal),
+        _ => waits.is_none() && (0..pods).any(needs_mending),
+    };
     let ends_pods = matches!(step, Step::Begin | Step::Open | Step::Evict(_));
     // The size first: two changes of the StatefulSet at once could not be told apart when one goes wrong.
     if (matches!(growth, Growth::Claims(_)) && step == Step::Begin)
-        || ((ends_data || !may_start) && ends_pods)
+        || (((ends_data && !mends) || !may_start) && ends_pods)
     {
         step = Step::Wait;
     }
@@ -178,8 +188,9 @@ pub(super) async fn ensure(
         Step::GoBack(trouble) => match revision(context, model, &view.current).await? {
             Some(good) if roll::can_go_back(&good, trouble) => {
                 let why = &trouble.message[..trouble.message.floor_char_boundary(WORDS_MAX)];
-                let refused =
-                    if trouble.reason == Reason::ImagePullFailed { image(&template) } else { wanted };
+                // Images that served are not to blame: refusing them would refuse every later change.
+                let is_bad_image = trouble.reason == Reason::ImagePullFailed && !pulls_as(&template, &good);
+                let refused = if is_bad_image { image(&template) } else { wanted };
                 memory = Memory { template: None, refused: Some((refused, why.to_owned())), ..memory };
                 form.template = good;
                 context.absences.forget(model.namespace, model.name);
@@ -263,11 +274,27 @@ fn note<'a>(template: &'a PodTemplateSpec, key: &str) -> Option<&'a String> {
 
 /// Hash of what decides whether a node can pull the images of a template, and of the last order to restart, which tries it again.
 fn image(template: &PodTemplateSpec) -> String {
-    let spec = template.spec.as_ref();
-    let containers = spec.into_iter().flat_map(|spec| &spec.containers);
     let images: Vec<_> =
-        containers.map(|container| (&container.image, &container.image_pull_policy)).collect();
-    digest(&(images, spec.map(|spec| &spec.image_pull_secrets), note(template, RESTART_AT)))
+        containers(template).map(|container| (&container.image, &container.image_pull_policy)).collect();
+    digest(&(images, pull_secrets(template), note(template, RESTART_AT)))
+}
+
+/// Whether a template pulls only what a stored one does, and in the same way. The API server fills in the policy of a stored one.
+fn pulls_as(template: &PodTemplateSpec, stored: &PodTemplateSpec) -> bool {
+    let is_known = |new: &Container| {
+        let policy = &new.image_pull_policy;
+        containers(stored)
+            .any(|old| old.image == new.image && (policy.is_none() || *policy == old.image_pull_policy))
+    };
+    containers(template).all(is_known) && pull_secrets(template) == pull_secrets(stored)
+}
+
+fn containers(template: &PodTemplateSpec) -> impl Iterator<Item = &Container> {
+    template.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers))
+}
+
+fn pull_secrets(template: &PodTemplateSpec) -> &[LocalObjectReference] {
+    template.spec.as_ref().and_then(|spec| spec.image_pull_secrets.as_deref()).unwrap_or_default()
 }
 
 /// Whether the last look saw a change of the pods under way.
@@ -285,7 +312,8 @@ async fn create(
     template: PodTemplateSpec,
     wanted: String,
 ) -> Result<Done, Error> {
-    let around = match observed.pods.first() {
+    // Its revision becomes the one to go back to. A pod that tries another one is younger.
+    let around = match observed.pods.iter().min_by_key(|pod| (!pod.ready, pod.created)) {
         Some(pod) => revision(context, model, &pod.revision).await?,
         None => None,
     };
@@ -297,7 +325,7 @@ async fn create(
     };
     // Whoever runs may have the only copy, also if nobody says so now.
     let running = observed.pods.last().map_or(0, |pod| pod.ordinal + 1);
-    let pods = if model.spec.stopped { pods } else { pods.max(running) };
+    let pods = if model.replicas() == 0 { pods } else { pods.max(running) };
     let form = Form {
         pods,
         template,

@@ -37,6 +37,8 @@ pub(super) struct Outcome<'a> {
     pub(super) set: Option<roll::SetView>,
     /// The step towards the wanted members that was taken.
     pub(super) members: Option<members::Step>,
+    /// The pod that keeps a stop from happening, because messages may go with it.
+    pub(super) stop_waits_for: Option<i32>,
     /// The step of a roll that was taken.
     pub(super) roll: Option<roll::Step>,
     /// Why the wanted template was given up.
@@ -70,7 +72,7 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
     );
     let spec = &broker.spec;
     let generation = broker.metadata.generation.unwrap_or(0);
-    let wanted = if spec.stopped { 0 } else { spec.replicas };
+    let wanted = if stops(spec, outcome) { 0 } else { spec.replicas };
     let serving = outcome.pods.iter().filter(|pod| pod.ready);
     let updated = serving.clone().filter(|pod| is_new(pod, outcome)).count();
     let told = outcome.infos.iter().find_map(|(_, info)| info.as_ref().ok());
@@ -126,6 +128,11 @@ fn ends(spec: &BrokerSpec, outcome: &Outcome<'_>, before: CertificatesStatus) ->
 
 fn count(number: usize) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
+}
+
+/// Whether the pods are gone on order, or go.
+fn stops(spec: &BrokerSpec, outcome: &Outcome<'_>) -> bool {
+    spec.stopped && outcome.stop_waits_for.is_none()
 }
 
 /// Whether a pod is of the revision that the StatefulSet's template has.
@@ -184,6 +191,14 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
     if outcome.paused {
         return None;
     }
+    if let Some(ordinal) = outcome.stop_waits_for {
+        let (claim, pod) = (names::claim(name, ordinal), names::pod(name, ordinal));
+        let help = format!("with 3 pods that serve, its data is copied first; deleting {pod} gives it up");
+        return reconciling(
+            Reason::VolumeDeleted,
+            format!("the stop waits, for {claim} is being deleted: {help}"),
+        );
+    }
     if let Some(absence) = &outcome.absence {
         return reconciling(Reason::PodsNotReady, absence.clone());
     }
@@ -223,10 +238,20 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
     if outcome.certificates.rotating {
         return reconciling(Reason::CertificatesRotating, Reason::CertificatesRotating.meaning().into());
     }
-    silent.or_else(|| match outcome.schedule.as_ref()?.as_ref().err()? {
+    let problem = silent.or_else(|| match outcome.schedule.as_ref()?.as_ref().err()? {
         refusal if refusal.recoverable => reconciling(refusal.reason, refusal.message.clone()),
         refusal => Some(stalled(refusal)),
-    })
+    });
+    // A file system grows only while a pod has it.
+    problem
+        .or_else(|| reconciling(Reason::Resizing, growing_volume(spec, outcome).filter(|_| !spec.stopped)?))
+}
+
+/// A volume that is smaller than its claim asks for. That the API server took the request does not say that it ever grows.
+fn growing_volume(spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<String> {
+    let mut used = outcome.claims.iter().filter(|claim| claim.ordinal < spec.replicas && claim.bound);
+    let claim = used.find(|claim| claim.capacity < claim.request)?;
+    Some(format!("{} grows from {} to {}", claim.name, claim.capacity_text, spec.storage.size))
 }
 
 /// What becomes of volumes that are not as the spec asks.
@@ -263,7 +288,7 @@ fn taken_back(why: &str) -> String {
 fn ready(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
     let finding = |state, reason, message: String| Finding::new(ConditionType::Ready, state, reason, message);
     let serving = outcome.pods.iter().filter(|pod| pod.ready).count();
-    if spec.stopped && serving == 0 {
+    if stops(spec, outcome) && serving == 0 {
         return finding(State::False, Reason::Stopped, Reason::Stopped.meaning().into());
     }
     if serving > 0 && outcome.is_open {
@@ -320,11 +345,11 @@ fn replicas(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
     let finding = |state, reason, message: String| {
         Finding::new(ConditionType::AllReplicasReady, state, reason, message)
     };
-    let wanted = if spec.stopped { 0 } else { spec.replicas };
+    let wanted = if stops(spec, outcome) { 0 } else { spec.replicas };
     let serves =
         |ordinal: &i32| outcome.pods.iter().any(|p| p.ordinal == *ordinal && p.ready && is_new(p, outcome));
     let missing: Vec<_> = (0..wanted).filter(|n| !serves(n)).map(|n| names::pod(name, n)).collect();
-    if spec.stopped {
+    if stops(spec, outcome) {
         return finding(State::False, Reason::Stopped, Reason::Stopped.meaning().into());
     }
     if missing.is_empty() {
@@ -383,11 +408,7 @@ fn storage(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
     if let Some(claim) = used().find(|claim| !claim.bound) {
         return finding(State::False, Reason::VolumePending, format!("{} has no volume yet", claim.name));
     }
-    if let Some(claim) = used().find(|claim| claim.capacity < claim.request) {
-        let message = format!("{} grows from {} to {}", claim.name, claim.capacity_text, spec.storage.size);
-        return finding(State::False, Reason::Resizing, message);
-    }
-    if let Some(message) = changing {
+    if let Some(message) = growing_volume(spec, outcome).or(changing) {
         return finding(State::False, Reason::Resizing, message);
     }
     if used().next().is_none() {

@@ -32,7 +32,9 @@ pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
     if broker.metadata.deletion_timestamp.is_some() {
         return Err(Verdict::waiting(Reason::BrokerDeleting, format!("Broker {key} is being deleted")));
     }
-    if broker.spec.stopped {
+    let mut conditions = broker.status.iter().flat_map(|status| &status.conditions);
+    let stop_waits = serves(broker) && conditions.any(|it| it.reason == Reason::VolumeDeleted.as_str());
+    if broker.spec.stopped && !stop_waits {
         return Err(Verdict::resting(Reason::BrokerStopped, format!("Broker {key} is stopped")));
     }
     if !serves(broker) {

@@ -12,9 +12,11 @@ use crate::world::World;
 mod backups;
 mod bindings;
 mod children;
+mod deleted_claims;
 mod deletion;
 mod guards;
 mod members;
+mod outages;
 mod queues;
 pub(crate) mod refused;
 mod rolls;
@@ -31,6 +33,8 @@ pub(crate) fn all() -> Vec<Scenario> {
         refused::SCENARIOS,
         members::SCENARIOS,
         storage::SCENARIOS,
+        deleted_claims::SCENARIOS,
+        outages::SCENARIOS,
         backups::SCENARIOS,
         guards::SCENARIOS,
         trust::SCENARIOS,

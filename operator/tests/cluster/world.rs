@@ -22,6 +22,11 @@ mod kubelet;
 mod namespaces;
 mod statefulset;
 
+/// While a ConfigMap of this name is there, no image can be pulled.
+pub(crate) const NO_REGISTRY: &str = "no-registry";
+/// While a ConfigMap of this name is there, no volume grows.
+pub(crate) const NO_RESIZER: &str = "no-resizer";
+
 /// A cluster without an operator.
 #[derive(Clone)]
 pub(crate) struct World {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use cmq_crds::broker::DisruptionBudget;
 use cmq_crds::broker::network::NamespaceSelection;
 use k8s_openapi::api::networking::v1::{
     IPBlock, NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort, NetworkPolicySpec,
@@ -20,18 +19,16 @@ use crate::names::{ADMIN_PORT_NAME, CLIENT_PORT_NAME, PEER_PORT_NAME};
 const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 
 /// One pod at a time at every size: with three it protects the quorum, and with one it lets a drain through. A pod that does not
-/// serve never blocks a drain.
+/// serve blocks a drain only while messages may go with it.
 pub fn disruption_budget(model: &Model<'_>) -> PodDisruptionBudget {
-    let most = match model.spec.disruption_budget {
-        DisruptionBudget::OneAtATime => 1,
-        DisruptionBudget::Block => 0,
-    };
+    let most = if model.blocks_evictions() { 0 } else { 1 };
+    let unhealthy = if model.is_at_risk { "IfHealthyBudget" } else { "AlwaysAllow" };
     PodDisruptionBudget {
         metadata: common_meta(model),
         spec: Some(PodDisruptionBudgetSpec {
             max_unavailable: Some(IntOrString::Int(most)),
             selector: Some(labels::label_selector(model.name)),
-            unhealthy_pod_eviction_policy: Some("AlwaysAllow".into()),
+            unhealthy_pod_eviction_policy: Some(unhealthy.into()),
             ..PodDisruptionBudgetSpec::default()
         }),
         ..PodDisruptionBudget::default()

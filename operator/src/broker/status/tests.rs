@@ -218,7 +218,7 @@ fn a_table_of_looks() {
             "growing",
             &plain,
             settled(&serving, &growing),
-            vec!["Ready=True/Serving", "StorageReady=False/Resizing"],
+            vec!["Ready=True/Serving", "Reconciling=True/Resizing", "StorageReady=False/Resizing"],
         ),
         (
             "cannot grow",

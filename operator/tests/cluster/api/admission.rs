@@ -13,7 +13,10 @@ pub(super) fn admit(store: &Store, kind: &Kind, old: Option<&Value>, new: &Value
     if old.is_none() && kind.namespaced {
         in_a_living_namespace(store, &namespace)?;
     }
+    let has = |sign| store.get(kinds::named("ConfigMap"), &namespace, sign).is_some();
     let problems = match kind.name {
+        "Certificate" if has(NO_WEBHOOK) => return Err(Refusal::internal()),
+        "PodMonitor" if has(NO_MONITORS) => Some("a policy denies it".into()),
         "Broker" => ours(definition::Kind::Broker, old, new),
         "Queue" => ours(definition::Kind::Queue, old, new),
         "CronJob" if new["spec"]["schedule"].as_str().is_none_or(|text| text.split(' ').count() != 5) => {
@@ -55,6 +58,10 @@ pub(super) fn admit(store: &Store, kind: &Kind, old: Option<&Value>, new: &Value
 
 /// A ConfigMap of this name stands for a quota that leaves no room for a pod, or for a larger claim.
 pub(crate) const QUOTA: &str = "quota";
+/// One of this name stands for a webhook of cert-manager that does not answer.
+pub(crate) const NO_WEBHOOK: &str = "no-webhook";
+/// One of this name stands for a policy against PodMonitors.
+pub(crate) const NO_MONITORS: &str = "no-monitors";
 
 /// A pod is refused for what the server accepts in a StatefulSet: a quota, or a priority class, of which there is one.
 fn pod(store: &Store, kind: &Kind, new: &Value) -> Result<(), Refusal> {

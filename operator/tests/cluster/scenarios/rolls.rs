@@ -1,13 +1,18 @@
-//! In which order pods change.
+//! In which order pods change, and which revision they go back to.
 
 use serde_json::json;
 
-use super::{get, pod, ready, set, text, three};
+use super::{condition, get, pod, ready, set, text, three};
 use crate::scenario::Scenario;
 use crate::world::World;
 
 fn new_image(world: &World) {
     set(world, "Broker", "bus", "/spec/image", json!("registry.test/cmq-broker:2"));
+}
+
+fn init_container(world: &World, image: &str) {
+    let containers = json!([{ "name": "prepare", "image": image }]);
+    set(world, "Broker", "bus", "/spec/podTemplate/spec/initContainers", containers);
 }
 
 fn the_last_pod_leads_most(world: &World) {
@@ -32,5 +37,37 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(&[three, the_last_pod_leads_most, |world| {
         let uid = pod(world, "bus-cmq-1");
         world.tell(|brokers| brokers.hang(&uid));
+    }]),
+    Scenario::new(
+        "the image of an init container is corrected",
+        &[
+            |world| init_container(world, "registry.test/tools:bad"),
+            |world| {
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "True RolloutStuck");
+                init_container(world, "registry.test/tools:1");
+            },
+        ],
+        |world| ready(world, "Broker", &["bus"]),
+    )
+    .after(&[three]),
+    Scenario::new(
+        "the StatefulSet is made anew while the first pod tries a revision",
+        &[
+            |world| {
+                set(world, "Broker", "bus", "/spec/storage/size", json!("20Gi"));
+                set(world, "Broker", "bus", "/spec/replicas", json!(5));
+            },
+            |world| {
+                let good = &get(world, "Pod", "bus-cmq-2")["metadata"]["labels"]["controller-revision-hash"];
+                assert_eq!(get(world, "StatefulSet", "bus-cmq")["status"]["currentRevision"], *good);
+                set(world, "Broker", "bus", "/spec/image", json!(crate::operator::IMAGE));
+                // Whether the new claims grew or were replaced hangs on time.
+                set(world, "Broker", "bus", "/spec/replicas", json!(3));
+            },
+        ],
+        |world| ready(world, "Broker", &["bus"]),
+    )
+    .after(&[three, the_last_pod_leads_most, |world| {
+        set(world, "Broker", "bus", "/spec/image", json!("registry.test/cmq-broker:mute"));
     }]),
 ];

@@ -164,4 +164,35 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| ready(world, "Queue", &["work"]),
     )
     .after(&[shared]),
+    Scenario::new(
+        "a certificate is due while the spec is invalid",
+        &[|world| {
+            set(world, "Broker", "bus", "/spec/memory", json!("1Mi"));
+            super::delete(world, "Secret", "bus-cmq-tls");
+        }],
+        |world| {
+            assert_eq!(condition(world, "Broker", "bus", "Stalled"), "True Invalid");
+            assert!(get(world, "Secret", "bus-cmq-tls").is_object());
+            assert!(same_pod(world, "bus-cmq-0"));
+        },
+    )
+    .after(&[shared, remember_pods]),
+    Scenario::new(
+        "an issuer for the pods, and none for clients",
+        &[|world| {
+            secret(world, "bus-cmq-tls", &[]);
+            annotate(
+                world,
+                "Secret",
+                "bus-cmq-tls",
+                "cert-manager.io/certificate-name",
+                json!("bus-cmq-tls"),
+            );
+        }],
+        |world| assert!(get(world, "Secret", "bus-cmq-tls").is_object(), "what cert-manager made stays"),
+    )
+    .after(&[|world| {
+        let tls = json!({ "internalIssuerRef": { "name": "inner" }, "client": {} });
+        super::broker(world, "bus", json!({ "tls": tls }));
+    }]),
 ];

@@ -7,7 +7,7 @@ use crate::api::kinds::named;
 use crate::api::store::{Store, place};
 use crate::broker::Brokers;
 
-use super::{Timers, all, change, ends, uid};
+use super::{NO_RESIZER, Timers, all, change, ends, uid};
 
 pub(super) fn step(store: &mut Store, brokers: &mut Brokers, timers: &mut Timers) {
     for claim in all(store, "PersistentVolumeClaim") {
@@ -28,6 +28,7 @@ pub(super) fn step(store: &mut Store, brokers: &mut Brokers, timers: &mut Timers
                 });
             }
         } else if bytes(requested) > bytes(capacity)
+            && store.get(named("ConfigMap"), &place(&claim).0, NO_RESIZER).is_none()
             && timers.over(format!("grow {} {requested}", uid(&claim)), 3)
         {
             change(store, &claim, true, |claim| claim["status"]["capacity"]["storage"] = requested.clone());

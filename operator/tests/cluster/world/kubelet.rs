@@ -8,7 +8,7 @@ use crate::api::store::{Store, place};
 use crate::broker::{Brokers, Launch};
 
 use super::claims::{claim_of, mounted};
-use super::{Timers, all, ends, report, uid};
+use super::{NO_REGISTRY, Timers, all, ends, report, uid};
 
 /// Seconds until a changed Secret has reached the files in a pod, and the process has read them.
 const SECRET_SECONDS: i64 = 5;
@@ -61,7 +61,10 @@ fn start(store: &Store, brokers: &mut Brokers, timers: &mut Timers, pod: &Value)
         claim.filter(|claim| claim["status"]["phase"] == "Bound" && !ends(claim)).ok_or(State::Pending)?;
     let container = &pod["spec"]["containers"][0];
     let image = container["image"].as_str().unwrap_or_default();
-    if image.contains("bad") {
+    let before = pod["spec"]["initContainers"].as_array().into_iter().flatten();
+    let mut images = before.filter_map(|container| container["image"].as_str()).chain([image]);
+    let is_down = store.get(named("ConfigMap"), &namespace, NO_REGISTRY).is_some();
+    if let Some(image) = images.find(|image| is_down || image.contains("bad")) {
         return Err(State::Waiting("ImagePullBackOff", format!("Back-off pulling image \"{image}\"")));
     }
     for volume in pod["spec"]["volumes"].as_array().into_iter().flatten() {
@@ -93,7 +96,8 @@ fn start(store: &Store, brokers: &mut Brokers, timers: &mut Timers, pod: &Value)
 /// Runs the container that begins with a backup, where there is one. The volume with the backup is for one node, and each pod has
 /// its own.
 fn restore(store: &Store, brokers: &mut Brokers, pod: &Value, volume: &str) -> Result<(), State> {
-    let Some(container) = pod["spec"]["initContainers"].get(0) else { return Ok(()) };
+    let first = pod["spec"]["initContainers"].get(0);
+    let Some(container) = first.filter(|container| container["name"] == "restore") else { return Ok(()) };
     let (namespace, name) = place(pod);
     let backup = mounted(pod, "restore").expect("it has the volume of the backup");
     let others = store.list(named("Pod"), Some(&namespace)).filter(|other| uid(other) != uid(pod));

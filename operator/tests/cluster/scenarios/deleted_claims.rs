@@ -1,0 +1,112 @@
+//! Somebody deletes claims that are in use. Their data lasts only as long as their pods.
+
+use serde_json::{Value, json};
+
+use super::{condition, delete, get, messages, pod, ready, remember_pods, same_pod, set, shared, three};
+use crate::scenario::{Act, Scenario};
+use crate::world::World;
+
+const ONE_POD: &[Act] = &[shared, fill, remember_pods];
+
+fn fill(world: &World) {
+    world.brokers().make_queue("found", 3);
+}
+
+fn delete_claim(world: &World, ordinal: u8) {
+    delete(world, "PersistentVolumeClaim", &format!("data-bus-cmq-{ordinal}"));
+}
+
+fn delete_and_stop(world: &World) {
+    delete_claim(world, 0);
+    set(world, "Broker", "bus", "/spec/stopped", json!(true));
+}
+
+fn budget(world: &World) -> Value {
+    get(world, "PodDisruptionBudget", "bus-cmq")["spec"].take()
+}
+
+fn is_held(world: &World) {
+    assert!(same_pod(world, "bus-cmq-0"));
+    assert_eq!(budget(world)["maxUnavailable"], 0);
+    assert_eq!(budget(world)["unhealthyPodEvictionPolicy"], "IfHealthyBudget");
+    assert_eq!(condition(world, "Broker", "bus", "Ready"), "True VolumeDeleted");
+    assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True VolumeDeleted");
+    assert_eq!(condition(world, "Queue", "work", "Ready"), "True VolumeDeleted");
+}
+
+fn is_stopped(world: &World) {
+    assert_eq!(pod(world, "bus-cmq-0"), "");
+    assert_eq!(condition(world, "Broker", "bus", "Ready"), "False Stopped");
+}
+
+fn is_whole(world: &World) {
+    ready(world, "Broker", &["bus"]);
+    assert_eq!(condition(world, "Broker", "bus", "StorageReady"), "True StorageReady");
+    assert_eq!(budget(world)["maxUnavailable"], 1);
+    assert_eq!(messages(world, "found"), Some(3));
+}
+
+fn more_memory_for(world: &World, broken: &[&str]) {
+    for name in broken {
+        let uid = pod(world, name);
+        world.tell(|brokers| brokers.hang(&uid));
+    }
+    delete_claim(world, 1);
+    set(world, "Broker", "bus", "/spec/resources", json!({ "requests": { "memory": "2Gi" } }));
+}
+
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario::new(
+        "a stop waits until the only copy is on other volumes",
+        &[
+            delete_and_stop,
+            |world| {
+                is_held(world);
+                set(world, "Broker", "bus", "/spec/replicas", json!(3));
+            },
+            |world| {
+                is_stopped(world);
+                set(world, "Broker", "bus", "/spec/stopped", json!(false));
+            },
+        ],
+        is_whole,
+    )
+    .after(ONE_POD),
+    Scenario::new(
+        "a stop waits until the only copy is given up",
+        &[
+            delete_and_stop,
+            |world| {
+                is_held(world);
+                delete(world, "Pod", "bus-cmq-0");
+            },
+            |world| {
+                // The StatefulSet may have been faster than the operator, and have made an empty one.
+                if get(world, "PersistentVolumeClaim", "data-bus-cmq-0").is_object() {
+                    delete_claim(world, 0);
+                }
+            },
+        ],
+        is_stopped,
+    )
+    .after(ONE_POD)
+    .losing(),
+    Scenario::new(
+        "the claims of all three pods are deleted",
+        &[|world| (0..3).for_each(|ordinal| delete_claim(world, ordinal))],
+        is_whole,
+    )
+    .after(&[three, fill]),
+    Scenario::new(
+        "a change mends a pod while the claim of another is deleted",
+        &[|world| more_memory_for(world, &["bus-cmq-2"])],
+        is_whole,
+    )
+    .after(&[three, fill]),
+    Scenario::new(
+        "a change mends two pods while the claim of one is deleted",
+        &[|world| more_memory_for(world, &["bus-cmq-1", "bus-cmq-2"])],
+        is_whole,
+    )
+    .after(&[three, fill]),
+];
