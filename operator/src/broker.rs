@@ -197,7 +197,7 @@ async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action,
 
 /// One look; says when the next one is due, nothing when only a change can make a difference.
 async fn reconcile_once(broker: &Broker, context: &Context) -> kube::Result<Option<Duration>> {
-    let (paused, leaves) = (is_paused(broker), broker.metadata.deletion_timestamp.is_some());
+    let (paused, leaves) = (labels::is_paused(broker), broker.metadata.deletion_timestamp.is_some());
     if leaves && !finalizer::is_set(broker) {
         return Ok(None);
     }
@@ -322,8 +322,9 @@ fn next(broker: &Broker, outcome: &Outcome<'_>) -> Duration {
     if growth_waits || has_failed { next.min(PERSON_WAIT_MAX) } else { next }
 }
 
-fn is_paused(broker: &Broker) -> bool {
-    labels::is_paused(broker)
+/// Whether a claim of a Broker is being deleted. Its status may be behind, or tell of another problem.
+pub(crate) async fn loses_volume(context: &Context, broker: &Broker) -> kube::Result<bool> {
+    Ok(observe::claims(context, broker).await?.iter().any(|claim| claim.ending))
 }
 
 /// A look at a Broker that is being deleted. As long as something blocks that, it is kept as any other.
@@ -344,7 +345,7 @@ async fn leave(broker: &Broker, context: &Context) -> kube::Result<Option<Durati
         | cleanup::Step::Wait
         | cleanup::Step::RemoveClaims => None,
     };
-    let serves_on = blocked.is_some() && !is_paused(broker);
+    let serves_on = blocked.is_some() && !labels::is_paused(broker);
     let mut outcome =
         Outcome { leaving: Some(blocked), queues: queues(broker, context), ..seen(broker, &observed) };
     if serves_on {

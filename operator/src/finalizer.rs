@@ -15,6 +15,11 @@ pub fn is_set<K: Resource>(object: &K) -> bool {
     object.meta().finalizers.iter().flatten().any(|name| name == FINALIZER)
 }
 
+/// Whether the garbage collector has yet to set the children of an object free, as `--cascade=orphan` asks.
+pub fn orphans<K: Resource>(object: &K) -> bool {
+    object.finalizers().iter().any(|name| name == "orphan")
+}
+
 /// Puts our finalizer on an object that does not have it. Nothing may be done that needs cleaning up before this succeeded.
 ///
 /// # Errors

@@ -192,7 +192,8 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
             let broker = seen_broker(queue, context);
             // A change of its pods may be what lets it go.
             own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
-            if !labels::is_paused(queue) {
+            // Applying it could put back the owner that the garbage collector has just taken away.
+            if !labels::is_paused(queue) && !finalizer::orphans(queue) {
                 match own_broker::apply(context, queue).await {
                     Ok(_) => {}
                     Err(OwnBrokerError::Verdict(refused)) => verdict = refused,

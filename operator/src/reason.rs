@@ -58,7 +58,7 @@ reasons! {
         => "`kubectl logs --previous` says why.",
     BackupScheduled: "Backups are made on the schedule of spec.backup."
         => "Nothing to do.",
-    BackupSuspended: "The schedule starts no backup, because spec.backup.suspend or spec.stopped is true."
+    BackupSuspended: "The schedule starts no backup, because spec.backup.suspend is true or the pods are stopped."
         => "Nothing to do.",
     BackupFailed: "The last attempt to make a backup failed. Clients are served as before."
         => "Remove the cause that the message names. `kubectl create job --from=cronjob/BROKER-cmq NAME` tries again at once.",

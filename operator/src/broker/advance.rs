@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::broker::storage::Storage;
+use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -23,7 +23,7 @@ use super::observe::Observed;
 use super::pods::PodView;
 use super::refusal::Refusal;
 use super::roll::Step;
-use super::served::{self, Served};
+use super::served::Served;
 use super::status::Outcome;
 use super::volumes::{self, ClaimView, Growth, Ownership, Template, Wanted};
 use super::{Error, backup, certificates, members, set};
@@ -76,17 +76,18 @@ pub(super) async fn advance(
         model.restore = None;
     }
     outcome.refusal = keys_are_there(context, &model).await?;
-    // Access does not fail open: pods without keys end if they can get none, and start again only with keys.
     let stopped = BrokerSpec { stopped: true, ..broker.spec.clone() };
-    if let Some(set) = observed.set.as_ref().filter(|set| served::makes_open_pods(set))
-        && broker.spec.access.is_some()
-        && (outcome.refusal.is_some() || set.spec.as_ref().is_some_and(|spec| spec.replicas == Some(0)))
-    {
+    if broker.spec.access.is_some() && served.must_stop(observed, outcome.refusal.is_none()) {
         model.spec = &stopped;
         if let Some(refusal) = &mut outcome.refusal {
-            refusal.message.push_str("; pods that have no keys are stopped");
+            refusal.message.push_str(if model.is_at_risk {
+                "; pods that have no keys serve on, for messages would go with a claim that is being deleted"
+            } else {
+                "; pods that have no keys are stopped"
+            });
         }
     }
+    outcome.wants_no_pods = model.replicas() == 0;
     if let Some(restore) = model.restore.filter(|_| outcome.refusal.is_none()) {
         outcome.refusal = backup::missing(context, model.namespace, &restore.place).await?;
     }

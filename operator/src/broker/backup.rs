@@ -129,8 +129,13 @@ fn failure(job: &Job, pods: &[Pod], now: Timestamp) -> Option<String> {
 }
 
 /// The condition `BackupReady`; nothing where no backups are asked for, or nothing is known of them.
-pub(super) fn finding(spec: &BrokerSpec, schedule: Option<&Schedule>, runs: &Runs) -> Option<Finding> {
-    let is_suspended = spec.backup.as_ref()?.suspend || spec.stopped;
+pub(super) fn finding(
+    spec: &BrokerSpec,
+    is_stopped: bool,
+    schedule: Option<&Schedule>,
+    runs: &Runs,
+) -> Option<Finding> {
+    let is_suspended = spec.backup.as_ref()?.suspend || is_stopped;
     let plain = |state, reason: Reason| (state, reason, reason.meaning());
     let (state, reason, message) = match (schedule, &runs.failure) {
         (Some(Err(refusal)), _) => (State::False, refusal.reason, refusal.message.as_str()),

@@ -166,7 +166,7 @@ fn orphans(broker: &Broker, observed: &Observed) -> bool {
         child.owner_references().is_empty()
             && child.labels().get(MANAGED_BY).is_some_and(|by| by == MANAGED_BY_VALUE)
     }
-    broker.finalizers().iter().any(|name| name == "orphan")
+    finalizer::orphans(broker)
         || observed.set.as_ref().is_some_and(is_orphan)
         || observed.config_map.as_ref().is_some_and(is_orphan)
 }

@@ -2,12 +2,12 @@
 
 use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::reference::SecretRef;
-use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
 use k8s_openapi::api::core::v1::{Container, PodSpec};
-use kube::{Api, ResourceExt};
+use kube::ResourceExt;
 
 use super::observe::Observed;
 use super::roll::SetView;
+use super::set;
 use crate::context::Context;
 use crate::names;
 
@@ -20,6 +20,20 @@ pub(super) struct Served {
 }
 
 impl Served {
+    /// Whether no pod may run of a Broker with access keys. Access does not fail open: pods without keys end if they can get none, and
+    /// start again only with keys.
+    pub(super) fn must_stop(&self, observed: &Observed, has_keys: bool) -> bool {
+        let is_stopped = match &observed.set {
+            Some(set) => set.spec.as_ref().is_some_and(|spec| spec.replicas == Some(0)),
+            None => !observed.pods.is_empty() && observed.pods.iter().all(|pod| pod.ending),
+        };
+        if !has_keys {
+            return is_stopped || self.is_open;
+        }
+        // Pods are created in this revision. A StatefulSet without pods moves it on as soon as its controller sees a new template.
+        is_stopped && (self.is_open || self.pod.as_ref().is_some_and(is_open))
+    }
+
     /// A spec with the image of this revision, and with what lets a node pull it.
     pub(super) fn image_in(&self, spec: &BrokerSpec) -> BrokerSpec {
         let mut spec = spec.clone();
@@ -39,22 +53,15 @@ pub(super) async fn read(context: &Context, broker: &Broker, observed: &Observed
     let current = observed.set.as_ref().map(|set| SetView::of(set).current).filter(|name| !name.is_empty());
     // While the StatefulSet is made anew, its pods tell.
     let name = current.or_else(|| Some(observed.pods.first()?.revision.clone())).unwrap_or_default();
-    if name.is_empty() || (broker.spec.access.is_none() && broker.spec.backup.is_none()) {
+    if broker.spec.access.is_none() && broker.spec.backup.is_none() {
         return Ok(Served::default());
     }
-    let revisions: Api<ControllerRevision> =
-        Api::namespaced(context.client.clone(), &broker.namespace().unwrap_or_default());
-    let pod = revisions.get_opt(&name).await?.and_then(|revision| {
-        serde_json::from_value(revision.data?.0.pointer_mut("/spec/template/spec")?.take()).ok()
-    });
-    let lacks_keys = observed.set.as_ref().is_some_and(makes_open_pods)
+    let revision = set::revision(context, &broker.namespace().unwrap_or_default(), &name).await?;
+    let pod = revision.and_then(|template| template.spec);
+    let template = observed.set.as_ref().and_then(|set| set.spec.as_ref()?.template.spec.as_ref());
+    let lacks_keys = template.is_some_and(is_open)
         || (pod.as_ref().is_some_and(is_open) && observed.pods.iter().any(|pod| pod.revision == name));
     Ok(Served { pod, is_open: broker.spec.access.is_some() && lacks_keys })
-}
-
-/// Whether the template of a StatefulSet has no access keys.
-pub(super) fn makes_open_pods(set: &StatefulSet) -> bool {
-    set.spec.as_ref().and_then(|spec| spec.template.spec.as_ref()).is_some_and(is_open)
 }
 
 fn is_open(pod: &PodSpec) -> bool {
@@ -64,4 +71,28 @@ fn is_open(pod: &PodSpec) -> bool {
 
 fn container(pod: &PodSpec) -> Option<&Container> {
     pod.containers.iter().find(|container| container.name == names::CONTAINER)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn pods_start_again_when_the_current_revision_has_keys() {
+        for (replicas, variable, has_keys, stops) in [
+            (0, "OTHER", true, true),
+            (0, "CMQ_ACCESS_KEYS", true, false),
+            (0, "CMQ_ACCESS_KEYS", false, true),
+            (3, "OTHER", true, false),
+            (3, "CMQ_ACCESS_KEYS", false, false),
+        ] {
+            let pod = json!({ "containers": [{ "name": names::CONTAINER, "env": [{ "name": variable }] }] });
+            let served = Served { pod: from_value(pod).unwrap(), is_open: false };
+            let set = from_value(json!({ "spec": { "replicas": replicas } })).unwrap();
+            let observed = Observed { set, ..Observed::default() };
+            assert_eq!(served.must_stop(&observed, has_keys), stops, "{replicas} {variable} {has_keys}");
+        }
+    }
 }

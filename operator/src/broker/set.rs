@@ -185,7 +185,7 @@ pub(super) async fn ensure(
                 context.metrics.rollout("step");
             }
         }
-        Step::GoBack(trouble) => match revision(context, model, &view.current).await? {
+        Step::GoBack(trouble) => match revision(context, model.namespace, &view.current).await? {
             Some(good) if roll::can_go_back(&good, trouble) => {
                 let why = &trouble.message[..trouble.message.floor_char_boundary(WORDS_MAX)];
                 // Images that served are not to blame: refusing them would refuse every later change.
@@ -254,7 +254,7 @@ async fn changing(context: &Context) -> kube::Result<Vec<Key>> {
             .filter_map(|set| Some(Key::new(set.namespace()?, set.labels().get(labels::INSTANCE)?.as_str())));
         let is_paused = |broker: &Key| {
             let broker = context.brokers.get(&broker.namespace, &broker.name);
-            broker.is_some_and(|broker| super::is_paused(&broker))
+            broker.is_some_and(|broker| labels::is_paused(&*broker))
         };
         brokers.extend(changing.filter(|broker| !is_paused(broker)));
     }
@@ -314,7 +314,7 @@ async fn create(
 ) -> Result<Done, Error> {
     // Its revision becomes the one to go back to. A pod that tries another one is younger.
     let around = match observed.pods.iter().min_by_key(|pod| (!pod.ready, pod.created)) {
-        Some(pod) => revision(context, model, &pod.revision).await?,
+        Some(pod) => revision(context, model.namespace, &pod.revision).await?,
         None => None,
     };
     // Pods that are there keep their revision; whatever else is wanted rolls afterwards.
@@ -342,11 +342,15 @@ async fn create(
 }
 
 /// The template of a revision, where it is still there.
-async fn revision(context: &Context, model: &Model<'_>, name: &str) -> kube::Result<Option<PodTemplateSpec>> {
+pub(super) async fn revision(
+    context: &Context,
+    namespace: &str,
+    name: &str,
+) -> kube::Result<Option<PodTemplateSpec>> {
     if name.is_empty() {
         return Ok(None);
     }
-    let revisions: Api<ControllerRevision> = Api::namespaced(context.client.clone(), model.namespace);
+    let revisions: Api<ControllerRevision> = Api::namespaced(context.client.clone(), namespace);
     let Some(revision) = revisions.get_opt(name).await? else { return Ok(None) };
     let template = revision
         .data

@@ -37,6 +37,8 @@ pub(super) struct Outcome<'a> {
     pub(super) set: Option<roll::SetView>,
     /// The step towards the wanted members that was taken.
     pub(super) members: Option<members::Step>,
+    /// Whether no pod is to run: on order, or for lack of access keys.
+    pub(super) wants_no_pods: bool,
     /// The pod that keeps a stop from happening, because messages may go with it.
     pub(super) stop_waits_for: Option<i32>,
     /// The step of a roll that was taken.
@@ -144,7 +146,7 @@ fn findings(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Vec<Finding
     let mut found =
         vec![ready(name, spec, outcome), replicas(name, spec, outcome), storage(name, spec, outcome)];
     found.push(certificates(outcome));
-    found.extend(backup::finding(spec, outcome.schedule.as_ref(), &outcome.backups));
+    found.extend(backup::finding(spec, outcome.wants_no_pods, outcome.schedule.as_ref(), &outcome.backups));
     if outcome.paused {
         found.push(Finding::new(
             ConditionType::Paused,

@@ -7,6 +7,7 @@ use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::queue::{DeletionPolicy, Queue};
 use kube::{Api, ResourceExt};
 
+use super::declare;
 use super::neighbours::{broker_of, key_of};
 use super::verdict::Verdict;
 use crate::admin::{CallError, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
@@ -107,6 +108,14 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
     let sources = context.neighbours.sources(&key).into_iter().filter(|(_, facts)| !facts.deleting);
     let deleted_at =
         queue.metadata.deletion_timestamp.as_ref().map_or_else(|| context.clock.now(), |time| time.0);
+    let volumes_stay = match &broker {
+        Some(broker)
+            if !namespace_goes && broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Retain =>
+        {
+            !crate::broker::loses_volume(context, broker).await?
+        }
+        _ => false,
+    };
     Ok(Facts {
         forced,
         policy: queue.spec.deletion_policy,
@@ -116,8 +125,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         sources: sources.map(|(key, _)| key).collect(),
         guests: guests.into_iter().map(|(key, _)| key).collect(),
         leaving: leaving.into_iter().map(|(key, _)| key).collect(),
-        volumes_stay: broker
-            .is_some_and(|broker| broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Retain),
+        volumes_stay,
         waited: context.clock.now().duration_since(deleted_at).try_into().unwrap_or_default(),
         key,
         broker: broker_key,
@@ -130,7 +138,7 @@ fn state(broker: Option<&Broker>, owner: Option<String>) -> BrokerState {
     if owner.is_some_and(|uid| !broker.owner_references().iter().any(|owner| owner.uid == uid)) {
         return BrokerState::Foreign;
     }
-    if broker.spec.stopped {
+    if declare::is_stopped(broker) {
         return BrokerState::Stopped;
     }
     // With our finalizer it serves on until its last queue is withdrawn.

@@ -85,7 +85,7 @@ async fn walk(context: &Context, broker: Key) {
     let serves = context
         .brokers
         .get(&broker.namespace, &broker.name)
-        .is_some_and(|broker| !broker.spec.stopped && declare::serves(&broker));
+        .is_some_and(|broker| !declare::is_stopped(&broker) && declare::serves(&broker));
     if !serves {
         return;
     }

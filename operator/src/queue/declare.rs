@@ -32,15 +32,20 @@ pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
     if broker.metadata.deletion_timestamp.is_some() {
         return Err(Verdict::waiting(Reason::BrokerDeleting, format!("Broker {key} is being deleted")));
     }
-    let mut conditions = broker.status.iter().flat_map(|status| &status.conditions);
-    let stop_waits = serves(broker) && conditions.any(|it| it.reason == Reason::VolumeDeleted.as_str());
-    if broker.spec.stopped && !stop_waits {
+    if is_stopped(broker) {
         return Err(Verdict::resting(Reason::BrokerStopped, format!("Broker {key} is stopped")));
     }
     if !serves(broker) {
         return Err(Verdict::down(&key, broker));
     }
     Ok(())
+}
+
+/// Whether the pods of a Broker are gone on order, or go. A stop waits while messages would go with them.
+pub(super) fn is_stopped(broker: &Broker) -> bool {
+    let mut conditions = broker.status.iter().flat_map(|status| &status.conditions);
+    let stop_waits = serves(broker) && conditions.any(|it| it.reason == Reason::VolumeDeleted.as_str());
+    broker.spec.stopped && !stop_waits
 }
 
 /// Whether a pod of a Broker serves, of whatever revision.

@@ -43,7 +43,7 @@ pub fn cron_job(model: &Model<'_>, backup: &Backup) -> Result<CronJob, String> {
         spec: Some(CronJobSpec {
             schedule: backup.schedule.clone(),
             time_zone: Some("Etc/UTC".into()),
-            suspend: Some(backup.suspend || model.spec.stopped || model.cluster_id.is_none()),
+            suspend: Some(backup.suspend || model.replicas() == 0 || model.cluster_id.is_none()),
             concurrency_policy: Some("Forbid".into()),
             job_template: JobTemplateSpec {
                 metadata: Some(ObjectMeta { labels, ..ObjectMeta::default() }),

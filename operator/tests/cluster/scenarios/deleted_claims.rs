@@ -21,6 +21,23 @@ fn delete_and_stop(world: &World) {
     set(world, "Broker", "bus", "/spec/stopped", json!(true));
 }
 
+fn stop_orders_without_claim(world: &World) {
+    delete(world, "PersistentVolumeClaim", "data-orders-cmq-0");
+    set(world, "Queue", "orders", "/spec/broker/stopped", json!(true));
+}
+
+fn back_up(world: &World) {
+    super::secret(world, "s3", &[("AWS_ACCESS_KEY_ID", "a"), ("AWS_SECRET_ACCESS_KEY", "b")]);
+    let s3 = json!({ "bucket": "backups", "credentialsSecretRef": { "name": "s3" } });
+    set(world, "Broker", "bus", "/spec/backup", json!({ "schedule": "0 3 * * *", "s3": s3 }));
+}
+
+fn is_backed_up(world: &World) {
+    assert!(same_pod(world, "bus-cmq-0"));
+    assert_eq!(get(world, "CronJob", "bus-cmq")["spec"]["suspend"], false);
+    assert_eq!(condition(world, "Broker", "bus", "BackupReady"), "True BackupScheduled");
+}
+
 fn budget(world: &World) -> Value {
     get(world, "PodDisruptionBudget", "bus-cmq")["spec"].take()
 }
@@ -109,4 +126,29 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         is_whole,
     )
     .after(&[three, fill]),
+    Scenario::new(
+        "a queue is deleted while a stop waits for its only copy",
+        &[
+            |world| delete(world, "Queue", "orders"),
+            |world| {
+                assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True NotEmpty");
+                let uid = pod(world, "orders-cmq-0");
+                world.tell(|brokers| brokers.hang(&uid));
+            },
+        ],
+        |world| assert_eq!(messages(world, "orders"), Some(7)),
+    )
+    .after(&[super::orders, super::orders_are_placed, stop_orders_without_claim]),
+    Scenario::new(
+        "access keys are missing while the only copy is at risk",
+        &[super::trust::ask_for_keys, |world| {
+            is_backed_up(world);
+            assert_eq!(condition(world, "Broker", "bus", "Ready"), "False CallsNotChecked");
+            let status = get(world, "Broker", "bus")["status"].to_string();
+            assert!(status.contains("pods that have no keys serve on"), "{status}");
+            set(world, "Broker", "bus", "/spec/stopped", json!(true));
+        }],
+        is_backed_up,
+    )
+    .after(&[shared, fill, back_up, remember_pods, |world| delete_claim(world, 0)]),
 ];

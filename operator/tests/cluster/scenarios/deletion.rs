@@ -355,4 +355,18 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         orders_are_placed,
         |world| super::set(world, "Queue", "orders", "/spec/broker/stopped", json!(true)),
     ]),
+    Scenario::new(
+        "the garbage collector has yet to orphan the Broker of a queue",
+        &[
+            |world| {
+                super::edit(world, "Queue", "orders", &mut |queue| {
+                    queue["metadata"]["finalizers"].as_array_mut().unwrap().push(json!("orphan"));
+                });
+                delete_orders(world);
+            },
+            |world| super::set(world, "Queue", "orders", "/spec/broker/replicas", json!(3)),
+        ],
+        |world| assert_eq!(get(world, "Broker", "orders")["spec"]["replicas"], 1, "it is applied no more"),
+    )
+    .after(&[orders, orders_are_placed]),
 ];

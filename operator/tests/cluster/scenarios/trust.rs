@@ -1,5 +1,7 @@
 //! Certificates and access keys: they change without a failed call, and no pod starts without them.
 
+use std::time::Duration;
+
 use serde_json::json;
 
 use super::{
@@ -17,9 +19,22 @@ fn waits(world: &World, reason: &str) {
     assert!(same_pod(world, "bus-cmq-0"), "a pod that started now could not read it");
 }
 
-fn ask_for_keys(world: &World) {
+pub(super) fn ask_for_keys(world: &World) {
     let keys = json!({ "keysSecretRef": { "name": "keys", "key": "keys.yaml" } });
     set(world, "Broker", "bus", "/spec/access", keys);
+}
+
+/// Asks for keys, and deletes their Secret as soon as the StatefulSet names it.
+fn lose_keys_in_the_roll(world: &World) {
+    secret(world, "keys", &[("keys.yaml", "- {id: a, secret: b}")]);
+    ask_for_keys(world);
+    let world = world.clone();
+    tokio::spawn(async move {
+        while !get(&world, "StatefulSet", "bus-cmq")["spec"].to_string().contains("CMQ_ACCESS_KEYS") {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        super::delete(&world, "Secret", "keys");
+    });
 }
 
 fn is_closed(world: &World) {
@@ -195,4 +210,13 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         let tls = json!({ "internalIssuerRef": { "name": "inner" }, "client": {} });
         super::broker(world, "bus", json!({ "tls": tls }));
     }]),
+    Scenario::new(
+        "access keys go when the roll has begun",
+        &[lose_keys_in_the_roll, |world| {
+            is_closed(world);
+            secret(world, "keys", &[("keys.yaml", "- {id: a, secret: b}")]);
+        }],
+        |world| ready(world, "Broker", &["bus"]),
+    )
+    .after(&[super::three]),
 ];
