@@ -380,7 +380,7 @@ impl<T: Token> Driver<T> {
                 if self.shared.is_stopping {
                     group.hand_over(&mut self.shared);
                 } else {
-                    group.give_way(&fitter, &mut self.shared);
+                    group.give_way(&fitter, &wanted, &mut self.shared);
                 }
             }
             self.look_after_calls();

@@ -137,6 +137,10 @@ pub(crate) struct Group<T> {
     rounds: Rounds,
     /// What was committed some time ago, and when: a member that has it is level.
     level: Option<(u64, u64)>,
+    /// The sample before that one, which may be only a moment old.
+    level_before: u64,
+    /// When followers that are stuck were last sent entries.
+    probed_ms: BTreeMap<NodeId, u64>,
     /// Calls of other nodes that came in this term.
     seen: SeenCalls,
     /// Those of them that know a newer catalogue than this node.
@@ -257,6 +261,8 @@ impl<T: Token> Group<T> {
             vote_durable_at: 0,
             rounds: Rounds::new(shared.first_round),
             level: None,
+            level_before: 0,
+            probed_ms: BTreeMap::new(),
             seen: SeenCalls::default(),
             early: Vec::new(),
             page_acks: VecDeque::new(),
@@ -449,7 +455,7 @@ impl<T: Token> Group<T> {
         if is_behind || message.get_msg_type() == MessageType::MsgSnapshot {
             self.whole_from = self.whole_from.max(message.commit);
         }
-        match self.with_raft(shared, |raw| raw.step(message)) {
+        match self.step_paced(message, shared) {
             // Votes and replies that came too late, or from a stranger; and what no peer may say.
             Ok(())
             | Err(raft::Error::StepPeerNotFound | raft::Error::StepLocalMsg | raft::Error::ProposalDropped) => {

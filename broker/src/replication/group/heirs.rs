@@ -1,5 +1,8 @@
 //! The lead goes to another node, because this one leaves or others are fitter.
 
+use std::collections::BTreeSet;
+
+use super::members::wanted_voters;
 use super::{ELECTION_TICKS, Group};
 use crate::replication::fitness::{HEIR_WITHIN_MS, SLOW_SYNC_MS};
 use crate::replication::pulse::Pulse;
@@ -25,7 +28,7 @@ impl<T: Token> Group<T> {
     }
 
     /// Hands the lead to one of the `fitter` nodes, if there are any. To be repeated until it worked.
-    pub(crate) fn give_way(&mut self, fitter: &[NodeId], shared: &mut Shared<T>) {
+    pub(crate) fn give_way(&mut self, fitter: &[NodeId], wanted: &BTreeSet<NodeId>, shared: &mut Shared<T>) {
         if fitter.is_empty() || !self.leads() {
             return;
         }
@@ -37,7 +40,15 @@ impl<T: Token> Group<T> {
             Some((level, _)) if !shared.fitness.hangs() => (level, AGAIN_MS),
             _ => (0, 0),
         };
-        let heirs = fitter.iter().copied().filter(|node| self.is_level(*node, level)).collect();
+        let mut heirs: Vec<NodeId> =
+            fitter.iter().copied().filter(|node| self.is_level(*node, level)).collect();
+        if !shared.fitness.hangs() && !wanted.is_empty() {
+            // One that is to lose its vote would hand the lead back.
+            let voters = BTreeSet::from_iter(self.members().voters);
+            let next =
+                wanted_voters(wanted, &voters, &shared.zones, |node| self.is_level(node, self.level_before));
+            heirs.retain(|node| next.contains(node));
+        }
         self.offer(heirs, again_ms, shared);
     }
 

@@ -34,7 +34,7 @@ fn voters_of(nodes: usize) -> usize {
 
 /// The nodes that are to vote: as few of one zone as can be, and else those that do already. Nobody waits for a learner that is
 /// behind while another node could vote. A node without a zone has one of its own.
-fn wanted_voters(
+pub(super) fn wanted_voters(
     wanted: &BTreeSet<NodeId>,
     voters: &BTreeSet<NodeId>,
     zones: &BTreeMap<NodeId, Box<str>>,
@@ -138,7 +138,7 @@ impl<T: Token> Group<T> {
         let (level, since_ms) = *self.level.get_or_insert((committed, now_ms));
         let is_sampled = since_ms + LEVEL_MS <= now_ms;
         if is_sampled {
-            self.level = Some((committed, now_ms));
+            (self.level_before, self.level) = (level, Some((committed, now_ms)));
         }
         // What an older catalogue says may have been overtaken by this group's log.
         let is_informed =
@@ -186,7 +186,9 @@ impl<T: Token> Group<T> {
             }
             if !next.contains(&raft.id) {
                 // A leader that removes itself would go on leading.
-                if let Some(heir) = next.intersection(&voters).next().copied() {
+                let is_unfit =
+                    |node: &NodeId| shared.pulses.present(now_ms, Pulse::is_fit).all(|fit| fit != *node);
+                if let Some(heir) = next.intersection(&voters).copied().min_by_key(is_unfit) {
                     self.with_raft(shared, |raw| raw.transfer_leader(heir));
                 }
                 return Ok(());

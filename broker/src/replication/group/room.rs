@@ -1,18 +1,32 @@
 //! Disks that are full: when a leader takes sends, and when a follower stores them.
 
-use raft::eraftpb::Message;
+use raft::ProgressState;
+use raft::eraftpb::{Message, MessageType};
 
 use super::Group;
-use crate::replication::pulse::DiskState;
+use crate::replication::fitness::DISK_HANGS_MS;
+use crate::replication::pulse::{DiskState, PRESENT_MS, Pulse};
 use crate::replication::shared::Shared;
-use crate::replication::{Token, entry};
+use crate::replication::{NodeId, Token, entry};
+
+/// Milliseconds between two probes of a follower that is stuck. It says that it is only while they keep coming.
+const PROBE_MS: u64 = PRESENT_MS / 3;
+
+/// Whether a follower can be counted on. A leader that counted more of them than a full follower does would fill that one's disk.
+fn can_store(pulse: &Pulse) -> bool {
+    pulse.disk == DiskState::HasRoom && pulse.sync_ms < DISK_HANGS_MS
+}
 
 impl<T: Token> Group<T> {
-    /// Whether this leader and a majority have room for what a client sends.
+    /// Whether this leader and a majority have room for what a client sends. Room is of no use at a follower that is behind.
     pub(super) fn has_room(&self, shared: &Shared<T>) -> bool {
         let now_ms = shared.world.monotonic_ms;
         let mut full = shared.pulses.present(now_ms, |pulse| pulse.disk != DiskState::HasRoom);
-        let with_room = shared.pulses.with_disk(DiskState::HasRoom, now_ms).chain([shared.config.node]);
+        // A new leader does not know yet how far the others are.
+        let level = if self.is_serving() { self.level_before } else { 0 };
+        let keeps_up =
+            |node: &NodeId| self.raw.raft.prs().get(*node).is_some_and(|other| other.matched >= level);
+        let with_room = shared.pulses.present(now_ms, can_store).filter(keeps_up).chain([shared.config.node]);
         shared.world.has_room && (full.next().is_none() || self.has_majority(with_room))
     }
 
@@ -24,7 +38,8 @@ impl<T: Token> Group<T> {
         }
         let now_ms = shared.world.monotonic_ms;
         let is_level = append.entries.last().is_some_and(|last| last.index >= append.commit);
-        if is_level && !self.has_majority(shared.pulses.with_disk(DiskState::HasRoom, now_ms)) {
+        let leader = shared.pulses.with_disk(DiskState::HasRoom, now_ms).find(|node| *node == append.from);
+        if is_level && !self.has_majority(shared.pulses.present(now_ms, can_store).chain(leader)) {
             // These are the last sends that the leader took, and no delete is committed before them.
             return true;
         }
@@ -36,5 +51,31 @@ impl<T: Token> Group<T> {
             append.entries.truncate(first);
         }
         !append.entries.is_empty()
+    }
+
+    /// Gives a message to Raft. At each answer to a heartbeat, Raft would read and send again what a stuck follower has no room for.
+    pub(super) fn step_paced(&mut self, message: Message, shared: &mut Shared<T>) -> raft::Result<()> {
+        let (from, now_ms) = (message.from, shared.world.monotonic_ms);
+        let would_probe = message.get_msg_type() == MessageType::MsgHeartbeatResponse
+            && self.leads()
+            && message.term == self.raw.raft.term
+            && self.raw.raft.prs().get(from).is_some_and(|other| other.state == ProgressState::Probe)
+            && shared.pulses.with_disk(DiskState::Stuck, now_ms).any(|stuck| stuck == from);
+        if !would_probe {
+            return self.with_raft(shared, |raw| raw.step(message));
+        }
+        self.probed_ms.retain(|_, at_ms| now_ms < *at_ms + PROBE_MS);
+        let waits = self.probed_ms.contains_key(&from);
+        if let Some(follower) = self.raw.raft.mut_prs().get_mut(from).filter(|_| waits) {
+            // Only in this state does Raft count the answer, for its lead and for reads, and send nothing.
+            follower.state = ProgressState::Snapshot;
+        }
+        let result = self.raw.step(message);
+        match self.raw.raft.mut_prs().get_mut(from) {
+            Some(follower) if waits => (follower.state, follower.paused) = (ProgressState::Probe, true),
+            Some(follower) if follower.paused => _ = self.probed_ms.insert(from, now_ms),
+            _ => {}
+        }
+        result
     }
 }

@@ -87,3 +87,29 @@ fn a_hung_leader_without_an_heir_answers_in_time() {
     cluster.pass(10_000);
     assert_eq!(cluster.node(1).driver.counts(QueueId(0)).active, 1, "what was refused is not done");
 }
+
+#[test]
+fn an_unfit_heir_does_not_give_way_to_one_that_leaves() {
+    let (mut cluster, [_, heir, _]) = Cluster::of_three();
+    cluster.set_free(heir, Free::Reserve);
+    cluster.pass(3_000);
+    let term = cluster.node(heir).driver.groups[1].applied().1;
+    assert!(cluster.order([member(u8::try_from(heir).unwrap())]));
+    cluster.pass(10_000);
+    let shard = &cluster.node(heir).driver.groups[1];
+    assert_eq!((shard.has_only_vote(), shard.applied().1), (true, term + 1));
+}
+
+#[test]
+fn a_leader_that_loses_its_vote_prefers_a_fit_heir() {
+    let mut cluster = Cluster::new(3, &[1; 4]);
+    let leaver = cluster.leader();
+    let slots = Vec::from_iter((1..=4_u8).filter(|slot| NodeId::from(*slot) != leaver));
+    let fit = NodeId::from(slots[1]);
+    cluster.set_free(slots[0].into(), Free::Reserve);
+    cluster.pass(3_000);
+    let term = cluster.node(fit).driver.groups[1].applied().1;
+    assert!(cluster.order(Vec::from_iter(slots.into_iter().map(member))));
+    cluster.pass(15_000);
+    assert_eq!((cluster.leader(), cluster.node(fit).driver.groups[1].applied().1), (fit, term + 1));
+}

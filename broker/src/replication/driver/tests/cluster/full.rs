@@ -97,3 +97,48 @@ fn deletes_reach_a_node_that_stayed_behind() {
     assert!(cluster.node(first).driver.is_ready());
     assert_eq!(cluster.node(first).driver.hash(SHARD), cluster.node(leader).driver.hash(SHARD));
 }
+
+#[test]
+fn one_that_is_behind_has_no_room_to_count_on() {
+    let (mut cluster, [leader, full, behind]) = Cluster::of_three();
+    cluster.set_free(full, Free::Reserve);
+    cluster.deaf = Some((behind, SHARD));
+    for _ in 0..=1_000 / TICK_MS {
+        assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))), "it may be a little behind");
+        cluster.pass(TICK_MS);
+    }
+    cluster.pass(1_000);
+    assert_eq!(cluster.send_at(leader), Some(Reply::DiskFull));
+    cluster.drain_at(leader, 1);
+    cluster.set_free(full, Free::Plenty);
+    cluster.pass(200);
+    assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+}
+
+#[test]
+fn a_send_that_meets_a_full_and_a_hung_disk_holds_up_no_delete() {
+    let (mut cluster, [leader, full, hung]) = Cluster::of_three();
+    cluster.set_free(full, Free::LastReserve);
+    cluster.sync_ms.insert(hung, 60_000);
+    assert_eq!(cluster.send_at(leader), None);
+    cluster.pass(2_500);
+    assert!(matches!(cluster.replies.pop(), Some(Reply::Sent(..))));
+    assert_eq!(cluster.send_at(leader), Some(Reply::DiskFull));
+    cluster.drain_at(leader, 1);
+}
+
+#[test]
+fn a_node_that_stays_behind_is_probed_once_a_second() {
+    let (mut cluster, [leader, full, _]) = Cluster::of_three();
+    cluster.set_free(full, Free::LastReserve);
+    cluster.send_at(leader);
+    cluster.pass(1_000);
+    let mut refusals = Vec::new();
+    for _ in 0..5_000 / TICK_MS {
+        cluster.pass(TICK_MS);
+        assert!(cluster.node(full).driver.is_held_up_by_disk());
+        refusals.push(cluster.node(full).driver.shared.stuck_ms);
+    }
+    refusals.dedup();
+    assert!((5..=6).contains(&refusals.len()), "{refusals:?}");
+}
