@@ -20,6 +20,8 @@ pub(crate) struct Waiter<T> {
     pub(crate) attempt: Option<u128>,
     /// Monotonic milliseconds at which it is answered empty.
     pub(crate) deadline_ms: u64,
+    /// Whether it came without any time to wait.
+    pub(crate) is_short_poll: bool,
     /// Place in the order of arrival.
     pub(crate) ticket: u64,
     /// Messages that are set aside for it while it is on its way through the log.
@@ -125,6 +127,7 @@ mod tests {
             visibility_ms: None,
             attempt: None,
             deadline_ms: ticket,
+            is_short_poll: false,
             ticket,
             claim: 0,
             needs_bytes: 0,

@@ -227,7 +227,6 @@ async fn messages(caused: &mut Caused) {
     caused.by(&broker, "Action=ReceiveMessage&queueName=q", (7000, 10200)).await;
     caused.by(&broker, "Action=DeleteMessage&queueName=q&receiptHandle=none", (4430, 10260)).await;
 
-    // Each shard takes as many.
     let two = "Action=BatchSendMessage&queueName=shallow&msgBody.0=a&msgBody.1=b";
     caused.soon_by(&broker, two, (4410, 10240)).await;
 

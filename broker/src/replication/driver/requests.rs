@@ -56,6 +56,7 @@ impl<T: Token> Driver<T> {
                     visibility_ms,
                     attempt,
                     deadline_ms,
+                    is_short_poll: wait_ms == 0,
                     ticket,
                     claim: 0,
                     needs_bytes: 0,
@@ -278,9 +279,6 @@ impl<T: Token> Driver<T> {
                 }
             }
             _ if waits => self.shared.park(waiter),
-            _ if self.is_at_flight_limit(waiter.queue) => {
-                self.shared.out.replies.push((waiter.token, Reply::Refused(Refusal::TooManyInFlight)));
-            }
             _ => self.shared.answer_empty(waiter),
         }
     }
@@ -322,6 +320,13 @@ impl<T: Token> Driver<T> {
                     let queue = waiter.queue;
                     match self.choose_for(&waiter).or_else(|| self.leaderless_with_messages(queue)) {
                         Some(at) => self.forward(waiter, at, 1),
+                        // Not before: this node may not have heard of the last receive or delete at another one.
+                        None if waiter.is_short_poll && self.is_at_flight_limit(queue) => {
+                            self.shared
+                                .out
+                                .replies
+                                .push((waiter.token, Reply::Refused(Refusal::TooManyInFlight)));
+                        }
                         None => self.shared.say_empty(waiter),
                     }
                 }

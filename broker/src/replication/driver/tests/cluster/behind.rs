@@ -223,3 +223,25 @@ fn the_next_leader_has_the_log_for_a_node_that_is_away() {
     (0..3).for_each(|_| cluster.fill(1, 1, 1));
     assert!(cluster.nodes.values().all(|bench| bench.driver.groups[1].floor() > 40), "nobody lacks it now");
 }
+
+#[test]
+fn a_node_that_is_behind_tells_the_limit_of_messages_in_flight_from_an_empty_queue() {
+    let (mut cluster, mut narrow) = (Cluster::new(3, &[1; 3]), creation("q"));
+    if let CatalogueCommand::Put { attributes, .. } = &mut narrow {
+        attributes.max_in_flight = 1;
+    }
+    assert!(cluster.takes(narrow));
+    let short_poll = || {
+        let receive = Receive { queue: QueueId(0), max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+        Request::Receive { ticket: 0, receive }
+    };
+    let leader = cluster.leader();
+    let follower = leader % 3 + 1;
+    cluster.deaf = Some((follower, SHARD));
+    (0..2).for_each(|_| assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..)))));
+    assert!(matches!(cluster.ask_at(leader, short_poll()), Some(Reply::Received(one)) if one.len() == 1));
+    assert_eq!(cluster.ask_at(follower, short_poll()), None);
+    cluster.deaf = None;
+    cluster.pass(500);
+    assert_eq!(cluster.replies, [Reply::Refused(cmq_engine::outcome::Refusal::TooManyInFlight)]);
+}
