@@ -282,28 +282,31 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| gone(world, "Queue", "orders"),
     )
     .after(&[|world| on_bus(world, "DeleteIfEmpty"), orders_are_placed]),
-    Scenario::new(
-        "delete a Broker and orphan its children",
-        &[|world| {
-            let how = Deletion { orphan: true, ..Deletion::default() };
-            world.server.write(|store| store.delete(named("Broker"), SHOP, "bus", &how)).unwrap();
-        }],
-        |world| {
-            gone(world, "Broker", "bus");
-            bus_serves_on(world);
-        },
-    )
+    Scenario::new("delete a Broker and orphan its children", &[orphan_children], |world| {
+        gone(world, "Broker", "bus");
+        bus_serves_on(world);
+    })
     .after(WITH_VOLUMES_TO_DELETE),
     Scenario::new(
         "the garbage collector has yet to orphan the children",
-        &[|world| {
-            super::edit(world, "Broker", "bus", &mut |broker| {
-                broker["metadata"]["finalizers"].as_array_mut().unwrap().push(json!("orphan"));
-            });
-            delete(world, "Broker", "bus");
-        }],
+        &[
+            |world| {
+                super::edit(world, "Broker", "bus", &mut |broker| {
+                    broker["metadata"]["finalizers"].as_array_mut().unwrap().push(json!("orphan"));
+                });
+                delete(world, "Broker", "bus");
+            },
+            |world| {
+                assert_eq!(get(world, "Broker", "bus")["metadata"]["finalizers"], json!(["orphan"]));
+                bus_serves_on(world);
+                orphan_children(world);
+                super::edit(world, "Broker", "bus", &mut |broker| {
+                    broker["metadata"]["finalizers"] = json!([])
+                });
+            },
+        ],
         |world| {
-            assert_eq!(get(world, "Broker", "bus")["metadata"]["finalizers"], json!(["orphan"]));
+            gone(world, "Broker", "bus");
             bus_serves_on(world);
         },
     )
@@ -370,3 +373,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[orders, orders_are_placed]),
 ];
+
+fn orphan_children(world: &World) {
+    let how = Deletion { orphan: true, ..Deletion::default() };
+    world.server.write(|store| store.delete(named("Broker"), SHOP, "bus", &how)).unwrap();
+}
