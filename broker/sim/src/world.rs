@@ -31,7 +31,7 @@ use fastrand::Rng;
 
 use crate::clients::{Clients, population};
 use crate::finding::{Finding, Verdict};
-use crate::history::{History, OperationId};
+use crate::history::{History, OperationId, QueueNumber};
 use crate::network::Network;
 use crate::plan::Plan;
 use crate::tally::Tally;
@@ -41,6 +41,8 @@ use node::Node;
 
 /// Virtual time after which a phase must be over, microseconds.
 const PHASE_US_MAX: u64 = 1_800_000_000;
+/// Virtual time between two checks whether it is, microseconds.
+const PHASE_STEP_US: u64 = 20_000;
 
 /// Something that will happen.
 #[derive(Debug)]
@@ -127,6 +129,8 @@ pub(crate) struct World {
     phase: Phase,
     /// Which client waits for which operation.
     waiting: BTreeMap<OperationId, usize>,
+    /// The queues that clients empty in the end: those that had messages a moment ago.
+    undrained: Vec<QueueNumber>,
     silent_until_us: u64,
     silence_at: Option<u64>,
     tally: Tally,
@@ -184,6 +188,7 @@ impl World {
             history,
             phase: Phase::Founding,
             waiting: BTreeMap::new(),
+            undrained: Vec::new(),
             silent_until_us: 0,
             silence_at,
             tally: Tally::default(),
@@ -235,17 +240,10 @@ impl World {
     fn run_until(&mut self, what: &str, is_over: impl Fn(&Self) -> bool) -> Verdict {
         let limit_us = self.now_us + PHASE_US_MAX;
         while !is_over(self) {
-            let Some(((at_us, _), event)) = self.events.pop_first() else {
-                return Err(Finding::new("no progress", format!("nothing happens any more before {what}")));
-            };
-            if at_us > limit_us {
+            if self.now_us > limit_us {
                 return Err(Finding::new("no progress", format!("it took too long until {what}")));
             }
-            self.now_us = self.now_us.max(at_us);
-            self.happen(event);
-            if let Some(finding) = self.finding.take() {
-                return Err(finding);
-            }
+            self.run_for(PHASE_STEP_US)?;
         }
         Ok(())
     }

@@ -24,14 +24,17 @@ impl World {
             return self.at(self.silent_until_us - self.now_us + rest_us, Event::Client(client));
         }
         let action = match self.phase {
+            Phase::Founding | Phase::Clearing | Phase::Forgetting | Phase::Closing if client > 0 => {
+                return self.at(100_000, Event::Client(client));
+            }
             Phase::Founding => {
                 let missing = self.history.queues.iter().position(|queue| queue.id.is_none());
-                match missing.filter(|_| client == 0) {
+                match missing {
                     Some(queue) => self.clients.found(queue),
                     None => return self.at(100_000, Event::Client(client)),
                 }
             }
-            Phase::Clearing => match self.half_removed().filter(|_| client == 0) {
+            Phase::Clearing => match self.half_removed() {
                 Some(queue) => self.clients.remove(queue, &self.history),
                 None => return self.at(100_000, Event::Client(client)),
             },
@@ -47,18 +50,15 @@ impl World {
                     None => self.clients.next(&mut self.history, self.now_us),
                 }
             }
-            Phase::Drain => {
-                let stored = self.stores();
-                match self.clients.drain(&stored) {
-                    Some(step) => step,
-                    None => return self.at(20_000, Event::Client(client)),
-                }
-            }
-            Phase::Forgetting => match self.keeping().filter(|_| client == 0) {
+            Phase::Drain => match self.clients.drain(&self.undrained) {
+                Some(step) => step,
+                None => return self.at(20_000, Event::Client(client)),
+            },
+            Phase::Forgetting => match self.keeping() {
                 Some(queue) => self.clients.turn_off(queue, &self.history),
                 None => return self.at(100_000, Event::Client(client)),
             },
-            Phase::Closing => match self.finish_closing().filter(|_| client == 0) {
+            Phase::Closing => match self.finish_closing() {
                 Some(action) => action,
                 None => return self.at(100_000, Event::Client(client)),
             },

@@ -220,13 +220,14 @@ impl World {
         // A message group may give out one message after the other.
         let messages = self.stored_now().unwrap_or(0);
         let limit_us = self.now_us + 600_000_000 + messages * 1_000_000;
-        while self.stored_now() != Some(0) || !self.clients.has_no_handles() {
+        while !self.undrained.is_empty() || !self.clients.has_no_handles() || self.stored_now() != Some(0) {
             if self.now_us > limit_us {
                 return Err(Finding::new(
                     "not empty after a drain",
                     format!("{:?} are left", self.stored_now()),
                 ));
             }
+            self.undrained = self.stores();
             self.run_for(50_000)?;
         }
         let mut drained = BTreeSet::new();
@@ -241,7 +242,7 @@ impl World {
     }
 
     /// Queues that have messages to hand out, as any node sees it.
-    pub(super) fn stores(&self) -> Vec<QueueNumber> {
+    fn stores(&self) -> Vec<QueueNumber> {
         let live = self.history.queues.iter().enumerate();
         let live = live.filter(|(_, queue)| queue.removal_asked_us.is_none());
         let members: Vec<&Node> = self.nodes.iter().filter(|node| self.is_member(node)).collect();
