@@ -43,6 +43,7 @@ use cmq_engine::outcome::{Deleted, Delivery, Handled, Refusal, VisibilityChange}
 use cmq_engine::shard::Counts;
 
 use crate::storage::{Batch, StoreError};
+pub use log::decode_hard_state;
 
 /// What a message between nodes takes beside its bodies, in bytes.
 const MESSAGE_BYTES: usize = 128;

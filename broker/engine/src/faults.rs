@@ -40,6 +40,8 @@ pub enum Fault {
     BodyDeletedEarly,
     /// A vote is sent before it is on disk.
     VoteBeforeSync,
+    /// A sole voter speaks as leader before its term is on disk.
+    LeadBeforeSync,
     /// A snapshot leaves out the last page of bodies.
     ShortSnapshot,
     /// Bodies of finished messages stay on disk.
@@ -153,6 +155,7 @@ impl Fault {
         Self::CheckpointWithoutRecords,
         Self::BodyDeletedEarly,
         Self::VoteBeforeSync,
+        Self::LeadBeforeSync,
         Self::ShortSnapshot,
         Self::KeptBodies,
         Self::ForgottenWaiter,

@@ -173,6 +173,7 @@ impl Plan {
             | Fault::SnapshotWithOldMembers
             | Fault::PromotedEarly
             | Fault::JointForEver
+            | Fault::LeadBeforeSync
             | Fault::NewShardsOfFounders
             | Fault::FoundedTwice => self.machines > self.replicas,
             Fault::NewShardsUnasked => self.shards > self.config.shards,

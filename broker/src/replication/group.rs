@@ -469,7 +469,6 @@ impl<T: Token> Group<T> {
     pub(crate) fn drain_ready(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         while self.raw.has_ready() && !shared.is_batch_full() {
             let mut ready = self.raw.ready();
-            self.send_all(ready.take_messages(), shared);
             for state in ready.take_read_states() {
                 if let Some(round) = round_of(&state.request_ctx, shared.config.node) {
                     self.rounds.answer(round, state.index);
@@ -499,11 +498,14 @@ impl<T: Token> Group<T> {
                 }
             }
             let number = ready.number();
-            let is_vote_durable = self.vote_durable_at <= self.persisted_ready;
-            let (messages, at_once) = ready
-                .take_persisted_messages()
-                .into_iter()
-                .partition(|message| !is_vote_durable || !says_nothing_of_log(message));
+            let (mut at_once, mut messages) = (ready.take_messages(), ready.take_persisted_messages());
+            if self.vote_durable_at <= self.persisted_ready {
+                at_once.extend(messages.extract_if(.., |message| says_nothing_of_log(message)));
+            } else if !faults::is_active(Fault::LeadBeforeSync) {
+                // Raft takes the term of a leader for durable. But a sole voter needs no sync to win: after a crash it would lead in
+                // an older term than that of the entries which it has sent.
+                messages.append(&mut at_once);
+            }
             self.send_all(at_once, shared);
             self.raw.advance_append_async(ready);
             shared.must_sync |= needs_sync;

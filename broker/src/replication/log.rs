@@ -96,7 +96,11 @@ pub(crate) fn encode_hard_state(state: &HardState) -> Bytes {
     out.bytes.into()
 }
 
-pub(crate) fn decode_hard_state(row: &[u8]) -> Result<HardState, cmq_engine::codec::DecodeError> {
+/// Reads the row with term, vote and commit index of a group.
+///
+/// # Errors
+/// When it is damaged.
+pub fn decode_hard_state(row: &[u8]) -> Result<HardState, cmq_engine::codec::DecodeError> {
     let mut from = Reader::with_format(row, FORMAT, "a hard state")?;
     Ok(HardState { term: from.int()?, vote: from.int()?, commit: from.int()?, ..HardState::default() })
 }

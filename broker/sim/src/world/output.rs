@@ -129,8 +129,8 @@ impl World {
         }
         let number = self.node(from).number;
         self.check_forward(number, to, &message);
-        for at_us in self.network.arrivals(from, machine(to), self.now_us) {
-            let message = message.clone();
+        let arrivals = self.network.arrivals(from, machine(to), self.now_us);
+        for (message, at_us) in std::iter::repeat_n(message, arrivals.len()).zip(arrivals) {
             self.at(at_us - self.now_us, Event::Peer { from: number, to, message });
         }
     }
@@ -139,6 +139,7 @@ impl World {
         match self.led.insert((group, term), from) {
             None => {
                 self.tally.sight(Sight::Election);
+                self.check_term_is_stored(from, group, term);
                 self.forward_again(from, group);
             }
             Some(before) if before != from => {

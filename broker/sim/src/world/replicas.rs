@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cmq_broker::replication::{GroupId, NodeId};
+use cmq_broker::replication::{GroupId, NodeId, decode_hard_state, keys};
+use cmq_broker::storage::Tree;
 use raft::eraftpb::{ConfState, Message, MessageType};
 
 use super::{Event, Phase, World};
@@ -73,6 +74,15 @@ impl World {
             let (process, delay_us) = (self.node(id).processes, self.rng.u64(..JOINT_US));
             self.at(delay_us, Event::End { node: id, process });
             self.tally.blow(Blow::Kill);
+        }
+    }
+
+    /// After a crash, a leader would otherwise have an older term than the entries that it has sent.
+    pub(super) fn check_term_is_stored(&mut self, id: NodeId, group: GroupId, term: u64) {
+        let rows = self.node(id).disk.rows(Tree::Meta);
+        let row = rows.iter().find(|(key, _)| *key == keys::hard_state(group));
+        if row.and_then(|(_, row)| decode_hard_state(row).ok()).is_none_or(|stored| stored.term < term) {
+            self.find("a leader's term is not on disk", format!("node {id}, group {}, term {term}", group.0));
         }
     }
 
