@@ -4,6 +4,7 @@ pub mod access;
 pub mod api;
 pub mod backup;
 pub mod check;
+mod checksum;
 pub mod config;
 pub mod declare;
 pub mod follow;

@@ -6,6 +6,7 @@ use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::hello::{Answer, Card, Hello};
 use super::wire::{self, HEAD_BYTES};
+use crate::checksum;
 use crate::fuzzing::Target;
 use crate::replication::pulse::{DiskState, Pulse};
 use crate::replication::tails::Report;
@@ -109,7 +110,7 @@ pub(super) fn frame(body: PeerBody) -> Vec<u8> {
 fn peer_message(input: &[u8]) {
     let frame = bytes::Bytes::copy_from_slice(input);
     // The checksum would keep all that is bent away from what is behind it.
-    if let Ok(message) = wire::decode(&frame, crc32c::crc32c(&frame)) {
+    if let Ok(message) = wire::decode(&frame, checksum::of(&frame)) {
         let again = wire::encode(message.clone()).concat();
         let (_, crc) = wire::head(&again[..HEAD_BYTES]);
         let same = wire::decode(&again[HEAD_BYTES..].to_vec().into(), crc).expect("what was just written");

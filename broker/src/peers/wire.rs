@@ -12,6 +12,7 @@ use cmq_engine::command::Command;
 use protobuf::Message as _;
 use raft::eraftpb::Message;
 
+use crate::checksum;
 use crate::replication::pulse::{DiskState, Pulse};
 use crate::replication::tails::Report;
 use crate::replication::{
@@ -87,7 +88,7 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
     out.int(bodies.len() as u64);
     bodies.iter().for_each(|body| _ = out.int(body.len() as u64));
     let length = out.bytes.len() + bodies.iter().map(Bytes::len).sum::<usize>();
-    let crc = bodies.iter().fold(crc32c::crc32c(&out.bytes), |crc, body| crc32c::crc32c_append(crc, body));
+    let crc = bodies.iter().fold(checksum::of(&out.bytes), |crc, body| checksum::append(crc, body));
     let mut head = Vec::with_capacity(HEAD_BYTES + out.bytes.len());
     head.extend_from_slice(&(length as u32).to_be_bytes());
     head.extend_from_slice(&crc.to_be_bytes());
@@ -119,7 +120,7 @@ pub(super) fn head(mut bytes: &[u8]) -> (usize, u32) {
 /// When it is damaged, or from a newer broker.
 pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError> {
     let mut from = Reader::new(frame, WHAT);
-    if crc32c::crc32c(frame) != crc {
+    if checksum::of(frame) != crc {
         return Err(from.error());
     }
     let kind = from.u8()?;

@@ -5,6 +5,7 @@ use std::collections::{HashMap, VecDeque};
 use bytes::Bytes;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::message::BodyRef;
+use foldhash::fast::FixedState;
 
 use super::GroupId;
 use super::body::{self, Message};
@@ -21,7 +22,8 @@ const READ_AHEAD_ENTRIES: u64 = 64;
 /// memory the bodies share.
 #[derive(Debug)]
 pub struct BodyCache {
-    rows: HashMap<(GroupId, u64), Bytes>,
+    /// No client chooses an address, so a quick hash is safe.
+    rows: HashMap<(GroupId, u64), Bytes, FixedState>,
     order: VecDeque<(GroupId, u64)>,
     bytes: usize,
     budget: usize,
@@ -30,7 +32,7 @@ pub struct BodyCache {
 impl BodyCache {
     /// An empty cache of at most `budget` bytes.
     pub fn new(budget: usize) -> Self {
-        Self { rows: HashMap::new(), order: VecDeque::new(), bytes: 0, budget }
+        Self { rows: HashMap::default(), order: VecDeque::new(), bytes: 0, budget }
     }
 
     /// Takes a body row that was committed under this address.

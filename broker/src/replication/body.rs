@@ -9,6 +9,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use cmq_engine::head::MessageHead;
 
+use crate::checksum;
 use crate::storage::StoreError;
 
 const PLAIN: u8 = 1;
@@ -42,7 +43,7 @@ impl Message {
 pub(super) fn put(data: &mut Vec<u8>, has_head: bool, body: &[u8]) {
     let format = if has_head { WITH_HEAD } else { PLAIN };
     data.put_u8(format);
-    data.put_u32(crc32c::crc32c_append(crc32c::crc32c(&[format]), body));
+    data.put_u32(checksum::append(checksum::of(&[format]), body));
     data.put_slice(body);
 }
 
@@ -63,7 +64,7 @@ pub fn read(row: &Bytes, place: &dyn Fn() -> String) -> Result<Message, StoreErr
     }
     let mut text = row.slice(1..);
     let crc = text.get_u32();
-    if crc32c::crc32c_append(crc32c::crc32c(&row[..1]), &text) != crc {
+    if checksum::append(checksum::of(&row[..1]), &text) != crc {
         return Err(damaged("checksum mismatch in a message body"));
     }
     if row[0] == PLAIN {

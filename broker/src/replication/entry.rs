@@ -18,6 +18,7 @@ use raft::eraftpb;
 
 use super::calls::CallId;
 use super::{GroupId, body};
+use crate::checksum;
 use crate::storage::StoreError;
 
 const FORMAT: u8 = 3;
@@ -136,7 +137,7 @@ pub fn encode(
 fn put_header(data: &mut Vec<u8>, header: &[u8]) {
     data.put_u8(FORMAT);
     data.put_u32(header.len() as u32);
-    data.put_u32(crc32c::crc32c(header));
+    data.put_u32(checksum::of(header));
     data.put_slice(header);
 }
 
@@ -155,7 +156,7 @@ fn split(data: &Bytes, at: At) -> Result<Parts, StoreError> {
     }
     let header_bytes = rest.get_u32() as usize;
     let crc = rest.get_u32();
-    if header_bytes > rest.len() || crc32c::crc32c(&rest[..header_bytes]) != crc {
+    if header_bytes > rest.len() || checksum::of(&rest[..header_bytes]) != crc {
         return Err(at.damaged("checksum mismatch in an entry header"));
     }
     Ok(Parts { head: data.slice(..9 + header_bytes), tail: data.slice(9 + header_bytes..) })

@@ -10,6 +10,7 @@ use super::calls::CallId;
 use super::copy::format::{Beginning, Block};
 use super::entry::{self, Commands};
 use super::log::{self, Progress};
+use crate::checksum;
 use crate::fuzzing::Target;
 use crate::storage::{StoreError, Tree};
 
@@ -79,7 +80,7 @@ fn log_entry(input: &[u8]) {
         let mut mended = data.to_vec();
         let length = u32::from_be_bytes([data[1], data[2], data[3], data[4]]) as usize % (data.len() - 8);
         mended[1..5].copy_from_slice(&(length as u32).to_be_bytes());
-        let crc = crc32c::crc32c(&mended[9..9 + length]);
+        let crc = checksum::of(&mended[9..9 + length]);
         mended[5..9].copy_from_slice(&crc.to_be_bytes());
         check_entry(&mended.into(), group);
     }

@@ -4,6 +4,7 @@
 //! the tables leaves nothing behind; that is what becomes of most messages.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -113,7 +114,6 @@ impl Recent {
 
     /// Takes rows that were written into a life, in order.
     pub(super) fn apply(&mut self, life: u32, rows: &[Row]) {
-        use std::collections::btree_map::Entry;
         for Row { tree, key, value } in rows {
             let is_below = self.may_be_below(*tree, key);
             let newest = match self.trees[*tree as usize].entry(*key) {
@@ -215,9 +215,10 @@ impl Recent {
     /// Forgets rows that are in the tables now, unless there is a newer version.
     pub(super) fn forget(&mut self, tree: Tree, rows: &[(Key, Newest)]) {
         for (key, moved) in rows {
-            let tree = &mut self.trees[tree as usize];
-            if tree.get(key).is_some_and(|newest| newest.life == moved.life && newest.value == moved.value) {
-                tree.remove(key);
+            if let Entry::Occupied(newest) = self.trees[tree as usize].entry(*key)
+                && (newest.get().life, newest.get().value) == (moved.life, moved.value)
+            {
+                newest.remove();
                 self.count(moved.life, false);
             }
         }

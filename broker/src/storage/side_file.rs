@@ -15,6 +15,7 @@ use std::path::Path;
 
 use super::StoreError;
 use super::files::{io_error, write_whole};
+use crate::checksum;
 
 /// What this program writes. It stands for the rows too: one that cannot be read counts as damage.
 pub(super) const FORMAT: u32 = 3;
@@ -162,7 +163,7 @@ pub(super) fn encode(round: u64, durable: &Durable, writer: &Writer) -> [u8; SLO
     }
     let version = &writer.version.as_bytes()[..writer.version.len().min(12)];
     slot[40..][..version.len()].copy_from_slice(version);
-    let checksum = crc32c::crc32c(&slot[..52]);
+    let checksum = checksum::of(&slot[..52]);
     slot[52..].copy_from_slice(&checksum.to_le_bytes());
     slot
 }
@@ -170,7 +171,7 @@ pub(super) fn encode(round: u64, durable: &Durable, writer: &Writer) -> [u8; SLO
 pub(super) fn decode(slot: &[u8; SLOT_BYTES]) -> Option<(u64, Durable, Writer)> {
     let int = |at: usize| u32::from_le_bytes([slot[at], slot[at + 1], slot[at + 2], slot[at + 3]]);
     let long = |at: usize| u64::from(int(at)) | u64::from(int(at + 4)) << 32;
-    if slot[..8] != MAGIC || crc32c::crc32c(&slot[..52]) != int(52) {
+    if slot[..8] != MAGIC || checksum::of(&slot[..52]) != int(52) {
         return None;
     }
     let durable = Durable { batch: long(16), start: int(24), newest: int(28) };

@@ -185,7 +185,7 @@ fn rewind_start(parameters: &Parameters<'_>) -> Result<u64, Error> {
 fn message(parameters: &mut Parameters<'_>) -> Result<Vec<Outgoing>, Error> {
     let delay = delay(parameters)?;
     let position = parameters.position("msgBody")?.ok_or_else(|| Error::lacking("msgBody"))?;
-    Ok(vec![Outgoing { delay, ..Outgoing::text(body(parameters, position)?) }])
+    outgoing(parameters.take(&[position])?, delay)
 }
 
 fn messages(parameters: &mut Parameters<'_>) -> Result<Vec<Outgoing>, Error> {
@@ -194,17 +194,18 @@ fn messages(parameters: &mut Parameters<'_>) -> Result<Vec<Outgoing>, Error> {
     if positions.is_empty() {
         return Err(Error::lacking("msgBody"));
     }
-    let bodies: Vec<Bytes> =
-        positions.into_iter().map(|position| body(parameters, position)).collect::<Result<_, _>>()?;
+    let bodies = parameters.take(&positions)?;
     if bodies.iter().map(Bytes::len).sum::<usize>() > BATCH_BYTES_MAX {
         return Err(Error::BATCH_TOO_LARGE);
     }
-    Ok(bodies.into_iter().map(|body| Outgoing { delay, ..Outgoing::text(body) }).collect())
+    outgoing(bodies, delay)
 }
 
-fn body(parameters: &mut Parameters<'_>, position: usize) -> Result<Bytes, Error> {
-    let body = parameters.take(position)?;
-    if body.is_empty() { Err(Error::BODY_EMPTY) } else { Ok(body) }
+fn outgoing(bodies: Vec<Bytes>, delay: Option<Duration>) -> Result<Vec<Outgoing>, Error> {
+    if bodies.iter().any(Bytes::is_empty) {
+        return Err(Error::BODY_EMPTY);
+    }
+    Ok(bodies.into_iter().map(|body| Outgoing { delay, ..Outgoing::text(body) }).collect())
 }
 
 fn delay(parameters: &Parameters<'_>) -> Result<Option<Duration>, Error> {

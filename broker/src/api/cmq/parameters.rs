@@ -172,24 +172,25 @@ impl<'a> Parameters<'a> {
         simdutf8::basic::from_utf8(&parameter.value).map_err(|_| Error::wrong_type(&parameter.shown_key()))
     }
 
-    /// Takes the value of a parameter out, to be kept for long. A value that was sent as it is shares the memory of the
-    /// request where it is most of it; else it gets memory of its own, so that a small message never holds a large buffer.
+    /// Takes the values of parameters out, to be kept together. Those that were sent as they are share the memory of the request
+    /// where they are most of it. Else they get memory of their own, so that a small message never holds a large buffer.
     ///
     /// # Errors
-    /// It is not UTF-8.
-    pub(crate) fn take(&mut self, position: usize) -> Result<Bytes, Error> {
-        self.text_at(position)?;
-        Ok(match std::mem::take(&mut self.list[position].value) {
-            Cow::Owned(decoded) => Bytes::from(decoded),
-            Cow::Borrowed(sent) if self.is_most_of_body(sent) => self.body.slice_ref(sent),
-            Cow::Borrowed(sent) => Bytes::copy_from_slice(sent),
-        })
-    }
-
-    fn is_most_of_body(&self, sent: &[u8]) -> bool {
-        let (whole, part) = (self.body.as_ptr_range(), sent.as_ptr_range());
-        let inside = whole.start <= part.start && part.end <= whole.end;
-        inside && sent.len() * 2 >= self.body.len().max(READ_BUFFER_BYTES)
+    /// One is not UTF-8.
+    pub(crate) fn take(&mut self, positions: &[usize]) -> Result<Vec<Bytes>, Error> {
+        let body = self.body;
+        let is_in_body = |value: &[u8]| body.as_ptr_range().contains(&value.as_ptr());
+        let mut bytes_in_body = 0;
+        for position in positions {
+            let value = self.text_at(*position)?.as_bytes();
+            bytes_in_body += if is_in_body(value) { value.len() } else { 0 };
+        }
+        let shares = 2 * bytes_in_body >= body.len().max(READ_BUFFER_BYTES);
+        let take = |position: &usize| match std::mem::take(&mut self.list[*position].value) {
+            Cow::Borrowed(sent) if shares && is_in_body(sent) => body.slice_ref(sent),
+            value => Bytes::from(value.into_owned()),
+        };
+        Ok(positions.iter().map(take).collect())
     }
 }
 

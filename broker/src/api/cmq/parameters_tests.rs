@@ -119,7 +119,7 @@ fn arrays() {
 
 #[test]
 fn kept_values_hold_no_more_memory_than_they_need() {
-    let taken = |body: &Bytes| Parameters::parse("", body).unwrap().take(0).unwrap();
+    let taken = |body: &Bytes| Parameters::parse("", body).unwrap().take(&[0]).unwrap().remove(0);
     let inside = |part: &Bytes, whole: &Bytes| whole.as_ptr_range().contains(&part.as_ptr());
     let small = Bytes::from(format!("msgBody={}", "a".repeat(1024)));
     assert!(!inside(&taken(&small), &small), "it would hold a whole read buffer");
@@ -127,9 +127,11 @@ fn kept_values_hold_no_more_memory_than_they_need() {
     assert!(inside(&taken(&large), &large));
     let one_of_many = Bytes::from(format!("m={}&n={}", "a".repeat(20_000), "b".repeat(30_000)));
     assert!(!inside(&taken(&one_of_many), &one_of_many));
+    let batch = Parameters::parse("", &one_of_many).unwrap().take(&[0, 1]).unwrap();
+    assert!(batch.iter().all(|body| inside(body, &one_of_many)));
     let in_query = Bytes::new();
     let query = format!("m={}", "a".repeat(20_000));
-    assert_eq!(Parameters::parse(&query, &in_query).unwrap().take(0).unwrap().len(), 20_000);
+    assert_eq!(Parameters::parse(&query, &in_query).unwrap().take(&[0]).unwrap().remove(0).len(), 20_000);
 }
 
 /// Text with everything that form encoding has to take care of.
@@ -169,7 +171,7 @@ proptest! {
                 let _ = (parameters.text(name), parameters.integer(name), parameters.array(name));
             }
             for position in 0..parameters.list.len() {
-                let _ = parameters.take(position);
+                let _ = parameters.take(&[position]);
             }
         }
     }
@@ -190,7 +192,7 @@ proptest! {
         with(&form, |parameters| {
             let positions = parameters.array("msgBody").unwrap();
             for (position, text) in positions.into_iter().zip(&texts) {
-                assert_eq!(parameters.take(position).unwrap(), text);
+                assert_eq!(parameters.take(&[position]).unwrap()[0], text);
             }
         });
     }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::super::key::Key;
 use super::super::log::frame::Value;
+use super::super::log::segment;
 use super::super::options::KEY_BYTES_MAX;
 use super::super::recent::{Found, Place};
 use super::super::tables::Tables;
@@ -119,7 +120,7 @@ pub(in super::super) fn scan(
             Row::Here(_) => None,
         })
         .collect();
-    let mut read = read_all(&places)?.into_iter();
+    let mut read = read_all(&places)?.into_iter().map(segment::detached);
     let mut value = |row| match row {
         Row::Here(value) => value,
         Row::InLog(_) => read.next().expect("a value for each place"),

@@ -12,6 +12,7 @@
 
 use super::super::key::Key;
 use super::super::{Tree, Write};
+use crate::checksum;
 
 /// Frames start at multiples of this: for a part of a page the kernel would read the old page first.
 pub(in super::super) const PAGE: usize = 4096;
@@ -68,7 +69,7 @@ pub(in super::super) fn encode<'a>(
         out.extend([tree as u8 | if value.is_none() { DELETE } else { 0 }, bytes.len() as u8]);
         out.extend_from_slice(bytes);
         let value = value.map(|value| {
-            let (length, crc) = (value.len() as u32, crc32c::crc32c(value));
+            let (length, crc) = (value.len() as u32, checksum::of(value));
             out.extend_from_slice(&length.to_le_bytes());
             out.extend_from_slice(&crc.to_le_bytes());
             let value = Value { offset: value_bytes, length, crc };
@@ -87,7 +88,7 @@ pub(in super::super) fn encode<'a>(
     out[12..16].copy_from_slice(&u32::from(numbers.ends_batch).to_le_bytes());
     out[16..24].copy_from_slice(&numbers.frame.to_le_bytes());
     out[24..32].copy_from_slice(&numbers.batch.to_le_bytes());
-    let crc = crc32c::crc32c_append(seed, &out[4..]);
+    let crc = checksum::append(seed, &out[4..]);
     out[..4].copy_from_slice(&crc.to_le_bytes());
     for write in writes {
         if let Write::Put(_, _, value) = write {
@@ -126,7 +127,7 @@ pub(in super::super) fn decode(segment: &[u8], offset: usize, seed: u32) -> Opti
     let long = |at: usize| Some(u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?));
     let heads_end = HEADER_BYTES.checked_add(int(4)? as usize)?;
     let end = heads_end.checked_add(int(8)? as usize)?;
-    if end > bytes.len() || crc32c::crc32c_append(seed, &bytes[4..heads_end]) != int(0)? {
+    if end > bytes.len() || checksum::append(seed, &bytes[4..heads_end]) != int(0)? {
         return None;
     }
     let numbers = Numbers { frame: long(16)?, batch: long(24)?, ends_batch: int(12)? == 1 };
@@ -148,7 +149,7 @@ pub(in super::super) fn decode(segment: &[u8], offset: usize, seed: u32) -> Opti
         heads = rest;
         let (length, crc) = (u32::from_le_bytes(*length), u32::from_le_bytes(*crc));
         let value_end = at.checked_add(length as usize).filter(|value_end| *value_end <= end)?;
-        if crc32c::crc32c(&bytes[at..value_end]) != crc {
+        if checksum::of(&bytes[at..value_end]) != crc {
             return None;
         }
         rows.push(Row { tree, key, value: Some(Value { offset: (offset + at) as u32, length, crc }) });
@@ -161,7 +162,7 @@ pub(in super::super) fn decode(segment: &[u8], offset: usize, seed: u32) -> Opti
 #[cfg(any(test, feature = "fuzzing"))]
 pub(in super::super) fn mend(frame: &mut [u8], seed: u32) -> Option<()> {
     let heads = u32::from_le_bytes(*frame.get(4..)?.first_chunk()?) as usize;
-    let crc = crc32c::crc32c_append(seed, frame.get(4..HEADER_BYTES.checked_add(heads)?)?);
+    let crc = checksum::append(seed, frame.get(4..HEADER_BYTES.checked_add(heads)?)?);
     frame[..4].copy_from_slice(&crc.to_le_bytes());
     Some(())
 }

@@ -18,6 +18,7 @@ use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate};
 use super::super::StoreError;
 use super::super::files::io_error;
 use super::frame::{PAGE, Value};
+use crate::checksum;
 
 const MAGIC: [u8; 8] = *b"cmqlog\0\x01";
 const HEADER_BYTES: usize = 40;
@@ -56,7 +57,7 @@ impl Header {
         page[16..24].copy_from_slice(&self.first_frame.to_le_bytes());
         page[24..32].copy_from_slice(&self.batch.to_le_bytes());
         page[32..36].copy_from_slice(&u32::from(self.goes_on).to_le_bytes());
-        let crc = crc32c::crc32c(&page[..36]);
+        let crc = checksum::of(&page[..36]);
         page[36..].copy_from_slice(&crc.to_le_bytes());
         page
     }
@@ -66,7 +67,7 @@ impl Header {
         let page = page.first_chunk::<HEADER_BYTES>()?;
         let int = |at: usize| u32::from_le_bytes([page[at], page[at + 1], page[at + 2], page[at + 3]]);
         let long = |at: usize| u64::from(int(at)) | u64::from(int(at + 4)) << 32;
-        let is_whole = page[..8] == MAGIC && crc32c::crc32c(&page[..36]) == int(36);
+        let is_whole = page[..8] == MAGIC && checksum::of(&page[..36]) == int(36);
         is_whole.then(|| Self {
             life: int(8),
             seed: int(12),
@@ -158,7 +159,7 @@ impl Segment {
         written.map_err(|error| io_error("write the log", &self.file.path, &error))
     }
 
-    /// Reads values, which are best given in the order in which they lie.
+    /// Reads values, which are best given in the order in which they lie. Neighbours share their memory: see [`detached`].
     ///
     /// # Errors
     /// When one is damaged, or cannot be read.
@@ -182,15 +183,12 @@ impl Segment {
                 .file
                 .read_exact_at(&mut bytes, u64::from(first.offset))
                 .map_err(|error| io_error("read the log", &self.file.path, &error))?;
-            if let [value] = run {
+            let bytes = Bytes::from(bytes);
+            for value in run {
+                let at = (value.offset - first.offset) as usize;
+                let bytes = bytes.slice(at..at + value.length as usize);
                 self.check(&bytes, value)?;
-                found.push(bytes.into());
-            } else {
-                for value in run {
-                    let bytes = &bytes[(value.offset - first.offset) as usize..][..value.length as usize];
-                    self.check(bytes, value)?;
-                    found.push(Bytes::copy_from_slice(bytes));
-                }
+                found.push(bytes);
             }
             rest = later;
         }
@@ -198,12 +196,17 @@ impl Segment {
     }
 
     fn check(&self, bytes: &[u8], value: &Value) -> Result<(), StoreError> {
-        if crc32c::crc32c(bytes) == value.crc {
+        if checksum::of(bytes) == value.crc {
             return Ok(());
         }
         let detail = format!("checksum mismatch in the {} bytes from byte {} on", value.length, value.offset);
         Err(damaged(&self.file.path, detail))
     }
+}
+
+/// A value that was read with others, as one that keeps at most twice its size in memory.
+pub(in super::super) fn detached(value: Bytes) -> Bytes {
+    if 2 * value.len() < READ_BYTES_MAX as usize { Bytes::copy_from_slice(&value) } else { value }
 }
 
 pub(super) fn damaged(path: &Path, detail: String) -> StoreError {

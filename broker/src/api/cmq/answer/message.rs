@@ -40,37 +40,43 @@ pub(super) fn write(message: &ReceivedMessage, out: &mut Vec<u8>) {
 /// Appends UTF-8 as it stands between the quotes of a JSON string.
 fn escape(text: &[u8], out: &mut Vec<u8>) {
     let is_special = |byte: u8| byte < b' ' || byte == b'"' || byte == b'\\';
-    for block in text.chunks(BLOCK_BYTES) {
-        // Without a way out before the end, compilers make this a few vector instructions.
-        if !block.iter().fold(false, |found, &byte| found | is_special(byte)) {
+    let (blocks, rest) = text.as_chunks::<BLOCK_BYTES>();
+    for block in blocks {
+        // With a known length, and no way out before the end, compilers make test and copy a few vector instructions.
+        if block.iter().fold(false, |found, &byte| found | is_special(byte)) {
+            escape_block(block, out);
+        } else {
             out.extend_from_slice(block);
-            continue;
         }
-        let (mut escaped, mut length) = ([0; ESCAPED_BYTES_MAX * BLOCK_BYTES], 0);
-        for &byte in block {
-            let short = match byte {
-                b'"' | b'\\' => byte,
-                b'\n' => b'n',
-                b'\r' => b'r',
-                b'\t' => b't',
-                0x08 => b'b',
-                0x0c => b'f',
-                0..b' ' => {
-                    let hex = [b'0' + (byte >> 4), b"0123456789abcdef"[usize::from(byte & 15)]];
-                    escaped[length..length + 4].copy_from_slice(b"\\u00");
-                    escaped[length + 4..length + 6].copy_from_slice(&hex);
-                    length += 6;
-                    continue;
-                }
-                _ => {
-                    escaped[length] = byte;
-                    length += 1;
-                    continue;
-                }
-            };
-            escaped[length..length + 2].copy_from_slice(&[b'\\', short]);
-            length += 2;
-        }
-        out.extend_from_slice(&escaped[..length]);
     }
+    escape_block(rest, out);
+}
+
+fn escape_block(block: &[u8], out: &mut Vec<u8>) {
+    let (mut escaped, mut length) = ([0; ESCAPED_BYTES_MAX * BLOCK_BYTES], 0);
+    for &byte in block {
+        let short = match byte {
+            b'"' | b'\\' => byte,
+            b'\n' => b'n',
+            b'\r' => b'r',
+            b'\t' => b't',
+            0x08 => b'b',
+            0x0c => b'f',
+            0..b' ' => {
+                let hex = [b'0' + (byte >> 4), b"0123456789abcdef"[usize::from(byte & 15)]];
+                escaped[length..length + 4].copy_from_slice(b"\\u00");
+                escaped[length + 4..length + 6].copy_from_slice(&hex);
+                length += 6;
+                continue;
+            }
+            _ => {
+                escaped[length] = byte;
+                length += 1;
+                continue;
+            }
+        };
+        escaped[length..length + 2].copy_from_slice(&[b'\\', short]);
+        length += 2;
+    }
+    out.extend_from_slice(&escaped[..length]);
 }
