@@ -131,9 +131,11 @@ pub(crate) struct Group<T> {
     released: Vec<u64>,
     remains: VecDeque<Remains>,
     next_incarnation: u32,
-    /// The newest ready that is durable, and the one with the newest term and vote.
+    /// The newest ready that is durable, and the one with the newest term, vote and voters.
     persisted_ready: u64,
     vote_durable_at: u64,
+    /// The voters before the latest change, as long as a crash of the new ones could make them needed again.
+    former_voters: Vec<NodeId>,
     rounds: Rounds,
     /// What was committed some time ago, and when: a member that has it is level.
     level: Option<(u64, u64)>,
@@ -259,6 +261,7 @@ impl<T: Token> Group<T> {
             next_incarnation: space.incarnation + 1,
             persisted_ready: 0,
             vote_durable_at: 0,
+            former_voters: Vec::new(),
             rounds: Rounds::new(shared.first_round),
             level: None,
             level_before: 0,
@@ -334,8 +337,16 @@ impl<T: Token> Group<T> {
     /// Asks the leader how far the log is committed, for answers that wait for this round. Asking again does no harm.
     pub(crate) fn begin_round(&mut self, round: u64, shared: &mut Shared<T>) {
         self.rounds.ask(round);
+        if self.leads_without_vote() {
+            return;
+        }
         let context = unique(&context_of(round, shared.config.node), shared);
         self.with_raft(shared, |raw| raw.read_index(context));
+    }
+
+    /// Such a leader answers no round. Where one voter is left, Raft takes the leader for that one, and asks nobody.
+    fn leads_without_vote(&self) -> bool {
+        self.leads() && !self.raw.raft.promotable()
     }
 
     /// The newest round of reads that this replica is through with.
@@ -382,9 +393,12 @@ impl<T: Token> Group<T> {
         self.announce_hash(shared);
     }
 
-    /// Whether this replica can stand for election: Raft would panic while a snapshot is on its way to the disk.
+    /// Whether this replica can stand for election. Raft would panic while a snapshot is on its way to the disk, or entries of a
+    /// sole voter, which wins at once.
     fn may_stand(&self) -> bool {
-        self.raw.raft.raft_log.applied >= self.raw.store().progress.truncated.0
+        let log = &self.raw.raft.raft_log;
+        let would_win_early = !self.leads() && log.persisted < log.last_index() && self.has_only_vote();
+        log.applied >= self.raw.store().progress.truncated.0 && !would_win_early
     }
 
     /// The connection of a peer broke. If it leads, somebody else soon stands for election; should it live, the others will
@@ -438,6 +452,9 @@ impl<T: Token> Group<T> {
             return Ok(());
         }
         if message.get_msg_type() == MessageType::MsgReadIndex {
+            if self.leads_without_vote() {
+                return Ok(());
+            }
             message
                 .entries
                 .iter_mut()
@@ -489,15 +506,17 @@ impl<T: Token> Group<T> {
             shared.entry_bytes += entry_bytes;
             let appended = self.raw.mut_store().append(entries, &mut shared.writes);
             appended.map_err(|error| unreadable(self.id, error))?;
-            if let Some(state) = ready.hs() {
-                if self.raw.mut_store().set_hard_state(state) {
-                    self.vote_durable_at = ready.number();
+            let (number, state) = (ready.number(), self.raw.raft.hard_state());
+            // A commit index may get lost, except this one: who hears of it lets the outgoing voters go.
+            let has_new_voters = committed.iter().any(members::ends_joint_step);
+            if ready.hs().is_some() || has_new_voters {
+                if self.raw.mut_store().set_hard_state(&state) || has_new_voters {
+                    (self.vote_durable_at, needs_sync) = (number, true);
                 }
-                if !faults::is_active(Fault::CommitWrittenLate) || self.vote_durable_at == ready.number() {
-                    shared.put(Tree::Meta, keys::hard_state(self.id), encode_hard_state(state));
+                if !faults::is_active(Fault::CommitWrittenLate) || self.vote_durable_at == number {
+                    shared.put(Tree::Meta, keys::hard_state(self.id), encode_hard_state(&state));
                 }
             }
-            let number = ready.number();
             let (mut at_once, mut messages) = (ready.take_messages(), ready.take_persisted_messages());
             if self.vote_durable_at <= self.persisted_ready {
                 at_once.extend(messages.extract_if(.., |message| says_nothing_of_log(message)));
@@ -526,6 +545,7 @@ impl<T: Token> Group<T> {
             self.advance_apply();
         }
         self.rounds.applied(self.applied().0);
+        self.release_former_voters();
         self.notice_leadership(shared);
         Ok(self.raw.store().take_failure()?)
     }
@@ -544,6 +564,10 @@ impl<T: Token> Group<T> {
         for mut message in messages {
             let to = message.to;
             if message.get_msg_type() == MessageType::MsgSnapshot {
+                if !self.leads() || message.term != self.raw.raft.term {
+                    // It waited for the disk.
+                    continue;
+                }
                 let now_ms = shared.world.monotonic_ms;
                 let (index, term) = self.applied();
                 // The state machine may have moved on since Raft made the message.

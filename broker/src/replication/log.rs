@@ -421,7 +421,13 @@ impl raft::Storage for GroupLog {
                 // They are for a follower. Raft asks again with each answer of it, also to a heartbeat.
                 return Err(raft::Error::Store(StorageError::LogTemporarilyUnavailable));
             }
-            return self.read_entries(low, high.min(first), max_bytes).map_err(|error| self.gone(error));
+            let mut read =
+                self.read_entries(low, high.min(first), max_bytes).map_err(|error| self.gone(error))?;
+            if max_bytes == u64::MAX {
+                // Before it stands for election, Raft looks for changes of the members in one read, and takes a part for the whole.
+                read.extend(self.window.iter().take_while(|entry| entry.index < high).cloned());
+            }
+            return Ok(read);
         }
         let mut bytes = 0;
         let wanted = self.window.iter().skip((low - first) as usize).take((high - low) as usize);

@@ -36,6 +36,10 @@ impl World {
         let now_us = self.now_us;
         let (history, node) = (&self.history, &mut self.nodes[id as usize - 1]);
         let Some(process) = node.process() else { return };
+        if !process.driver.is_ready() {
+            // With a tiny log, a node may need a snapshot although nothing went wrong.
+            return process.overdue.clear();
+        }
         // A queue whose attributes change may have as many in flight as it allows.
         let waits_for = |operation: &OperationId| match history.operation(*operation).action {
             Action::Receive { queue, wait_ms, .. }

@@ -69,7 +69,7 @@ impl<T: Token> Driver<T> {
         let seats = self.catalogue().map(Catalogue::seats).unwrap_or_default();
         let standing = |seat: &Seat| {
             let groups = || self.groups.iter().map(Group::members);
-            let votes = self.groups.iter().filter(|group| group.has_vote(seat.node())).count() as u16;
+            let votes = self.groups.iter().filter(|group| group.needs_vote_of(seat.node())).count() as u16;
             let follows = groups().filter(|members| members.learners.contains(&seat.node())).count() as u16;
             (seat.is_wanted || votes + follows > 0).then(|| (seat.clone(), votes, follows))
         };
@@ -88,7 +88,7 @@ impl<T: Token> Driver<T> {
     /// Whether a group, as its leader here knows it, has the vote of a node, or needs it until its members have changed.
     pub fn has_vote(&self, group: GroupId, node: NodeId) -> bool {
         let group = self.groups.get(usize::from(group.0));
-        group.is_some_and(|group| group.is_serving() && group.has_vote(node))
+        group.is_some_and(|group| group.is_serving() && group.needs_vote_of(node))
     }
 
     pub(super) fn shard_machines(&self) -> impl Iterator<Item = &Shard> + Clone {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use super::members::wanted_voters;
 use super::{ELECTION_TICKS, Group};
 use crate::replication::fitness::{HEIR_WITHIN_MS, SLOW_SYNC_MS};
 use crate::replication::pulse::Pulse;
@@ -43,11 +42,8 @@ impl<T: Token> Group<T> {
         let mut heirs: Vec<NodeId> =
             fitter.iter().copied().filter(|node| self.is_level(*node, level)).collect();
         if !shared.fitness.hangs() && !wanted.is_empty() {
-            // One that is to lose its vote would hand the lead back.
-            let voters = BTreeSet::from_iter(self.members().voters);
-            let next =
-                wanted_voters(wanted, &voters, &shared.zones, |node| self.is_level(node, self.level_before));
-            heirs.retain(|node| next.contains(node));
+            let staying = self.staying_voters(wanted, shared);
+            heirs.retain(|node| staying.contains(node));
         }
         self.offer(heirs, again_ms, shared);
     }

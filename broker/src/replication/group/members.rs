@@ -34,7 +34,7 @@ fn voters_of(nodes: usize) -> usize {
 
 /// The nodes that are to vote: as few of one zone as can be, and else those that do already. Nobody waits for a learner that is
 /// behind while another node could vote. A node without a zone has one of its own.
-pub(super) fn wanted_voters(
+fn wanted_voters(
     wanted: &BTreeSet<NodeId>,
     voters: &BTreeSet<NodeId>,
     zones: &BTreeMap<NodeId, Box<str>>,
@@ -52,6 +52,11 @@ pub(super) fn wanted_voters(
         chosen.extend(best);
     }
     chosen
+}
+
+/// Whether the outgoing voters lose their votes by this entry.
+pub(super) fn ends_joint_step(entry: &Entry) -> bool {
+    entry.get_entry_type() == EntryType::EntryConfChangeV2 && entry.data.is_empty()
 }
 
 fn change(kind: ConfChangeType, node: NodeId) -> ConfChangeSingle {
@@ -94,6 +99,21 @@ impl<T: Token> Group<T> {
         members.voters.contains(&node) || members.voters_outgoing.contains(&node)
     }
 
+    /// Whether a node has to stay: it votes, or might have to after a crash of others.
+    pub(crate) fn needs_vote_of(&self, node: NodeId) -> bool {
+        self.has_vote(node) || self.former_voters.contains(&node)
+    }
+
+    /// The new voters do without the former ones when one of them leads: it has the change on disk before anybody hears of it.
+    pub(super) fn release_former_voters(&mut self) {
+        if !self.former_voters.is_empty()
+            && self.vote_durable_at <= self.persisted_ready
+            && self.leader().is_some_and(|leader| self.has_vote(leader))
+        {
+            self.former_voters.clear();
+        }
+    }
+
     /// Whether these nodes can decide without the others.
     pub(crate) fn has_majority(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
         self.raw.raft.prs().has_quorum(&nodes.into_iter().collect())
@@ -104,7 +124,10 @@ impl<T: Token> Group<T> {
         let members = self.members();
         let voters: BTreeSet<NodeId> = members.voters.iter().copied().collect();
         let all: BTreeSet<NodeId> = voters.iter().chain(&members.learners).copied().collect();
-        members.voters_outgoing.is_empty() && all == *wanted && voters.len() == voters_of(wanted.len())
+        members.voters_outgoing.is_empty()
+            && self.former_voters.is_empty()
+            && all == *wanted
+            && voters.len() == voters_of(wanted.len())
     }
 
     /// All members except this node.
@@ -177,8 +200,8 @@ impl<T: Token> Group<T> {
                 .propose_members(changes([change(ConfChangeType::AddLearnerNode, *newcomer)]), shared);
         }
         if next != voters {
-            // The sample may be of a time when this node followed, and was far behind.
-            let level = level.max(raft.pending_conf_index);
+            // The sample may be of a time when this node followed, and was far behind, or when a new shard had no entry.
+            let level = level.max(raft.pending_conf_index).max(1);
             if !next.iter().all(|node| self.is_level(*node, level))
                 && !faults::is_active(Fault::PromotedEarly)
             {
@@ -222,6 +245,13 @@ impl<T: Token> Group<T> {
         node == raft.id || raft.prs().get(node).is_some_and(has_all)
     }
 
+    /// The voters that are to keep their votes. Any other would hand a lead back.
+    pub(super) fn staying_voters(&self, wanted: &BTreeSet<NodeId>, shared: &Shared<T>) -> BTreeSet<NodeId> {
+        let voters = BTreeSet::from_iter(self.members().voters);
+        &wanted_voters(wanted, &voters, &shared.zones, |node| self.is_level(node, self.level_before))
+            & &voters
+    }
+
     /// Hands the lead to the fit voter that leads the fewest shards, if it has two less than this node. `led` has how many each
     /// leads.
     pub(crate) fn share_lead(
@@ -236,7 +266,8 @@ impl<T: Token> Group<T> {
         let Some((level, _)) = self.level.filter(|_| is_free) else { return };
         let count = |node: &NodeId| led.get(node).copied().unwrap_or(0);
         let fit = shared.pulses.present(shared.world.monotonic_ms, Pulse::is_fit);
-        let able = fit.filter(|node| self.has_vote(*node) && self.is_level(*node, level));
+        let staying = self.staying_voters(wanted, shared);
+        let able = fit.filter(|node| staying.contains(node) && self.is_level(*node, level));
         let Some(heir) = able.min_by_key(count).filter(|heir| count(heir) + 2 <= count(&own)) else {
             return;
         };
@@ -278,7 +309,8 @@ impl<T: Token> Group<T> {
                 learners = ?members.learners,
                 "members changed"
             );
-            self.raw.mut_store().members = members;
+            let before = std::mem::replace(&mut self.raw.mut_store().members, members);
+            self.former_voters.extend(before.voters_outgoing);
             shared.members_changed = true;
         }
         Ok(())

@@ -5,6 +5,7 @@ mod fitness;
 mod full;
 mod rolled_back;
 mod shards;
+mod sole_voter;
 
 use super::*;
 use crate::replication::SnapshotPage;
@@ -325,20 +326,4 @@ fn a_message_that_raft_only_sends_to_itself_is_dropped() {
     let message = Message { msg_type: MessageType::MsgHup, from: 2, to: 1, ..Message::default() };
     let body = PeerBody::Raft(Box::new(message));
     assert_eq!(Bench::new(1).settle(vec![report(2), Input::Peer(2, PeerMessage { group: SHARD, body })]), []);
-}
-
-#[test]
-fn a_sole_voter_is_silent_until_its_term_is_on_disk() {
-    let mut cluster = Cluster::new(1, &[1; 2]);
-    assert!(cluster.order([1, 2].map(member)));
-    cluster.pass(15_000);
-    let last_of_learner = |cluster: &mut Cluster| cluster.node(2).driver.groups[1].last();
-    let before = last_of_learner(&mut cluster);
-    cluster.sync_ms.insert(1, 6_000);
-    cluster.restart(1);
-    cluster.pass(5_000);
-    assert_eq!(last_of_learner(&mut cluster), before, "a power cut would take the term back");
-    cluster.sync_ms.clear();
-    cluster.pass(10_000);
-    assert!(last_of_learner(&mut cluster) > before);
 }

@@ -1,0 +1,109 @@
+//! Groups with one voter, and on their way from or to one. It wins an election without asking anybody.
+
+use super::*;
+
+impl Cluster {
+    fn shard(&mut self, node: NodeId) -> &Group<u64> {
+        &self.node(node).driver.groups[usize::from(SHARD.0)]
+    }
+
+    fn pass_until(&mut self, is_over: impl Fn(&mut Self) -> bool) {
+        let step = |_| {
+            self.pass(TICK_MS);
+            is_over(self)
+        };
+        assert!((0..1_000).any(step), "it never came about");
+    }
+
+    /// Three become one, and one of those that leave ends the change. Gives that one: it leads, and node 1 has the only vote.
+    fn led_by_former_voter() -> (Self, NodeId) {
+        let (mut cluster, _) = Self::of_three();
+        assert!(cluster.order([member(1)]));
+        cluster.pass_until(|cluster| !cluster.shard(1).members().voters_outgoing.is_empty());
+        // Node 1 proposes the end of the joint step a second later, and does not hear that the others have it.
+        cluster.pass(1_000 - TICK_MS);
+        cluster.deaf = Some((1, SHARD));
+        cluster.pass(2 * TICK_MS);
+        cluster.restart(1);
+        cluster.deaf = None;
+        (2..=3).for_each(|node| cluster.settle(node, Some(Input::Lost(1))));
+        cluster.pass_until(|cluster| cluster.shard(1).has_only_vote());
+        let leader = cluster.leader();
+        assert_ne!(leader, 1);
+        (cluster, leader)
+    }
+}
+
+#[test]
+fn a_sole_voter_is_silent_until_its_term_is_on_disk() {
+    let mut cluster = Cluster::new(1, &[1; 2]);
+    assert!(cluster.order([1, 2].map(member)));
+    cluster.pass(15_000);
+    let before = cluster.shard(2).last();
+    cluster.sync_ms.insert(1, 6_000);
+    cluster.restart(1);
+    cluster.pass(5_000);
+    assert_eq!(cluster.shard(2).last(), before, "a power cut would take the term back");
+    cluster.sync_ms.clear();
+    cluster.pass(10_000);
+    assert!(cluster.shard(2).last() > before);
+}
+
+#[test]
+fn a_founder_does_not_win_alone_by_an_old_checkpoint() {
+    let mut cluster = Cluster::new(1, &[1; 3]);
+    assert!(cluster.takes(creation("q")));
+    cluster.pass(5_000);
+    let config = &mut cluster.node(1).driver.shared.config;
+    // As during a backup: more log since the checkpoint than a start keeps in memory.
+    (config.checkpoint_interval_ms, config.body_bytes) = (DAY_MS, 500);
+    (0..50).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+    assert!(cluster.order([1, 2, 3].map(member)));
+    cluster.pass(15_000);
+    assert_eq!(cluster.shard(1).members().voters.len(), 3);
+    cluster.restart(1);
+    assert!(cluster.shard(1).is_only(1), "the checkpoint is an old one");
+    assert!(!cluster.shard(1).leads());
+}
+
+#[test]
+fn those_who_leave_are_needed_until_the_last_one_can_start_alone() {
+    for asked in 1..=2 {
+        let (mut cluster, _) = Cluster::of_three();
+        assert!(cluster.order([member(1)]));
+        cluster.sync_ms.insert(1, 2 * TICK_MS);
+        cluster.pass_until(|cluster| {
+            let (seats, _) = cluster.node(asked).driver.membership();
+            seats.iter().all(|(seat, votes, _)| seat.is_wanted || *votes == 0)
+        });
+        cluster.nodes.retain(|node, _| *node == 1);
+        cluster.syncing.clear();
+        cluster.restart(1);
+        cluster.pass(10_000);
+        assert!(cluster.takes(creation("other")));
+        assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+    }
+}
+
+#[test]
+fn a_leader_without_a_vote_does_not_confirm_itself() {
+    let (mut cluster, leader) = Cluster::led_by_former_voter();
+    cluster.muted = Some(SHARD);
+    cluster.settle(1, Some(Input::Lost(leader)));
+    cluster.pass_until(|cluster| cluster.shard(1).is_serving());
+    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+    assert!(cluster.shard(leader).leads());
+    let round = cluster.shard(leader).round();
+    cluster.ask_at(leader, Request::Count(QueueId(0)));
+    assert_eq!(cluster.shard(leader).round(), round, "it does not know of the message");
+}
+
+#[test]
+fn a_sole_voter_stands_when_its_log_is_on_disk() {
+    let (mut cluster, leader) = Cluster::led_by_former_voter();
+    cluster.sync_ms.insert(1, 3_000);
+    assert!(cluster.send_at(leader).is_none());
+    cluster.sync_ms.clear();
+    cluster.nodes.remove(&leader);
+    cluster.pass_until(|cluster| cluster.shard(1).is_serving());
+}
