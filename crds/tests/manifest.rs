@@ -60,7 +60,7 @@ fn schemas() -> [Value; 2] {
 }
 
 fn check(schema: &Value, path: &str) {
-    // Only what `cmq_crds::validate` looks at may stand in the schema; the rest would pass there unseen.
+    // Only what `cmq-broker check` looks at may stand in the schema; the rest would pass there unseen.
     let known = [
         "additionalProperties",
         "default",

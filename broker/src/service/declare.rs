@@ -75,7 +75,7 @@ pub struct Declared {
     pub changes: Vec<Changed>,
     /// Queues that are not what is wanted of them, and why. The same call may help later.
     pub problems: Vec<Problem>,
-    /// What became of the queues of [`Leaving::Named`], but for those among the problems.
+    /// What became of the queues of [`Leaving::Named`], except those that `problems` names.
     pub withdrawn: Vec<Withdrawn>,
 }
 

@@ -1,4 +1,4 @@
-//! Purge and rewind through the service, over a whole node with its storage.
+//! What operators do through the service, over whole nodes with their storage: purge, rewind, and look at messages.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -122,4 +122,19 @@ async fn a_rewind_brings_deleted_messages_back() {
         service.rewind_queue("gone", now_seconds()).await,
         Err(ServiceError::QueueMissing("gone".into()))
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_sees_what_another_broker_has_acknowledged() {
+    let nodes = TestNode::start_cluster(3, Rules::default()).await;
+    nodes[0].service.create_queue("q", QueueAttributes::default(), Default::default(), None).await.unwrap();
+    for sent in 1..=60 {
+        nodes[sent % 3].service.send_all(&["a"]).await;
+        let page = nodes[(sent + 1) % 3]
+            .service
+            .messages("q", super::operator::MessageQuery::all(100))
+            .await
+            .unwrap();
+        assert_eq!(page.messages.len(), sent);
+    }
 }

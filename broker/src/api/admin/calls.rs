@@ -207,6 +207,8 @@ impl Console {
                 Ok(json(StatusCode::OK, &Redrive::new(&name, redrive)))
             }
             Call::RedriveProgress(name) => {
+                // Or a redrive that another broker has just begun would seem to be over.
+                service.catch_up().await?;
                 Ok(json(StatusCode::OK, &Redrive::new(&name, service.redrive_progress(&name).await?)))
             }
             Call::StopRedrive(name) => {

@@ -109,6 +109,7 @@ impl Service {
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
     pub async fn redrives(&self, queue: &str) -> Result<Vec<Redriven>, OperatorError> {
+        self.catch_up().await?;
         let latest = self.redrive_progress(queue).await?;
         let entry = self.find(queue).await?;
         let past = entry.past_redrives.iter().rev().map(|&PastRedrive { order, total, moved, kept }| {

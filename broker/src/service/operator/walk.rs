@@ -28,6 +28,7 @@ impl Service {
     /// # Errors
     /// Queue missing, a cursor that does not fit it, or the broker cannot take the call now.
     pub async fn messages(&self, queue: &str, query: MessageQuery) -> Result<MessagePage, OperatorError> {
+        self.catch_up().await?;
         let entry = self.find(queue).await?;
         if query.cursor.is_some_and(|cursor| cursor.place.queue.queue != entry.id) {
             return Err(OperatorError::CursorElsewhere);
