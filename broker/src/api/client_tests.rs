@@ -374,7 +374,7 @@ async fn signed_calls_have_their_time_and_count_once() {
 
 #[tokio::test]
 async fn overload_is_an_error_to_be_repeated() {
-    let broker = Broker::start(Setup {
+    let broker = Broker::start_alone(Setup {
         limits: Limits { request_bytes: 100, ..Limits::default() },
         ..Setup::default()
     })
@@ -390,7 +390,7 @@ async fn overload_is_an_error_to_be_repeated() {
 #[tokio::test]
 async fn what_was_done_is_said_without_memory_for_answers() {
     let limits = Limits { answer_bytes: 0, ..Limits::default() };
-    let broker = Broker::start(Setup { limits, ..Setup::default() }).await;
+    let broker = Broker::start_alone(Setup { limits, ..Setup::default() }).await;
     assert_eq!(broker.said("Action=CreateQueue&queueName=q").await, OK);
     let io = TokioIo::new(TcpStream::connect(broker.address).await.unwrap());
     let (mut sender, connection) =

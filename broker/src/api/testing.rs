@@ -20,6 +20,7 @@ pub(crate) use crate::testing::SOON;
 use crate::testing::TestNode;
 
 /// How the broker of a test is made.
+#[derive(Clone)]
 pub(crate) struct Setup {
     pub(crate) access: Access,
     pub(crate) limits: Limits,
@@ -63,23 +64,26 @@ pub(crate) struct Broker {
 }
 
 impl Broker {
-    /// Starts one of one replica.
-    pub(crate) async fn start(setup: Setup) -> Self {
-        let node = TestNode::start(setup.shards, setup.rules()).await;
-        Self::serve(node, setup).await
+    /// Starts one that is alone in every shape, for tests of what holds within one broker or one shard.
+    pub(crate) async fn start_alone(setup: Setup) -> Self {
+        Self::serve(TestNode::start(setup.shards, setup.rules()).await, setup).await
     }
 
-    /// Starts one with the default settings. `CMQ_TEST_SHAPE` may ask for one of three `shards`, or for a `cluster` of three:
-    /// what the protocols promise holds for each.
+    /// Starts one with the default settings.
     pub(crate) async fn open() -> Self {
-        let rules = Setup::default().rules();
+        Self::start(Setup::default()).await
+    }
+
+    /// Starts one. `CMQ_TEST_SHAPE` may ask for three `shards`, or for a `cluster` of three: what the protocols promise holds for each.
+    pub(crate) async fn start(setup: Setup) -> Self {
+        let rules = setup.rules();
         let nodes = match std::env::var("CMQ_TEST_SHAPE").as_deref() {
-            Err(_) => vec![TestNode::start(1, rules).await],
+            Err(_) => return Self::start_alone(setup).await,
             Ok("shards") => vec![TestNode::start(3, rules).await],
             Ok("cluster") => TestNode::start_cluster(3, rules).await,
             Ok(other) => panic!("CMQ_TEST_SHAPE {other}: allowed are shards and cluster"),
         };
-        let mut brokers = join_all(nodes.into_iter().map(|node| Self::serve(node, Setup::default()))).await;
+        let mut brokers = join_all(nodes.into_iter().map(|node| Self::serve(node, setup.clone()))).await;
         let first = brokers.remove(0);
         Self { others: brokers, ..first }
     }
@@ -97,6 +101,16 @@ impl Broker {
         });
         let (others, posted) = (Vec::new(), AtomicUsize::new(0));
         Self { service: own_service, node, stop, serving, address, host, others, posted }
+    }
+
+    /// Receives that wait in the whole cluster.
+    pub(crate) async fn waiters(&self) -> usize {
+        let all = self
+            .others
+            .iter()
+            .chain([self])
+            .map(|one| one.node.handle.query(|driver| driver.figures().waiters));
+        join_all(all).await.into_iter().map(Result::unwrap).sum()
     }
 
     /// Sends bytes and reads until the broker closes.

@@ -26,8 +26,7 @@ impl Teams {
 
     async fn until_waiting(&self, receives: usize, within: Duration) {
         let wait = async {
-            while self.broker.node.handle.query(|driver| driver.figures().waiters).await.unwrap() != receives
-            {
+            while self.broker.waiters().await != receives {
                 sleep(Duration::from_millis(5)).await;
             }
         };

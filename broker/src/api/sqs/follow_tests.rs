@@ -105,7 +105,7 @@ async fn a_repetition_is_known_when_the_first_queue_is_gone() {
 
 #[tokio::test]
 async fn a_limited_group_stays_on_its_shard_from_queue_to_queue() {
-    let broker = Broker::start(Setup { shards: 3, ..Setup::default() }).await;
+    let broker = Broker::start_alone(Setup { shards: 3, ..Setup::default() }).await;
     let limited = QueueAttributes { group_max_in_flight: Some(1), ..QueueAttributes::default() };
     for (queue, attributes) in
         [("open", QueueAttributes::default()), ("scan", limited.clone()), ("bill", limited)]

@@ -56,13 +56,14 @@ async fn at_the_limit_only_a_short_poll_of_a_standard_queue_fails() {
         for body in ["1", "2"] {
             queue.call("SendMessage", json!({"MessageBody": body, "MessageGroupId": body})).await;
         }
-        let handle = json!({"ReceiptHandle": queue.next().await["ReceiptHandle"]});
+        let first = queue.next().await;
+        let handle = json!({"ReceiptHandle": first["ReceiptHandle"]});
         if kind == fifo {
             assert!(queue.receive().await.is_empty());
         } else {
             assert!(queue.refused("ReceiveMessage", json!({})).await.starts_with("OverLimit: "));
         }
-        assert_eq!(woken(queue.next(), queue.call("DeleteMessage", handle)).await["Body"], "2");
+        assert_ne!(woken(queue.next(), queue.call("DeleteMessage", handle)).await["Body"], first["Body"]);
     }
 }
 
