@@ -122,7 +122,10 @@ impl CancelMessageMoveTask {
             Error::new(Kind::InvalidParameterValue, "Value for parameter TaskHandle is invalid.")
         })?;
         let unknown = || Error::new(Kind::ResourceNotFound, "Task does not exist.");
-        let known = context.service.redrives(queue).await.map_err(|_| unknown())?;
+        let known = context.service.redrives(queue).await.map_err(|error| match error {
+            OperatorError::Service(ServiceError::QueueMissing(_)) => unknown(),
+            error => of_operator(error),
+        })?;
         let is_meant = |known: &&Redriven| task.as_ref().is_some_and(|task| task["taskId"] == task_id(known));
         let meant = known.iter().find(is_meant).ok_or_else(unknown)?;
         if !meant.progress.is_running {
