@@ -159,6 +159,7 @@ impl<T> std::fmt::Debug for Group<T> {
             .field("term", &raft.term)
             .field("role", &raft.state)
             .field("committed", &raft.raft_log.committed)
+            .field("members", &self.raw.store().members)
             .finish_non_exhaustive()
     }
 }

@@ -19,14 +19,17 @@ pub(super) fn is_repeated(one: &Action, other: &Action) -> bool {
 }
 
 pub(super) fn check(index: &Index<'_>) -> Verdict {
-    let operations = &index.history.operations;
-    for (id, first) in operations.iter().enumerate() {
+    let all = index.history.operations.iter().enumerate();
+    let follows = Vec::from_iter(all.filter(|(_, one)| matches!(one.action, Action::Follow { .. })));
+    for (id, first) in &follows {
         let (Action::Follow { queue, .. }, Some(Reply::Sent(..))) = (&first.action, &first.reply) else {
             continue;
         };
         let is_there = index.queue(*queue).removal_asked_us.is_none()
             && index.purges.iter().all(|purge| purge.queue != *queue);
-        let same = || operations.iter().filter(|other| is_repeated(&first.action, &other.action));
+        let same = || {
+            follows.iter().map(|(_, other)| other).filter(|other| is_repeated(&first.action, &other.action))
+        };
         // The first of them may have had no answer.
         let begun_us = same().map(|one| one.asked_us).min().unwrap_or(first.asked_us);
         let until_ms = index.stamp_from(begun_us) + DEDUPLICATION_WINDOW_MS;

@@ -26,7 +26,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
 /// Whether a delete of the message succeeded, or may have.
 fn is_finished(index: &Index<'_>, one: &Acknowledged) -> bool {
     let handed = index.by_body.get(&one.body).map_or(&[][..], Vec::as_slice);
-    super::operator::may_be_removed(index, one.body, 0)
+    super::operator::removals(index, one.body).next().is_some()
         || handed.iter().any(|one| {
             index
                 .attempts(&one.key())

@@ -11,20 +11,16 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
     }
     for (key, returns) in &index.returns {
         for one in returns {
-            check_return(index, key, one, returns)?;
+            check_return(index, key, one)?;
         }
     }
     check_closed(index)
 }
 
-/// Whether an operator may have removed the message of a body after a time.
-pub(super) fn may_be_removed(index: &Index<'_>, body: BodyKey, after_us: u64) -> bool {
-    let is_of = |removal: &&Operated| (removal.meant.shard.0, removal.meant.body) == body;
-    let mut of_body = index.removals.iter().filter(is_of);
-    of_body.any(|removal| {
-        let is_after = removal.verdict.is_none() || removal.answered_us >= after_us;
-        is_after && removal.may_be_done()
-    })
+/// The removals of the message of a body that may have happened, in any queue.
+pub(super) fn removals<'a>(index: &'a Index<'_>, body: BodyKey) -> impl Iterator<Item = &'a Operated> {
+    let is_of = move |removal: &&Operated| (removal.meant.shard.0, removal.meant.body) == body;
+    index.removals.iter().filter(is_of).filter(|removal| removal.may_be_done())
 }
 
 /// Whether an operator may have ended the delay of a message before a delivery, perhaps in another queue or life: what was
@@ -56,10 +52,9 @@ fn check_removal(index: &Index<'_>, removal: &Operated) -> Verdict {
     Ok(())
 }
 
-fn check_return(index: &Index<'_>, key: &MessageKey, one: &Operated, all: &[Operated]) -> Verdict {
+fn check_return(index: &Index<'_>, key: &MessageKey, one: &Operated) -> Verdict {
     let handed = index.by_message.get(key).map_or(&[][..], Vec::as_slice);
     let generation = one.meant.message.generation;
-    let is_first = all.iter().all(|other| other.asked_us >= one.asked_us || !other.may_be_done());
     match one.verdict {
         Some(Handled::Done) => {
             let is_newer = |later: &&Handed<'_>| {
@@ -75,7 +70,6 @@ fn check_return(index: &Index<'_>, key: &MessageKey, one: &Operated, all: &[Oper
         Some(Handled::Missing | Handled::Unsuited) => {
             if let Some(delivery) = current(index, key, one)
                 && delivery.delivery.id.generation == generation
-                && is_first
                 && is_alone(index, key, one)
             {
                 return Err(Finding::new("what is out can be returned", format!("{one:?} of {delivery:?}")));
@@ -91,7 +85,8 @@ fn current<'a, 'h>(index: &'a Index<'h>, key: &MessageKey, one: &Operated) -> Op
     let handed = index.by_message.get(key)?.last()?;
     let is_before = handed.answered_us < one.asked_us;
     let lasts = index.stamp_until(one.answered_us) < handed.until_ms();
-    let is_returned = index.may_be_returned(key, handed.delivery.id.generation, one.asked_us);
+    // A call that was made later, at another broker, may be done first.
+    let is_returned = index.may_be_returned(key, handed.delivery.id.generation, one.answered_us);
     let queue = index.queue(handed.queue);
     let is_purged = index.purges.iter().any(|purge| purge.queue == handed.queue);
     let is_there = queue.removal_asked_us.is_none() && !is_purged;

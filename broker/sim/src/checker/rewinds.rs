@@ -3,6 +3,7 @@
 use cmq_engine::outcome::Deleted;
 
 use super::index::{Handed, Index, MessageKey};
+use super::operator::removals;
 use crate::finding::{Finding, Verdict};
 use crate::history::QueueNumber;
 use crate::tally::{Sight, Tally};
@@ -73,19 +74,28 @@ fn is_deleted(index: &Index<'_>, one: &Handed<'_>, by_us: u64) -> bool {
     index.attempts(&one.key()).iter().any(|attempt| attempt.answered_us < by_us && is_done(attempt.verdict))
 }
 
+/// Whether an operator met the message of a delivery in another queue. It got there by a rewind and by receives whose answers were lost.
+fn is_removed_elsewhere(index: &Index<'_>, one: &Handed<'_>) -> bool {
+    removals(index, one.body_key()).any(|removal| removal.meant.queue != one.queue)
+}
+
 /// In the end of a whole run every message that was deleted before a rewind which reaches it came out again, where nothing
 /// gets out of reach; and what was counted at rest as deleted and in reach is what was deleted.
 pub(super) fn check_all_came_back(index: &Index<'_>) -> Verdict {
     for handed in index.by_body.values() {
         // What moved away does not come back.
         let is_moved = handed.iter().any(|one| !index.queue(one.queue).keeps_all());
-        let Some(first) = handed.first().filter(|_| !is_moved) else { continue };
+        let Some(first) = handed.first().filter(|first| !is_moved && !is_removed_elsewhere(index, first))
+        else {
+            continue;
+        };
         for (order, start_ms) in &index.rewinds {
             let is_reached = order.queue == first.queue
                 && order.answered_us.is_some()
                 && *start_ms <= first.delivery.sent_ms
                 && handed.iter().all(|one| one.answered_us <= order.asked_us)
-                && !super::operator::may_be_removed(index, first.body_key(), order.asked_us);
+                && removals(index, first.body_key())
+                    .all(|one| one.verdict.is_some() && one.answered_us < order.asked_us);
             let last = handed.iter().max_by_key(|one| (one.stamp_ms, one.operation));
             if is_reached && last.is_some_and(|last| is_deleted(index, last, order.asked_us)) {
                 let detail = format!("{last:?} was deleted, and not brought back by {order:?} to {start_ms}");
@@ -110,7 +120,9 @@ fn check_count(index: &Index<'_>, queue: QueueNumber, counted: u64) -> Verdict {
                 before.max_by_key(|one| (one.stamp_ms, one.operation)).filter(|one| one.queue == queue);
             possible += u64::from(handed.iter().any(|one| may_be_deleted(index, &one.key(), rest_us)));
             let comes_later = handed.iter().any(|one| one.answered_us >= rest_us);
-            let is_certain = !comes_later && last.is_some_and(|one| is_deleted(index, one, rest_us));
+            let stays =
+                |one: &Handed<'_>| is_deleted(index, one, rest_us) && !is_removed_elsewhere(index, one);
+            let is_certain = !comes_later && last.is_some_and(stays);
             certain += u64::from(is_certain);
         }
     }

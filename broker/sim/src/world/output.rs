@@ -127,6 +127,9 @@ impl World {
         {
             self.tally.sight(Sight::Snapshot);
         }
+        self.trace.note(self.now_us, || {
+            format!("node {from} tells {to} in group {}: {}", message.group.0, gist(&message.body))
+        });
         let number = self.node(from).number;
         self.check_forward(number, to, &message);
         let arrivals = self.network.arrivals(from, machine(to), self.now_us);
@@ -157,5 +160,19 @@ impl World {
                 .find("an answer nobody waits for", format!("node {id}, operation {operation}: {reply:?}"));
         }
         self.answered(id, operation, reply);
+    }
+}
+
+/// What a message says, without the data that it carries.
+fn gist(body: &PeerBody) -> String {
+    match body {
+        PeerBody::Raft(raft) => {
+            let (kind, term, index, commit) = (raft.msg_type, raft.term, raft.index, raft.commit);
+            let (entries, verdict) = (raft.entries.len(), if raft.reject { ", rejected" } else { "" });
+            format!("{kind:?}, term {term}, index {index}, commit {commit}, {entries} entries{verdict}")
+        }
+        PeerBody::SnapshotPage(page) => format!("page {} of {:?}", page.number, page.id),
+        PeerBody::Call(call) => format!("call {} for term {}", call.number, call.term),
+        other => format!("{other:?}"),
     }
 }

@@ -141,6 +141,9 @@ impl World {
                 continue;
             }
             self.compare_members(id, group);
+            if group == GroupId::CATALOGUE {
+                self.note_who_left(id);
+            }
             let (first, by) = *self.hashes.entry((group, index)).or_insert((hash, id));
             if first != hash {
                 let detail = format!("nodes {by} and {id} differ in group {} at entry {index}", group.0);

@@ -38,6 +38,19 @@ impl World {
         }
     }
 
+    /// The others do not wait for a node that has left, as the catalogue of this one has it. Should it be ordered back before it was taken
+    /// down, its program may be too old, like that of one that went back.
+    pub(super) fn note_who_left(&mut self, id: NodeId) {
+        let catalogue = self.nodes[id as usize - 1].driver().and_then(|driver| driver.replicas().next());
+        let Some(members) = catalogue.filter(|_| self.plan.has_upgrade).map(|it| it.members.clone()) else {
+            return;
+        };
+        let present = [members.voters, members.voters_outgoing, members.learners].concat();
+        for node in self.nodes.iter_mut().filter(|node| !present.contains(&node.number)) {
+            node.newest_engine = NEW;
+        }
+    }
+
     fn set_engine(&mut self, id: NodeId, engine: u32) {
         self.trace.note(self.now_us, || format!("node {id} gets a program of engine version {engine}"));
         let node = self.node(id);
