@@ -146,7 +146,10 @@ impl Sending {
     }
 
     pub(crate) fn acknowledge(&mut self, ack: Ack, now_ms: u64) {
-        if ack.id != self.id {
+        // A receiver that began again by a late first page waits for pages that will not be sent again. It counts as silent.
+        let oldest = self.ahead.front().map_or(self.next_number, |page| page.number);
+        let is_behind = matches!(ack.receipt, Receipt::Page(number) if number.saturating_add(1) < oldest);
+        if ack.id != self.id || is_behind {
             return;
         }
         self.heard_ms = now_ms;

@@ -245,3 +245,16 @@ fn a_node_that_is_behind_tells_the_limit_of_messages_in_flight_from_an_empty_que
     cluster.pass(500);
     assert_eq!(cluster.replies, [Reply::Refused(cmq_engine::outcome::Refusal::TooManyInFlight)]);
 }
+
+#[test]
+fn a_snapshot_begins_anew_when_a_late_first_page_reaches_the_next_process() {
+    let mut cluster = Cluster::with_snapshot();
+    let first = cluster.carry().remove(0);
+    cluster.carry();
+    cluster.restart(BEHIND);
+    cluster.pass(500);
+    cluster.settle(BEHIND, Some(arrival(&first)));
+    cluster.pages = None;
+    cluster.pass(SILENCE_MS + 5_000);
+    assert_eq!(cluster.node(BEHIND).driver.counts(QUEUE).active, 1_600);
+}
