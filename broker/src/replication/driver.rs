@@ -412,10 +412,11 @@ impl<T: Token> Driver<T> {
     }
 
     /// The nodes that may not leave the catalogue's group yet. Who has left hears no more of the members, and one that still
-    /// led a shard would not hand it over.
+    /// led a shard would not hand it over. A replica that is behind may not know yet of a member.
     fn staying(&self) -> BTreeSet<NodeId> {
         let (catalogue, shards) = (&self.groups[0], &self.groups[1..]);
-        catalogue.nodes().filter(|node| shards.iter().any(|shard| shard.has_member(*node))).collect()
+        let may_have = |shard: &Group<T>, node| shard.has_member(node) || !shard.is_informed(&self.shared);
+        catalogue.nodes().filter(|node| shards.iter().any(|shard| may_have(shard, *node))).collect()
     }
 
     fn persisted(&mut self, batch: u64) {

@@ -93,6 +93,12 @@ impl<T: Token> Group<T> {
         self.raw.raft.prs().get(node).is_some()
     }
 
+    /// Whether this replica is at the same revision of the catalogue as this node. From there on, its group takes in only those who are
+    /// wanted.
+    pub(crate) fn is_informed(&self, shared: &Shared<T>) -> bool {
+        self.machine.shard().is_none_or(|shard| shard.revision() == shared.catalogue_revision)
+    }
+
     /// Whether a node votes. While voters change, those before and those after are needed.
     pub(crate) fn has_vote(&self, node: NodeId) -> bool {
         let members = self.members();
@@ -164,8 +170,7 @@ impl<T: Token> Group<T> {
             (self.level_before, self.level) = (level, Some((committed, now_ms)));
         }
         // What an older catalogue says may have been overtaken by this group's log.
-        let is_informed =
-            self.machine.shard().is_none_or(|shard| shard.revision() == shared.catalogue_revision);
+        let is_informed = self.is_informed(shared);
         if self.applied().0 < self.growth_index {
             // The members of the new shards are not among those that are `staying` yet.
             return Ok(());

@@ -258,3 +258,23 @@ fn a_snapshot_begins_anew_when_a_late_first_page_reaches_the_next_process() {
     cluster.pass(SILENCE_MS + 5_000);
     assert_eq!(cluster.node(BEHIND).driver.counts(QUEUE).active, 1_600);
 }
+
+#[test]
+fn a_leader_that_lacks_a_shard_lets_nobody_leave_the_catalogue() {
+    let mut cluster = Cluster::new(3, &[1; 4]);
+    let leader = cluster.node(1).driver.leaders()[0].unwrap();
+    cluster.deaf = Some((leader, SHARD));
+    cluster.pass(5_000);
+    assert!(cluster.order([1, 2, 3, 4].map(member)));
+    cluster.pass(10_000);
+    // The shard cannot let the fourth go, and the leader of the catalogue has not heard that it came.
+    (cluster.deaf, cluster.muted) = (None, Some(SHARD));
+    assert!(cluster.order([1, 2, 3].map(member)));
+    cluster.pass(40_000);
+    let groups = &cluster.node(4).driver.groups;
+    assert!(groups[1].has_member(4) && !cluster.node(leader).driver.groups[1].has_member(4));
+    assert!(cluster.node(leader).driver.groups[0].has_member(4));
+    cluster.muted = None;
+    cluster.pass(15_000);
+    assert!(cluster.node(leader).driver.membership().1);
+}
