@@ -201,8 +201,7 @@ impl<T: Token> Group<T> {
         }
         if let Some(newcomer) = wanted.iter().find(|node| !voters.contains(node) && !learners.contains(node))
         {
-            return self
-                .propose_members(changes([change(ConfChangeType::AddLearnerNode, *newcomer)]), shared);
+            return self.propose_members(of_learner(ConfChangeType::AddLearnerNode, *newcomer), shared);
         }
         if next != voters {
             // The sample may be of a time when this node followed, and was far behind, or when a new shard had no entry.
@@ -226,12 +225,10 @@ impl<T: Token> Group<T> {
                 true => change(ConfChangeType::AddLearnerNode, *node),
                 false => change(ConfChangeType::RemoveNode, *node),
             });
-            return self.propose_members(changes(joining.chain(leaving)), shared);
+            return self.propose_members(of_voters(joining.chain(leaving).collect()), shared);
         }
         match learners.iter().find(|node| !stays(node)) {
-            Some(leaver) => {
-                self.propose_members(changes([change(ConfChangeType::RemoveNode, *leaver)]), shared)
-            }
+            Some(leaver) => self.propose_members(of_learner(ConfChangeType::RemoveNode, *leaver), shared),
             None => Ok(()),
         }
     }
@@ -322,14 +319,15 @@ impl<T: Token> Group<T> {
     }
 }
 
-fn changes(of: impl IntoIterator<Item = ConfChangeSingle>) -> ConfChangeV2 {
-    let mut change = ConfChangeV2::default();
-    let of: Vec<_> = of.into_iter().collect();
-    // The end of a joint step is proposed on its own, once whoever leads then is to stay.
-    let is_joint = of.len() > 1;
-    change.set_transition(if is_joint { ConfChangeTransition::Explicit } else { ConfChangeTransition::Auto });
-    change.set_changes(of.into());
-    change
+fn of_learner(kind: ConfChangeType, node: NodeId) -> ConfChangeV2 {
+    ConfChangeV2 { changes: vec![change(kind, node)].into(), ..ConfChangeV2::default() }
+}
+
+/// A joint step, also for one voter: its end is what lets the outgoing voters go. That is proposed on its own, once whoever leads then is
+/// to stay.
+fn of_voters(changes: Vec<ConfChangeSingle>) -> ConfChangeV2 {
+    let transition = ConfChangeTransition::Explicit;
+    ConfChangeV2 { transition, changes: changes.into(), ..ConfChangeV2::default() }
 }
 
 #[cfg(test)]

@@ -68,17 +68,21 @@ fn a_founder_does_not_win_alone_by_an_old_checkpoint() {
 
 #[test]
 fn those_who_leave_are_needed_until_the_last_one_can_start_alone() {
-    for asked in 1..=2 {
-        let (mut cluster, _) = Cluster::of_three();
-        assert!(cluster.order([member(1)]));
-        cluster.sync_ms.insert(1, 2 * TICK_MS);
+    // Of two members, the first has the only vote.
+    for (members, last, asked) in [(3, 1, 1), (3, 1, 2), (2, 2, 1), (2, 2, 2)] {
+        let mut cluster = Cluster::new(1, &vec![1; usize::from(members)]);
+        assert!(cluster.takes(creation("q")) && cluster.order(Vec::from_iter((1..=members).map(member))));
+        cluster.pass(15_000);
+        assert!(cluster.order([member(last)]));
+        let last = NodeId::from(last);
+        cluster.sync_ms.insert(last, 2 * TICK_MS);
         cluster.pass_until(|cluster| {
             let (seats, _) = cluster.node(asked).driver.membership();
             seats.iter().all(|(seat, votes, _)| seat.is_wanted || *votes == 0)
         });
-        cluster.nodes.retain(|node, _| *node == 1);
+        cluster.nodes.retain(|node, _| *node == last);
         cluster.syncing.clear();
-        cluster.restart(1);
+        cluster.restart(last);
         cluster.pass(10_000);
         assert!(cluster.takes(creation("other")));
         assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
