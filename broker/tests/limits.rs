@@ -87,6 +87,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("replication::calls::CALL_WITHIN_MS", time(Duration::from_millis(calls::CALL_WITHIN_MS))),
         ("replication::driver::KEPT_LOG_BYTES_MAX", bytes(driver::KEPT_LOG_BYTES_MAX)),
         ("replication::driver::CATCH_UP_BYTES_MAX", bytes(driver::CATCH_UP_BYTES_MAX)),
+        ("replication::driver::UNSENT_MAX", number(driver::UNSENT_MAX)),
         ("replication::tails::HEARD_MAX", number(tails::HEARD_MAX)),
         ("replication::snapshot::PAGES_AHEAD", number(snapshot::PAGES_AHEAD)),
         ("replication::snapshot::SILENCE_MS", time(Duration::from_millis(snapshot::SILENCE_MS))),

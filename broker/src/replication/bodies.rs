@@ -17,6 +17,8 @@ const READ_AHEAD: ScanLimit = ScanLimit { rows: 64, bytes: 256 << 10 };
 /// Entries that a read looks at: behind the head of a queue, all that others have deleted may lie for a long stretch, and a
 /// scan would walk over every mark.
 const READ_AHEAD_ENTRIES: u64 = 64;
+/// What a row costs beside its bytes, about: its place in the map and in the order, and what the allocator adds.
+const ROW_BYTES: usize = 128;
 
 /// A bounded cache of committed bodies, oldest out first. Evicting in the order of insertion lets whole entries go, whose
 /// memory the bodies share.
@@ -41,16 +43,16 @@ impl BodyCache {
         if faults::is_active(Fault::ReadUncommittedBody) && self.rows.contains_key(&key) {
             return;
         }
-        self.bytes += row.len();
+        self.bytes += ROW_BYTES + row.len();
         if let Some(old) = self.rows.insert(key, row) {
-            self.bytes -= old.len();
+            self.bytes -= ROW_BYTES + old.len();
         } else {
             self.order.push_back(key);
         }
         while self.bytes > self.budget || self.order.len() > 2 * self.rows.len() + 1_024 {
             let Some(oldest) = self.order.pop_front() else { break };
             if let Some(row) = self.rows.remove(&oldest) {
-                self.bytes -= row.len();
+                self.bytes -= ROW_BYTES + row.len();
             }
         }
     }
@@ -58,11 +60,11 @@ impl BodyCache {
     /// Lets go of a body that nobody needs any more.
     pub fn remove(&mut self, group: GroupId, body: BodyRef) {
         if let Some(row) = self.rows.remove(&(group, body.packed())) {
-            self.bytes -= row.len();
+            self.bytes -= ROW_BYTES + row.len();
         }
     }
 
-    /// Bytes of all rows.
+    /// Bytes that all rows cost.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
@@ -108,5 +110,20 @@ impl BodyCache {
             self.insert(space.group, at, row);
         }
         read(&found.ok_or_else(missing)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tiny_bodies_count_with_what_it_takes_to_find_them() {
+        let mut cache = BodyCache::new(1 << 20);
+        let address = |index| BodyRef { index, position: 0 };
+        (0..100_000).for_each(|index| cache.insert(GroupId(1), address(index), Bytes::from_static(b"x")));
+        assert!((4_000..10_000).contains(&cache.rows.len()), "{}", cache.rows.len());
+        (0..100_000).for_each(|index| cache.remove(GroupId(1), address(index)));
+        assert_eq!(cache.bytes(), 0);
     }
 }

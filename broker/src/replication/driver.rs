@@ -55,6 +55,8 @@ pub(super) const BATCH_BYTES: usize = 64 << 20;
 pub const KEPT_LOG_BYTES_MAX: u64 = 1 << 30;
 /// Bytes of entries that one turn reads from the disk for them, about.
 pub const CATCH_UP_BYTES_MAX: usize = 4 << 20;
+/// Messages of Raft, and sets of them, that wait for the disk. With so many, a group says and hears nothing until the disk answers.
+pub const UNSENT_MAX: usize = 16_384;
 
 /// What a driver is, fixed for its life.
 #[derive(Clone, Debug)]

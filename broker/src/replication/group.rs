@@ -25,6 +25,7 @@ use raft::eraftpb::{self, ConfState, Message, MessageType};
 use raft::{RawNode, StateRole};
 
 use super::calls::{PeerCall, SeenCalls};
+use super::driver::UNSENT_MAX;
 use super::entry::{self, Commands};
 use super::keys::{self, KeyPrefix};
 use super::log::{GroupLog, encode_hard_state};
@@ -338,7 +339,7 @@ impl<T: Token> Group<T> {
     /// Asks the leader how far the log is committed, for answers that wait for this round. Asking again does no harm.
     pub(crate) fn begin_round(&mut self, round: u64, shared: &mut Shared<T>) {
         self.rounds.ask(round);
-        if self.leads_without_vote() {
+        if self.leads_without_vote() || self.unsent() >= UNSENT_MAX {
             return;
         }
         let context = unique(&context_of(round, shared.config.node), shared);
@@ -384,7 +385,7 @@ impl<T: Token> Group<T> {
     }
 
     pub(crate) fn tick(&mut self, shared: &mut Shared<T>) {
-        if !shared.is_alone {
+        if !shared.is_alone && self.unsent() < UNSENT_MAX {
             if !self.may_stand() {
                 let latest = self.raw.raft.randomized_election_timeout().saturating_sub(2);
                 self.raw.raft.election_elapsed = self.raw.raft.election_elapsed.min(latest);
@@ -447,6 +448,9 @@ impl<T: Token> Group<T> {
         if is_heartbeat && message.term >= self.raw.raft.term && message.commit > last {
             // Raft would panic: a leader names as committed only what this replica acknowledged.
             return Err(Fatal::LostTail { group: self.id.0, committed: message.commit, last });
+        }
+        if self.unsent() >= UNSENT_MAX {
+            return Ok(());
         }
         if message.get_msg_type() == MessageType::MsgTimeoutNow && !self.may_stand() {
             // Whoever wanted to hand over the lead keeps it.
@@ -585,6 +589,11 @@ impl<T: Token> Group<T> {
                 shared.send(to, self.id, PeerBody::Raft(Box::new(message)));
             }
         }
+    }
+
+    /// What waits for the disk before it may be sent. While a disk hangs, each heartbeat adds to it.
+    pub(crate) fn unsent(&self) -> usize {
+        self.raw.raft.msgs.len() + self.held.len()
     }
 
     /// The batch being built leaves as `batch`.

@@ -216,7 +216,8 @@ impl GroupLog {
         self.window.push_back(entry);
     }
 
-    fn damaged(&self, detail: String) -> StoreError {
+    fn missing(&self, index: u64) -> StoreError {
+        let detail = format!("entry {index} is missing");
         StoreError::Damaged { place: format!("log of group {}", self.group.0), detail }
     }
 
@@ -359,7 +360,7 @@ impl GroupLog {
         }
         match self.store.get(Tree::Log, &self.space().header(index))? {
             Some(row) => entry::term_of(&row, self.group, index),
-            None => Err(self.damaged(format!("entry {index} is missing"))),
+            None => Err(self.missing(index)),
         }
     }
 
@@ -369,9 +370,7 @@ impl GroupLog {
         let mut entries = Vec::new();
         let mut bytes = 0;
         for index in low..high {
-            let Some((read, _)) = stored.next_entry()? else {
-                return Err(self.damaged(format!("entry {index} is missing")));
-            };
+            let (read, _) = stored.next_entry()?.ok_or_else(|| self.missing(index))?;
             self.read_bytes.fetch_add(ROW_BYTES + read.data.len(), Ordering::Relaxed);
             bytes += (ROW_BYTES + read.data.len()) as u64;
             if bytes > max_bytes && !entries.is_empty() {
@@ -381,9 +380,21 @@ impl GroupLog {
         }
         Ok(entries)
     }
-}
 
-impl GroupLog {
+    /// Entries without their data, of which those from `in_memory` on are in the window. Raft reads without a bound only around an
+    /// election, to look for changes of the members. It takes a part for the whole, and the whole may be larger than the memory.
+    fn read_kinds(&self, low: u64, high: u64, in_memory: u64) -> Result<Vec<Entry>, StoreError> {
+        let mut stored = Stored::new(&*self.store, self.space(), low..high.min(in_memory));
+        let kind = |index| {
+            let entry = match self.in_window(index) {
+                Some(entry) => entry.clone(),
+                None => stored.next_entry()?.ok_or_else(|| self.missing(index))?.0,
+            };
+            Ok(Entry { data: Bytes::new(), ..entry })
+        };
+        (low..high).map(kind).collect()
+    }
+
     /// Tells Raft that what it wanted to read is gone; [`GroupLog::take_failure`] tells the group why.
     fn gone(&self, error: StoreError) -> raft::Error {
         self.failure.set(Some(error));
@@ -421,13 +432,11 @@ impl raft::Storage for GroupLog {
                 // They are for a follower. Raft asks again with each answer of it, also to a heartbeat.
                 return Err(raft::Error::Store(StorageError::LogTemporarilyUnavailable));
             }
-            let mut read =
-                self.read_entries(low, high.min(first), max_bytes).map_err(|error| self.gone(error))?;
-            if max_bytes == u64::MAX {
-                // Before it stands for election, Raft looks for changes of the members in one read, and takes a part for the whole.
-                read.extend(self.window.iter().take_while(|entry| entry.index < high).cloned());
-            }
-            return Ok(read);
+            let read = match max_bytes {
+                u64::MAX => self.read_kinds(low, high, first),
+                _ => self.read_entries(low, high.min(first), max_bytes),
+            };
+            return read.map_err(|error| self.gone(error));
         }
         let mut bytes = 0;
         let wanted = self.window.iter().skip((low - first) as usize).take((high - low) as usize);

@@ -1,7 +1,11 @@
 //! A node is behind, and catches up by the log or by a snapshot.
 
+use raft::eraftpb::ConfState;
+use raft::{GetEntriesContext, Storage as _};
+
 use super::*;
 use crate::replication::keys::KeyPrefix;
+use crate::replication::log::GroupLog;
 use crate::replication::snapshot::{PAGES_AHEAD, SILENCE_MS};
 
 const QUEUE: QueueId = QueueId(0);
@@ -277,4 +281,20 @@ fn a_leader_that_lacks_a_shard_lets_nobody_leave_the_catalogue() {
     cluster.muted = None;
     cluster.pass(15_000);
     assert!(cluster.node(leader).driver.membership().1);
+}
+
+#[test]
+fn an_election_reads_no_bodies_of_a_long_log() {
+    let mut cluster = Cluster::new(1, &[1]);
+    assert!(cluster.takes(creation("q")));
+    cluster.pass(2_500);
+    // As during a backup.
+    cluster.node(1).driver.shared.config.checkpoint_interval_ms = DAY_MS;
+    cluster.fill(50, 1, 10_000);
+    let (disk, members) = (cluster.node(1).disk.clone(), ConfState::default());
+    let log = GroupLog::open(disk, SHARD, &members, 0, Arc::default()).unwrap();
+    let (low, high) = (log.applied.0 + 1, log.last_index().unwrap() + 1);
+    let entries = log.entries(low, high, None, GetEntriesContext::empty(false)).unwrap();
+    assert_eq!(entries.len(), 50);
+    assert!(entries.iter().map(|entry| entry.data.len()).sum::<usize>() < 20_000);
 }

@@ -113,3 +113,27 @@ fn a_leader_that_loses_its_vote_prefers_a_fit_heir() {
     cluster.pass(15_000);
     assert_eq!((cluster.leader(), cluster.node(fit).driver.groups[1].applied().1), (fit, term + 1));
 }
+
+#[test]
+fn a_follower_whose_disk_hangs_does_not_gather_answers_without_end() {
+    let (mut cluster, [leader, follower, _]) = Cluster::of_three();
+    cluster.sync_ms.insert(follower, 5_000);
+    assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+    cluster.node(follower).driver.shared.config.batch_rows = 1;
+    assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+    // Each empty receive anywhere brings one.
+    let (_, term) = cluster.node(leader).driver.groups[1].last();
+    let heartbeat = Message {
+        msg_type: MessageType::MsgHeartbeat,
+        from: leader,
+        to: follower,
+        term,
+        ..Message::default()
+    };
+    let message = PeerMessage { group: SHARD, body: PeerBody::Raft(Box::new(heartbeat)) };
+    (0..2 * UNSENT_MAX).for_each(|_| cluster.settle(follower, Some(Input::Peer(leader, message.clone()))));
+    assert_eq!(cluster.node(follower).driver.groups[1].unsent(), UNSENT_MAX);
+    cluster.sync_ms.clear();
+    cluster.pass(10_000);
+    assert_eq!(cluster.node(follower).driver.hash(SHARD), cluster.node(leader).driver.hash(SHARD));
+}
