@@ -76,6 +76,8 @@ pub(super) struct Contact {
     node: NodeId,
     volume: u128,
     address: PeerAddress,
+    /// Where it says that it is, if that is elsewhere. The entry that tells of a move can only come when its leader gets answers.
+    claimed: Option<PeerAddress>,
 }
 
 /// Who said where a node is.
@@ -103,16 +105,16 @@ impl Contacts {
     /// The brokers of a list, in its order.
     pub fn new(peers: &[PeerAddress]) -> Self {
         let contact = |(node, address): (NodeId, &PeerAddress)| {
-            (node, (Contact { node, volume: 0, address: address.clone() }, Source::List))
+            (node, (Contact { node, volume: 0, address: address.clone(), claimed: None }, Source::List))
         };
         Self { known: watch::channel((1..).zip(peers).map(contact).collect()).0, listed: peers.into() }
     }
 
-    /// Where a node may be: one or two addresses.
+    /// Where a node may be: up to three addresses.
     fn addresses(&self, contact: &Contact) -> Vec<PeerAddress> {
         let listed = (contact.node as usize).checked_sub(1).and_then(|at| self.listed.get(at));
         let listed = listed.filter(|listed| **listed != contact.address);
-        std::iter::once(&contact.address).chain(listed).cloned().collect()
+        std::iter::once(&contact.address).chain(listed).chain(&contact.claimed).cloned().collect()
     }
 
     /// Where a node is.
@@ -126,8 +128,10 @@ impl Contacts {
         self.known.send_if_modified(|known| {
             let before = known.clone();
             known.retain(|_, (other, source)| other.address != address || *source == Source::List);
-            if known.len() < MET_MAX {
-                known.entry(node).or_insert((Contact { node, volume, address }, Source::Greeting));
+            if let Some((contact, _)) = known.get_mut(&node) {
+                contact.claimed = (contact.address != address).then_some(address);
+            } else if known.len() < MET_MAX {
+                known.insert(node, (Contact { node, volume, address, claimed: None }, Source::Greeting));
             }
             *known != before
         });
@@ -141,7 +145,9 @@ impl Contacts {
             for seat in leaving.into_iter().chain(wanted) {
                 // One that was founded without addresses is alone, and has nobody to talk to.
                 if let Ok(address) = seat.member.address.parse() {
-                    let contact = Contact { node: seat.node(), volume: seat.member.volume, address };
+                    let claimed = known.get(&seat.node()).and_then(|(contact, _)| contact.claimed.clone());
+                    let claimed = claimed.filter(|claimed| *claimed != address);
+                    let contact = Contact { node: seat.node(), volume: seat.member.volume, address, claimed };
                     known.retain(|_, (other, source)| {
                         other.address != contact.address || *source == Source::Greeting
                     });
@@ -206,8 +212,15 @@ pub async fn run(cluster: Cluster, listener: TcpListener, outbox: Outbox, mut st
     accepting.spawn(accept::serve(cluster.clone(), listener));
     let mut known = cluster.contacts.known.subscribe();
     let mut links: BTreeMap<NodeId, (Contact, AbortOnDrop)> = BTreeMap::new();
+    let mut own_address = None;
     loop {
         let now = known.borrow_and_update().clone();
+        if let Some(address) = cluster.own().and_then(|own| cluster.contacts.address(own))
+            && own_address.replace(address.clone()).is_some_and(|before| before != address)
+        {
+            // Only a greeting tells the others.
+            links.clear();
+        }
         links.retain(|node, (linked, _)| now.get(node).is_some_and(|(contact, _)| contact == linked));
         for (node, (contact, _)) in now {
             links.entry(node).or_insert_with(|| {

@@ -200,6 +200,22 @@ fn a_member_that_is_replaced_stays_in_reach_until_another_has_its_address() {
 }
 
 #[test]
+fn a_leader_that_has_moved_can_be_answered_before_the_catalogue_says_so() {
+    let contacts = Contacts::new(&[]);
+    let tried = || -> Vec<String> {
+        contacts.addresses(&contacts.known.borrow()[&1].0).iter().map(|at| at.to_string()).collect()
+    };
+    let before = [seat(1, 0, "old:1", true)];
+    contacts.follow(&before);
+    contacts.meet(1, 1, "new:1");
+    // Older orders come first.
+    contacts.follow(&before);
+    assert_eq!(tried(), ["old:1", "new:1"]);
+    contacts.follow(&[seat(1, 0, "new:1", true)]);
+    assert_eq!(tried(), ["new:1"]);
+}
+
+#[test]
 fn a_newcomer_can_answer_a_leader_that_its_catalogue_does_not_know_yet() {
     let contacts = Contacts::new(&["a:1".parse().unwrap()]);
     let leader = 1 | 1 << 8;
@@ -319,7 +335,7 @@ async fn a_broker_is_found_although_another_has_its_old_address() {
         (TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let at = |listener: &TcpListener| listener.local_addr().unwrap().to_string().parse().unwrap();
     let contacts = Contacts::new(&["own:1".parse().unwrap(), at(&new)]);
-    let contact = Contact { node: 2, volume: 2, address: at(&old) };
+    let contact = Contact { node: 2, volume: 2, address: at(&old), claimed: None };
     let cluster = Arc::new(Cluster::new(None, members, contacts, None, watch::channel(None).1));
     let link = tokio::spawn(link::keep(cluster, contact, Outbox::default()));
     let (mut stream, _) = old.accept().await.unwrap();
@@ -345,8 +361,11 @@ async fn connections_do_not_outlive_their_certificates() {
     });
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string().parse().unwrap();
-    let link =
-        tokio::spawn(link::keep(client.clone(), Contact { node: 2, volume: 7, address }, Outbox::default()));
+    let link = tokio::spawn(link::keep(
+        client.clone(),
+        Contact { node: 2, volume: 7, address, claimed: None },
+        Outbox::default(),
+    ));
     let patience = Duration::from_secs(20);
     let welcome = || async {
         let (stream, _) = timeout(patience, listener.accept()).await.unwrap().unwrap();

@@ -125,6 +125,11 @@ async fn members(ports: &Ports, order: Option<Value>) -> Value {
     }
 }
 
+/// A broker as an order names it.
+async fn member(slot: u8, ports: &Ports) -> Value {
+    json!({"slot": slot, "volume": members(ports, None).await["volume"], "address": ports.peer.to_string()})
+}
+
 #[tokio::test]
 async fn a_broker_that_ran_alone_becomes_the_first_of_three() {
     let dir = tempfile::tempdir().unwrap();
@@ -146,8 +151,7 @@ async fn a_broker_that_ran_alone_becomes_the_first_of_three() {
     let mut brokers: Vec<Server> = (0..3).map(|at| start(at, &joining)).collect();
     let mut order = Vec::new();
     for (slot, ports) in (1..).zip(&ports) {
-        let volume = members(ports, None).await["volume"].clone();
-        order.push(json!({"slot": slot, "volume": volume, "address": ports.peer.to_string()}));
+        order.push(member(slot, ports).await);
     }
     brokers[0].ready().await.unwrap();
     members(&ports[0], Some(json!({ "members": order }))).await;
@@ -167,6 +171,34 @@ async fn a_broker_that_ran_alone_becomes_the_first_of_three() {
         }
     };
     assert_eq!(received.messages()[0].msg_body, "old");
+}
+
+#[tokio::test]
+async fn the_only_voter_moves_to_another_address() {
+    let dir = tempfile::tempdir().unwrap();
+    let [first, second, spare] = Ports::reserve(3).unwrap().try_into().unwrap();
+    let program = Program::new(env!("CARGO_BIN_EXE_cmq-broker")).with(&["--join"]);
+    let (voter, mut learner) = (spawn(dir.path(), &program, &first), spawn(dir.path(), &program, &second));
+    let mut order = vec![member(1, &first).await];
+    members(&first, Some(json!({ "members": order }))).await;
+    order.push(member(2, &second).await);
+    members(&first, Some(json!({ "members": order }))).await;
+    learner.ready().await.unwrap();
+
+    voter.kill();
+    let moved = Ports { peer: spare.peer, ..first };
+    std::fs::rename(place(dir.path(), &first), place(dir.path(), &moved)).unwrap();
+    let mut voter = spawn(dir.path(), &program, &moved);
+    voter.ready().await.unwrap();
+    // By then the other one lacks an entry, and gets no more until it has said so.
+    assert_eq!(Client::new(voter.client).call("CreateQueue", "orders", NONE).await.unwrap().code, 0);
+    order[0] = member(1, &moved).await;
+    members(&moved, Some(json!({ "members": order }))).await;
+    let mut client = Client::new(learner.client);
+    let sent = async {
+        while client.call("SendMessage", "orders", [("msgBody", "one")]).await.unwrap().code != 0 {}
+    };
+    tokio::time::timeout(Duration::from_secs(60), sent).await.expect("the other one finds it");
 }
 
 #[tokio::test]
