@@ -15,6 +15,7 @@ pub mod json;
 pub mod load;
 pub mod machine;
 pub mod noise;
+pub mod rabbitmq;
 pub mod report;
 pub mod scenario;
 pub mod sqs;

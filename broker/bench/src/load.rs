@@ -115,14 +115,25 @@ pub async fn closed_loop<W: Work + 'static>(
     make: impl Fn(u64) -> W,
     usage: impl Fn() -> Result<Usage>,
 ) -> Result<Round> {
+    let connections = connect(addresses, plan.connections, make).await?.into_iter();
+    let units = connections.map(|(mut connection, mut work)| async move || work.run(&mut connection).await);
+    repeat(units, plan, usage).await
+}
+
+/// A closed-loop round in any protocol. Each of `units` has its own connection, and gives the number of messages that it moved.
+pub(crate) async fn repeat<U: AsyncFnMut() -> Result<u64> + 'static>(
+    units: impl IntoIterator<Item = U>,
+    plan: Plan,
+    usage: impl Fn() -> Result<Usage>,
+) -> Result<Round> {
     let stop = Rc::new(Cell::new(false));
     let done = Rc::new(Cell::new(0u64));
     let mut tasks = JoinSet::new();
-    for (mut connection, mut work) in connect(addresses, plan.connections, make).await? {
+    for mut unit in units {
         let (stop, done) = (stop.clone(), done.clone());
         tasks.spawn_local(async move {
             while !stop.get() {
-                let moved = work.run(&mut connection).await?;
+                let moved = unit().await?;
                 done.set(done.get() + moved);
             }
             Ok(())

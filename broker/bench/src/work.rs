@@ -9,7 +9,7 @@ use crate::{cmq, sqs};
 const FLOOR_DELETE_BYTES: usize = 64;
 
 /// Receives in a row that may come back empty, where messages are known to be, before it counts as a failure.
-const EMPTY_RECEIVES_MAX: u32 = 1000;
+pub(crate) const EMPTY_RECEIVES_MAX: u32 = 1000;
 
 /// A unit of work: a send, or a whole cycle.
 pub trait Work {
@@ -197,6 +197,16 @@ impl Work for Consume {
             return Ok(messages);
         }
         Err(Error::refused("ReceiveMessage", b"no message, though one was sent and acknowledged"))
+    }
+}
+
+/// Creates a queue for each of these names.
+pub struct Create<N>(pub N);
+
+impl<N: Iterator<Item = String>> Work for Create<N> {
+    async fn run(&mut self, connection: &mut Connection) -> Result<u64> {
+        let Some(queue) = self.0.next() else { return Ok(0) };
+        cmq::create_queue(connection, &queue).await.map(|()| 1)
     }
 }
 

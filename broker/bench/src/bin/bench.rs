@@ -1,5 +1,6 @@
 //! The benchmark's command line.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -49,6 +50,9 @@ struct Options {
     /// The floor's executable [default: floor beside this one]
     #[arg(long, global = true)]
     floor: Option<PathBuf>,
+    /// A node of RabbitMQ on this machine that `cluster` measures too, for example 127.0.0.1:5672; as the user guest
+    #[arg(long, global = true, value_name = "ADDRESS")]
+    rabbitmq: Option<SocketAddr>,
     /// Where to make a directory for the data of both, removed at the end; on the disk to measure
     #[arg(long, global = true, default_value = ".")]
     dir: PathBuf,
@@ -99,6 +103,8 @@ enum Command {
     Waiters(WaitersOptions),
     /// Many queues: time to make the last ones against the first, idle CPU and memory with scrapes
     Queues(QueuesOptions),
+    /// One part of `queues`, in two minutes: idle CPU and memory of three brokers with many queues
+    Idle(QueuesOptions),
     /// An hour of everything at a steady depth: disk, memory, handles and p99 must not grow, no message may get lost
     Soak(SoakOptions),
     /// A quiet queue beside noise, spread evenly or all on one queue: p99 of its cycles
@@ -275,8 +281,9 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
         Command::Fifo => show(&fifo::measure(bench).await?),
         Command::Waiters(waiters) => show(&waiters::measure(bench, waiters.shape()).await?),
         Command::Queues(queues) => show(&queues::measure(bench, queues.shape()).await?),
+        Command::Idle(queues) => show(&queues::measure_idle(bench, queues.shape()).await?),
         Command::Soak(soak) => soak::measure(bench, &soak.shape()).await?.iter().for_each(show),
-        Command::Cluster => show(&cluster::measure(bench).await?),
+        Command::Cluster => show(&cluster::measure(bench, options.rabbitmq).await?),
         Command::Protocols => show(&protocols::measure(bench).await?),
         Command::Abuse => show(&abuse::measure(bench).await?),
         Command::Noisy(noise) => show(&noisy::measure(bench, noise.kinds()).await?),
@@ -287,7 +294,7 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
             show(&fifo::measure(bench).await?);
             show(&waiters::measure(bench, waiters.shape()).await?);
             show(&queues::measure(bench, queues.shape()).await?);
-            show(&cluster::measure(bench).await?);
+            show(&cluster::measure(bench, options.rabbitmq).await?);
             show(&protocols::measure(bench).await?);
             show(&noisy::measure(bench, &Noise::ALL).await?);
             show(&abuse::measure(bench).await?);
@@ -344,7 +351,7 @@ fn check(options: &Options) -> Result<()> {
     let (backlog, waiters, queues) = match &options.command {
         Command::Backlog(backlog) => (Some(backlog), None, None),
         Command::Waiters(waiters) => (None, Some(waiters), None),
-        Command::Queues(queues) => (None, None, Some(queues)),
+        Command::Queues(queues) | Command::Idle(queues) => (None, None, Some(queues)),
         Command::All { backlog, waiters, queues } => (Some(backlog), Some(waiters), Some(queues)),
         Command::Compare(_) | Command::Open { .. } | Command::Gates => (None, None, None),
         Command::Soak(_) | Command::Noisy(_) | Command::Cluster => (None, None, None),

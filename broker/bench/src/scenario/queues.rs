@@ -12,8 +12,10 @@ use cmq_harness::process::Server;
 
 use super::{Bench, cluster, settle};
 use crate::cmq;
+use crate::load::fixed_load;
 use crate::report::{Bound, Section, grouped, megabytes};
 use crate::stats::Latencies;
+use crate::work::Create;
 
 /// Parts of the queues that are compared: the first and the last of so many.
 const PARTS: usize = 10;
@@ -60,6 +62,18 @@ pub async fn measure(bench: &Bench, queues: Queues) -> Result<Section> {
     broker.stop().await?;
     idle_together(bench, queues, &mut section).await?;
     declare(bench, queues, &mut section).await?;
+    Ok(section)
+}
+
+/// Measures only what the queues cost on three idle brokers.
+///
+/// # Errors
+/// As [`measure`].
+pub async fn measure_idle(bench: &Bench, queues: Queues) -> Result<Section> {
+    let (many, scrape, window) = (grouped(queues.queues as f64), queues.scrape, queues.window);
+    let how = format!("{many} queues; only a scrape of /metrics every {scrape:?}: CPU over {window:?}.");
+    let mut section = Section::new("Idle queues on three brokers", how, &["", "figure"]);
+    idle_together(bench, queues, &mut section).await?;
     Ok(section)
 }
 
@@ -146,7 +160,10 @@ async fn watch(
 /// The same on three brokers that answer as one: each of them has all queues.
 async fn idle_together(bench: &Bench, queues: Queues, section: &mut Section) -> Result<()> {
     let brokers = cluster::start(bench).await?;
-    create_some(&mut Connection::open(brokers[0].client).await?, 0..queues.queues).await?;
+    let (first, connections) = (&brokers[0], bench.plan.connections);
+    let make = |number| Create((number as usize..).step_by(connections).map(queue));
+    let made = fixed_load(&[first.client], connections, queues.queues as u64, make, || first.usage()).await?;
+    eprintln!("queues: {} created on three brokers in {:.2} s", made.messages, made.seconds);
     settle(&brokers.iter().collect::<Vec<_>>()).await?;
     let watch = async |broker| {
         watch(broker, queues, &mut Scraper::open(broker).await?, &mut Latencies::default()).await

@@ -1,0 +1,159 @@
+//! The same load on one node of RabbitMQ: a durable quorum queue, and persistent messages that are confirmed one by one.
+
+use std::net::SocketAddr;
+
+use amqprs::callbacks::ChannelCallback;
+use amqprs::channel::{
+    BasicAckArguments, BasicGetArguments, BasicPublishArguments, Channel, ConfirmSelectArguments,
+    QueueDeclareArguments, QueueDeleteArguments,
+};
+use amqprs::connection::{Connection, OpenConnectionArguments};
+use amqprs::{Ack, BasicProperties, Cancel, CloseChannel, FieldTable, Nack, Return};
+use cmq_harness::error::{Error, Result};
+use cmq_harness::process::Usage;
+use tokio::sync::mpsc;
+
+use crate::cmq;
+use crate::load::{Plan, Round, repeat};
+use crate::work::EMPTY_RECEIVES_MAX;
+
+const QUEUE: &str = "cmq-bench";
+/// User and password of a new node. It takes them only from its own machine.
+const GUEST: &str = "guest";
+
+type AmqpResult<T> = std::result::Result<T, amqprs::error::Error>;
+
+/// The version of the node.
+///
+/// # Errors
+/// It does not answer, or does not let `guest` in.
+pub async fn version(address: SocketAddr) -> Result<String> {
+    let connection = connect(address).await?;
+    let version = connection.server_properties().version().to_owned();
+    connection.close().await.map_err(failed)?;
+    Ok(version)
+}
+
+/// Runs one round of sends of `bytes` bytes, or of cycles, on a new queue. What the node uses is not measured. Must run in a
+/// `LocalSet`.
+///
+/// # Errors
+/// A call fails, or a message is not confirmed.
+pub async fn round(address: SocketAddr, plan: Plan, bytes: usize, is_cycle: bool) -> Result<Round> {
+    let (own_connection, own) = open(address).await?;
+    create_queue(&own).await.map_err(failed)?;
+    let (mut opened, mut units) = (Vec::new(), Vec::new());
+    for seed in 0..plan.connections as u64 {
+        let (connection, channel) = open(address).await?;
+        let mut confirms = confirms(&channel).await.map_err(failed)?;
+        opened.push((connection, channel.clone()));
+        let body = cmq::body(bytes, seed).into_bytes();
+        units.push(async move || -> Result<u64> {
+            send(&channel, &mut confirms, body.clone()).await?;
+            if is_cycle {
+                consume(&channel).await?;
+            }
+            Ok(1)
+        });
+    }
+    let round = repeat(units, plan, || Ok(Usage { cpu_seconds: 0.0, written_bytes: 0 })).await?;
+    // No connection and no message is left, so the node has nothing to do in the rounds of the others.
+    for (connection, channel) in opened {
+        close(connection, channel).await.map_err(failed)?;
+    }
+    own.queue_delete(QueueDeleteArguments::new(QUEUE)).await.map_err(failed)?;
+    close(own_connection, own).await.map_err(failed)?;
+    Ok(round)
+}
+
+async fn connect(address: SocketAddr) -> Result<Connection> {
+    let arguments = OpenConnectionArguments::new(&address.ip().to_string(), address.port(), GUEST, GUEST);
+    Connection::open(&arguments).await.map_err(|error| {
+        Error::Server(format!(
+            "cannot connect to RabbitMQ at {address}: {error}. Start it, with the user {GUEST}"
+        ))
+    })
+}
+
+async fn open(address: SocketAddr) -> Result<(Connection, Channel)> {
+    let connection = connect(address).await?;
+    let channel = connection.open_channel(None).await.map_err(failed)?;
+    Ok((connection, channel))
+}
+
+async fn close(connection: Connection, channel: Channel) -> AmqpResult<()> {
+    channel.close().await?;
+    connection.close().await
+}
+
+async fn create_queue(channel: &Channel) -> AmqpResult<()> {
+    // A run that was interrupted has left its queue.
+    channel.queue_delete(QueueDeleteArguments::new(QUEUE)).await?;
+    let mut quorum = FieldTable::new();
+    quorum.insert("x-queue-type".try_into().expect("the name is short"), "quorum".into());
+    let queue = QueueDeclareArguments::durable_client_named(QUEUE).arguments(quorum).finish();
+    channel.queue_declare(queue).await.map(drop)
+}
+
+/// Switches confirms on; gives for each message whether the node took it.
+async fn confirms(channel: &Channel) -> AmqpResult<mpsc::Receiver<bool>> {
+    let (sender, receiver) = mpsc::channel(1);
+    channel.register_callback(Confirms(sender)).await?;
+    channel.confirm_select(ConfirmSelectArguments::default()).await?;
+    Ok(receiver)
+}
+
+async fn send(channel: &Channel, confirms: &mut mpsc::Receiver<bool>, body: Vec<u8>) -> Result<()> {
+    let persistent = BasicProperties::default().with_persistence(true).finish();
+    channel.basic_publish(persistent, body, BasicPublishArguments::new("", QUEUE)).await.map_err(failed)?;
+    match confirms.recv().await {
+        Some(true) => Ok(()),
+        _ => Err(Error::refused("basic.publish", b"RabbitMQ did not confirm the message: see its log")),
+    }
+}
+
+/// Gets a message and acknowledges it. AMQP has no answer to that, so RabbitMQ has one wait less than a broker.
+async fn consume(channel: &Channel) -> Result<()> {
+    for _ in 0..EMPTY_RECEIVES_MAX {
+        if let Some((got, _, _)) = channel.basic_get(BasicGetArguments::new(QUEUE)).await.map_err(failed)? {
+            return channel
+                .basic_ack(BasicAckArguments::new(got.delivery_tag(), false))
+                .await
+                .map_err(failed);
+        }
+    }
+    Err(Error::refused("basic.get", b"no message, though one was sent and confirmed"))
+}
+
+fn failed(error: amqprs::error::Error) -> Error {
+    Error::Server(format!("a call to RabbitMQ failed: {error}"))
+}
+
+/// Passes confirms on to the sender who waits for them.
+struct Confirms(mpsc::Sender<bool>);
+
+#[async_trait::async_trait]
+impl ChannelCallback for Confirms {
+    async fn publish_ack(&mut self, _: &Channel, _: Ack) {
+        let _gone = self.0.send(true).await;
+    }
+
+    async fn publish_nack(&mut self, _: &Channel, _: Nack) {
+        let _gone = self.0.send(false).await;
+    }
+
+    async fn publish_return(&mut self, _: &Channel, _: Return, _: BasicProperties, _: Vec<u8>) {}
+
+    async fn close(&mut self, _: &Channel, _: CloseChannel) -> AmqpResult<()> {
+        let _gone = self.0.try_send(false);
+        Ok(())
+    }
+
+    async fn cancel(&mut self, _: &Channel, _: Cancel) -> AmqpResult<()> {
+        Ok(())
+    }
+
+    async fn flow(&mut self, _: &Channel, active: bool) -> AmqpResult<bool> {
+        Ok(active)
+    }
+}
