@@ -1,5 +1,6 @@
 //! `cmq-broker inspect`: what a data directory holds, without a broker and without changing a byte of it.
 
+mod commands;
 pub mod findings;
 mod report;
 pub mod volume;

@@ -4,12 +4,12 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use cmq_engine::browse::{MessageState, Seen};
-use cmq_engine::catalogue::{CatalogueCommand, QueueEntry};
+use cmq_engine::catalogue::QueueEntry;
 use serde_json::{Value, json};
 
+use super::commands;
 use super::volume::Volume;
 use crate::api::admin::answer::{Attributes, DeadLetter, kind, message_counts};
-use crate::replication::entry::Commands;
 use crate::replication::offline::GroupImage;
 use crate::storage::offline::SideFileState;
 use crate::storage::{StoreError, Tree};
@@ -147,27 +147,13 @@ pub(super) fn entries(volume: &Volume, group: u16, from: u64, limit: usize) -> R
         .map(|(index, entry)| match entry {
             Ok((term, Some(entry))) => json!({
                 "index": index, "term": term, "stampMs": entry.stamp_ms, "engineVersion": entry.engine_version,
-                "commands": match &entry.commands {
-                    Commands::Shard(commands) => commands.iter().map(|command| format!("{command:?}")).collect(),
-                    Commands::Catalogue(commands) => commands.iter().map(catalogue_line).collect::<Vec<_>>(),
-                },
+                "commands": commands::shown(&entry.commands),
             }),
             Ok((term, None)) => json!({"index": index, "term": term, "commands": []}),
             Err(error) => json!({"index": index, "damaged": error.to_string()}),
         })
         .collect();
     Ok(json!({"group": group, "checkpoint": image.checkpoint.0, "entries": entries}))
-}
-
-fn catalogue_line(command: &CatalogueCommand) -> String {
-    match command {
-        // Its handle key is a secret, and what is shown here gets into reports.
-        CatalogueCommand::Found { .. } => "Found".to_owned(),
-        CatalogueCommand::SetMembers { members } => format!("SetMembers of {}", members.len()),
-        CatalogueCommand::Grow(growth) => format!("Grow to {} shards", growth.shards),
-        CatalogueCommand::ReplaceVolume { node, .. } => format!("ReplaceVolume of node {node}"),
-        command => format!("{command:?}"),
-    }
 }
 
 /// The same for people: a line a value, lists of objects as one line an object.
