@@ -33,7 +33,7 @@ ENTRYPOINT ["/usr/local/bin/cmq-operator"]
 
 FROM ${BASE_IMAGE} AS broker
 LABEL org.opencontainers.image.title="cmq-broker" \
-      org.opencontainers.image.description="A message queue that speaks the protocol of Tencent Cloud's CMQ" \
+      org.opencontainers.image.description="A message queue that speaks the protocols of SQS and CMQ" \
       org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build-broker /out/cmq-broker /usr/local/bin/cmq-broker
 USER 65532:65532

@@ -24,7 +24,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::access::{self, Access};
 use crate::api;
-use crate::api::admin::{Console, VolumeRoom};
+use crate::api::admin::{Console, Settings, VolumeRoom};
 use crate::api::http::limits::Limits;
 use crate::config::{Config, LogFormat, QueueClock, Switch};
 use crate::declare::{Declarer, Loaded};
@@ -238,9 +238,11 @@ impl Parts {
 
     fn serve_admin(&mut self, listener: TcpListener, inputs: &Inputs) -> Arc<Console> {
         self.admin_addr = listener.local_addr().ok();
-        let shows_bodies = self.config.admin_bodies == Switch::On;
-        let console =
-            Arc::new(Console::new(shows_bodies, inputs.admin_tls.clone(), inputs.client_tls.clone()));
+        let console = Arc::new(Console::new(Settings {
+            hides_bodies: self.config.admin_bodies == Switch::Off,
+            admin_tls: inputs.admin_tls.clone(),
+            client_tls: inputs.client_tls.clone(),
+        }));
         let ports = [
             (&inputs.admin_tls, &self.metrics.admin_port.tls),
             (&inputs.client_tls, &self.metrics.client_port.tls),

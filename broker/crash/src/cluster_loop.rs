@@ -45,9 +45,9 @@ const LATE: Duration = Duration::from_secs(10);
 const LOAD_WITHIN: Duration = Duration::from_secs(60);
 const ACKNOWLEDGED_POLL: Duration = Duration::from_millis(2);
 
-/// Harm that is done to brokers.
+/// What is done to brokers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fault {
+pub enum Harm {
     /// The leader gets SIGKILL, and is started again.
     Kill,
     /// The leader stands still for a while.
@@ -75,32 +75,32 @@ pub enum Fault {
     Absence,
 }
 
-impl Fault {
+impl Harm {
     /// For how long it may stop sends; none if it may take away most voters.
     fn gap_max(self) -> Option<Duration> {
         match self {
-            Fault::Outage => None,
-            Fault::Change { from, to, is_harmed: true } if from.min(to) == 1 => None,
-            Fault::Stop => Some(Duration::from_millis(300)),
+            Harm::Outage => None,
+            Harm::Change { from, to, is_harmed: true } if from.min(to) == 1 => None,
+            Harm::Stop => Some(Duration::from_millis(300)),
             _ => Some(Duration::from_secs(3)),
         }
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for Harm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Fault::Kill => "leader killed",
-            Fault::Pause => "leader paused",
-            Fault::Stop => "leader stopped in order",
-            Fault::Cut(Direction::Both) => "leader cut off",
-            Fault::Cut(Direction::In) => "leader hears nobody",
-            Fault::Cut(Direction::Out) => "leader is not heard",
-            Fault::Hang => "disk of the leader hangs",
-            Fault::Full => "disk of the leader is full",
-            Fault::Outage => "all killed at once",
-            Fault::Absence => "one away for 10 s",
-            Fault::Change { from, to, is_harmed } => {
+            Harm::Kill => "leader killed",
+            Harm::Pause => "leader paused",
+            Harm::Stop => "leader stopped in order",
+            Harm::Cut(Direction::Both) => "leader cut off",
+            Harm::Cut(Direction::In) => "leader hears nobody",
+            Harm::Cut(Direction::Out) => "leader is not heard",
+            Harm::Hang => "disk of the leader hangs",
+            Harm::Full => "disk of the leader is full",
+            Harm::Outage => "all killed at once",
+            Harm::Absence => "one away for 10 s",
+            Harm::Change { from, to, is_harmed } => {
                 let harm = if *is_harmed { ", one killed meanwhile" } else { "" };
                 return write!(f, "members from {from} to {to}{harm}");
             }
@@ -118,7 +118,7 @@ pub struct Plan {
     /// What a kill does to unsynced data.
     pub loss: Loss,
     /// What is done to the brokers: in any order, or in this one if [`joins`](Self::joins).
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Harm>,
     /// Whether members come and go. It begins with one broker; else there are three all the time.
     pub joins: bool,
     /// Longest time until an ended broker is started again.
@@ -220,7 +220,7 @@ impl Run<'_> {
     }
 
     /// Loads the brokers, does harm to them, and often compares the counts of each with the ledgers when all are there again.
-    async fn round(&mut self, fault: Fault) -> Result<()> {
+    async fn round(&mut self, fault: Harm) -> Result<()> {
         let clients = (0..self.plan.connections).map(|number| self.fleet.client(number, ANSWER_WITHIN));
         let tasks = self.load.start(clients, &mut self.random);
         let (probe, probing) = Probe::start(&self.book, &self.fleet.doors);
@@ -240,7 +240,7 @@ impl Run<'_> {
         self.fleet.check()
     }
 
-    async fn harm_under_load(&mut self, fault: Fault, probe: &Probe) -> Result<()> {
+    async fn harm_under_load(&mut self, fault: Harm, probe: &Probe) -> Result<()> {
         let target = acknowledged(&self.book)
             + self.random.u64(self.plan.acknowledged_min..=self.plan.acknowledged_min * 3 / 2);
         let loaded = async {
@@ -264,24 +264,24 @@ impl Run<'_> {
     }
 
     /// Does harm, and waits until all brokers serve again.
-    async fn harm(&mut self, fault: Fault, leader: usize) -> Result<()> {
-        let harmed = if fault == Fault::Outage { self.fleet.members.clone() } else { vec![leader] };
+    async fn harm(&mut self, fault: Harm, leader: usize) -> Result<()> {
+        let harmed = if fault == Harm::Outage { self.fleet.members.clone() } else { vec![leader] };
         let time = Duration::from_millis(self.random.u64(PAUSE_MS));
         match fault {
-            Fault::Pause => return self.fleet.pause(leader, time).await,
-            Fault::Cut(direction) => return self.fleet.cut(leader, direction, time).await,
-            Fault::Hang | Fault::Full => {
+            Harm::Pause => return self.fleet.pause(leader, time).await,
+            Harm::Cut(direction) => return self.fleet.cut(leader, direction, time).await,
+            Harm::Hang | Harm::Full => {
                 self.fleet.trouble_disk(leader, fault, time).await;
                 return Ok(());
             }
-            Fault::Change { to, is_harmed, .. } => return self.change_members(to, is_harmed).await,
-            Fault::Absence => return self.be_away(leader).await,
-            Fault::Stop => self.stop(leader).await?,
-            Fault::Kill | Fault::Outage => self.kill(&harmed, false).await?,
+            Harm::Change { to, is_harmed, .. } => return self.change_members(to, is_harmed).await,
+            Harm::Absence => return self.be_away(leader).await,
+            Harm::Stop => self.stop(leader).await?,
+            Harm::Kill | Harm::Outage => self.kill(&harmed, false).await?,
         }
         tokio::time::sleep(self.plan.down_max.mul_f64(self.random.f64())).await;
         self.fleet.start(&harmed)?;
-        while fault != Fault::Stop && self.random.u8(..100) < RECOVERY_KILL_PERCENT {
+        while fault != Harm::Stop && self.random.u8(..100) < RECOVERY_KILL_PERCENT {
             let usual = self.report.usual_restart();
             tokio::time::sleep(usual.mul_f64(self.random.f64() * 1.2)).await;
             self.kill(&harmed, true).await?;

@@ -39,7 +39,7 @@ use crate::metrics::Metrics;
 use backup::Body;
 use error::ApiError;
 
-pub use calls::{Console, VolumeRoom};
+pub use calls::{Console, Settings, VolumeRoom};
 
 /// Connections at once at most.
 pub const CONNECTIONS_MAX: usize = 256;
@@ -235,7 +235,7 @@ mod tests {
     use super::*;
 
     fn check(ready: bool, method: &Method, path: &str, status: u16) -> Response {
-        let console = Arc::new(Console::new(true, None, None));
+        let console = Arc::new(Console::new(Settings::default()));
         let port = Port { metrics: Metrics::new(), console, ready: watch::channel(ready).1 };
         let response = port.answer(method, path);
         assert_eq!(response.status().as_u16(), status, "{method} {path}");

@@ -315,7 +315,7 @@ async fn bodies_can_be_switched_off() {
 
 #[tokio::test]
 async fn before_the_broker_is_open() {
-    let console = Console::new(true, None, None);
+    let console = Console::new(Default::default());
     let request = |host: &str| {
         let request = hyper::Request::get("/api/v1/queues").header("host", host);
         request.body(()).unwrap().into_parts().0

@@ -8,8 +8,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-use super::Console;
 use super::testing::Broker;
+use super::{Console, Settings};
 use crate::tls::testing::{Authority, ask, client, write};
 use crate::tls::{Peers, Tls};
 
@@ -25,7 +25,11 @@ impl Place {
         let (dir, authority) = (TempDir::new().unwrap(), Authority::new("first"));
         write(dir.path(), &authority.broker(), &[&authority]);
         let tls = Tls::open(dir.path(), Peers::MayShowCertificate).unwrap();
-        let broker = Broker::start_with(1, Console::new(true, Some(tls.clone()), None)).await;
+        let broker = Broker::start_with(
+            1,
+            Console::new(Settings { admin_tls: Some(tls.clone()), ..Settings::default() }),
+        )
+        .await;
         Self { dir, authority, tls, broker }
     }
 

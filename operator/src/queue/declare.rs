@@ -63,20 +63,22 @@ fn may_adopt(queue: &Queue, broker: &Broker) -> bool {
 }
 
 /// What the broker is told. Pods and programs are none of its business: every queue is declared as one on a shared Broker. Pure.
-pub(super) fn request(queue: &Queue, may_adopt: bool, with_dead_letters: bool) -> DeclaredQueue {
+pub(super) fn request(queue: &Queue, may_adopt: bool) -> DeclaredQueue {
     let (key, broker) = (key_of(queue), broker_of(queue));
-    let dead_letter = queue.spec.dead_letter.clone().filter(|_| with_dead_letters);
     let broker_ref =
         BrokerRef { name: broker.name.to_string(), namespace: Some(broker.namespace.to_string()) };
     let spec = QueueSpec {
         broker: None,
         broker_ref: Some(broker_ref),
-        dead_letter,
         binding_secret_name: None,
         ..queue.spec.clone()
     };
     let adopt = may_adopt && queue.annotations().get(labels::ADOPT).is_some_and(|value| value == "true");
     DeclaredQueue { namespace: key.namespace.to_string(), name: key.name.to_string(), adopt, spec }
+}
+
+fn without_dead_letters(queue: &DeclaredQueue) -> DeclaredQueue {
+    DeclaredQueue { spec: QueueSpec { dead_letter: None, ..queue.spec.clone() }, ..queue.clone() }
 }
 
 /// Declares a queue; without its dead-letter rule while the dead-letter queue is not there.
@@ -95,12 +97,14 @@ pub(super) async fn declare(
         DeadLetters::AsDeclared => None,
         DeadLetters::Missing(target) => Some(format!("Queue {target} does not exist")),
     };
-    let mut answer = context.batcher.declare(&pods, request(queue, may_adopt, missing.is_none())).await;
+    let whole = request(queue, may_adopt);
+    let first = if missing.is_none() { whole.clone() } else { without_dead_letters(&whole) };
+    let mut answer = context.batcher.declare(&pods, first).await;
     if missing.is_none()
         && let Ok(Declared::Refused(Problem { code: ProblemCode::DeadLetterMissing, message, .. })) = &answer
     {
         missing = Some(message.clone());
-        answer = context.batcher.declare(&pods, request(queue, may_adopt, false)).await;
+        answer = context.batcher.declare(&pods, without_dead_letters(&whole)).await;
     }
     match answer {
         Ok(declared) => outcome(queue, may_adopt, missing, &declared),

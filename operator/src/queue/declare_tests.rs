@@ -38,8 +38,8 @@ fn what_changes_under_a_queue_that_was_in_sync_is_drift() {
 #[test]
 fn a_queue_without_its_dead_letter_queue_waits() {
     let orders = queue("orders", 0, dead_letters("dead"));
-    assert!(request(&orders, true, true).spec.dead_letter.is_some());
-    assert!(request(&orders, true, false).spec.dead_letter.is_none());
+    assert!(request(&orders, true).spec.dead_letter.is_some());
+    assert!(without_dead_letters(&request(&orders, true)).spec.dead_letter.is_none());
     let missing = Some("Queue shop/dead does not exist".into());
     let waits = outcome(&orders, true, missing, &Declared::Changed(Change::Created));
     assert_eq!((waits.verdict.kind, waits.verdict.reason), (Kind::Waiting, Reason::DeadLetterQueueMissing));
@@ -51,8 +51,8 @@ fn pods_and_programs_are_not_told_to_the_broker() {
     let pods = json!({ "podTemplate": { "spec": { "a": "b" } } });
     let mut own = queue("orders", 0, json!({ "broker": pods, "bindingSecretName": "binding" }));
     own.metadata.annotations = Some([(labels::ADOPT.to_owned(), "true".to_owned())].into());
-    assert!(!request(&own, false, true).adopt);
-    let request = request(&own, true, true);
+    assert!(!request(&own, false).adopt);
+    let request = request(&own, true);
     assert_eq!((request.spec.broker, request.spec.binding_secret_name), (None, None));
     assert_eq!(request.spec.broker_ref.as_ref().map(|broker| broker.name.as_str()), Some("orders"));
     assert!(request.adopt);

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
-use cmq_crash::cluster_loop::{self, Direction, Fault, Plan};
+use cmq_crash::cluster_loop::{self, Direction, Harm, Plan};
 use cmq_crash::command::{self, Common};
 
 /// Visibility timeouts of the queues, in seconds.
@@ -78,17 +78,17 @@ async fn main() -> ExitCode {
         common,
     } = Flags::parse();
     let counts = [
-        (Fault::Kill, kills),
-        (Fault::Pause, pauses),
-        (Fault::Stop, stops),
-        (Fault::Cut(Direction::Both), cuts - 2 * (cuts / 3)),
-        (Fault::Cut(Direction::In), cuts / 3),
-        (Fault::Cut(Direction::Out), cuts / 3),
-        (Fault::Hang, hangs),
-        (Fault::Full, full),
-        (Fault::Outage, outages),
+        (Harm::Kill, kills),
+        (Harm::Pause, pauses),
+        (Harm::Stop, stops),
+        (Harm::Cut(Direction::Both), cuts - 2 * (cuts / 3)),
+        (Harm::Cut(Direction::In), cuts / 3),
+        (Harm::Cut(Direction::Out), cuts / 3),
+        (Harm::Hang, hangs),
+        (Harm::Full, full),
+        (Harm::Outage, outages),
     ];
-    let faults: Vec<Fault> = match members {
+    let faults: Vec<Harm> = match members {
         0 => counts.iter().flat_map(|(fault, count)| vec![*fault; *count]).collect(),
         ways => (0..ways).flat_map(|way| cluster_loop::way(way % 2 == 1)).collect(),
     };

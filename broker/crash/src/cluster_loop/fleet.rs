@@ -12,7 +12,7 @@ use cmq_harness::error::{Error, Result};
 use cmq_harness::process::{Ports, Program, Server};
 
 use super::network::{Direction, Network};
-use super::{Fault, Plan};
+use super::{Harm, Plan};
 use crate::volume::Volume;
 
 /// Brokers that there are all the time, and at most where members come and go.
@@ -75,7 +75,7 @@ impl Fleet {
         let logs = root.join("logs");
         std::fs::create_dir_all(&logs)?;
         let brokers = if plan.joins { BROKERS_JOINING } else { BROKERS };
-        let has_cuts = faults.iter().any(|fault| matches!(fault, Fault::Cut(_)));
+        let has_cuts = faults.iter().any(|fault| matches!(fault, Harm::Cut(_)));
         let network = has_cuts.then(|| Network::new(brokers)).transpose()?;
         let ports = match &network {
             Some(network) => network.ports(),
@@ -185,10 +185,10 @@ impl Fleet {
     }
 
     /// Lets the disk of a broker hang, or be full, for a time. Clients reach it as long as it says that it serves.
-    pub(super) async fn trouble_disk(&self, at: usize, fault: Fault, time: Duration) {
+    pub(super) async fn trouble_disk(&self, at: usize, fault: Harm, time: Duration) {
         let Broker { volume, ports, .. } = &self.brokers[at];
         let set = |is_troubled| match fault {
-            Fault::Full => volume.be_full(is_troubled),
+            Harm::Full => volume.be_full(is_troubled),
             _ => volume.hang(is_troubled),
         };
         set(true);

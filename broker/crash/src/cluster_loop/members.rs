@@ -7,7 +7,7 @@ use cmq_harness::http::Connection;
 use serde_json::{Value, json};
 
 use super::fleet::Fleet;
-use super::{Fault, Run};
+use super::{Harm, Run};
 
 /// How long a broker is away that must catch up without a snapshot.
 const AWAY: Duration = Duration::from_secs(10);
@@ -19,11 +19,11 @@ const HARMED_WITHIN: Duration = Duration::from_millis(1_500);
 
 /// The faults of one way from one broker to five and back, with kills between two steps. If `is_harmed`, brokers are killed also
 /// during the steps, and one is away for a while.
-pub fn way(is_harmed: bool) -> Vec<Fault> {
-    let change = |from, to| Fault::Change { from, to, is_harmed };
-    let mut way = vec![Fault::Outage, change(1, 3), Fault::Kill, change(3, 5), Fault::Kill];
-    way.extend(is_harmed.then_some(Fault::Absence));
-    way.extend([change(5, 3), Fault::Kill, change(3, 1)]);
+pub fn way(is_harmed: bool) -> Vec<Harm> {
+    let change = |from, to| Harm::Change { from, to, is_harmed };
+    let mut way = vec![Harm::Outage, change(1, 3), Harm::Kill, change(3, 5), Harm::Kill];
+    way.extend(is_harmed.then_some(Harm::Absence));
+    way.extend([change(5, 3), Harm::Kill, change(3, 1)]);
     way
 }
 

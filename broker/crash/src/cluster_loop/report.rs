@@ -8,7 +8,7 @@ use cmq_harness::ledger::{Event, Finding, Findings};
 use cmq_harness::session::Book;
 use cmq_harness::tally::Tally;
 
-use super::Fault;
+use super::Harm;
 use super::groups::Totals;
 use crate::report::{Expectation, Outcome, median_and_longest, show};
 
@@ -17,7 +17,7 @@ use crate::report::{Expectation, Outcome, median_and_longest, show};
 pub struct Report {
     seed: u64,
     /// Longest times without an acknowledged send: one for each fault of a kind, and without one before each fault.
-    gaps: BTreeMap<Option<Fault>, Vec<Duration>>,
+    gaps: BTreeMap<Option<Harm>, Vec<Duration>>,
     restarts: Vec<Duration>,
     recovery_kills: u32,
     bytes_lost: u64,
@@ -34,7 +34,7 @@ impl Report {
     }
 
     /// How often a kind of fault was done, to its end.
-    pub fn faults(&self, fault: Fault) -> usize {
+    pub fn faults(&self, fault: Harm) -> usize {
         self.gaps.get(&Some(fault)).map_or(0, Vec::len)
     }
 
@@ -43,7 +43,7 @@ impl Report {
         &self.totals
     }
 
-    pub(super) fn gap(&mut self, fault: Option<Fault>, longest: Duration) {
+    pub(super) fn gap(&mut self, fault: Option<Harm>, longest: Duration) {
         self.gaps.entry(fault).or_default().push(longest);
     }
 

@@ -33,14 +33,23 @@ pub struct Console {
     opened: OnceLock<Opened>,
     /// What the volume knows of its cluster; nothing where the broker runs alone.
     members: OnceLock<members::Own>,
-    shows_bodies: bool,
-    admin_tls: Option<Tls>,
-    client_tls: Option<Tls>,
+    settings: Settings,
     /// Held by the one declare call that may run.
     declaring: Arc<Mutex<()>>,
     /// Held by the one backup that may be made.
     backing_up: Arc<Mutex<()>>,
     last_backup: watch::Sender<Option<LastBackup>>,
+}
+
+/// What the flags of the process say to the admin API.
+#[derive(Debug, Default)]
+pub struct Settings {
+    /// Whether operators may not look into messages.
+    pub hides_bodies: bool,
+    /// With it the port speaks TLS, and calls below `/api/` need the operator's certificate.
+    pub admin_tls: Option<Tls>,
+    /// That of the client port, which is only told of.
+    pub client_tls: Option<Tls>,
 }
 
 struct Opened {
@@ -61,7 +70,7 @@ pub struct VolumeRoom {
 
 impl fmt::Debug for Console {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Console").field("admin_tls", &self.admin_tls).finish_non_exhaustive()
+        f.debug_struct("Console").field("settings", &self.settings).finish_non_exhaustive()
     }
 }
 
@@ -75,15 +84,12 @@ impl Admitted {
 }
 
 impl Console {
-    /// One without a broker yet; `shows_bodies` says whether operators may look into messages. With `admin_tls` the port
-    /// speaks TLS, and calls below `/api/` need the operator's certificate; `client_tls` is only told of.
-    pub fn new(shows_bodies: bool, admin_tls: Option<Tls>, client_tls: Option<Tls>) -> Self {
+    /// One without a broker yet.
+    pub fn new(settings: Settings) -> Self {
         Self {
             opened: OnceLock::new(),
             members: OnceLock::new(),
-            shows_bodies,
-            admin_tls,
-            client_tls,
+            settings,
             declaring: Arc::default(),
             backing_up: Arc::default(),
             last_backup: watch::Sender::default(),
@@ -109,12 +115,12 @@ impl Console {
     }
 
     pub(super) fn tls(&self) -> Option<Tls> {
-        self.admin_tls.clone()
+        self.settings.admin_tls.clone()
     }
 
     /// Says whether a call below `/api/` may be made, before its body is read.
     pub(super) fn admit(&self, head: &Parts) -> Result<Admitted, ApiError> {
-        if let Some(tls) = &self.admin_tls {
+        if let Some(tls) = &self.settings.admin_tls {
             let nobody = PeerCertificates::default();
             let peer = head.extensions.get().unwrap_or(&nobody);
             let is_backup = route::is_backup(&head.method, head.uri.path());
@@ -163,7 +169,8 @@ impl Console {
         match admitted.0 {
             Call::Backup | Call::Members | Call::SetMembers => unreachable!("answered elsewhere"),
             Call::Broker => {
-                let tls = [&self.admin_tls, &self.client_tls].map(|tls| tls.as_ref().map(Tls::facts));
+                let tls = [&self.settings.admin_tls, &self.settings.client_tls]
+                    .map(|tls| tls.as_ref().map(Tls::facts));
                 let broker = broker::info(service, is_ready, volume(), tls, self.last_backup()).await?;
                 Ok(json(StatusCode::OK, &broker))
             }
@@ -181,7 +188,7 @@ impl Console {
                 Ok(json(StatusCode::OK, &Queue::new(description, details, service.clock().0)))
             }
             Call::Messages(name) => {
-                let query = query::messages(parameters, self.shows_bodies)?;
+                let query = query::messages(parameters, !self.settings.hides_bodies)?;
                 let part = query.body;
                 let page = service.messages(&name, query).await?;
                 Ok(json(StatusCode::OK, &Messages::new(page, part, |queue| service.name_of(queue))))
@@ -226,7 +233,7 @@ impl Console {
     pub(super) async fn backup(&self, head: &Parts) -> Result<hyper::Response<Body>, ApiError> {
         self.admit(head)?;
         query::none(head.uri.query().unwrap_or_default())?;
-        if !self.shows_bodies {
+        if self.settings.hides_bodies {
             let message =
                 "a backup has the bodies of messages, which this broker does not show (--admin-bodies off)";
             return Err(ApiError::new(StatusCode::FORBIDDEN, "bodies_off", message));

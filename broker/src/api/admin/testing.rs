@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::{Console, VolumeRoom, serve};
+use super::{Console, Settings, VolumeRoom, serve};
 use crate::metrics::Metrics;
 use crate::replication::runtime::NodeHandle;
 use crate::service::types::{Outgoing, ReceivedMessage, ServiceError};
@@ -36,7 +36,11 @@ pub struct Broker {
 
 impl Broker {
     pub async fn start(shards: u16, shows_bodies: bool) -> Self {
-        Self::start_with(shards, Console::new(shows_bodies, None, None)).await
+        Self::start_with(
+            shards,
+            Console::new(Settings { hides_bodies: !shows_bodies, ..Settings::default() }),
+        )
+        .await
     }
 
     pub async fn start_with(shards: u16, console: Console) -> Self {
