@@ -1,8 +1,10 @@
-# Other people's SDKs, unmodified, against one shard, three shards and three brokers: SQS in Python, Rust, JavaScript and Go.
+# Other people's SDKs, unmodified, against one shard, three shards and three brokers: SQS in Python, Rust, JavaScript and Go, and CMQ.
 
 : "${BROKER_PROGRAM:=target/release/cmq-broker}"
 SDKS=e2e/clients/sqs
 SDKS_BUILT=target/clients
+# Where e2e/clients/haproxy.cfg listens.
+BALANCER=http://127.0.0.1:9624
 
 # Installs and compiles the SDKs and their tests. Quick when that is done; waits for another call that is still at work.
 build_clients() (
@@ -14,6 +16,7 @@ build_clients() (
         "$venv/bin/pip" --version &>/dev/null || python3 -m venv --clear "$venv"
         "$venv/bin/pip" install --quiet --disable-pip-version-check --requirement "$SDKS/requirements$protocol.txt"
     done
+    "$SDKS_BUILT/python/bin/pip" install --quiet --disable-pip-version-check --requirement e2e/clients/python/requirements.txt
     cargo build --locked --quiet --manifest-path "$SDKS/rust/Cargo.toml" --target-dir "$SDKS_BUILT/cargo"
     ! command -v go >/dev/null || go -C "$SDKS/go" build -buildvcs=false -o "$PWD/$SDKS_BUILT/go" .
     cp "$SDKS"/node/*.{json,mjs} "$SDKS_BUILT/node"
@@ -27,21 +30,25 @@ build_clients() (
 step_clients() {
     local keys="$SCRATCH/sdk-keys.yaml" id=AKIDexample secret=not-a-secret shape
     local boto3=("$SDKS_BUILT"/python{,-query}"/bin/python $SDKS/boto3_test.py $CLIENT") others=("$SDKS_BUILT/cargo/debug/sqs-test $CLIENT")
+    local cmq="$SDKS_BUILT/python/bin/python e2e/clients/python/smoke.py $CLIENT --secret-id $id --secret-key $secret"
+    local PATH="$PATH:/usr/sbin"
     cargo build --locked --release -p cmq-broker
     build_clients
     command -v npm >/dev/null && others+=("node $SDKS_BUILT/node/sqs_test.mjs $CLIENT") || leave_out "the SDK for JavaScript, for there is no npm"
     command -v go >/dev/null && others+=("$SDKS_BUILT/go $CLIENT") || leave_out "the SDK for Go, for there is no go"
+    command -v haproxy >/dev/null || (install_packages haproxy) || leave_out "calls to three brokers by turns, for there is no haproxy"
     printf -- '- id: %s\n  secret: %s\n' "$id" "$secret" >"$keys"
     for shape in "--shards 1" "--shards 3" "--shards 3 --peers 127.0.0.1:9325,127.0.0.1:9425,127.0.0.1:9525"; do
-        run_clients "$shape --access-keys $keys" "${boto3[@]/%/ --key $id --secret $secret}" "${others[@]/%/ $id $secret}"
+        run_clients "$shape --access-keys $keys" "${boto3[@]/%/ --key $id --secret $secret}" "${others[@]/%/ $id $secret}" "$cmq"
         # Other checks of boto3 go beyond these limits.
         run_clients "$shape --purge-wait 60 --recreate-wait 60 --queue-rate 10" "${boto3[@]/%/ queues.purged}" "${others[@]/%/ --limits}"
     done
 }
 
 # run_clients FLAGS COMMAND...: runs the commands side by side against a new broker with these flags, or against three with --peers.
+# Then the balancer takes the place of $CLIENT in the commands.
 run_clients() {
-    local flags=$1 data port peers=()
+    local flags=$1 data port peers=() commands=("${@:2}") balanced=()
     local -x CMQ_LOG=warn
     echo "--- $flags"
     data="$(mktemp -d -p "$SCRATCH")"
@@ -52,9 +59,24 @@ run_clients() {
         TAKE_DOWN=(kill -9 "${peers[@]}")
     done
     start_broker echo "$BROKER_PROGRAM $flags --data-dir $data/93"
+    if [[ $flags == *--peers* ]] && command -v haproxy >/dev/null; then
+        haproxy -db -f e2e/clients/haproxy.cfg &
+        peers+=("$!")
+        TAKE_DOWN=(kill -9 "${peers[@]}")
+        commands=("${commands[@]/"$CLIENT"/$BALANCER}")
+        balanced=(9326 9426 9526)
+        for port in "${balanced[@]}" 9624; do
+            curl -fs -o /dev/null --retry "$READY_WITHIN_S" --retry-delay 1 --retry-all-errors "http://127.0.0.1:$port/readyz" ||
+                fail "port $port is not ready after $READY_WITHIN_S s"
+        done
+    fi
     # Only a command that fails shows what it has printed.
-    printf '%s\n' "${@:2}" | xargs -P 0 -I {} bash -c \
+    printf '%s\n' "${commands[@]}" | xargs -P 0 -I {} bash -c \
         'said=$(timeout 120 $0 2>&1) && echo "ok, $SECONDS s: $0" || { printf "FAILED: %s\n%s\n" "$0" "$said"; exit 1; }' {}
+    for port in "${balanced[@]}"; do
+        curl -fsS "http://127.0.0.1:$port/metrics" | awk -v port="$port" '/^cmq_api_requests_total.*code="0"/ { calls += $2 }
+            END { print calls + 0, "calls succeeded at the broker with admin port", port; exit !calls }'
+    done
     stop_broker
     # The next run needs their ports.
     ((${#peers[@]} == 0)) || { kill -9 "${peers[@]}" && wait "${peers[@]}"; } 2>/dev/null || true

@@ -14,6 +14,7 @@ import sys
 import threading
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 from cmq.account import Account
@@ -43,9 +44,10 @@ def main():
     ways = [("POST", "sha1")]
     if flags.secret_id:
         ways = [(method, hash_name) for method in ("POST", "GET") for hash_name in ("sha1", "sha256")]
-    for method, hash_name in ways:
-        print(f"{method}, HMAC-{hash_name.upper()}")
-        run_checks(connect(flags, method, hash_name), method)
+    # Side by side, because the checks mostly wait.
+    with ThreadPoolExecutor(len(ways)) as threads:
+        for running in [threads.submit(run_checks, connect(flags, *way), *way) for way in ways]:
+            running.result()
     if flags.secret_id:
         check("a wrong signature is refused", refuses_strangers, flags)
     print("the SDK got every answer that it should")
@@ -68,7 +70,7 @@ def connect(flags, method="POST", hash_name="sha1", **other_key):
     return account
 
 
-def run_checks(account, method):
+def run_checks(account, method, hash_name):
     for name, action in (
         ("create, list, attributes, delete", life_of_a_queue),
         ("send, receive, delete", one_message),
@@ -86,13 +88,13 @@ def run_checks(account, method):
     ):
         # A URL is shorter than a body may be.
         if not (action is bodies and method == "GET"):
-            check(name, action, account)
+            check(f"{method}, HMAC-{hash_name.upper()}: {name}", action, account)
 
 
 def check(name, action, argument):
     started = time.monotonic()
     action(argument)
-    print(f"  {name}: {time.monotonic() - started:.2f} s")
+    sys.stdout.write(f"{name}: {time.monotonic() - started:.2f} s\n")  # One write, so that lines do not mix.
 
 
 def life_of_a_queue(account):

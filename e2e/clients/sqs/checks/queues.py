@@ -7,6 +7,9 @@ from urllib.parse import urlsplit
 
 from support import BAD_ATTRIBUTE_NAME, BAD_VALUE, BATCH, NAME_EXISTS, NO_QUEUE, equal, refused
 
+# One of several brokers may hear a moment later that a queue is gone.
+KNOWN_TO_ALL_SECONDS = 1
+
 
 def url_is_reachable(sqs):
     queue = sqs.queue()
@@ -78,6 +81,7 @@ def deleted(sqs):
     queue = sqs.queue()
     queue.send()
     queue.delete_queue()
+    time.sleep(KNOWN_TO_ALL_SECONDS)
     refused(NO_QUEUE, sqs.get_queue_url, QueueName=queue.name)
     equal("QueueUrls" in sqs.list_queues(QueueNamePrefix=queue.name), False, "listed after it was deleted")
     again = sqs.queue(queue.name)
@@ -90,6 +94,7 @@ def every_action_misses_a_queue(sqs):
     handle = {"ReceiptHandle": queue.receive_one()["ReceiptHandle"]}
     entry = {"Id": "1"}
     queue.delete_queue()
+    time.sleep(KNOWN_TO_ALL_SECONDS)
     text = "The specified queue does not exist" + (" for this wsdl version." if sqs.query else ".")
     for call, arguments in (
         (queue.get_queue_attributes, {"AttributeNames": ["All"]}),
