@@ -50,6 +50,9 @@ const ELECTION_TICKS: usize = 12;
 const LOST_LEADER_TICKS: u64 = 4;
 /// Ticks between two heartbeats.
 const HEARTBEAT_TICKS: usize = 2;
+/// Committed entries that a replica may have yet to apply when it stands for election. Raft reads them all at once, and there is no
+/// checkpoint during a backup.
+pub(super) const UNAPPLIED_MAX: u64 = 16_384;
 
 /// An entry that this node proposed as leader.
 #[derive(Debug)]
@@ -275,7 +278,7 @@ impl<T: Token> Group<T> {
         group.find_remains();
         group.find_spent(shared)?;
         group.randomize_election(shared);
-        if group.is_only(shared.config.node) {
+        if group.is_only(shared.config.node) && group.may_stand() {
             group.raw.campaign().map_err(|error| raft_failure(id, &error))?;
         }
         Ok(group)
@@ -400,7 +403,8 @@ impl<T: Token> Group<T> {
     fn may_stand(&self) -> bool {
         let log = &self.raw.raft.raft_log;
         let would_win_early = !self.leads() && log.persisted < log.last_index() && self.has_only_vote();
-        log.applied >= self.raw.store().progress.truncated.0 && !would_win_early
+        let is_far_behind = log.committed > log.applied + UNAPPLIED_MAX;
+        log.applied >= self.raw.store().progress.truncated.0 && !would_win_early && !is_far_behind
     }
 
     /// The connection of a peer broke. If it leads, somebody else soon stands for election; should it live, the others will

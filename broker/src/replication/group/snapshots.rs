@@ -5,6 +5,7 @@ use std::mem;
 use raft::{SnapshotStatus, eraftpb};
 
 use super::{Group, Remains, unreadable};
+use crate::replication::driver::UNSENT_MAX;
 use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::log::Progress;
 use crate::replication::machine::Machine;
@@ -22,7 +23,7 @@ impl<T: Token> Group<T> {
         page: Page,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
-        if self.is_installing() {
+        if self.is_installing() || self.unsent() >= UNSENT_MAX {
             // The sender tries again.
             return Ok(());
         }

@@ -1,6 +1,7 @@
 //! Groups with one voter, and on their way from or to one. It wins an election without asking anybody.
 
 use super::*;
+use crate::replication::group::UNAPPLIED_MAX;
 
 impl Cluster {
     fn shard(&mut self, node: NodeId) -> &Group<u64> {
@@ -110,4 +111,18 @@ fn a_sole_voter_stands_when_its_log_is_on_disk() {
     cluster.sync_ms.clear();
     cluster.nodes.remove(&leader);
     cluster.pass_until(|cluster| cluster.shard(1).is_serving());
+}
+
+#[test]
+fn a_sole_voter_applies_a_long_log_before_it_stands() {
+    let mut cluster = Cluster::new(1, &[1]);
+    assert!(cluster.takes(creation("q")));
+    // As during a backup.
+    let config = &mut cluster.node(1).driver.shared.config;
+    (config.checkpoint_interval_ms, config.checkpoint_entries) = (DAY_MS, u64::MAX);
+    (0..=UNAPPLIED_MAX).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+    cluster.restart(1);
+    assert!(!cluster.shard(1).leads(), "Raft would hold all entries in memory at once");
+    cluster.pass_until(|cluster| cluster.node(1).driver.is_ready());
+    assert_eq!(cluster.node(1).driver.counts(QueueId(0)).active, UNAPPLIED_MAX + 1);
 }
