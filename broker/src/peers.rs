@@ -27,7 +27,9 @@ use crate::replication::runtime::NodeHandle;
 use crate::replication::{NodeId, Request};
 use crate::tls::Tls;
 
-pub use members::{Identity, Members, MembersError, begin_anew, begins_anew, is_of_cluster, trust_again};
+pub use members::{
+    Identity, Members, MembersError, begin_anew, begins_anew, is_of_cluster, node_of, trust_again,
+};
 pub use outbox::{OUTBOX_BYTES_MAX, OUTBOX_RESERVE_BYTES, Outbox};
 pub use wire::FRAME_BYTES_MAX;
 

@@ -12,6 +12,7 @@ use clap::Args;
 use crate::inspect::findings::{self, Finding};
 use crate::inspect::volume::Volume;
 use crate::peers;
+use crate::replication::NodeId;
 use crate::storage::StoreError;
 use crate::storage::offline::{Guard, SideFileState, mend_tree, write_side_file};
 
@@ -80,9 +81,16 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     }
     plan.lines.iter().for_each(|line| println!("{line}"));
     losses.lines.iter().for_each(|line| println!("lost: {line}"));
-    if volume.groups.iter().any(|group| group.members.voters.len() > 1) {
-        println!("this broker is one of several: start it, and it gets the data of the others");
+    let node = peers::node_of(dir).map_err(unreadable)?.unwrap_or(1);
+    if !decides_alone(&volume, node) {
+        println!(
+            "other brokers vote, and have the data: this one is not repaired. If it is one of three or more, start it, and it gets \
+             theirs. If it is one of two, give it an empty volume"
+        );
         return Ok(false);
+    }
+    for group in volume.groups.iter_mut().filter(|group| group.members.voters.is_empty()) {
+        group.members.voters.push(node);
     }
     if !args.apply {
         let how = if plan.is_lossy { "--apply --accept-loss" } else { "--apply" };
@@ -109,10 +117,21 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     trust_again(&RepairArgs { accept_loss: true, ..args.clone() })
 }
 
+/// A repair changes the log. Only a sole voter may do that: a leader would take any other for a replica that has all its entries.
+fn decides_alone(volume: &Volume, node: NodeId) -> bool {
+    let known = Vec::from_iter(volume.groups.iter().filter_map(|group| group.is_decided_by(node)));
+    let has_others =
+        volume.catalogue().machine.catalogue().is_some_and(|catalogue| catalogue.members().count() > 1);
+    if known.is_empty() { !has_others } else { !known.contains(&false) }
+}
+
+fn unreadable(error: peers::MembersError) -> StoreError {
+    StoreError::Io("read what is known of others", error.to_string())
+}
+
 /// Lets a broker go on with its own data that was about to ask others for theirs. False: it still is.
 fn trust_again(args: &RepairArgs) -> Result<bool, StoreError> {
-    let fail = |error: peers::MembersError| StoreError::Io("read what is known of others", error.to_string());
-    if !peers::begins_anew(&args.data_dir).map_err(fail)? {
+    if !peers::begins_anew(&args.data_dir).map_err(unreadable)? {
         return Ok(true);
     }
     if !args.accept_loss {
@@ -122,7 +141,7 @@ fn trust_again(args: &RepairArgs) -> Result<bool, StoreError> {
         );
         return Ok(false);
     }
-    peers::trust_again(&args.data_dir).map_err(fail)?;
+    peers::trust_again(&args.data_dir).map_err(unreadable)?;
     println!("this broker goes on with its own data");
     Ok(true)
 }

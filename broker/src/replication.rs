@@ -18,7 +18,7 @@ pub mod fitness;
 pub(crate) mod fuzzing;
 mod group;
 pub mod keys;
-mod log;
+pub(crate) mod log;
 mod machine;
 pub mod offline;
 mod pages;

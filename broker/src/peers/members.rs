@@ -311,6 +311,14 @@ pub fn is_of_cluster(dir: &Path) -> bool {
     Memory::path(dir).exists()
 }
 
+/// The node that the broker of a directory is; None: it belongs to no cluster.
+///
+/// # Errors
+/// The file cannot be read.
+pub fn node_of(dir: &Path) -> Result<Option<NodeId>, MembersError> {
+    Ok(Memory::read(dir)?.and_then(|memory| memory.identity).map(|identity| identity.node))
+}
+
 /// Lets the broker of a directory whose data cannot be trusted ask the other members for theirs, at its next start: as the volume of
 /// the number `fresh`. Says whether it does; a broker without others has only its own data.
 ///

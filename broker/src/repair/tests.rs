@@ -10,18 +10,23 @@ use cmq_engine::chunk::ChunkKey;
 use cmq_engine::command::NewMessage;
 use cmq_engine::message::{BodyRef, DEFAULT_LANE, QueueEpoch};
 use cmq_engine::row::RowKey;
+use protobuf::Message as _;
+use raft::eraftpb::{
+    ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState, Entry, EntryType,
+};
 use tokio::sync::watch;
 
 use super::*;
 use crate::replication::keys::{self, KeyPrefix};
+use crate::replication::log::Progress;
 use crate::replication::runtime::{Node, NodeHandle, Outlets};
-use crate::replication::{GroupId, Receive, Reply, Request, driver};
+use crate::replication::{GroupId, Receive, Reply, Request, driver, entry};
 use crate::storage::budget::{MEMORY_BYTES_MIN, MemoryBudget};
 use crate::storage::committer::Committer;
 use crate::storage::disk::DiskStore;
 use crate::storage::offline::database;
 use crate::storage::options::Options;
-use crate::storage::{Batch, Tree, Write};
+use crate::storage::{Batch, ScanLimit, Store, Tree, Write};
 use crate::testing::share;
 
 const MESSAGES: usize = 600;
@@ -39,7 +44,11 @@ fn store(dir: &Path) -> DiskStore {
 }
 
 fn start(dir: &Path) -> Result<Node, String> {
-    let config = driver::Config::standalone(1, (7, [7; 32]));
+    start_as(1, dir)
+}
+
+fn start_as(node: NodeId, dir: &Path) -> Result<Node, String> {
+    let config = driver::Config { node, ..driver::Config::standalone(1, (7, [7; 32])) };
     let (ready, mut is_ready) = watch::channel(false);
     let node = Node::start(config, store(dir), 64 << 20, Outlets::alone(|_| ()), ready)
         .map_err(|error| error.to_string())?;
@@ -120,10 +129,14 @@ fn drain(node: &NodeHandle) -> BTreeSet<usize> {
 }
 
 fn edit(dir: &Path, write: Write) {
+    edit_all(dir, vec![write]);
+}
+
+fn edit_all(dir: &Path, writes: Vec<Write>) {
     let store = store(dir);
     let number = store.last_batch() + 1;
     let committer = Committer::start(store, Box::new(|_| ())).unwrap();
-    committer.submit(Batch { number, writes: vec![write] });
+    committer.submit(Batch { number, writes });
     committer.close().unwrap();
 }
 
@@ -284,4 +297,77 @@ fn a_whole_volume_is_left_alone() {
     fill(dir.path());
     assert!(repair(&arguments(dir.path(), true, true)).unwrap());
     assert!(!dir.path().join("damaged-1").exists());
+}
+
+/// A volume of node 2 with a damaged body, whose groups have these members at their checkpoints.
+fn of_second_node(dir: &Path, voters: &[NodeId], learners: &[NodeId]) {
+    let body = SHARD.body(fill(dir)[300]);
+    edit(dir, bad(Tree::Log, body));
+    std::fs::write(dir.join("member"), "volume 2\nnode 2\nfounder 1 1\n").unwrap();
+    for group in [CATALOGUE.group, SHARD.group] {
+        let members = ConfState::from((voters.to_vec(), learners.to_vec()));
+        let row = Progress { members, ..progress(dir, group) }.encode();
+        edit(dir, Write::Put(Tree::Meta, keys::progress(group), row));
+    }
+}
+
+fn progress(dir: &Path, group: GroupId) -> Progress {
+    Progress::decode(&store(dir).get(Tree::Meta, &keys::progress(group)).unwrap().unwrap()).unwrap()
+}
+
+#[test]
+fn a_member_without_the_vote_is_not_repaired() {
+    let dir = tempfile::tempdir().unwrap();
+    of_second_node(dir.path(), &[1], &[2]);
+    assert!(!repair(&arguments(dir.path(), true, true)).unwrap(), "it would be ahead of its leader");
+}
+
+#[test]
+fn members_that_changed_after_the_checkpoint_count() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    of_second_node(dir, &[1], &[2]);
+    let change = |change_type, node_id| ConfChangeSingle { change_type, node_id, ..Default::default() };
+    let changes = vec![change(ConfChangeType::AddNode, 2), change(ConfChangeType::AddLearnerNode, 1)];
+    let joint = ConfChangeV2 {
+        transition: ConfChangeTransition::Explicit,
+        changes: changes.into(),
+        ..Default::default()
+    };
+    for (offset, change) in [(1, joint), (2, ConfChangeV2::default())] {
+        assert!(!repair(&arguments(dir, true, true)).unwrap(), "node 1 still votes");
+        for space in [CATALOGUE, SHARD] {
+            let (index, term) = progress(dir, space.group).applied;
+            let (index, data) = (index + offset, change.write_to_bytes().unwrap().into());
+            let entry =
+                Entry { entry_type: EntryType::EntryConfChangeV2, index, term, data, ..Entry::default() };
+            let (header, _) = entry::rows(&entry, space.group).unwrap();
+            edit(dir, Write::Put(Tree::Log, space.header(index), header));
+        }
+    }
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert_eq!(progress(dir, SHARD.group).members, ConfState::from(([2], [1])));
+}
+
+#[test]
+fn a_lost_row_of_progress_costs_no_vote_and_no_snapshot() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    of_second_node(dir, &[2], &[]);
+    // As after a snapshot.
+    let (next, mut writes) = (KeyPrefix { incarnation: 1, ..SHARD }, Vec::new());
+    for tree in [Tree::Log, Tree::State] {
+        let all = ScanLimit { rows: usize::MAX, bytes: usize::MAX };
+        for (key, row) in store(dir).scan(tree, &SHARD.first(), &SHARD.end(), all).unwrap() {
+            writes.push(Write::Put(tree, [&next.first(), KeyPrefix::strip(&key)].concat().into(), row));
+            writes.push(Write::Delete(tree, key));
+        }
+    }
+    writes.push(bad(Tree::Meta, keys::progress(SHARD.group)));
+    edit_all(dir, writes);
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert_eq!(progress(dir, SHARD.group).members.voters, [2]);
+    let node = start_as(2, dir).unwrap();
+    assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT) - 1);
+    stop(node);
 }

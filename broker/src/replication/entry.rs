@@ -230,6 +230,20 @@ pub fn has_commands(entry: &eraftpb::Entry) -> bool {
     entry.get_entry_type() == eraftpb::EntryType::EntryNormal && !entry.data.is_empty()
 }
 
+/// Reads an entry that changes the members.
+///
+/// # Errors
+/// When it is damaged.
+pub fn change_of_members(
+    entry: &eraftpb::Entry,
+    group: GroupId,
+) -> Result<eraftpb::ConfChangeV2, StoreError> {
+    protobuf::Message::parse_from_bytes(&entry.data).map_err(|error| StoreError::Damaged {
+        place: format!("entry {} of group {}", entry.index, group.0),
+        detail: format!("a change of members: {error}"),
+    })
+}
+
 /// Whether an entry holds the body of a message that is not finished.
 pub(super) fn has_bodies(entry: &eraftpb::Entry, group: GroupId) -> bool {
     rows(entry, group).is_ok_and(|(_, bodies)| bodies.iter().any(|body| !body.is_empty()))

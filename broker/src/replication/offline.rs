@@ -2,6 +2,7 @@
 //! what of both cannot be read.
 
 mod anew;
+mod members;
 mod show;
 
 use std::collections::{BTreeMap, HashMap};
@@ -15,7 +16,7 @@ use cmq_engine::limits::SHARDS_MAX;
 use cmq_engine::message::{BodyRef, QueueEpoch};
 use cmq_engine::row::RowKey;
 use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion};
-use raft::eraftpb::ConfState;
+use raft::eraftpb::{ConfState, EntryType};
 
 use super::entry::{self, Commands};
 use super::keys::{self, KeyPrefix};
@@ -48,7 +49,7 @@ pub struct GroupImage {
     pub id: GroupId,
     /// Which copy of its data is valid.
     pub incarnation: u32,
-    /// The members.
+    /// The members after the newest entry; none: their row cannot be read, or is not written yet.
     pub members: ConfState,
     /// Term, vote and commit index; None: the row cannot be read.
     pub hard_state: Option<(u64, u64, u64)>,
@@ -110,13 +111,13 @@ impl GroupImage {
             None
         });
         let is_new = progress.is_none() && faults.is_empty();
-        let progress = progress.unwrap_or(Progress {
-            incarnation: 0,
+        let progress = progress.unwrap_or_else(|| Progress {
+            incarnation: if is_new { 0 } else { newest_incarnation(image, id) },
             clean_from: 0,
             applied: (0, 0),
             truncated: (0, 0),
             spans: Default::default(),
-            members: ConfState { voters: vec![1], ..ConfState::default() },
+            members: ConfState::default(),
         });
         let hard_state = match image.get(Tree::Meta, &keys::hard_state(id)) {
             Ok(Some(row)) => decode_hard_state(&row).map_err(|error| error.to_string()).map(Some),
@@ -220,6 +221,8 @@ impl GroupImage {
                 // An entry that ends half-way has bodies too.
                 self.last = (index, read.term);
                 self.apply(&decoded, index, image)?;
+            } else if read.get_entry_type() != EntryType::EntryNormal {
+                self.change_members(&entry::change_of_members(&read, self.id)?);
             }
             self.last = (index, read.term);
             self.tail_bytes += bytes;
@@ -290,6 +293,19 @@ impl GroupImage {
             .ok_or_else(|| StoreError::Damaged { place: place(), detail: "the row is missing".to_owned() })?;
         Ok(body::read(&row, &place)?.text)
     }
+}
+
+/// The newest copy of a group that has a state. Each snapshot makes another.
+fn newest_incarnation(image: &Image, group: GroupId) -> u32 {
+    let end = KeyPrefix { group: GroupId(group.0 + 1), incarnation: 0 }.first();
+    let mut newest = KeyPrefix { group, incarnation: 0 };
+    let has_later = |space: KeyPrefix| {
+        image.scan(Tree::State, &space.end(), &end, BEYOND).is_ok_and(|rows| !rows.is_empty())
+    };
+    while has_later(newest) {
+        newest.incarnation += 1;
+    }
+    newest.incarnation
 }
 
 fn read_chunk(

@@ -7,18 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::faults::{self, Fault};
-use protobuf::Message as _;
 use raft::Progress;
 use raft::eraftpb::{
-    ConfChange, ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState, Entry,
-    EntryType,
+    ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState, Entry, EntryType,
 };
 
 use super::{Group, raft_failure};
 use crate::replication::pulse::Pulse;
 use crate::replication::shared::Shared;
-use crate::replication::{Fatal, NodeId, Token};
-use crate::storage::StoreError;
+use crate::replication::{Fatal, NodeId, Token, entry};
 
 /// Milliseconds that a newcomer may be behind to vote.
 const LEVEL_MS: u64 = 1_000;
@@ -288,23 +285,9 @@ impl<T: Token> Group<T> {
 
     /// Applies a committed change of the members.
     pub(super) fn apply_members(&mut self, entry: &Entry, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        let damaged = |error: protobuf::ProtobufError| StoreError::Damaged {
-            place: format!("entry {} of group {}", entry.index, self.id.0),
-            detail: format!("a change of members: {error}"),
-        };
-        // Raft writes single changes in an older form.
-        let applied = match entry.get_entry_type() {
-            EntryType::EntryConfChange => {
-                let change = ConfChange::parse_from_bytes(&entry.data).map_err(damaged)?;
-                self.with_raft(shared, |raw| raw.apply_conf_change(&change))
-            }
-            _ => {
-                let change = ConfChangeV2::parse_from_bytes(&entry.data).map_err(damaged)?;
-                self.with_raft(shared, |raw| raw.apply_conf_change(&change))
-            }
-        };
+        let change = entry::change_of_members(entry, self.id)?;
         // One that cannot be applied cannot be applied anywhere.
-        if let Ok(members) = applied {
+        if let Ok(members) = self.with_raft(shared, |raw| raw.apply_conf_change(&change)) {
             tracing::info!(
                 group = self.id.0,
                 voters = ?members.voters,
