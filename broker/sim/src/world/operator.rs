@@ -180,10 +180,12 @@ impl World {
         if *reply != Reply::Handled(Handled::Done) {
             return;
         }
-        // The receiver may have hidden it again right after that.
+        // The receiver may have hidden it again right after that. Another node may even have answered that first.
+        let asked_us = self.history.operation(id).asked_us;
         let hides = |operation: &Operation| match &operation.action {
             Action::ChangeVisibility { changes, .. } => {
-                operation.reply.is_none() && changes.iter().any(|(changed, _)| *changed == meant.message)
+                let may_be_later = operation.reply.is_none() || operation.answered_us >= asked_us;
+                may_be_later && changes.iter().any(|(changed, _)| *changed == meant.message)
             }
             _ => false,
         };
