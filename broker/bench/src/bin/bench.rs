@@ -254,6 +254,8 @@ fn run(options: &Options) -> Result<bool> {
         Command::Soak(soak) => soak.shape().limit(),
         _ => Duration::from_secs(options.limit),
     };
+    // The client of RabbitMQ spawns a task when it is dropped, also after an interrupt.
+    let _entered = runtime.enter();
     // However it ends, the servers are children of values inside `measure`, whose drop kills them.
     tokio::task::LocalSet::new().block_on(&runtime, async {
         let mut terminate = signal(SignalKind::terminate()).map_err(Error::io("cannot take signals"))?;

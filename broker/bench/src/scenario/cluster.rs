@@ -78,7 +78,8 @@ pub async fn measure(bench: &Bench, node: Option<SocketAddr>) -> Result<Section>
     let mut section = Section::new("Three brokers against one", how, &columns);
     let mut sides = vec![Side::One, Side::Three];
     sides.extend(node.map(Side::RabbitMq));
-    for (kind, name) in [(Kind::Send, "sends"), (Kind::Cycle, "cycles")] {
+    // Sends leave a backlog, and RabbitMQ begins each round without one.
+    for (kind, name) in [(Kind::Cycle, "cycles"), (Kind::Send, "sends")] {
         for connections in CONNECTIONS {
             let plan = Plan { connections, ..bench.plan };
             let mut rounds = Rounds::default();
