@@ -120,9 +120,17 @@ fn judge(cluster: &Cluster, hello: &Hello) -> Result<(), String> {
 async fn receive(stream: Box<dyn Stream>, peer: NodeId, node: &NodeHandle) -> io::Result<()> {
     let mut stream = BufReader::with_capacity(BUFFER_BYTES, stream);
     loop {
-        let message = read(&mut stream).await?;
-        node.deliver(peer, message).await;
+        // What came together costs the driver one turn.
+        let mut messages = vec![read(&mut stream).await?];
+        while has_frame(stream.buffer()) {
+            messages.push(read(&mut stream).await?);
+        }
+        node.deliver(peer, messages).await;
     }
+}
+
+fn has_frame(bytes: &[u8]) -> bool {
+    bytes.split_at_checked(HEAD_BYTES).is_some_and(|(head, rest)| wire::head(head).0 <= rest.len())
 }
 
 async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<crate::replication::PeerMessage> {

@@ -25,6 +25,24 @@ struct Waiting {
     bytes: usize,
 }
 
+impl Waiting {
+    fn push(&mut self, message: PeerMessage) {
+        let bytes = message.body.bytes();
+        let has_data =
+            is_append(&message) || matches!(message.body, PeerBody::SnapshotPage(_) | PeerBody::Call(_));
+        let bytes_max = OUTBOX_BYTES_MAX + if has_data { 0 } else { OUTBOX_RESERVE_BYTES };
+        if self.bytes + bytes > bytes_max {
+            return;
+        }
+        self.bytes += bytes;
+        let is_before = |other: &PeerMessage| other.group == message.group && is_append(other);
+        let goes_behind =
+            has_data && bytes > SMALL_BYTES || is_append(&message) && self.large.iter().rev().any(is_before);
+        let queue = if goes_behind { &mut self.large } else { &mut self.small };
+        queue.push_back(message);
+    }
+}
+
 #[derive(Debug, Default)]
 struct Line {
     waiting: Mutex<Waiting>,
@@ -44,26 +62,21 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// Takes a message, if there is a connection and room. Without a connection it would be old when it arrives.
-    pub fn send(&self, to: NodeId, message: PeerMessage) {
-        let lines = self.lines.read().unwrap_or_else(PoisonError::into_inner);
-        let Some(line) = lines.get(&to) else { return };
-        let bytes = message.body.bytes();
-        let has_data =
-            is_append(&message) || matches!(message.body, PeerBody::SnapshotPage(_) | PeerBody::Call(_));
-        let bytes_max = OUTBOX_BYTES_MAX + if has_data { 0 } else { OUTBOX_RESERVE_BYTES };
-        let mut waiting = line.lock();
-        if waiting.bytes + bytes > bytes_max {
+    /// Takes messages, if there is a connection and room. Without a connection they would be old when they arrive.
+    pub fn send(&self, mut messages: Vec<(NodeId, PeerMessage)>) {
+        if messages.is_empty() {
             return;
         }
-        waiting.bytes += bytes;
-        let is_before = |other: &PeerMessage| other.group == message.group && is_append(other);
-        let goes_behind = has_data && bytes > SMALL_BYTES
-            || is_append(&message) && waiting.large.iter().rev().any(is_before);
-        let queue = if goes_behind { &mut waiting.large } else { &mut waiting.small };
-        queue.push_back(message);
-        drop(waiting);
-        line.arrived.notify_one();
+        for (node, line) in self.lines.read().unwrap_or_else(PoisonError::into_inner).iter() {
+            // All at once, so that they leave in one write.
+            let mut own = messages.extract_if(.., |(to, _)| to == node).peekable();
+            if own.peek().is_some() {
+                let mut waiting = line.lock();
+                own.for_each(|(_, message)| waiting.push(message));
+                drop(waiting);
+                line.arrived.notify_one();
+            }
+        }
     }
 
     /// There is a connection now, which takes what waits.
@@ -132,7 +145,7 @@ mod tests {
         for (index, &(group, msg_type, bytes)) in (0..).zip(messages) {
             let entries = vec![Entry { data: vec![0; bytes].into(), ..Entry::default() }].into();
             let body = PeerBody::Raft(Box::new(Message { msg_type, index, entries, ..Message::default() }));
-            outbox.send(2, PeerMessage { group: GroupId(group), body });
+            outbox.send(vec![(2, PeerMessage { group: GroupId(group), body })]);
         }
         let mut order = Vec::new();
         while open.line.lock().bytes > 0 {

@@ -1,7 +1,7 @@
 //! The driver in production: one thread that turns, fed by an inbox, with the committer at its side.
 //!
 //! While a batch is synced, requests gather in the inbox without waking the thread: it would only have to wait for the
-//! disk. What the disk or a peer says wakes it at once.
+//! disk. So do the calls of other nodes. All else that the disk or a peer says wakes it at once.
 
 mod clock;
 mod counters;
@@ -45,14 +45,14 @@ const READY_WITHOUT_LEADER: Duration = Duration::from_millis(CALL_WITHIN_MS);
 pub struct Outlets {
     /// Every change of the catalogue, before whoever asked for the change is answered.
     pub events: Box<dyn FnMut(CatalogueEvent) + Send>,
-    /// Messages for other nodes.
-    pub messages: Box<dyn FnMut(NodeId, PeerMessage) + Send>,
+    /// The messages of a turn for other nodes.
+    pub messages: Box<dyn FnMut(Vec<(NodeId, PeerMessage)>) + Send>,
 }
 
 impl Outlets {
     /// Those of a node without peers.
     pub fn alone(events: impl FnMut(CatalogueEvent) + Send + 'static) -> Self {
-        Self { events: Box::new(events), messages: Box::new(|_, _| ()) }
+        Self { events: Box::new(events), messages: Box::new(drop) }
     }
 }
 
@@ -186,9 +186,7 @@ impl Turning {
             if let Some((batch, _)) = output.batch {
                 self.committer.submit(batch);
             }
-            for (to, message) in output.messages {
-                (self.outlets.messages)(to, message);
-            }
+            (self.outlets.messages)(output.messages);
             output.events.into_iter().for_each(&mut self.outlets.events);
             for (token, reply) in output.replies {
                 self.inbox.counters.answered(&reply);
@@ -235,7 +233,11 @@ impl Turning {
             if let Some(error) = mail.failure.take() {
                 return Err(error.into());
             }
-            let is_urgent = |input: &Input<Token>| !matches!(input, Input::Request(..) | Input::Left(..));
+            let is_urgent = |input: &Input<Token>| match input {
+                Input::Request(..) | Input::Left(..) => false,
+                Input::Peer(_, message) => Urgency::of(message) == Urgency::Now,
+                _ => true,
+            };
             let is_enough = match wants {
                 Waiting::Urgent => mail.inputs.iter().rev().any(is_urgent),
                 Waiting::No | Waiting::Anything => !mail.inputs.is_empty(),

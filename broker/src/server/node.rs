@@ -194,7 +194,7 @@ fn open(
                 }
                 feed.apply(event);
             };
-            let messages = move |to, message| outbox.send(to, message);
+            let messages = move |messages| outbox.send(messages);
             Outlets { events: Box::new(events), messages: Box::new(messages) }
         }
     };

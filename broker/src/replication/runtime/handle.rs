@@ -258,8 +258,8 @@ impl NodeHandle {
     }
 
     /// Hands in what another node says; waits while too much of it is there.
-    pub async fn deliver(&self, from: NodeId, message: PeerMessage) {
-        let bytes = message.body.bytes();
+    pub async fn deliver(&self, from: NodeId, messages: Vec<PeerMessage>) {
+        let bytes = messages.iter().map(|message| message.body.bytes()).sum::<usize>();
         loop {
             let emptied = self.inbox.emptied.notified();
             let has_room = {
@@ -271,9 +271,10 @@ impl NodeHandle {
             }
             emptied.await;
         }
-        self.inbox.put(Urgency::Now, |mail| {
+        let urgency = messages.iter().map(Urgency::of).max().unwrap_or(Urgency::WithTheDisk);
+        self.inbox.put(urgency, |mail| {
             mail.peer_bytes += bytes;
-            mail.inputs.push(Input::Peer(from, message));
+            mail.inputs.extend(messages.into_iter().map(|message| Input::Peer(from, message)));
         });
     }
 

@@ -9,21 +9,27 @@ use tokio::sync::Notify;
 
 use super::counters::Counters;
 use super::handle::Token;
-use crate::replication::Input;
 use crate::replication::driver::Driver;
 use crate::replication::share::Share;
+use crate::replication::{Input, PeerBody, PeerMessage};
 use crate::storage::StoreError;
 
 /// Looks at the driver between two turns, or orders something of it.
 pub(super) type Query = Box<dyn FnOnce(&mut Driver<Token>) + Send>;
 
 /// Whether something can wait for the disk.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Urgency {
     /// It can: it would only wait in the driver.
     WithTheDisk,
     /// It cannot.
     Now,
+}
+
+impl Urgency {
+    pub(super) fn of(message: &PeerMessage) -> Self {
+        if matches!(message.body, PeerBody::Call(_)) { Self::WithTheDisk } else { Self::Now }
+    }
 }
 
 /// What the driver thread may be waiting for.
