@@ -113,6 +113,13 @@ impl Broker {
         join_all(all).await.into_iter().map(Result::unwrap).sum()
     }
 
+    /// Waits until every broker of the cluster has heard of all that was answered.
+    pub(crate) async fn come_level(&self) {
+        for one in self.others.iter().chain([self]) {
+            one.service.catch_up().await.unwrap();
+        }
+    }
+
     /// Sends bytes and reads until the broker closes.
     pub(crate) async fn raw(&self, request: &[u8]) -> String {
         let turn = self.posted.fetch_add(1, Relaxed) % (1 + self.others.len());

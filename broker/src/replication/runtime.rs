@@ -41,12 +41,15 @@ pub const STOP_WITHIN: Duration = Duration::from_secs(10);
 /// How long a node without a leader still counts as ready: calls wait as long for the next one.
 const READY_WITHOUT_LEADER: Duration = Duration::from_millis(CALL_WITHIN_MS);
 
+/// Messages for other nodes, each with its receiver.
+pub type Outgoing = Vec<(NodeId, PeerMessage)>;
+
 /// Who hears what a node says of itself, on the driver's thread.
 pub struct Outlets {
     /// Every change of the catalogue, before whoever asked for the change is answered.
     pub events: Box<dyn FnMut(CatalogueEvent) + Send>,
     /// The messages of a turn for other nodes.
-    pub messages: Box<dyn FnMut(Vec<(NodeId, PeerMessage)>) + Send>,
+    pub messages: Box<dyn FnMut(Outgoing) + Send>,
 }
 
 impl Outlets {

@@ -58,6 +58,8 @@ async fn at_the_limit_only_a_short_poll_of_a_standard_queue_fails() {
         }
         let first = queue.next().await;
         let handle = json!({"ReceiptHandle": first["ReceiptHandle"]});
+        // Each broker counts over the shards by what it has heard.
+        broker.come_level().await;
         if kind == fifo {
             assert!(queue.receive().await.is_empty());
         } else {
