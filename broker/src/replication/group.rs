@@ -513,6 +513,10 @@ impl<T: Token> Group<T> {
             let entry_bytes = entries.iter().map(|entry| entry.data.len()).sum::<usize>();
             self.bytes_since_checkpoint += entry_bytes;
             shared.entry_bytes += entry_bytes;
+            if let Some(first) = entries.first() {
+                // Damage found here is this broker's own, and makes it begin anew.
+                self.raw.mut_store().lengthen_window(first.index)?;
+            }
             let appended = self.raw.mut_store().append(entries, &mut shared.writes);
             appended.map_err(|error| unreadable(self.id, error))?;
             let (number, state) = (ready.number(), self.raw.raft.hard_state());

@@ -228,14 +228,12 @@ impl GroupLog {
 
     /// Takes entries that are on their way to disk; `rows` gets what has to be written for them. Entries that they
     /// overwrite go with all their rows, for a body must never be read under an index that it was not committed with.
+    /// [`GroupLog::lengthen_window`] must have read those.
     ///
     /// # Errors
     /// When an entry is damaged.
     pub(crate) fn append(&mut self, entries: Vec<Entry>, rows: &mut Vec<Write>) -> Result<(), StoreError> {
         let space = self.space();
-        if let Some(first) = entries.first() {
-            self.lengthen_window(first.index)?;
-        }
         for entry in entries {
             while self.window.back().is_some_and(|last| last.index >= entry.index) {
                 let Some(old) = self.window.pop_back() else { break };
@@ -307,7 +305,10 @@ impl GroupLog {
     }
 
     /// Has entries from `index` on in memory, if there are any, to overwrite them.
-    fn lengthen_window(&mut self, index: u64) -> Result<(), StoreError> {
+    ///
+    /// # Errors
+    /// When this volume has them damaged.
+    pub(crate) fn lengthen_window(&mut self, index: u64) -> Result<(), StoreError> {
         while let Some(first) = self.window.front().map(|entry| entry.index)
             && index < first
         {
