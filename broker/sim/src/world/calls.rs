@@ -215,7 +215,10 @@ impl World {
     pub(super) fn operation_is_over(&mut self, id: OperationId) {
         let Some(client) = self.waiting.remove(&id) else { return };
         let operation = &self.history.operations[id as usize];
-        let is_refused = operation.reply == Some(Reply::Refused(Refusal::TooManyInFlight));
+        let got_nothing = match &operation.reply {
+            Some(Reply::Received(received)) => received.is_empty(),
+            reply => *reply == Some(Reply::Refused(Refusal::TooManyInFlight)),
+        };
         if let Action::Create(queue) = operation.action
             && operation.reply.is_none()
             && self.phase != Phase::Founding
@@ -224,8 +227,8 @@ impl World {
             self.history.queues[queue].removal_asked_us.get_or_insert(self.now_us);
         }
         let rest_us = match self.phase {
-            // All clients may wait for the one message that a queue allows in flight.
-            Phase::Drain if is_refused => self.rng.u64(..=10_000 * self.plan.clients as u64),
+            // All clients may wait for the end of one lease, and the history keeps every call.
+            Phase::Drain if got_nothing => self.rng.u64(..=10_000 * self.plan.clients as u64),
             Phase::Drain => 2_000,
             _ => self.rng.u64(..=self.plan.rest_us),
         };
