@@ -5,7 +5,6 @@ use std::mem;
 use raft::{SnapshotStatus, eraftpb};
 
 use super::{Group, Remains, unreadable};
-use crate::replication::driver::UNSENT_MAX;
 use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::log::Progress;
 use crate::replication::machine::Machine;
@@ -23,7 +22,7 @@ impl<T: Token> Group<T> {
         page: Page,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
-        if self.is_installing() || self.unsent() >= UNSENT_MAX {
+        if self.is_installing() || self.is_backed_up() {
             // The sender tries again.
             return Ok(());
         }
