@@ -1,7 +1,8 @@
 //! The driver turns all groups of a node: inputs in, one batch for the disk, messages and answers out.
 //!
 //! The batch on its way to the disk is the batching window: while it is synced, requests gather, and the next turn makes
-//! one entry a group of them. Nothing waits on a timer.
+//! one entry a group of them. With several replicas the window also lasts until the entry before is committed. A request
+//! that comes alone waits for nothing.
 
 pub mod browse;
 mod copy;

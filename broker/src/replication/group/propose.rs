@@ -24,6 +24,11 @@ use crate::replication::{Fatal, GroupId, NodeId, PeerBody, Reply, Token};
 const EXPIRE_INTERVAL_MS: u64 = 50;
 /// Bytes of entries that wait for other nodes, at which no more are proposed.
 const UNCOMMITTED_BYTES_MAX: usize = 32 << 20;
+/// Milliseconds for which requests gather behind an entry that is not committed yet. Slow disks and long ways would else make each
+/// request wait for two commits.
+const GATHER_MS: u64 = 20;
+/// Bytes of requests that are worth an entry at any time.
+const GATHER_BYTES: usize = 256 << 10;
 
 /// Milliseconds between two proposals to do what is due. Who turns a clock waits for it, and nothing becomes due by itself.
 pub(super) fn expire_interval_ms(config: &Config) -> u64 {
@@ -232,6 +237,9 @@ impl<T: Token> Group<T> {
         }
         self.admit_early(shared);
         self.propose_own(catalogue, shared);
+        if self.is_gathering(shared.world.monotonic_ms) {
+            return Ok(());
+        }
         let mut allowance = Allowance::default();
         while self.pending.has_more(&allowance) {
             let raft = &self.raw.raft;
@@ -281,6 +289,13 @@ impl<T: Token> Group<T> {
             }
         }
         Ok(())
+    }
+
+    /// Whether requests wait for the commit of the entry before. Every entry costs each replica a sync and some messages, however
+    /// small it is, and a fast disk at the leader would make many small ones.
+    fn is_gathering(&self, now_ms: u64) -> bool {
+        self.pending.bytes() < GATHER_BYTES
+            && self.proposals.back().is_some_and(|newest| now_ms < newest.proposed_ms + GATHER_MS)
     }
 
     /// The data of the entry that was proposed last; it shares the log's memory.

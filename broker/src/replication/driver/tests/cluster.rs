@@ -327,3 +327,17 @@ fn a_message_that_raft_only_sends_to_itself_is_dropped() {
     let body = PeerBody::Raft(Box::new(message));
     assert_eq!(Bench::new(1).settle(vec![report(2), Input::Peer(2, PeerMessage { group: SHARD, body })]), []);
 }
+
+#[test]
+fn requests_gather_behind_an_entry_until_it_is_committed_or_old() {
+    let (mut cluster, [leader, first, second]) = Cluster::of_three();
+    cluster.sync_ms.extend([(first, 500), (second, 500)]);
+    let last = |cluster: &mut Cluster| cluster.node(leader).driver.groups[1].last().0;
+    let before = last(&mut cluster);
+    (0..10).for_each(|_| assert_eq!(cluster.send_at(leader), None));
+    assert_eq!(last(&mut cluster), before + 1);
+    cluster.pass(TICK_MS);
+    assert_eq!(last(&mut cluster), before + 2);
+    cluster.pass(1_500);
+    assert_eq!(cluster.replies.iter().filter(|reply| matches!(reply, Reply::Sent(..))).count(), 10);
+}
