@@ -157,7 +157,6 @@ pub struct Driver<T> {
     tails: Tails,
     started_ms: u64,
     next_tick_ms: u64,
-    outstanding: bool,
     /// When the newest batch left.
     left_ms: u64,
     /// When the oldest row that nobody waits for was written into the batch.
@@ -244,7 +243,6 @@ impl<T: Token> Driver<T> {
             groups,
             shared,
             next_tick_ms,
-            outstanding: false,
             left_ms: 0,
             lazy_since_ms: None,
             next_shard: 0,
@@ -332,7 +330,7 @@ impl<T: Token> Driver<T> {
         self.wake();
         let fresh = self.shared.calls.take_fresh();
         self.send_calls(fresh);
-        if self.outstanding {
+        if self.shared.is_writing() {
             return Ok(());
         }
         self.propose()?;
@@ -423,7 +421,6 @@ impl<T: Token> Driver<T> {
     }
 
     fn persisted(&mut self, batch: u64) {
-        self.outstanding = false;
         self.shared.fitness.synced(self.shared.world.monotonic_ms - self.left_ms);
         self.shared.persisted_batch = batch;
         for group in &mut self.groups {
@@ -443,7 +440,7 @@ impl<T: Token> Driver<T> {
 
     fn emit(&mut self) {
         let shared = &mut self.shared;
-        if self.outstanding || shared.writes.is_empty() {
+        if shared.is_writing() || shared.writes.is_empty() {
             return;
         }
         let now_ms = shared.world.monotonic_ms;
@@ -457,7 +454,6 @@ impl<T: Token> Driver<T> {
         shared.entry_bytes = 0;
         let writes = std::mem::take(&mut shared.writes);
         shared.out.batch = Some((Batch { number, writes }, std::mem::take(&mut shared.must_sync)));
-        self.outstanding = true;
         self.left_ms = now_ms;
         self.lazy_since_ms = None;
         for group in &mut self.groups {
@@ -473,7 +469,7 @@ impl<T: Token> Driver<T> {
         let mut wakes = [
             (!self.shared.is_alone || waits).then_some(self.next_tick_ms),
             self.shared.waiters.next_due_ms(),
-            self.lazy_since_ms.filter(|_| !self.outstanding).map(|since_ms| since_ms + FLUSH_MS),
+            self.lazy_since_ms.filter(|_| !self.shared.is_writing()).map(|since_ms| since_ms + FLUSH_MS),
         ]
         .into_iter()
         .flatten()
@@ -481,7 +477,7 @@ impl<T: Token> Driver<T> {
         if !self.shared.woken.is_empty() {
             return Some(self.shared.world.monotonic_ms);
         }
-        if self.outstanding {
+        if self.shared.is_writing() {
             // Everything else moves on when the batch is durable.
             return wakes;
         }
@@ -494,7 +490,7 @@ impl<T: Token> Driver<T> {
 
     /// Whether a batch is on its way: until it is durable, new requests only gather.
     pub fn is_outstanding(&self) -> bool {
-        self.outstanding
+        self.shared.is_writing()
     }
 
     /// Applied index and state hash of a group, for comparing replicas.

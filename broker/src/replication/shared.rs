@@ -166,6 +166,11 @@ impl<T> Shared<T> {
         self.next_batch - u64::from(self.writes.is_empty())
     }
 
+    /// Whether a batch is on its way to the disk.
+    pub(crate) fn is_writing(&self) -> bool {
+        self.persisted_batch + 1 < self.next_batch
+    }
+
     pub(crate) fn put(&mut self, tree: Tree, key: Bytes, value: Bytes) {
         self.writes.push(Write::Put(tree, key, value));
     }

@@ -26,7 +26,7 @@ impl<T: Token> Driver<T> {
 
     pub(super) fn disk_hangs(&self) -> bool {
         let is_late = self.left_ms + DISK_HANGS_MS <= self.shared.world.monotonic_ms;
-        self.outstanding && is_late && !self.shared.is_alone && !faults::is_active(Fault::HungLeaderStays)
+        self.shared.is_writing() && is_late && !self.shared.is_alone && !faults::is_active(Fault::HungLeaderStays)
     }
 
     /// Whether everything is done that was due at `now_ms` of a clock that is turned, and the clock is on disk.
@@ -54,7 +54,7 @@ impl<T: Token> Driver<T> {
 
     fn has_answered(&self) -> bool {
         let shared = &self.shared;
-        !self.outstanding
+        !self.shared.is_writing()
             && shared.epochs_waiting.is_empty()
             && shared.calls.is_empty()
             && shared.returned.is_empty()

@@ -148,6 +148,9 @@ impl<T: Token> Group<T> {
                 self.end_copy();
             }
         }
+        if shared.is_writing() {
+            return;
+        }
         // The last checkpoint before the end waits for all of them.
         let count = if shared.is_stopping { usize::MAX } else { RELEASED_PER_TURN };
         let (space, left) = (self.space(), self.released.len().saturating_sub(count));

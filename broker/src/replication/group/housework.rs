@@ -65,8 +65,9 @@ impl<T: Token> Group<T> {
         {
             self.abandon_receiving(shared);
         }
-        if !shared.is_stopping {
-            // What is left is found again at the next start.
+        // What is left is found again at the next start. Behind a slow disk, deletes would fill the next batch, and a full one
+        // silences all groups.
+        if !shared.is_stopping && !shared.is_writing() {
             self.clean(shared)?;
             self.delete_spent(shared);
         }

@@ -86,11 +86,15 @@ impl<T: Token> Group<T> {
 
     /// Takes calls that had to wait until this node has the catalogue that they know.
     fn admit_early(&mut self, shared: &mut Shared<T>) {
-        let (known, now_ms) = (shared.catalogue_revision, shared.world.monotonic_ms);
-        // Who asked has given up by then.
-        self.early.retain(|(.., until_ms)| now_ms < *until_ms);
+        self.drop_late_calls(shared.world.monotonic_ms);
+        let known = shared.catalogue_revision;
         let ready = self.early.extract_if(.., |(_, call, _)| call.revision <= known).collect::<Vec<_>>();
         ready.into_iter().for_each(|(from, call, _)| self.admit_call(from, call, shared));
+    }
+
+    /// Drops those of them whose callers have given up.
+    fn drop_late_calls(&mut self, now_ms: u64) {
+        self.early.retain(|(.., until_ms)| now_ms < *until_ms);
     }
 
     fn refusal(&self, work: &Work, shared: &Shared<T>) -> Option<Rejection> {
@@ -157,6 +161,7 @@ impl<T: Token> Group<T> {
             .collect();
         late.into_iter().for_each(|caller| shared.answer(caller, Reply::Unknown));
         self.give_up_pending(shared);
+        self.drop_late_calls(shared.world.monotonic_ms);
     }
 
     /// Refuses what waits for an entry, when this leader could make none for too long and nobody took its place.

@@ -137,3 +137,18 @@ fn a_follower_whose_disk_hangs_does_not_gather_answers_without_end() {
     cluster.pass(10_000);
     assert_eq!(cluster.node(follower).driver.hash(SHARD), cluster.node(leader).driver.hash(SHARD));
 }
+
+#[test]
+fn a_purged_queue_is_freed_no_faster_than_the_disk_writes() {
+    const BATCH: usize = 4_000;
+    let (mut cluster, [leader, follower, _]) = Cluster::of_three();
+    for _ in 0..10 {
+        let (messages, bodies) = (vec![MESSAGE; BATCH], vec![Bytes::from_static(b"x"); BATCH]);
+        cluster.ask_at(leader, Request::Send { queue: QueueId(0), messages, bodies, home: None }).unwrap();
+    }
+    assert!(cluster.takes(CatalogueCommand::Purge { name: "q".into(), wait_ms: 0 }));
+    cluster.sync_ms.insert(follower, 5_000);
+    cluster.send_at(leader);
+    cluster.pass(2_000);
+    assert!(!cluster.node(follower).driver.shared.is_batch_full());
+}
