@@ -62,6 +62,10 @@ async fn drain_queue(book: Rc<Book>, address: SocketAddr, number: usize) -> Resu
     while empty_answers < EMPTY_ANSWERS {
         let is_settled = book.now() > queue.ledger().settled_at();
         let received = session.receive((number, Place::Queue), BATCH_MESSAGES_MAX, 0).await?;
+        if queue.ledger().findings.counts.get(Finding::QueueLost) > 0 {
+            // It would never answer that it is empty.
+            break;
+        }
         if received.is_empty() {
             empty_answers = if is_settled { empty_answers + 1 } else { 0 };
             tokio::time::sleep(DRAIN_PAUSE).await;
