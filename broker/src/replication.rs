@@ -23,14 +23,17 @@ mod machine;
 pub mod offline;
 mod pages;
 pub mod pending;
+mod placement;
 pub mod pulse;
 mod reads;
+pub mod roles;
 pub mod runtime;
 mod share;
 mod shared;
 mod sizes;
 pub mod snapshot;
 pub mod tails;
+pub mod transfer;
 pub mod upgrade;
 pub mod waiters;
 
@@ -199,6 +202,8 @@ pub enum Request {
     },
     /// Count the messages of a queue on all shards.
     Count(QueueId),
+    /// Get bodies from a holder, where this node stores none of a shard. They are of entries that it has applied.
+    Bodies(GroupId, Vec<BodyRef>),
     /// Let this node learn of every change of the catalogue that was answered before, by whichever node.
     Refresh,
 }
@@ -248,6 +253,8 @@ pub enum Reply {
     Handled(Handled),
     /// To [`Request::Count`].
     Counted(Counts),
+    /// To [`Request::Bodies`]: a row for each; an empty one where the message is finished.
+    Bodies(Vec<Bytes>),
     /// The engine refused.
     Refused(Refusal),
     /// To [`Request::Refresh`].
@@ -297,6 +304,10 @@ pub enum PeerBody {
     Report(Box<tails::Report>),
     /// A client of the sender asks for something that the receiver can do, as the group's leader.
     Call(Box<PeerCall>),
+    /// About bodies that one of the two does not store.
+    Transfer(Box<transfer::Transfer>),
+    /// About the copy of a shard for a backup. The driver only sends these.
+    Relay(Box<copy::relay::Relay>),
     /// A call was not done, and the sender will not do it.
     Rejected {
         /// The term in which it came.
@@ -317,6 +328,11 @@ impl PeerBody {
                 Self::SnapshotPage(page) => page.rows.iter().map(|(_, key, row)| key.len() + row.len()).sum(),
                 Self::Report(report) => size_of_val(&report.own[..]) + size_of_val(&report.yours[..]),
                 Self::Call(call) => call.work.body_bytes(),
+                Self::Transfer(transfer) => transfer.bytes(),
+                Self::Relay(relay) => match &relay.word {
+                    copy::relay::Word::Block(_, block) => block.len(),
+                    _ => 0,
+                },
                 Self::SnapshotAck(_) | Self::Hash { .. } | Self::Pulse(_) | Self::Rejected { .. } => 0,
             }
     }

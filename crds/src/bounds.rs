@@ -44,6 +44,8 @@ pub const DEAD_LETTER_SOURCES_MAX: usize = 1_000;
 
 /// Pods of a Broker: a cluster of brokers has no more members.
 pub const REPLICAS: Bounds<i32> = Bounds::new(1, 9);
+/// Pods that store each message: an even number is no safer than the one below it.
+pub const REPLICATION_FACTORS: [i32; 2] = [3, 5];
 /// Shards of a Broker; they are few by design, never one for a queue.
 pub const SHARDS: Bounds<i32> = Bounds::new(1, 64);
 /// Backups of a Broker that are kept.

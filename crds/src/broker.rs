@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bounds::{
     BROKER_NAME_LENGTH_MAX, BROKER_NAME_PATTERN, BYTE_SIZE_LENGTH_MAX, BYTE_SIZE_PATTERN, IMAGE_LENGTH_MAX,
-    REPLICAS, SHARDS,
+    REPLICAS, REPLICATION_FACTORS, SHARDS,
 };
 use crate::reference::SecretRef;
 use crate::rule::rule;
@@ -92,11 +92,18 @@ pub use status::BrokerStatus;
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerSpec {
     /// Number of pods. With three or more, messages survive the loss of a pod and its volume, and calls are still
-    /// served. When the number is lowered, the volumes of the pods that leave are deleted; the others have all messages.
+    /// served. When the number is lowered, the pods that stay get all messages, and need room for them. Then the volumes
+    /// of the pods that leave are deleted.
     #[schemars(range(min = REPLICAS.min, max = REPLICAS.max))]
     pub replicas: i32,
+    /// Number of pods that store each message, if there are so many. With 3, one pod may be lost at once; with 5 and
+    /// five pods or more, two. Pods beyond this number add room only if there are as many `shards` as pods. Can be
+    /// raised and lowered while the pods serve.
+    #[schemars(extend("enum" = REPLICATION_FACTORS))]
+    pub replication_factor: i32,
     /// Number of shards, over which the messages of a standard queue are spread. Each is a Raft group, which one pod
-    /// leads. Can grow while the pods serve, and never shrinks.
+    /// leads. Can grow while the pods serve, and never shrinks. The Broker of a Queue gets at least as many shards as
+    /// `replicas`, if these are more than `replicationFactor`.
     #[schemars(range(min = SHARDS.min, max = SHARDS.max))]
     pub shards: i32,
     /// The volume of each pod.
@@ -159,6 +166,7 @@ impl Default for BrokerSpec {
     fn default() -> Self {
         Self {
             replicas: 1,
+            replication_factor: 3,
             shards: 1,
             storage: Storage::default(),
             backup: None,

@@ -74,7 +74,7 @@ reasons! {
         => "Wait.",
     Changing: "A change of the spec is on its way to the pods."
         => "Wait.",
-    Scaling: "Pods join the others or leave them, or shards are added. Clients are served meanwhile."
+    Scaling: "Pods join the others or leave them, shards are added, or messages are copied to other pods. Clients are served meanwhile."
         => "Wait. If this lasts, the message says what is waited for.",
     RolloutStuck: "A pod did not serve after a change. The pods are back at the last revision that worked."
         => "Correct the spec. The message says what was wrong with the pod.",

@@ -4,13 +4,16 @@ use serde::{Deserialize, Serialize};
 
 /// The brokers that a cluster is to have, all of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct MembersRequest<M = Member> {
     /// One at least is there already.
     pub members: Vec<M>,
     /// Shards that the cluster is to have at least; None: as many as it has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<u16>,
+    /// How many members store each message, 3 or 5; None: as many as do now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication_factor: Option<u8>,
 }
 
 /// One broker of a cluster.
@@ -23,7 +26,7 @@ pub struct Member {
     pub volume: String,
     /// Its peer address: a host name or IP address, and a port.
     pub address: String,
-    /// What it may fail together with, up to 63 bytes; empty: unknown. Votes are spread over zones.
+    /// What it may fail together with, up to 63 bytes; empty: unknown. The copies of a shard are spread over zones.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub zone: String,
 }
@@ -40,6 +43,8 @@ pub struct MembersAnswer {
     pub settled: bool,
     /// Shards of the cluster; 0 before this broker serves.
     pub shards: u16,
+    /// How many members store each message, where there are so many; 0 while no majority answers.
+    pub replication_factor: u8,
     /// Those that were ordered, and those that have not left yet.
     pub members: Vec<MemberStatus>,
 }
@@ -65,4 +70,8 @@ pub struct MemberStatus {
     pub votes: u16,
     /// Groups that it only follows.
     pub follows: u16,
+    /// Shards whose messages it stores.
+    pub holds: u16,
+    /// Shards whose messages it is fetching, in order to store them.
+    pub fills: u16,
 }

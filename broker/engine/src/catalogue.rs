@@ -8,6 +8,7 @@ mod labels;
 mod members;
 mod owner;
 mod patch;
+mod placement;
 mod rows;
 mod salvage;
 mod shards;
@@ -29,7 +30,7 @@ use crate::version::EngineVersion;
 pub use change::{Change, PastRedrive, Redrive, Rewind};
 pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, PutMode};
 pub use labels::{LabelChange, Labels};
-pub use members::{MEMBERS_MAX, Member, Seat, ZONE_BYTES_MAX};
+pub use members::{MEMBERS_MAX, Member, REPLICATION_FACTORS, Seat, ZONE_BYTES_MAX};
 pub use owner::{DeletionPolicy, ObjectRef, Owner, Realm};
 pub use shards::Growth;
 
@@ -153,7 +154,10 @@ pub struct Catalogue {
     cluster_id: u128,
     handle_key: [u8; 32],
     seats: Vec<Seat>,
+    /// None: nobody has ordered one.
+    replication_factor: Option<u8>,
     growths: Vec<Growth>,
+    plan: placement::Plan,
     dirty: Dirty,
 }
 
@@ -196,6 +200,7 @@ impl Catalogue {
             }
             CatalogueCommand::SetMembers { members } => self.set_members(members),
             CatalogueCommand::ReplaceVolume { node, volume } => self.replace_volume(*node, *volume),
+            CatalogueCommand::SetReplicationFactor(factor) => self.set_replication_factor(*factor),
             CatalogueCommand::Grow(growth) => self.grow(growth),
             CatalogueCommand::Put { .. } => self.put(command),
             CatalogueCommand::Patch { name, patch, labels, sources_max } => {

@@ -124,6 +124,14 @@ pub enum Fault {
     CatalogueInParts,
     /// A node whose disk hangs goes on leading.
     HungLeaderStays,
+    /// A member gets a vote in a shard whose bodies it lacks.
+    WitnessVotes,
+    /// Entries go without bodies to a witness whose role is about to end.
+    StrippedTooLong,
+    /// A member that fetches the bodies of a shard stops after the first page.
+    FilledEarly,
+    /// A member that fetches the bodies of a shard stores those of messages that it has seen finished.
+    FinishedBodiesFetched,
     /// The log keeps nothing for a member that is away.
     LogCutShort,
     /// A replica stops when one other has another state, and not a majority.
@@ -197,6 +205,10 @@ impl Fault {
         Self::PurgeAnsweredEarly,
         Self::CatalogueInParts,
         Self::HungLeaderStays,
+        Self::WitnessVotes,
+        Self::StrippedTooLong,
+        Self::FilledEarly,
+        Self::FinishedBodiesFetched,
         Self::LogCutShort,
         Self::OneWordStops,
         Self::EngineRaisedEarly,

@@ -40,7 +40,7 @@ impl BodyRef {
     }
 
     /// As [`BodyRef::unpacked`], for a number read from disk; None when it is out of range.
-    pub(crate) fn checked(packed: u64) -> Option<Self> {
+    pub fn checked(packed: u64) -> Option<Self> {
         let body = Self::unpacked(packed);
         (body.index <= LOG_INDEX_MAX).then_some(body)
     }

@@ -169,6 +169,7 @@ fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
             CatalogueCommand::Found { cluster_id, handle_key, members }
         }),
         members().prop_map(|members| CatalogueCommand::SetMembers { members }),
+        any::<u8>().prop_map(CatalogueCommand::SetReplicationFactor),
         (1..512_u16, any::<Vec<u64>>(), any::<Vec<u64>>()).prop_map(|(shards, voters, learners)| {
             CatalogueCommand::Grow(Growth { shards, voters, learners })
         }),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use cmq_engine::faults::Fault;
 
@@ -30,25 +30,21 @@ impl Campaign {
 /// Runs seeds on `threads` threads, with a bug switched on if one is given. `progress` sees every report; when it answers
 /// `false`, no more seeds are begun. Seeds that cannot show the bug are left out.
 pub fn run_all(
-    seeds: std::ops::Range<u64>,
+    seeds: impl Iterator<Item = u64> + Send,
     threads: usize,
     fault: Option<Fault>,
     progress: impl Fn(&Report) -> bool + Sync,
 ) -> Campaign {
-    let next = AtomicU64::new(seeds.start);
+    let seeds = Mutex::new(seeds.filter(|seed| fault.is_none_or(|fault| Plan::new(*seed).may_show(fault))));
     let is_over = AtomicBool::new(false);
     let campaign = Mutex::new(Campaign::default());
     std::thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| {
                 while !is_over.load(Ordering::Relaxed) {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= seeds.end {
+                    let Some(seed) = seeds.lock().expect("no thread panics while it takes one").next() else {
                         return;
-                    }
-                    if fault.is_some_and(|fault| !Plan::new(seed).may_show(fault)) {
-                        continue;
-                    }
+                    };
                     let report = run(seed, fault, false);
                     if !progress(&report) {
                         is_over.store(true, Ordering::Relaxed);

@@ -149,6 +149,8 @@ pub enum Action {
     Members(Vec<Member>),
     /// Order so many shards.
     Grow(u16),
+    /// Says how many members store each message.
+    ReplicationFactor(u8),
     /// A node whose data cannot be trusted asks to be taken in anew.
     Replace {
         /// The number that it had.

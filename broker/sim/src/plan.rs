@@ -165,6 +165,11 @@ impl Plan {
         config
     }
 
+    /// Whether members come and go.
+    pub fn changes_members(&self) -> bool {
+        self.machines > self.replicas
+    }
+
     /// Whether the run has what a planted bug needs to show. Other seeds would be spent in vain.
     pub fn may_show(&self, fault: Fault) -> bool {
         let has = |kind| self.replicas > 1 && self.blows.contains(&kind);
@@ -175,7 +180,11 @@ impl Plan {
             | Fault::JointForEver
             | Fault::LeadBeforeSync
             | Fault::NewShardsOfFounders
-            | Fault::FoundedTwice => self.machines > self.replicas,
+            | Fault::WitnessVotes
+            | Fault::StrippedTooLong
+            | Fault::FilledEarly
+            | Fault::FinishedBodiesFetched
+            | Fault::FoundedTwice => self.changes_members(),
             Fault::NewShardsUnasked => self.shards > self.config.shards,
             Fault::HungLeaderStays => self.absence == Some(Blow::HungSync),
             Fault::LogCutShort => self.absence.is_some(),

@@ -190,6 +190,10 @@ kinds! {
         RolledBack => "volume rolled back",
         /// The last page of a snapshot arrived.
         Snapshot => "snapshot sent",
+        /// A holder sent the bodies of a receive to a node that stores none.
+        Lent => "bodies lent to a witness",
+        /// A holder sent the last page to a node that fetched the bodies of a shard.
+        Filled => "shard fetched by a witness",
         /// A node whose data could not be trusted got that of the others, under a new number.
         TakenAnew => "replica taken in anew",
         /// A message that was deleted came out again after a rewind.

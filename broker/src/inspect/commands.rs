@@ -39,6 +39,9 @@ fn of_catalogue(command: &CatalogueCommand) -> Value {
             json!({"command": "setMembers", "members": members.len()})
         }
         CatalogueCommand::ReplaceVolume { node, .. } => json!({"command": "replaceVolume", "node": node}),
+        CatalogueCommand::SetReplicationFactor(factor) => {
+            json!({"command": "setReplicationFactor", "factor": factor})
+        }
         CatalogueCommand::Grow(growth) => json!({"command": "addShards", "shards": growth.shards}),
         CatalogueCommand::Raise(version) => json!({"command": "raiseEngine", "version": version.number}),
         CatalogueCommand::Put { name, .. } => about("putQueue", name),

@@ -117,6 +117,9 @@ pub(super) fn messages(
                     if with_bodies {
                         line["body"] = match group.body(&volume.image, message.slot.body) {
                             Ok(body) => json!(String::from_utf8_lossy(&body)),
+                            Err(_) if !group.is_held_by(volume.node) => {
+                                json!({"elsewhere": "other brokers store it"})
+                            }
                             Err(error) => json!({"lost": error.to_string()}),
                         };
                     }

@@ -5,14 +5,17 @@ use std::path::Path;
 
 use cmq_engine::attributes::{QueueAttributes, QueueId};
 
-use crate::replication::GroupId;
+use crate::peers;
 use crate::replication::offline::{Damage, GroupImage, shards};
+use crate::replication::{GroupId, NodeId};
 use crate::storage::StoreError;
 use crate::storage::offline::{Guard, Image, Survey};
 
 /// What a volume holds.
 #[derive(Debug)]
 pub struct Volume {
+    /// The node whose volume it is.
+    pub node: NodeId,
     /// What its files say.
     pub survey: Survey,
     /// Its rows.
@@ -51,7 +54,9 @@ impl Volume {
         let read = |id| GroupImage::read(&image, GroupId(id), &attributes);
         let groups =
             std::iter::once(Ok(catalogue)).chain((1..=shards).map(read)).collect::<Result<_, _>>()?;
-        Ok(Self { survey, image, groups, faults, _guard: guard })
+        // Who needs the number for certain asks for it again, and gets the error.
+        let node = peers::node_of(dir).ok().flatten().unwrap_or(1);
+        Ok(Self { node, survey, image, groups, faults, _guard: guard })
     }
 
     /// The catalogue.

@@ -2,14 +2,17 @@
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::command::{Command, NewMessage};
+use cmq_engine::message::BodyRef;
 use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::hello::{Answer, Card, Hello};
 use super::wire::{self, HEAD_BYTES};
 use crate::checksum;
 use crate::fuzzing::Target;
+use crate::replication::copy::relay::{Relay, Word};
 use crate::replication::pulse::{DiskState, Pulse};
 use crate::replication::tails::Report;
+use crate::replication::transfer::{Page, Range, Transfer};
 use crate::replication::{
     GroupId, PeerBody, PeerCall, PeerMessage, Receipt, Rejection, SnapshotAck, SnapshotId, SnapshotPage, Work,
 };
@@ -56,6 +59,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
     let page = SnapshotPage {
         id: SnapshotId { index: 9, term: 2, attempt: u64::MAX },
         number: 4,
+        is_for_witness: true,
         rows: vec![
             (Tree::State, b"key".to_vec().into(), b"row".to_vec().into()),
             (Tree::Log, b"k".to_vec().into(), vec![3; 9_000].into()),
@@ -65,6 +69,11 @@ pub(super) fn messages() -> Vec<PeerBody> {
     let ack = |receipt| {
         PeerBody::SnapshotAck(SnapshotAck { id: SnapshotId { index: 1, term: 2, attempt: 3 }, receipt })
     };
+    let (from, next) = (BodyRef { index: 7, position: 0 }, BodyRef { index: 1 << 40, position: 4_095 });
+    let (range, rows) =
+        (Range { from, last: 9 }, vec![(from, b"row".to_vec().into()), (next, Default::default())]);
+    let transfer = |transfer| PeerBody::Transfer(Box::new(transfer));
+    let relay = |word| PeerBody::Relay(Box::new(Relay { id: u64::MAX, word }));
     vec![
         PeerBody::Raft(Box::new(raft(&[]))),
         PeerBody::Raft(Box::new(raft(&[0, 1, 100_000, 5]))),
@@ -99,6 +108,17 @@ pub(super) fn messages() -> Vec<PeerBody> {
             asks: true,
             accepts_loss: false,
         })),
+        transfer(Transfer::Ask(vec![from, next])),
+        transfer(Transfer::Rows(rows.clone())),
+        transfer(Transfer::AskPage(range)),
+        transfer(Transfer::Page(Page { range, rows, next: Some(next), deleted_to: 8 })),
+        transfer(Transfer::Filled(9)),
+        relay(Word::Begin(5)),
+        relay(Word::Next(1)),
+        relay(Word::Wait),
+        relay(Word::End),
+        relay(Word::Block(1, b"block".to_vec().into())),
+        relay(Word::Failed("no".into())),
     ]
 }
 

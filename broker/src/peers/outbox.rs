@@ -28,8 +28,11 @@ struct Waiting {
 impl Waiting {
     fn push(&mut self, message: PeerMessage) {
         let bytes = message.body.bytes();
-        let has_data =
-            is_append(&message) || matches!(message.body, PeerBody::SnapshotPage(_) | PeerBody::Call(_));
+        let has_data = is_append(&message)
+            || matches!(
+                message.body,
+                PeerBody::SnapshotPage(_) | PeerBody::Call(_) | PeerBody::Transfer(_) | PeerBody::Relay(_)
+            );
         let bytes_max = OUTBOX_BYTES_MAX + if has_data { 0 } else { OUTBOX_RESERVE_BYTES };
         if self.bytes + bytes > bytes_max {
             return;

@@ -9,12 +9,15 @@ use bytes::{Buf, Bytes};
 use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::command::Command;
+use cmq_engine::message::BodyRef;
 use protobuf::Message as _;
 use raft::eraftpb::Message;
 
 use crate::checksum;
+use crate::replication::copy::relay::{Relay, Word};
 use crate::replication::pulse::{DiskState, Pulse};
 use crate::replication::tails::Report;
+use crate::replication::transfer::{Page, Range, Transfer};
 use crate::replication::{
     GroupId, PeerBody, PeerCall, PeerMessage, Receipt, Rejection, SnapshotAck, SnapshotId, SnapshotPage, Work,
 };
@@ -39,9 +42,9 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
             put_raft(&mut out, &message);
         }
         PeerBody::SnapshotPage(page) => {
-            let SnapshotPage { id, number, rows, last } = *page;
+            let SnapshotPage { id, number, is_for_witness, rows, last } = *page;
             put_id(out.u8(2).int(group), id);
-            out.int(number).int(rows.len() as u64);
+            out.int(number).u8(u8::from(is_for_witness)).int(rows.len() as u64);
             for (tree, key, row) in rows {
                 out.u8(u8::from(tree == Tree::State)).blob(&key);
                 bodies.push(row);
@@ -70,6 +73,21 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
                 }
             }
         }
+        PeerBody::Transfer(transfer) => bodies = put_transfer(out.u8(9).int(group), *transfer),
+        PeerBody::Relay(relay) => {
+            out.u8(10).int(group).int(relay.id);
+            match relay.word {
+                Word::Begin(index) => out.u8(0).int(index),
+                Word::Next(number) => out.u8(1).int(number),
+                Word::Wait => out.u8(2),
+                Word::End => out.u8(3),
+                Word::Failed(reason) => out.u8(4).blob(reason.as_bytes()),
+                Word::Block(number, block) => {
+                    bodies.push(block);
+                    out.u8(5).int(number)
+                }
+            };
+        }
         PeerBody::Rejected { term, number, rejection } => {
             out.u8(6).int(group).int(term).int(number).u8(match rejection {
                 Rejection::Busy => 0,
@@ -94,6 +112,61 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
     head.extend_from_slice(&crc.to_be_bytes());
     head.extend_from_slice(&out.bytes);
     std::iter::once(head.into()).chain(bodies).collect()
+}
+
+/// Writes all except the rows, which it gives back.
+fn put_transfer(out: &mut Writer, transfer: Transfer) -> Vec<Bytes> {
+    let (addresses, rows) = match transfer {
+        Transfer::Ask(addresses) => {
+            out.u8(0);
+            (addresses, Vec::new())
+        }
+        Transfer::Rows(rows) => {
+            out.u8(1);
+            rows.into_iter().unzip()
+        }
+        Transfer::AskPage(Range { from, last }) => {
+            out.u8(2).int(from.packed()).int(last);
+            Default::default()
+        }
+        Transfer::Page(Page { range, rows, next, deleted_to }) => {
+            out.u8(3)
+                .int(range.from.packed())
+                .int(range.last)
+                .int_option(next.map(BodyRef::packed))
+                .int(deleted_to);
+            rows.into_iter().unzip()
+        }
+        Transfer::Filled(since) => {
+            out.u8(4).int(since);
+            Default::default()
+        }
+    };
+    out.int(addresses.len() as u64);
+    addresses.iter().for_each(|address| _ = out.int(address.packed()));
+    rows
+}
+
+fn get_transfer(frame: &Bytes, from: &mut Reader<'_>) -> Result<Transfer, DecodeError> {
+    let address = |from: &mut Reader<'_>| BodyRef::checked(from.int()?).ok_or(from.error());
+    let range = |from: &mut Reader<'_>| Ok(Range { from: address(from)?, last: from.int()? });
+    let rows = |from: &mut Reader<'_>| {
+        let (addresses, rows) = (from.list(frame.len(), address)?, get_bodies(frame, from)?);
+        (addresses.len() == rows.len()).then(|| addresses.into_iter().zip(rows).collect()).ok_or(from.error())
+    };
+    Ok(match from.u8()? {
+        0 => Transfer::Ask(from.list(frame.len(), address)?),
+        1 => Transfer::Rows(rows(from)?),
+        2 => Transfer::AskPage(range(from)?),
+        3 => {
+            let range = range(from)?;
+            let next =
+                from.int_option()?.map(|next| BodyRef::checked(next).ok_or(from.error())).transpose()?;
+            Transfer::Page(Page { range, next, deleted_to: from.int()?, rows: rows(from)? })
+        }
+        4 => Transfer::Filled(from.int()?),
+        _ => return Err(from.error()),
+    })
 }
 
 fn put_id(out: &mut Writer, id: SnapshotId) {
@@ -136,7 +209,7 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
         }
         2 => {
             let id = get_id(&mut from)?;
-            let number = from.int()?;
+            let (number, is_for_witness) = (from.int()?, from.flag()?);
             let keys = from.list(frame.len(), |from| {
                 let tree = if from.flag()? { Tree::State } else { Tree::Log };
                 Ok((tree, Bytes::copy_from_slice(from.blob()?)))
@@ -147,7 +220,7 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
                 return Err(from.error());
             }
             let rows = keys.into_iter().zip(bodies).map(|((tree, key), row)| (tree, key, row)).collect();
-            PeerBody::SnapshotPage(Box::new(SnapshotPage { id, number, rows, last }))
+            PeerBody::SnapshotPage(Box::new(SnapshotPage { id, number, is_for_witness, rows, last }))
         }
         3 => {
             let id = get_id(&mut from)?;
@@ -200,6 +273,20 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
             hears_you: from.flag()?,
         }),
         8 => PeerBody::Report(Box::new(Report::decode(&mut from)?)),
+        9 => PeerBody::Transfer(Box::new(get_transfer(frame, &mut from)?)),
+        10 => {
+            let id = from.int()?;
+            let word = match from.u8()? {
+                0 => Word::Begin(from.int()?),
+                1 => Word::Next(from.int()?),
+                2 => Word::Wait,
+                3 => Word::End,
+                4 => Word::Failed(from.text()?.into()),
+                5 => Word::Block(from.int()?, get_bodies(frame, &mut from)?.pop().ok_or(from.error())?),
+                _ => return Err(from.error()),
+            };
+            PeerBody::Relay(Box::new(Relay { id, word }))
+        }
         _ => return Err(from.error()),
     };
     Ok(PeerMessage { group, body })

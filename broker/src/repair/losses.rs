@@ -34,11 +34,12 @@ pub(super) fn find(volume: &mut Volume) -> Losses {
     let name = |id: QueueId| {
         names.get(&id).cloned().unwrap_or_else(|| format!("number {}, which has lost its name", id.0))
     };
-    let Volume { image, groups, .. } = volume;
+    let Volume { node, image, groups, .. } = volume;
     for (at, group) in groups.iter_mut().enumerate().skip(1) {
         let mut gone: BTreeMap<(QueueId, LaneId), BTreeSet<u64>> = BTreeMap::new();
         if let Some(shard) = group.shard() {
             let mut visit = |seen: Seen| match seen {
+                Seen::Message(_) if !group.is_held_by(*node) => {}
                 Seen::Message(message) => {
                     let Err(error) = group.body(image, message.slot.body) else { return };
                     let is_deleted = message.state == MessageState::Deleted;

@@ -8,7 +8,6 @@ use cmq_engine::message::BodyRef;
 use foldhash::fast::FixedState;
 
 use super::GroupId;
-use super::body::{self, Message};
 use super::keys::KeyPrefix;
 use crate::storage::{ScanLimit, Store, StoreError, Tree};
 
@@ -69,47 +68,40 @@ impl BodyCache {
         self.bytes
     }
 
-    /// The message at an address, from memory or disk; None: this replica replays what happened to it, and others know that
-    /// it is finished. `reads_ahead` says that the messages behind it will be wanted too,
-    /// as they are when a backlog is handed out, and are not when a message comes back. Only what is applied is read
-    /// ahead: the entries behind it may yet be overwritten, and the cache would hold what they had.
+    /// The row at an address, if it is in memory.
+    pub fn cached(&self, group: GroupId, body: BodyRef) -> Option<Bytes> {
+        self.rows.get(&(group, body.packed())).cloned()
+    }
+
+    /// The row at an address, from memory or disk. An empty one: this replica replays what happened to the message, and others know
+    /// that it is finished. With `applied`, the rows behind it are read too, as is of use when a backlog is handed out, and is not
+    /// when a message comes back. Only what is applied is read ahead: the entries behind it may yet be overwritten, and the cache
+    /// would hold what they had.
     ///
     /// # Errors
-    /// When the row is damaged or missing.
-    pub fn message(
+    /// When the disk cannot be read.
+    pub fn row(
         &mut self,
         space: KeyPrefix,
         body: BodyRef,
-        reads_ahead: bool,
-        applied: u64,
+        applied: Option<u64>,
         store: &dyn Store,
-    ) -> Result<Option<Message>, StoreError> {
-        let place = || space.body_name(body);
-        let missing = || StoreError::Damaged { place: place(), detail: "the row is missing".into() };
-        let read = |row: &Bytes| match row.is_empty() {
-            true => Ok(None),
-            false => body::read(row, &place).map(Some),
-        };
-        if let Some(row) = self.rows.get(&(space.group, body.packed())) {
-            return read(row);
+    ) -> Result<Option<Bytes>, StoreError> {
+        if let Some(row) = self.cached(space.group, body) {
+            return Ok(Some(row));
         }
-        if !reads_ahead {
-            let row = store.get(Tree::Log, &space.body(body))?.ok_or_else(missing)?;
-            return read(&row);
-        }
+        let Some(applied) = applied else { return store.get(Tree::Log, &space.body(body)) };
         let end = space.header(applied.min(body.index + READ_AHEAD_ENTRIES) + 1);
         let rows = store.scan(Tree::Log, &space.body(body), &end, READ_AHEAD)?;
         let mut found = None;
         for (key, row) in rows {
-            let Some((index, position)) = KeyPrefix::log_position(&key) else { continue };
-            let Some(position) = position.checked_sub(1) else { continue };
-            let at = BodyRef { index, position };
+            let Some(at) = KeyPrefix::body_of(&key) else { continue };
             if at == body {
                 found = Some(row.clone());
             }
             self.insert(space.group, at, row);
         }
-        read(&found.ok_or_else(missing)?)
+        Ok(found)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Looking at messages without taking them: steps of a walk on the driver's thread, and the rows that they need read beside
 //! it. Those rows, closed chunks and committed bodies, never change: beside the driver they are found as they are, or gone.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -14,7 +15,7 @@ use super::driver::browse::Step;
 use super::keys::KeyPrefix;
 use super::pages::Peeked;
 use super::runtime::{NodeHandle, QueryError};
-use super::{GroupId, body};
+use super::{GroupId, Reply, Request, body};
 use crate::storage::disk::DiskStore;
 use crate::storage::{Store, StoreError, Tree};
 
@@ -75,6 +76,7 @@ pub struct Stretch {
     /// Messages and lanes that were looked at.
     pub looked_at: usize,
     space: Option<KeyPrefix>,
+    witnessed: Option<u64>,
 }
 
 /// Why a walk could not go on.
@@ -83,6 +85,9 @@ pub enum BrowseError {
     /// The driver could not be looked at.
     #[error(transparent)]
     Query(#[from] QueryError),
+    /// This node does not store the bodies of the shard, and none that does answered.
+    #[error("no broker that stores the messages answers")]
+    NoHolder,
     /// A row cannot be read.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -123,9 +128,9 @@ impl NodeHandle {
             };
             let asked = walk.clone();
             let step = self.query(move |driver| driver.browse(&asked, bounds, &pages));
-            let Some(Step { browsed, space, peeked }) = step.await? else { return Ok(stretch) };
+            let Some(Step { browsed, space, witnessed, peeked }) = step.await? else { return Ok(stretch) };
             stretch.epoch = Some(browsed.epoch);
-            stretch.space = Some(space);
+            (stretch.space, stretch.witnessed) = (Some(space), witnessed);
             stretch.next = browsed.next;
             stretch.looked_at += browsed.looked_at;
             stretch.found.extend(browsed.found);
@@ -147,15 +152,28 @@ impl NodeHandle {
     /// Reads the bodies of messages that a walk found, in their order.
     ///
     /// # Errors
-    /// When the node is over, or the disk fails.
+    /// When the node is over, the disk fails, or no holder answers.
     pub async fn look_up(
         &self,
         stretch: &Stretch,
         bodies: Vec<BodyRef>,
     ) -> Result<Vec<LookedUp>, BrowseError> {
         let Some(space) = stretch.space else { return Ok(Vec::new()) };
+        if let Some(applied) = stretch.witnessed {
+            // An address that a caller made up may be of no entry yet.
+            let known = Vec::from_iter(bodies.iter().copied().filter(|body| body.index <= applied));
+            let Reply::Bodies(rows) = self.request(Request::Bodies(space.group, known.clone())).await else {
+                return Err(BrowseError::NoHolder);
+            };
+            let rows = BTreeMap::from_iter(known.into_iter().zip(rows));
+            return bodies
+                .into_iter()
+                .map(|body| looked_up(Ok(rows.get(&body).cloned()), space, body))
+                .collect();
+        }
         let store = self.store().clone();
-        let read = move || bodies.into_iter().map(|body| body_at(&store, space, body)).collect();
+        let at = move |body| looked_up(store.get(Tree::Log, &space.body(body)), space, body);
+        let read = move || bodies.into_iter().map(at).collect();
         tokio::task::spawn_blocking(read).await.map_err(|_| QueryError::Stopping)?
     }
 }
@@ -188,12 +206,13 @@ fn load(
     Ok(pages)
 }
 
-fn body_at(store: &DiskStore, space: KeyPrefix, body: BodyRef) -> Result<LookedUp, BrowseError> {
-    let place = || space.body_name(body);
-    let found = store
-        .get(Tree::Log, &space.body(body))
-        .and_then(|row| row.map(|row| Ok(body::read(&row, &place)?.text)).transpose());
-    match found {
+fn looked_up(
+    row: Result<Option<Bytes>, StoreError>,
+    space: KeyPrefix,
+    body: BodyRef,
+) -> Result<LookedUp, BrowseError> {
+    let text = |row| Ok(body::read(&row, &|| space.body_name(body))?.text);
+    match row.and_then(|row| row.filter(|row| !row.is_empty()).map(text).transpose()) {
         Ok(Some(body)) => Ok(LookedUp::Found(body)),
         Ok(None) => Ok(LookedUp::Gone),
         Err(error @ StoreError::Damaged { .. }) => Ok(LookedUp::Damaged(error.to_string())),

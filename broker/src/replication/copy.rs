@@ -2,8 +2,10 @@
 //!
 //! The driver captures the rows of the state machines between two turns. What else belongs to that state, closed chunks and bodies,
 //! never changes, and no group deletes any of it before it is read (`group/hold.rs`). So the copy is the state at one moment.
+//! Shards whose bodies this node does not store are captured by their leaders a moment before (`relay.rs`).
 
 pub mod format;
+pub mod relay;
 pub mod restore;
 
 use std::collections::VecDeque;
@@ -12,14 +14,16 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cmq_engine::row::RowKey;
+use futures_util::future::try_join_all;
 
-use super::GroupId;
 use super::driver::Driver;
 use super::group::hold::{Captured, Progress};
 use super::keys::{KeyPrefix, after};
-use super::runtime::{NodeHandle, QueryError};
+use super::runtime::{NodeHandle, QueryError, Token};
+use super::{GroupId, NodeId, Reply, Request};
 use crate::storage::disk::DiskStore;
 use crate::storage::{ScanLimit, Store, StoreError, Tree};
+use relay::Borrowed;
 
 pub use super::group::hold::{COPY_MS_MAX, COPY_MS_MAX_SHORT, KEPT_MAX};
 
@@ -27,6 +31,8 @@ pub use super::group::hold::{COPY_MS_MAX, COPY_MS_MAX_SHORT, KEPT_MAX};
 const PAGE: ScanLimit = ScanLimit { rows: 4_096, bytes: 1 << 20 };
 /// Pause between two looks whether the driver, or the disk, has everything.
 const PAUSE: Duration = Duration::from_millis(5);
+/// Copies that are asked of other nodes at once; each takes one of the queries that may wait there.
+const BEGUN_AT_ONCE: usize = 64;
 /// How long a copy waits for what the broker lacks.
 pub const WHOLE_WITHIN: Duration = Duration::from_secs(10);
 
@@ -42,6 +48,9 @@ pub enum NotNow {
     /// The state is not whole: bodies of messages are missing that others have finished, or those of a copy before are still there.
     #[error("this broker is behind the others, or not through with the backup before")]
     Behind,
+    /// The log of this node says why.
+    #[error("a broker that stores one of the shards is making another backup, or does not answer")]
+    Holder,
     /// The driver did not answer.
     #[error(transparent)]
     Query(#[from] QueryError),
@@ -58,6 +67,16 @@ pub enum CopyError {
     /// A body is missing.
     #[error("the backup was given up, because this broker lacked a message that others had finished; retry")]
     NotWhole,
+    /// The node that copies a shard for this one cannot go on.
+    #[error("node {node}, which stores shard {shard}: {reason}")]
+    Holder {
+        /// The node.
+        node: NodeId,
+        /// The shard.
+        shard: u16,
+        /// Why not.
+        reason: String,
+    },
     /// The node ended.
     #[error(transparent)]
     Query(#[from] QueryError),
@@ -74,9 +93,46 @@ enum Phase {
     Done,
 }
 
-/// A copy that is being read.
+/// The copy of a group that is being read.
 #[derive(Debug)]
 pub struct GroupCopy {
+    group: GroupId,
+    applied: (u64, u64),
+    source: Source,
+}
+
+#[derive(Debug)]
+enum Source {
+    Own(OwnCopy),
+    Borrowed(Borrowed),
+}
+
+impl GroupCopy {
+    /// The group.
+    pub fn group(&self) -> GroupId {
+        self.group
+    }
+
+    /// Index and term of the newest entry in the copy.
+    pub fn applied(&self) -> (u64, u64) {
+        self.applied
+    }
+
+    /// The next rows: those of the state machine, then chunks, then bodies, each in the order of their keys. None: these were all.
+    ///
+    /// # Errors
+    /// When the group could not keep them any longer, or one cannot be read.
+    pub async fn next_page(&mut self) -> Result<Option<Vec<Row>>, CopyError> {
+        match &mut self.source {
+            Source::Own(copy) => copy.next_page().await,
+            Source::Borrowed(copy) => copy.next_page().await,
+        }
+    }
+}
+
+/// A copy that is read from the disk of this node.
+#[derive(Debug)]
+struct OwnCopy {
     node: NodeHandle,
     space: KeyPrefix,
     applied: (u64, u64),
@@ -85,28 +141,66 @@ pub struct GroupCopy {
 }
 
 impl NodeHandle {
-    /// Begins a copy of all groups as they are at one moment; the catalogue comes last. Waits for up to [`WHOLE_WITHIN`] until they
-    /// are whole.
+    /// Begins a copy of all groups: the shards in their order, then the catalogue. Waits for up to [`WHOLE_WITHIN`] until they are
+    /// whole.
     ///
     /// # Errors
-    /// When they are being copied, this node stays behind, or is over.
+    /// When they are being copied, this node stays behind or is over, or the leader of a shard that it does not store fails.
     pub async fn copy(&self) -> Result<Vec<GroupCopy>, NotNow> {
+        let mut copies = Vec::new();
+        // Side by side, so that all shards are of nearly the same moment.
+        for shards in self.query(Driver::shards_elsewhere).await??.chunks(BEGUN_AT_ONCE) {
+            let begin = |(group, leader, index)| async move {
+                let (copy, applied) = Borrowed::begin(self, leader, group, index).await?;
+                Ok::<_, CopyError>(GroupCopy { group, applied, source: Source::Borrowed(copy) })
+            };
+            copies.extend(try_join_all(shards.iter().copied().map(begin)).await.map_err(|error| {
+                tracing::warn!(%error, "a backup cannot begin");
+                NotNow::Holder
+            })?);
+        }
+        // The catalogue must know all that those shards do.
+        if !copies.is_empty() && self.request(Request::Refresh).await != Reply::Refreshed {
+            return Err(NotNow::Behind);
+        }
+        let borrowed = Vec::from_iter(copies.iter().map(GroupCopy::group));
+        for copy in self.capture(move |driver| driver.begin_copy(&borrowed)).await? {
+            copies.push(GroupCopy {
+                group: copy.space.group,
+                applied: copy.applied,
+                source: Source::Own(copy),
+            });
+        }
+        copies.sort_by_key(|copy| (copy.group == GroupId::CATALOGUE, copy.group));
+        Ok(copies)
+    }
+
+    /// Begins the copy of one shard for another node, with the entry `index` at least.
+    async fn copy_shard(&self, shard: GroupId, index: u64) -> Result<OwnCopy, NotNow> {
+        self.capture(move |driver| driver.begin_copy_of(shard, index)).await?.pop().ok_or(NotNow::Behind)
+    }
+
+    /// Has the driver `begin` copies as soon as it can, and waits until the disk has all of them.
+    async fn capture(
+        &self,
+        begin: impl FnOnce(&mut Driver<Token>) -> Result<Vec<Captured>, NotNow> + Clone + Send + 'static,
+    ) -> Result<Vec<OwnCopy>, NotNow> {
         let until = Instant::now() + WHOLE_WITHIN;
         let captured = loop {
-            match self.order(Driver::begin_copy).await? {
+            match self.order(begin.clone()).await? {
                 Err(NotNow::Behind) if Instant::now() < until => tokio::time::sleep(PAUSE).await,
                 captured => break captured?,
             }
         };
         let after_batch = captured.iter().map(|captured| captured.after_batch).max();
-        let copy = |Captured { space, applied, rows, progress, .. }| GroupCopy {
+        let copy = |Captured { space, applied, rows, progress, .. }| OwnCopy {
             node: self.clone(),
             space,
             applied,
             progress,
             phase: Phase::State(rows.into()),
         };
-        let copies: Vec<GroupCopy> = captured.into_iter().map(copy).collect();
+        let copies: Vec<OwnCopy> = captured.into_iter().map(copy).collect();
         while Some(self.store().durable_batch()) < after_batch {
             if copies.iter().any(|copy| copy.progress.is_over()) {
                 return Err(QueryError::Stopping.into());
@@ -117,33 +211,19 @@ impl NodeHandle {
     }
 }
 
-impl Drop for GroupCopy {
+impl Drop for OwnCopy {
     fn drop(&mut self) {
         let (group, progress) = (self.space.group, self.progress.clone());
         self.node.leave_order(move |driver| driver.end_copy(group, &progress));
     }
 }
 
-impl GroupCopy {
-    /// The group.
-    pub fn group(&self) -> GroupId {
-        self.space.group
-    }
-
-    /// Index and term of the newest entry in the copy.
-    pub fn applied(&self) -> (u64, u64) {
-        self.applied
-    }
-
+impl OwnCopy {
     fn check(&self) -> Result<(), CopyError> {
         if self.progress.is_over() { Err(CopyError::GivenUp) } else { Ok(()) }
     }
 
-    /// The next rows: those of the state machine, then chunks, then bodies, each in the order of their keys. None: these were all.
-    ///
-    /// # Errors
-    /// When the group could not keep them any longer, or one cannot be read.
-    pub async fn next_page(&mut self) -> Result<Option<Vec<Row>>, CopyError> {
+    async fn next_page(&mut self) -> Result<Option<Vec<Row>>, CopyError> {
         loop {
             let rows = match &mut self.phase {
                 Phase::State(rows) => {

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use cmq_engine::catalogue::{Catalogue, Member, Seat};
+use cmq_engine::catalogue::Member;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::row::RowKey;
 use cmq_engine::version::ENGINE_VERSIONS;
@@ -33,6 +33,7 @@ use super::figures::Counters;
 use super::fitness::Fitness;
 use super::group::Group;
 use super::keys;
+use super::placement::Placement;
 use super::pulse::Pulses;
 use super::reads::Reads;
 use super::shared::Shared;
@@ -56,6 +57,8 @@ pub(super) const BATCH_BYTES: usize = 64 << 20;
 pub const KEPT_LOG_BYTES_MAX: u64 = 1 << 30;
 /// Bytes of entries that one turn reads from the disk for them, about.
 pub const CATCH_UP_BYTES_MAX: usize = 4 << 20;
+/// Shards whose bodies a node fetches at once.
+pub const FETCHING_MAX: usize = 4;
 /// Messages of Raft, and sets of them, that wait for the disk. With so many, a group says and hears nothing until the disk answers.
 pub const UNSENT_MAX: usize = 16_384;
 
@@ -220,7 +223,8 @@ impl<T: Token> Driver<T> {
             leadership_changed: false,
             is_alone: config.founders == [config.node],
             members_changed: true,
-            zones: BTreeMap::new(),
+            placement: Placement::default(),
+            catalogue_voters: Vec::new(),
             ordered_ms: world.monotonic_ms,
             knows_all: false,
             first_round,
@@ -295,6 +299,7 @@ impl<T: Token> Driver<T> {
             group.send_snapshots(snapshots, &mut self.shared)?;
             group.housework(&mut self.shared)?;
         }
+        self.do_chores()?;
         self.drain_ready()?;
         self.count_empty_receives();
         self.emit();
@@ -317,7 +322,7 @@ impl<T: Token> Driver<T> {
         if std::mem::take(&mut self.shared.members_changed) {
             let own = self.shared.config.node;
             let is_only = self.groups.iter().all(|group| group.is_only(own));
-            let is_all = self.wanted().iter().all(|node| *node == own);
+            let is_all = self.shared.placement.wanted().iter().all(|node| *node == own);
             // Without a leader time has to go on, or there would never be one.
             self.shared.is_alone = is_only && is_all && self.groups.iter().all(Group::leads);
         }
@@ -335,6 +340,16 @@ impl<T: Token> Driver<T> {
         }
         self.propose()?;
         self.drain_ready()
+    }
+
+    /// Goes on with what new roles have left to do, in few shards at once: clients are served meanwhile.
+    fn do_chores(&mut self) -> Result<(), Fatal> {
+        let shared = &mut self.shared;
+        let fetching = self.groups.iter_mut().filter(|group| group.has_to_fetch());
+        fetching.take(FETCHING_MAX).for_each(|group| group.fetch(shared));
+        let sweeping =
+            self.groups.iter_mut().find(|group| !shared.is_writing() && group.has_to_sweep(shared));
+        sweeping.map_or(Ok(()), |group| group.sweep(shared))
     }
 
     /// Has every group that this node leads make entries of what waits.
@@ -366,22 +381,22 @@ impl<T: Token> Driver<T> {
                 return Ok(());
             }
             self.next_tick_ms += TICK_MS;
+            self.shared.catalogue_voters.clone_from(&self.groups[0].replica().members.voters);
             let fitter = self.find_fitter();
             self.share_leads();
             self.send_pulses();
             self.send_reports();
-            let wanted = self.wanted();
-            self.compare_engines(&wanted);
+            self.compare_engines();
             let (staying, nobody) = (self.staying(), BTreeSet::new());
             for group in &mut self.groups {
                 let staying = if group.id == GroupId::CATALOGUE { &staying } else { &nobody };
-                group.settle_members(&wanted, staying, &mut self.shared)?;
+                group.settle_members(staying, &mut self.shared)?;
                 group.hold_back(&fitter, &mut self.shared);
                 group.tick(&mut self.shared);
                 if self.shared.is_stopping {
                     group.hand_over(&mut self.shared);
                 } else {
-                    group.give_way(&fitter, &wanted, &mut self.shared);
+                    group.give_way(&fitter, &mut self.shared);
                 }
             }
             self.look_after_calls();
@@ -391,12 +406,12 @@ impl<T: Token> Driver<T> {
     }
 
     /// As leader of the catalogue, compares the engine versions that the members know.
-    fn compare_engines(&mut self, wanted: &BTreeSet<NodeId>) {
+    fn compare_engines(&mut self) {
         let (catalogue, shared) = (&self.groups[0], &mut self.shared);
         let (now_ms, known) = (shared.world.monotonic_ms, *shared.config.engines.end());
         if catalogue.leads() {
             shared.upgrade.hear(shared.config.node, known, now_ms);
-            let members = catalogue.nodes().chain(wanted.iter().copied()).collect();
+            let members = catalogue.nodes().chain(shared.placement.wanted().iter().copied()).collect();
             shared.upgrade.compare(&members, now_ms);
             let (ruling, wait_ms) = (catalogue.machine.engine().number, shared.config.upgrade_wait_ms);
             if let Some(row) = shared.upgrade.row_to_keep(ruling, wait_ms, now_ms) {
@@ -405,11 +420,6 @@ impl<T: Token> Driver<T> {
             return;
         }
         shared.upgrade.forget();
-    }
-
-    /// The nodes that the Broker is to have; none before it is founded.
-    fn wanted(&self) -> BTreeSet<NodeId> {
-        self.catalogue().into_iter().flat_map(Catalogue::members).map(Seat::node).collect()
     }
 
     /// The nodes that may not leave the catalogue's group yet. Who has left hears no more of the members, and one that still
@@ -465,7 +475,8 @@ impl<T: Token> Driver<T> {
     pub fn next_wake_ms(&mut self) -> Option<u64> {
         let waits = !self.shared.calls.is_empty()
             || !self.shared.reads.is_empty()
-            || !self.shared.refreshes.is_empty();
+            || !self.shared.refreshes.is_empty()
+            || self.groups.iter().any(Group::has_borrowers);
         let mut wakes = [
             (!self.shared.is_alone || waits).then_some(self.next_tick_ms),
             self.shared.waiters.next_due_ms(),

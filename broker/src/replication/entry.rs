@@ -6,7 +6,7 @@
 //! body    see [`super::body`]
 //! ```
 //! A body of length 0 is one that is not needed any more: whoever still has to replay the entry will also replay the
-//! command that finished the message.
+//! command that finished the message. For a witness, the data ends with the header.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use cmq_engine::catalogue::CatalogueCommand;
@@ -210,7 +210,7 @@ fn decode_commands(from: &mut Reader<'_>, is_catalogue: bool) -> Result<Commands
     Ok(commands)
 }
 
-/// Reads an entry: its commands, and its body rows in order (empty: not needed any more).
+/// Reads an entry: its commands, and its body rows in order (empty: not needed any more; none: the entry is for a witness).
 ///
 /// # Errors
 /// When the data is damaged, or written for a newer engine.
@@ -219,7 +219,7 @@ pub fn decode(data: &Bytes, group: GroupId, index: u64) -> Result<(Entry, Vec<By
     let parts = split(data, at)?;
     let entry = decode_header(&parts.head, at)?;
     let bodies = split_bodies(&parts.tail, at)?;
-    if bodies.len() != entry.commands.bodies() {
+    if !bodies.is_empty() && bodies.len() != entry.commands.bodies() {
         return Err(at.damaged("its commands have another number of bodies"));
     }
     Ok((entry, bodies))
@@ -247,6 +247,16 @@ pub fn change_of_members(
 /// Whether an entry holds the body of a message that is not finished.
 pub(super) fn has_bodies(entry: &eraftpb::Entry, group: GroupId) -> bool {
     rows(entry, group).is_ok_and(|(_, bodies)| bodies.iter().any(|body| !body.is_empty()))
+}
+
+/// Takes the bodies out of an entry, for a witness.
+pub(super) fn strip(entry: &mut eraftpb::Entry, group: GroupId) {
+    if has_commands(entry)
+        && let Ok(parts) = split(&entry.data, At { group, index: entry.index })
+    {
+        // A slice would keep the bodies in memory, and no bound would count them.
+        entry.data = Bytes::copy_from_slice(&parts.head);
+    }
 }
 
 /// The body rows of an entry whose commands are known.

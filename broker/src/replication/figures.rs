@@ -1,10 +1,12 @@
 //! What the driver counts and what it looks like inside, for metrics.
 
 use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::Seat;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::{Counts, Sizes};
 use raft::eraftpb::ConfState;
 
+use super::roles::Roles;
 use crate::storage::pressure::{Histogram, HistogramFigures};
 
 /// Bounds for the requests in one log entry.
@@ -49,8 +51,25 @@ pub struct Replica<'a> {
     pub applied: u64,
     /// The members at that entry.
     pub members: &'a ConfState,
+    /// Their roles.
+    pub roles: &'a Roles,
     /// The revision of the catalogue that a shard has; None: it is the catalogue.
     pub revision: Option<u64>,
+}
+
+/// What a member does for the groups.
+#[derive(Clone, Debug)]
+pub struct Standing {
+    /// The member.
+    pub seat: Seat,
+    /// Groups that have its vote.
+    pub votes: u16,
+    /// Groups that it only follows.
+    pub follows: u16,
+    /// Shards whose bodies it stores.
+    pub holds: u16,
+    /// Shards whose bodies it is fetching.
+    pub fills: u16,
 }
 
 /// One look at a driver.

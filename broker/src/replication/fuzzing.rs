@@ -135,6 +135,9 @@ fn progresses() -> Vec<Vec<u8>> {
         applied: (1 << 40, 7),
         truncated: (5, 6),
         spans: Default::default(),
+        roles: super::roles::Roles::decode(&mut cmq_engine::codec::Reader::new(&[2, 3, 1, 9, 4, 2, 11], ""))
+            .expect("they are right"),
+        chore: Some(log::Chore::Fetch(cmq_engine::message::BodyRef { index: 7, position: 3 })),
         members: ConfState {
             voters: vec![1, 2, u64::MAX],
             learners: vec![3],

@@ -1,7 +1,9 @@
 //! One Raft group of this node: its protocol state, its state machine, and the requests that wait for it.
 
 mod apply;
+mod borrow;
 mod figures;
+mod fill;
 mod hashes;
 mod heirs;
 pub(crate) mod hold;
@@ -9,11 +11,12 @@ mod housework;
 mod members;
 mod propose;
 mod ready;
+mod roles;
 mod room;
 mod snapshots;
 mod spent;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use cmq_engine::chunk::ChunkKey;
@@ -39,6 +42,8 @@ use super::tails::Tail;
 use super::upgrade::check_engine;
 use super::{Fatal, GroupId, NodeId, PeerBody, Token};
 use crate::storage::{ScanLimit, StoreError, Tree};
+use borrow::Borrowers;
+use fill::Fill;
 use hashes::Hashes;
 use heirs::Offers;
 use hold::Hold;
@@ -152,6 +157,12 @@ pub(crate) struct Group<T> {
     early: Vec<(NodeId, PeerCall, u64)>,
     /// Pages of a snapshot that wait for a batch, and who sent them.
     page_acks: VecDeque<(u64, NodeId, Ack)>,
+    borrowers: Borrowers<T>,
+    fill: Fill,
+    /// Members that say they have fetched all bodies, each with the entry since which it is filling.
+    filled: BTreeSet<(NodeId, u64)>,
+    /// The entry up to which all finished bodies are off the disk: now, and when the batch on its way is durable.
+    deleted_to: (u64, u64),
 }
 
 impl<T> std::fmt::Debug for Group<T> {
@@ -273,6 +284,10 @@ impl<T: Token> Group<T> {
             seen: SeenCalls::default(),
             early: Vec::new(),
             page_acks: VecDeque::new(),
+            borrowers: Borrowers::new(),
+            fill: Fill::default(),
+            filled: BTreeSet::new(),
+            deleted_to: (0, 0),
         };
         group.find_remains();
         group.find_spent(shared)?;
@@ -395,6 +410,7 @@ impl<T: Token> Group<T> {
             self.with_raft(shared, RawNode::tick);
         }
         self.announce_hash(shared);
+        self.report_filled(shared);
     }
 
     /// Whether this replica can stand for election. Raft would panic while a snapshot is on its way to the disk, or entries of a
@@ -431,7 +447,8 @@ impl<T: Token> Group<T> {
                 Ok(())
             }
             PeerBody::Hash { index, hash } => self.hear_hash(from, index, hash, shared),
-            PeerBody::Pulse(_) | PeerBody::Report(_) => Ok(()),
+            PeerBody::Transfer(transfer) => self.take_transfer(from, *transfer, shared),
+            PeerBody::Pulse(_) | PeerBody::Report(_) | PeerBody::Relay(_) => Ok(()),
             PeerBody::Call(call) => {
                 self.take_call(from, *call, shared);
                 Ok(())
@@ -490,9 +507,9 @@ impl<T: Token> Group<T> {
         }
     }
 
-    /// Whether nobody waits for an entry.
+    /// Whether nobody waits for an entry, or for bodies.
     pub(crate) fn is_settled(&self) -> bool {
-        self.proposals.is_empty() && self.pending.is_empty()
+        self.proposals.is_empty() && self.pending.is_empty() && !self.has_borrowers()
     }
 
     /// Whether everything is on disk, and a checkpoint would write nothing.

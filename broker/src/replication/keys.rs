@@ -7,7 +7,7 @@
 //! | state | group, incarnation, row key of the engine | row of the engine |
 //! | meta | key of a chunk row, which begins with no letter | nothing: that row is to be deleted when no snapshot reads it |
 //! | meta | `g`, group, `h` | hard state: term, vote, commit |
-//! | meta | `g`, group, `p` | progress: incarnation, applied entry, truncated entry, members, bytes of the log |
+//! | meta | `g`, group, `p` | progress: incarnation, applied entry, truncated entry, members and their roles, bytes of the log |
 //! | meta | `s` | number of shards |
 //! | meta | `t` | what the clock of queues shows, where it only moves when it is turned |
 //! | meta | `u` | a newer engine version, and for how many milliseconds all members knew it |
@@ -120,6 +120,12 @@ impl KeyPrefix {
     /// What a key of this space means behind its prefix.
     pub fn strip(key: &[u8]) -> &[u8] {
         &key[6.min(key.len())..]
+    }
+
+    /// The body whose row has this key of the log tree; None for a header row.
+    pub fn body_of(key: &[u8]) -> Option<BodyRef> {
+        let (index, position) = Self::log_position(key)?;
+        Some(BodyRef { index, position: position.checked_sub(1)? })
     }
 
     /// Index and position of a key of the log tree; position 0 is a header row.

@@ -18,13 +18,14 @@ use raft::{GetEntriesContext, RaftState, StorageError};
 
 use super::driver::CATCH_UP_BYTES_MAX;
 use super::keys::{self, KeyPrefix};
+use super::roles::Roles;
 use super::{GroupId, entry};
 use crate::storage::{Store, StoreError, Tree, Write};
 use spans::Spans;
 use stored::Stored;
 
 /// Raise the format of the volume with it (`storage/side_file.rs`), or older volumes count as damaged.
-const FORMAT: u8 = 2;
+const FORMAT: u8 = 3;
 
 /// Applied entries that stay in memory for followers, in bytes of their data.
 const WINDOW_BYTES: usize = 1 << 20;
@@ -33,8 +34,17 @@ const ROW_BYTES: usize = 32;
 /// Entries that one checkpoint cuts off at most: all that somebody lacked for an hour may go at once.
 const TRUNCATED_MAX: u64 = 65_536;
 
+/// What a replica has yet to do about the bodies from before it got its role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Chore {
+    /// Delete them.
+    Sweep,
+    /// Fetch them from this one on.
+    Fetch(BodyRef),
+}
+
 /// Where a group is on this volume; written with every checkpoint.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Progress {
     /// The copy of the data that is valid.
     pub incarnation: u32,
@@ -46,6 +56,10 @@ pub(crate) struct Progress {
     pub truncated: (u64, u64),
     /// The members at the applied entry.
     pub members: ConfState,
+    /// Their roles.
+    pub roles: Roles,
+    /// What the role of this replica has left to do.
+    pub chore: Option<Chore>,
     /// Bytes of the entries between the truncated and the applied one.
     pub spans: Spans,
 }
@@ -65,6 +79,12 @@ impl Progress {
         }
         out.u8(u8::from(*auto_leave));
         self.spans.encode(&mut out);
+        self.roles.encode(&mut out);
+        match self.chore {
+            None => out.u8(0),
+            Some(Chore::Sweep) => out.u8(1),
+            Some(Chore::Fetch(from)) => out.u8(2).int(from.packed()),
+        };
         out.bytes.into()
     }
 
@@ -85,7 +105,14 @@ impl Progress {
             ..ConfState::default()
         };
         let spans = Spans::decode(&mut from, row.len())?;
-        Ok(Self { incarnation, clean_from, applied, truncated, members, spans })
+        let roles = Roles::decode(&mut from)?;
+        let chore = match from.u8()? {
+            0 => None,
+            1 => Some(Chore::Sweep),
+            2 => Some(Chore::Fetch(BodyRef::checked(from.int()?).ok_or(from.error())?)),
+            _ => return Err(from.error()),
+        };
+        Ok(Self { incarnation, clean_from, applied, truncated, members, roles, chore, spans })
     }
 }
 
@@ -114,6 +141,8 @@ pub(crate) struct GroupLog {
     hard_state: HardState,
     /// The members at the newest applied entry.
     pub(crate) members: ConfState,
+    /// Their roles.
+    pub(crate) roles: Roles,
     /// The newest applied entry, which is ahead of the checkpoint.
     pub(crate) applied: (u64, u64),
     /// Consecutive entries up to the last one. Earlier ones are read from the disk.
@@ -153,14 +182,7 @@ impl GroupLog {
         let damaged = |detail: String| StoreError::Damaged { place: format!("group {}", group.0), detail };
         let progress = match store.get(Tree::Meta, &keys::progress(group))? {
             Some(row) => Progress::decode(&row).map_err(|error| damaged(error.to_string()))?,
-            None => Progress {
-                incarnation: 0,
-                clean_from: 0,
-                applied: (0, 0),
-                truncated: (0, 0),
-                members: first.clone(),
-                spans: Spans::default(),
-            },
+            None => Progress { members: first.clone(), ..Progress::default() },
         };
         let mut hard_state = match store.get(Tree::Meta, &keys::hard_state(group))? {
             Some(row) => decode_hard_state(&row).map_err(|error| damaged(error.to_string()))?,
@@ -176,6 +198,7 @@ impl GroupLog {
             applied: progress.applied,
             last: progress.applied,
             members: progress.members.clone(),
+            roles: progress.roles.clone(),
             progress,
             hard_state: HardState::default(),
             window: VecDeque::new(),
@@ -274,6 +297,7 @@ impl GroupLog {
         if !faults::is_active(Fault::SnapshotWithOldMembers) {
             self.members = progress.members.clone();
         }
+        self.roles = progress.roles.clone();
         self.progress = progress;
         self.window.clear();
         self.unmeasured = 0;

@@ -22,6 +22,7 @@ use super::entry::{self, Commands};
 use super::keys::{self, KeyPrefix};
 use super::log::{Progress, decode_hard_state};
 use super::machine::Machine;
+use super::roles::Roles;
 use super::upgrade::check_engine;
 use super::{GroupId, body};
 use crate::storage::offline::{Gap, Image};
@@ -51,6 +52,8 @@ pub struct GroupImage {
     pub incarnation: u32,
     /// The members after the newest entry; none: their row cannot be read, or is not written yet.
     pub members: ConfState,
+    /// Their roles.
+    pub roles: Roles,
     /// Term, vote and commit index; None: the row cannot be read.
     pub hard_state: Option<(u64, u64, u64)>,
     /// Index and term of the checkpoint.
@@ -113,11 +116,7 @@ impl GroupImage {
         let is_new = progress.is_none() && faults.is_empty();
         let progress = progress.unwrap_or_else(|| Progress {
             incarnation: if is_new { 0 } else { newest_incarnation(image, id) },
-            clean_from: 0,
-            applied: (0, 0),
-            truncated: (0, 0),
-            spans: Default::default(),
-            members: ConfState::default(),
+            ..Progress::default()
         });
         let hard_state = match image.get(Tree::Meta, &keys::hard_state(id)) {
             Ok(Some(row)) => decode_hard_state(&row).map_err(|error| error.to_string()).map(Some),
@@ -132,6 +131,7 @@ impl GroupImage {
             id,
             incarnation: progress.incarnation,
             members: progress.members,
+            roles: progress.roles,
             hard_state: hard_state.map(|state| (state.term, state.vote, state.commit)),
             checkpoint: progress.applied,
             last: progress.applied,
@@ -222,7 +222,9 @@ impl GroupImage {
                 self.last = (index, read.term);
                 self.apply(&decoded, index, image)?;
             } else if read.get_entry_type() != EntryType::EntryNormal {
-                self.change_members(&entry::change_of_members(&read, self.id)?);
+                let change = entry::change_of_members(&read, self.id)?;
+                self.change_members(&change);
+                self.roles.apply(&change, index);
             }
             self.last = (index, read.term);
             self.tail_bytes += bytes;

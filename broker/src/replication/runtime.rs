@@ -100,7 +100,12 @@ impl Node {
                 CommitEvent::Failed(error) => committed.put(Urgency::Now, |mail| mail.failure = Some(error)),
             }),
         )?;
-        let handle = NodeHandle { inbox: inbox.clone(), store: store.clone(), clock: clock.clone() };
+        let handle = NodeHandle {
+            inbox: inbox.clone(),
+            store: store.clone(),
+            clock: clock.clone(),
+            lines: Default::default(),
+        };
         let turning = Turning { driver, store, committer, inbox, clock, ready, outlets };
         let thread = std::thread::Builder::new()
             .name("driver".into())

@@ -2,19 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{Catalogue, CatalogueEvent, Seat};
+use cmq_engine::catalogue::{Catalogue, CatalogueEvent};
 use cmq_engine::faults::{self, Fault};
 
 use super::bodies::BodyCache;
 use super::calls::{CALL_WITHIN_MS, Call, Calls, Work};
-use super::driver::{BATCH_BYTES, Config, next_random};
+use super::driver::{BATCH_BYTES, CATCH_UP_BYTES_MAX, Config, next_random};
 use super::figures::Counters;
 use super::fitness::Fitness;
 use super::pending::Caller;
+use super::placement::Placement;
 use super::pulse::{DiskState, PRESENT_MS, Pulses};
 use super::reads::Reads;
 use super::sizes::Sizes;
@@ -106,8 +107,9 @@ pub(crate) struct Shared<T> {
     pub(crate) is_alone: bool,
     /// Whether the members of a group, or those that are wanted, changed.
     pub(crate) members_changed: bool,
-    /// The zones of the members that have one.
-    pub(crate) zones: BTreeMap<NodeId, Box<str>>,
+    pub(crate) placement: Placement,
+    /// The voters of the catalogue at the last tick.
+    pub(crate) catalogue_voters: Vec<NodeId>,
     /// When this node heard last which members are wanted.
     pub(crate) ordered_ms: u64,
     /// Whether this node is the whole Broker, and leads all groups: nobody can know more.
@@ -164,6 +166,15 @@ impl<T> Shared<T> {
     /// Number of the batch with which everything that was written so far is durable.
     pub(crate) fn building_batch(&self) -> u64 {
         self.next_batch - u64::from(self.writes.is_empty())
+    }
+
+    /// Whether this turn may read more from the disk for other nodes.
+    pub(crate) fn may_read(&self) -> bool {
+        self.read_bytes.load(Ordering::Relaxed) < CATCH_UP_BYTES_MAX
+    }
+
+    pub(crate) fn note_read(&self, bytes: usize) {
+        self.read_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
     /// Whether a batch is on its way to the disk.
@@ -285,16 +296,15 @@ impl<T> Shared<T> {
         }
     }
 
-    pub(crate) fn note_members(&mut self, seats: &[Seat]) {
+    pub(crate) fn note_members(&mut self, catalogue: &Catalogue) {
         self.members_changed = true;
         self.ordered_ms = self.world.monotonic_ms;
-        let placed = seats.iter().filter(|seat| !seat.member.zone.is_empty());
-        self.zones = placed.map(|seat| (seat.node(), seat.member.zone.clone())).collect();
+        self.placement = Placement::of(catalogue);
     }
 
     pub(crate) fn reload_catalogue(&mut self, catalogue: &Catalogue) {
         self.catalogue_revision = catalogue.revision();
-        self.note_members(catalogue.seats());
+        self.note_members(catalogue);
         self.woken.extend(self.waiters.queues());
         self.out.events.push(CatalogueEvent::Members(catalogue.seats().to_vec()));
         self.out.events.push(CatalogueEvent::Shards(catalogue.shards()));

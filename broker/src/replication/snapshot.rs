@@ -8,11 +8,12 @@
 //! acknowledged when it is durable. One that got lost is sent again; nothing before it is. It may take any time:
 //! what was received is given up when the log was quicker, or the sender falls silent.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use cmq_engine::faults::{self, Fault};
+use cmq_engine::message::BodyRef;
 use cmq_engine::row::RowKey;
 use cmq_engine::version::EngineVersion;
 use raft::eraftpb::Message;
@@ -52,6 +53,8 @@ pub struct Page {
     pub id: SnapshotId,
     /// Pages are numbered from 0.
     pub number: u64,
+    /// Whether the snapshot is for a witness. It is small then, and may free more than it takes.
+    pub is_for_witness: bool,
     /// Tree, key behind the prefix of the group, value.
     pub rows: Vec<(Tree, Bytes, Bytes)>,
     /// On the last page: what the Raft protocol says of the snapshot.
@@ -89,6 +92,15 @@ enum Phase {
     Refused,
 }
 
+/// What a snapshot is made of.
+pub(crate) struct Source<'a> {
+    pub(crate) space: KeyPrefix,
+    pub(crate) machine: &'a Machine,
+    /// Bodies of finished messages that are still on disk, for a backup: the receiver would never delete them. None: it is a witness,
+    /// and gets no bodies at all.
+    pub(crate) finished: Option<BTreeSet<BodyRef>>,
+}
+
 /// A snapshot on its way out.
 #[derive(Debug)]
 pub(crate) struct Sending {
@@ -96,6 +108,7 @@ pub(crate) struct Sending {
     space: KeyPrefix,
     message: Message,
     rows: VecDeque<(RowKey, Vec<u8>)>,
+    finished: Option<BTreeSet<BodyRef>>,
     phase: Phase,
     /// The pages that wait for their acknowledgement.
     ahead: VecDeque<Page>,
@@ -123,8 +136,7 @@ impl Sending {
     pub(crate) fn new(
         message: Message,
         id: SnapshotId,
-        space: KeyPrefix,
-        machine: &Machine,
+        Source { space, machine, finished }: Source<'_>,
         now_ms: u64,
         after_batch: u64,
         page_bytes: usize,
@@ -134,6 +146,7 @@ impl Sending {
             space,
             message,
             rows: machine.export().into(),
+            finished,
             phase: Phase::State,
             ahead: VecDeque::new(),
             next_number: 0,
@@ -235,11 +248,16 @@ impl Sending {
                 }
                 Phase::Bodies(from) => {
                     let end = self.space.header(self.id.index + 1);
-                    let found = store.scan(Tree::Log, from, &end, limit)?;
+                    let found = match self.finished {
+                        Some(_) => store.scan(Tree::Log, from, &end, limit)?,
+                        None => Vec::new(),
+                    };
+                    let is_needed =
+                        |body| self.finished.as_ref().is_some_and(|finished| !finished.contains(&body));
                     let next = found.last().map(|(key, _)| after(key));
                     let is_short = faults::is_active(Fault::ShortSnapshot);
                     for (key, row) in found {
-                        if is_short || KeyPrefix::log_position(&key).is_none_or(|(_, at)| at == 0) {
+                        if is_short || !KeyPrefix::body_of(&key).is_some_and(is_needed) {
                             passed += key.len() + row.len();
                             continue;
                         }
@@ -259,7 +277,7 @@ impl Sending {
         }
         let number = self.next_number;
         self.next_number += 1;
-        Ok(Page { id: self.id, number, rows, last })
+        Ok(Page { id: self.id, number, is_for_witness: self.finished.is_none(), rows, last })
     }
 }
 

@@ -33,6 +33,9 @@ impl From<NotNow> for ServiceError {
         match error {
             NotNow::Busy => Self::Busy("another backup is being made"),
             NotNow::Behind => Self::Busy("it is behind the others, or not through with the backup before"),
+            NotNow::Holder => Self::Busy(
+                "a broker that stores one of the shards is making another backup, or does not answer",
+            ),
             NotNow::Query(error) => error.into(),
         }
     }

@@ -1,12 +1,21 @@
 //! Which brokers and how many shards the cluster has.
 
-use cmq_engine::catalogue::{CatalogueCommand, Growth, Member, Seat};
+use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Growth, Member};
 
 use super::Service;
 use super::types::ServiceError;
+use crate::replication::figures::Standing;
 
-/// A node, how many groups have its vote, and how many it only follows.
-pub type Standing = (Seat, u16, u16);
+/// Who belongs to the cluster.
+#[derive(Debug, Default)]
+pub struct Membership {
+    /// The members that are wanted, and those that have not left yet.
+    pub members: Vec<Standing>,
+    /// Whether nothing is on its way any more.
+    pub is_settled: bool,
+    /// How many members store each message, where there are so many.
+    pub replication_factor: u8,
+}
 
 impl Service {
     /// Wants these members and no others. The groups go there by themselves after the answer; see [`Service::members`].
@@ -25,13 +34,29 @@ impl Service {
         self.change_catalogue(CatalogueCommand::Grow(Growth::to(shards)), "", "").await.map(drop)
     }
 
-    /// The members that are wanted, and those that have not left yet; and whether nothing is on its way any more.
+    /// Has each message stored by so many members, one of [`REPLICATION_FACTORS`](cmq_engine::catalogue::REPLICATION_FACTORS).
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub(crate) async fn set_replication_factor(&self, factor: u8) -> Result<(), ServiceError> {
+        self.change_catalogue(CatalogueCommand::SetReplicationFactor(factor), "", "").await.map(drop)
+    }
+
+    /// Who belongs to the cluster.
     ///
     /// # Errors
     /// No majority answers, or the broker cannot take the call now.
-    pub async fn members(&self) -> Result<(Vec<Standing>, bool), ServiceError> {
+    pub async fn members(&self) -> Result<Membership, ServiceError> {
         // As far as it knew before, somebody who still votes may have left.
         self.catch_up().await?;
-        Ok(self.inner.node.query(|driver| driver.membership()).await?)
+        let look = self.inner.node.query(|driver| {
+            let (members, is_settled) = driver.membership();
+            Membership {
+                members,
+                is_settled,
+                replication_factor: driver.catalogue().map_or(0, Catalogue::replication_factor),
+            }
+        });
+        Ok(look.await?)
     }
 }

@@ -182,6 +182,7 @@ impl From<BrowseError> for OperatorError {
     fn from(error: BrowseError) -> Self {
         Self::Service(match error {
             BrowseError::Query(error) => error.into(),
+            BrowseError::NoHolder => ServiceError::Busy("no broker that stores the messages answers"),
             BrowseError::Store(error) => {
                 tracing::error!(%error, "cannot read messages for a listing");
                 ServiceError::Internal(error.to_string())

@@ -18,11 +18,11 @@ use super::files::{io_error, write_whole};
 use crate::checksum;
 
 /// What this program writes. It stands for the rows too: one that cannot be read counts as damage.
-pub(super) const FORMAT: u32 = 3;
+pub(super) const FORMAT: u32 = 4;
 /// The oldest format that can read what this program writes.
-const OLDEST_READER: u32 = 3;
+const OLDEST_READER: u32 = 4;
 /// The oldest format that this program can read.
-const OLDEST_READ: u32 = 3;
+const OLDEST_READ: u32 = 4;
 
 const SLOT_BYTES: usize = 56;
 /// Slots are this far apart, so that no sector or page holds both.

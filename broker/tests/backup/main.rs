@@ -5,13 +5,15 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::rc::Rc;
 use std::time::Duration;
 
 use cmq_harness::cmq::Client;
-use cmq_harness::process::{Program, Server};
+use cmq_harness::http::{self, Connection};
+use cmq_harness::process::{Ports, Program, Server};
+use serde_json::Value;
 use tokio::task::{LocalSet, spawn_local};
 
 mod folders;
@@ -97,22 +99,70 @@ async fn drain(address: SocketAddr) -> BTreeMap<String, usize> {
     }
 }
 
-#[tokio::test]
-async fn what_was_acknowledged_is_restored() {
-    LocalSet::new().run_until(back_up_under_load()).await;
+/// What the admin API of a broker answers; null if it fails.
+async fn look(admin: SocketAddr, path: &str) -> Value {
+    let mut connection = Connection::open(admin).await.unwrap();
+    let answer = connection.call(&http::get(&format!("/api/v1/{path}"))).await;
+    answer.map_or(Value::Null, |answer| serde_json::from_slice(answer).unwrap())
 }
 
-async fn back_up_under_load() {
+#[tokio::test]
+async fn what_was_acknowledged_is_restored() {
     let place = tempfile::tempdir().unwrap();
-    let (old, new, file) = (place.path().join("old"), place.path().join("new"), place.path().join("backup"));
-    let broker = start(&old, &["--shards", "3"]).await;
+    let broker = start(&place.path().join("old"), &["--shards", "3"]).await;
+    LocalSet::new().run_until(back_up_under_load(broker, &[], place.path())).await;
+}
+
+#[tokio::test]
+async fn a_broker_that_stores_only_some_shards_shows_and_backs_up_all() {
+    let (place, ports) = (tempfile::tempdir().unwrap(), Ports::reserve(4).unwrap());
+    let peers = Vec::from_iter(ports.iter().map(|ports| ports.peer.to_string())).join(",");
+    let program = Program::new(BROKER).with(&["--shards", "2", "--peers", &peers]);
+    let dirs = [1, 2, 3, 4].map(|slot| place.path().join(slot.to_string()));
+    let spawn = |(dir, ports): (&PathBuf, &Ports)| {
+        Server::spawn("broker", &mut program.command_at(dir, ports), &dir.with_extension("log")).unwrap()
+    };
+    let mut brokers = Vec::from_iter(dirs.iter().zip(&ports).map(spawn));
+    for broker in &mut brokers {
+        broker.ready().await.unwrap();
+    }
+    let Ports { client, admin, .. } = ports[3];
+    while look(admin, "members").await["settled"] != true {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    assert_eq!(look(admin, "members").await["members"][3]["holds"], 1);
+
+    assert_eq!(
+        Client::new(client).call("CreateQueue", "kept", [("visibilityTimeout", "1")]).await.unwrap().code,
+        0
+    );
+    for ports in ports.iter().cycle().take(8) {
+        assert_eq!(
+            Client::new(ports.client).call("SendMessage", "kept", [("msgBody", "one")]).await.unwrap().code,
+            0
+        );
+    }
+    for ports in &ports {
+        let page = look(ports.admin, "queues/kept/messages?body=full").await;
+        assert_eq!(page.to_string().matches(r#""one""#).count(), 8, "{page}");
+    }
+    let others = Vec::from_iter(ports[..3].iter().map(|ports| ports.client));
+    LocalSet::new().run_until(back_up_under_load(brokers.remove(3), &others, place.path())).await;
+    let repair = tool(&["repair", "--data-dir", text(&dirs[3])]);
+    assert!(repair.status.success(), "{}", String::from_utf8_lossy(&repair.stdout));
+}
+
+/// Makes a backup of a broker under load, kills it, and restores the backup. The `others` of its cluster get sends too.
+async fn back_up_under_load(broker: Server, others: &[SocketAddr], place: &Path) {
+    let (new, file) = (place.join("new"), place.join("backup"));
     let (address, admin) = (broker.client, broker.admin.unwrap());
     let created = Client::new(address).call("CreateQueue", "orders", [("visibilityTimeout", HIDDEN_S)]).await;
     assert_eq!(created.unwrap().code, 0);
 
     let ledger = Rc::<RefCell<Ledger>>::default();
-    let mut callers: Vec<_> =
-        (0..12).map(|name| spawn_local(produce(address, name, ledger.clone()))).collect();
+    let addresses = (0..12).zip(others.iter().chain([&address]).cycle());
+    let mut callers =
+        Vec::from_iter(addresses.map(|(name, to)| spawn_local(produce(*to, name, ledger.clone()))));
     tokio::time::sleep(Duration::from_secs(2)).await;
     callers.extend((0..8).map(|_| spawn_local(consume(address, ledger.clone()))));
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -129,7 +179,8 @@ async fn back_up_under_load() {
         Client::new(address).call("ReceiveMessage", "orders", [("pollingWaitSeconds", "5")]).await.unwrap();
     broker.kill();
     for caller in callers {
-        caller.await.unwrap();
+        caller.abort();
+        assert!(caller.await.err().is_none_or(|error| error.is_cancelled()));
     }
 
     let restored = tool(&["restore", "--from", text(&file), "--data-dir", text(&new)]);

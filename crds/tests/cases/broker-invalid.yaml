@@ -5,6 +5,12 @@ kind: Broker
 metadata: {name: ten}
 spec: {replicas: 10}
 ---
+# spec.replicationFactor: one of 3, 5
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: four-copies}
+spec: {replicas: 5, replicationFactor: 4}
+---
 # metadata.name: at most 45 lower-case letters
 apiVersion: cmq.dev/v1alpha1
 kind: Broker

@@ -10,6 +10,7 @@ kind: Broker
 metadata: {name: shared, namespace: default}
 spec:
   replicas: 3
+  replicationFactor: 3
   shards: 4
   storage: {size: 50Gi, deletionPolicy: Delete}
   image: registry.example.com/cmq-broker:1.2.3

@@ -88,6 +88,17 @@ kind: Queue
 metadata: {name: more-shards}
 spec: {broker: {shards: 4}}
 ---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: more-copies}
+spec: {broker: {}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: more-copies}
+spec: {broker: {replicationFactor: 5}}
+---
 # spec.broker.shards: 3, as before
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
@@ -263,6 +274,17 @@ apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: fewer-replicas}
 spec: {replicas: 1}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: fewer-copies}
+spec: {replicationFactor: 5}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: fewer-copies}
+spec: {replicationFactor: 3}
 ---
 # spec.shards: 3, as before
 apiVersion: cmq.dev/v1alpha1

@@ -377,6 +377,12 @@ kind: Queue
 metadata: {name: ten-replicas}
 spec: {broker: {replicas: 10}}
 ---
+# spec.broker.replicationFactor: one of 3, 5
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: one-copy}
+spec: {broker: {replicationFactor: 1}}
+---
 # spec.broker.shards: from 1 to 64
 apiVersion: cmq.dev/v1alpha1
 kind: Queue

@@ -154,6 +154,7 @@ metadata:
 spec:
   broker:
     replicas: 9
+    replicationFactor: 5
     shards: 8
     storage:
       size: 100Gi

@@ -7,7 +7,7 @@ use crate::scene::Scene;
 
 use super::pods::{scale, volumes_left};
 
-/// Numbers of pods, one after the other. Five vote where three did, so that the second step changes the majority too.
+/// Numbers of pods, one after the other. Five are more than the replication factor: shards are added, and move to the new pods and back.
 const STEPS: [usize; 5] = [1, 3, 5, 3, 1];
 
 pub(super) fn changed(scene: &Scene<'_>) -> Result<()> {

@@ -56,8 +56,11 @@ pub(super) async fn advance(
     let told = cluster::tell(&Known { told, order, followed }, observed);
     let restart = told.restart.clone();
     let irreplaceable = observed.irreplaceable();
-    let mut model =
-        Model { is_at_risk: irreplaceable.is_some(), ..Model::unchecked(broker, &context.settings, told) };
+    let mut model = Model {
+        is_at_risk: irreplaceable.is_some(),
+        lacks_copies: observed.lacks_copies(),
+        ..Model::unchecked(broker, &context.settings, told)
+    };
     outcome.stop_waits_for = irreplaceable.filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
     if let Err(refusal) = model::check(&broker.spec) {
         // The pods serve on, maybe for months. What is invalid is no part of what protects them.

@@ -99,7 +99,7 @@ pub(super) fn remedy(broker: &str, lost: &[i32], claims: &[ClaimView]) -> String
 /// What helps a pod that has the wrong volume, while others have the data.
 pub(super) fn renewal(broker: &str, ordinal: i32) -> String {
     let (claim, pod) = (names::claim(broker, ordinal), names::pod(broker, ordinal));
-    format!("{pod} has the wrong volume, and the others have all messages: delete {claim}, and then the pod")
+    format!("{pod} has the wrong volume, and the others have its messages: delete {claim}, and then the pod")
 }
 
 #[cfg(test)]

@@ -40,6 +40,8 @@ pub(super) struct Seen<'a> {
     replicas: i32,
     /// Shards that it wants.
     shards: u16,
+    /// Pods that should store each message.
+    replication_factor: u8,
     /// Whether it has a cluster: then no pod may begin another.
     is_founded: bool,
     /// Whether volumes may have data though it has no cluster: from a former Broker, or where a person takes it for lost, or did
@@ -77,7 +79,7 @@ pub(super) enum Step {
     Renew(Vec<i32>),
     /// Wait for data and votes to move.
     Changing,
-    /// Wait for pods.
+    /// Wait for pods, or for messages that they fetch.
     Wait(String),
     /// A person must act.
     Blocked(Refusal),
@@ -90,6 +92,8 @@ pub(super) struct Order {
     members: Vec<Member>,
     /// Shards, where the cluster has too few.
     shards: Option<u16>,
+    /// The replication factor, where the cluster has another one.
+    replication_factor: Option<u8>,
 }
 
 impl Step {
@@ -109,6 +113,7 @@ impl<'a> Seen<'a> {
             namespace: model.namespace,
             replicas: model.replicas(),
             shards: u16::try_from(model.spec.shards).unwrap_or(1),
+            replication_factor: u8::try_from(model.spec.replication_factor).unwrap_or(3),
             is_founded: model.cluster_id.is_some(),
             may_have_data: adopts
                 || order.is_some_and(|order| model.replaced_volume.as_ref() != Some(order))
@@ -188,7 +193,8 @@ fn begin(seen: &Seen<'_>) -> Step {
             Step::Blocked(Refusal::waiting(Reason::VolumeLost, message))
         }
         Some(first) => {
-            Step::Order(Order { pod: 0, members: vec![seen.member(0, &first.volume, None)], shards: None })
+            let members = vec![seen.member(0, &first.volume, None)];
+            Step::Order(Order { pod: 0, members, shards: None, replication_factor: None })
         }
     }
 }
@@ -283,9 +289,15 @@ fn change(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Plan {
             members.sort_by_key(|member| member.slot);
         }
     }
-    let order =
-        Order { pod: speaker, members, shards: (cluster.shards < seen.shards).then_some(seen.shards) };
-    if order.members != present || order.shards.is_some() {
+    // A broker that names no factor may be too old to know of one, and would refuse the whole order.
+    let has_another_factor = ![0, seen.replication_factor].contains(&cluster.replication_factor);
+    let order = Order {
+        pod: speaker,
+        members,
+        shards: (cluster.shards < seen.shards).then_some(seen.shards),
+        replication_factor: has_another_factor.then_some(seen.replication_factor),
+    };
+    if order.members != present || order.shards.is_some() || has_another_factor {
         return Plan { pods: seen.all_pods(), step: Step::Order(order) };
     }
 
@@ -307,11 +319,21 @@ fn change(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Plan {
     } else if !unknown.is_empty() {
         Step::Wait(format!("not there yet: {}", unknown.join(", ")))
     } else if !cluster.settled {
-        Step::Changing
+        unsettled(seen, cluster)
     } else {
         Step::Settled
     };
     Plan { pods, step }
+}
+
+/// What a cluster with the right members is busy with. Votes move within seconds; messages may take hours.
+fn unsettled(seen: &Seen<'_>, cluster: &MembersAnswer) -> Step {
+    let filling = cluster.members.iter().filter(|seat| seat.fills > 0);
+    let pods: Vec<_> = filling.map(|seat| names::pod(seen.name, i32::from(seat.slot) - 1)).collect();
+    if pods.is_empty() {
+        return Step::Changing;
+    }
+    Step::Wait(format!("messages are copied to pods, which need room for them: {}", pods.join(", ")))
 }
 
 /// Takes the next step. What a broker does not take now, the next look orders again.
@@ -362,12 +384,24 @@ async fn give(
         Err(IdentityError::Api(error)) => return Err(error.into()),
         Err(error) => return Ok(Err(error.to_string())),
     };
-    let request = MembersRequest { members: order.members.clone(), shards: order.shards };
+    let request = MembersRequest {
+        members: order.members.clone(),
+        shards: order.shards,
+        replication_factor: order.replication_factor,
+    };
     match context.connector.set_members(&pod, &request).await {
         Ok(answer) => {
             let (namespace, broker, members) = (model.namespace, model.name, order.members.len());
-            let MembersAnswer { shards, settled, .. } = answer;
-            tracing::info!(namespace, broker, members, shards, settled, "ordered the members");
+            let MembersAnswer { shards, replication_factor, settled, .. } = answer;
+            tracing::info!(
+                namespace,
+                broker,
+                members,
+                shards,
+                replication_factor,
+                settled,
+                "ordered the members"
+            );
             Ok(Ok(answer))
         }
         Err(CallError::Refused { code, message, .. }) if code == CLUSTER_WANTED => {
@@ -395,7 +429,7 @@ async fn release(
     let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), model.namespace);
     for (name, uid) in claims {
         apply::delete(&api, name, uid, PropagationPolicy::Background).await?;
-        let note = format!("{name} is deleted: its pod leaves, and the others have all messages");
+        let note = format!("{name} is deleted: its pod leaves, and the others have its messages");
         context.events.normal(broker, Reason::Scaling, "Scale", note).await;
     }
     Ok(())

@@ -38,6 +38,8 @@ pub struct Model<'a> {
     pub restart_at: Option<&'a str>,
     /// Whether messages may go with a pod that ends, because claims are being deleted. A stop and drains wait then.
     pub is_at_risk: bool,
+    /// Whether messages are on too few pods until they are copied. Drains wait then.
+    pub lacks_copies: bool,
 }
 
 impl<'a> Model<'a> {
@@ -57,6 +59,7 @@ impl<'a> Model<'a> {
             replaced_volume: told.followed,
             restart_at: broker.annotations().get(RESTART_AT).map(String::as_str),
             is_at_risk: false,
+            lacks_copies: false,
         }
     }
 

@@ -86,21 +86,42 @@ impl Observed {
         self.claims.iter().any(|claim| claim.ordinal == ordinal && claim.ending)
     }
 
-    /// A pod whose end may lose messages: its claim is being deleted, and it is not known that most voters keep their volumes. Claims
-    /// alone do not tell, for new ones are empty.
+    /// What a pod says that hears of a cluster that works.
+    fn cluster(&self) -> Option<&MembersAnswer> {
+        self.said.values().find(|said| !said.members.is_empty())
+    }
+
+    /// Whether messages are on fewer pods than they should be, and are being copied. A pod may serve before it has them, so that
+    /// being ready does not say that another one can be spared.
+    pub(super) fn lacks_copies(&self) -> bool {
+        self.cluster().is_some_and(|cluster| {
+            let seats = || cluster.members.iter();
+            let copies =
+                seats().filter(|seat| seat.wanted).count().min(usize::from(cluster.replication_factor));
+            let held: usize = seats().map(|seat| usize::from(seat.holds)).sum();
+            seats().any(|seat| seat.fills > 0) && held < copies * usize::from(cluster.shards)
+        })
+    }
+
+    /// A pod whose end may lose messages: its claim is being deleted, and it is not known that most voters of each shard keep their
+    /// volumes. Claims alone do not tell, for new ones are empty.
     pub(super) fn irreplaceable(&self) -> Option<&PodView> {
         let mut losing = self.pods.iter().filter(|pod| !pod.ending && self.loses_volume(pod.ordinal));
-        let Some(cluster) = self.said.values().find(|said| !said.members.is_empty()) else {
-            return losing.next();
-        };
+        let Some(cluster) = self.cluster() else { return losing.next() };
         let ordinal = |seat: &MemberStatus| i32::from(seat.slot) - 1;
         let voters = || cluster.members.iter().filter(|seat| seat.votes > 0);
         let stays = |seat: &&MemberStatus| {
             self.claims.iter().any(|claim| claim.ordinal == ordinal(seat) && claim.bound && !claim.ending)
                 && self.said.get(&ordinal(seat)).is_some_and(|said| said.node == seat.node)
         };
+        // All that go may be voters of the same shard. Where a broker names no factor, each shard has all voters.
+        let going = voters().count() - voters().filter(stays).count();
+        let of_a_shard = match cluster.replication_factor {
+            0 => voters().count(),
+            factor => voters().count().min(usize::from(factor)),
+        };
         // While members change, a voter may lack some shards.
-        if cluster.settled && 2 * voters().filter(stays).count() > voters().count() {
+        if cluster.settled && 2 * going < of_a_shard {
             return None;
         }
         losing.find(|pod| voters().any(|seat| ordinal(seat) == pod.ordinal))
@@ -237,3 +258,6 @@ async fn ask(context: &Context, broker: &Broker, pods: &[PodView]) -> kube::Resu
     }
     Ok(all)
 }
+
+#[cfg(test)]
+mod tests;

@@ -145,6 +145,8 @@ pub(super) async fn ensure(
     }
     // A pod whose claim is being deleted loses its data, and so that has to happen alone.
     let ends_data = observed.claims.iter().any(|claim| claim.ending && claim.ordinal < pods);
+    // Until its messages are copied again, a shard needs all other pods that have them.
+    let spares_none = ends_data || model.lacks_copies;
     // That waits until the others serve, so a change may still reach those that do not.
     let needs_mending = |ordinal: i32| {
         !observed.loses_volume(ordinal) && !staying.iter().any(|pod| pod.ordinal == ordinal && pod.ready)
@@ -156,7 +158,7 @@ pub(super) async fn ensure(
     let ends_pods = matches!(step, Step::Begin | Step::Open | Step::Evict(_));
     // The size first: two changes of the StatefulSet at once could not be told apart when one goes wrong.
     if (matches!(growth, Growth::Claims(_)) && step == Step::Begin)
-        || (((ends_data && !mends) || !may_start) && ends_pods)
+        || (((spares_none && !mends) || !may_start) && ends_pods)
     {
         step = Step::Wait;
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cmq_crds::broker::Broker;
+use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::queue::Queue;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Resource, ResourceExt};
@@ -21,9 +21,12 @@ use crate::reason::Reason;
 const PASSED_ON: [&str; 6] =
     [ADOPT, MAY_ADOPT, RECONCILE_AT, REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES];
 
-/// The Broker as the Queue wants it; nothing for a Queue on a shared one. Pure.
-pub(super) fn build(queue: &Queue) -> Option<Broker> {
-    let spec = queue.spec.broker.clone()?;
+/// The Broker as the Queue wants it, given the one that is there. Pure.
+fn build(queue: &Queue, wanted: &BrokerSpec, present: Option<&Broker>) -> Broker {
+    // Pods beyond the replication factor add room only by shards of their own, and shards never shrink.
+    let for_room = if wanted.replicas > wanted.replication_factor { wanted.replicas } else { 0 };
+    let shards = wanted.shards.max(for_room).max(present.map_or(0, |broker| broker.spec.shards));
+    let spec = BrokerSpec { shards, ..wanted.clone() };
     let mut broker = Broker::new(&queue.name_any(), spec);
     broker.metadata.namespace = queue.namespace();
     broker.metadata.labels = Some(crate::labels::of_children(&queue.name_any()));
@@ -31,7 +34,7 @@ pub(super) fn build(queue: &Queue) -> Option<Broker> {
     for (name, value) in PASSED_ON.iter().filter_map(|name| queue.annotations().get_key_value(*name)) {
         broker.annotations_mut().insert(name.clone(), value.clone());
     }
-    Some(broker)
+    broker
 }
 
 /// Makes the Broker of a Queue with pods of its own what it should be.
@@ -39,9 +42,12 @@ pub(super) fn build(queue: &Queue) -> Option<Broker> {
 /// # Errors
 /// A verdict when the name is taken by a Broker of somebody else, or the API server refuses the Broker; else what it says.
 pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc<Broker>>, OwnBrokerError> {
-    let Some(broker) = build(queue) else { return Ok(None) };
+    let Some(wanted) = &queue.spec.broker else { return Ok(None) };
     share_spec(context, queue).await.map_err(OwnBrokerError::Api)?;
-    match apply::child(&context.client, queue, broker).await {
+    let brokers: Api<Broker> =
+        Api::namespaced(context.client.clone(), &queue.namespace().unwrap_or_default());
+    let present = brokers.get_opt(&queue.name_any()).await.map_err(OwnBrokerError::Api)?;
+    match apply::child(&context.client, queue, build(queue, wanted, present.as_ref())).await {
         Ok(broker) => Ok(Some(Arc::new(broker))),
         Err(error @ ApplyError::Leaving { .. }) => {
             Err(OwnBrokerError::Verdict(Verdict::waiting(Reason::BrokerDeleting, error.to_string())))
@@ -107,4 +113,28 @@ pub(super) enum OwnBrokerError {
     Verdict(Verdict),
     /// The API server fails or refuses.
     Api(kube::Error),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::queue::fixtures;
+
+    #[test]
+    fn pods_beyond_the_factor_get_shards_and_these_stay() {
+        for (what, wanted, present, expected) in [
+            ("three pods", json!({ "replicas": 3 }), None, 1),
+            ("new with four", json!({ "replicas": 4 }), None, 4),
+            ("scaled up", json!({ "replicas": 5 }), Some(1), 5),
+            ("all pods store all", json!({ "replicas": 5, "replicationFactor": 5 }), Some(1), 1),
+            ("more are asked for", json!({ "replicas": 5, "shards": 8 }), Some(5), 8),
+            ("scaled down", json!({ "replicas": 3 }), Some(5), 5),
+        ] {
+            let queue = fixtures::queue("orders", 0, json!({ "broker": wanted }));
+            let present =
+                present.map(|shards| Broker::new("orders", BrokerSpec { shards, ..BrokerSpec::default() }));
+            let broker = build(&queue, queue.spec.broker.as_ref().unwrap(), present.as_ref());
+            assert_eq!(broker.spec.shards, expected, "{what}");
+        }
+    }
 }

@@ -1,6 +1,6 @@
 //! No object says that its spec is in force when it is not: looked at whenever a cluster is at rest.
 
-use cmq_crds::broker::{ApiQueues, Broker};
+use cmq_crds::broker::{ApiQueues, Broker, BrokerSpec};
 use cmq_crds::queue::status::EffectiveAttributes;
 use cmq_crds::queue::{Queue, QueueSpec};
 use serde_json::Value;
@@ -75,6 +75,8 @@ fn broker(world: &World, object: &Value) -> Vec<String> {
         compare(format!("API queues of {pod_name}"), api_queues.into(), setting("CMQ_API_QUEUES"));
         let shards = pod["metadata"]["uid"].as_str().and_then(|uid| brokers.shards(uid));
         compare(format!("shards of {pod_name}"), spec.shards.into(), shards.into());
+        let factor = pod["metadata"]["uid"].as_str().and_then(|uid| brokers.replication_factor(uid));
+        compare(format!("replication factor of {pod_name}"), spec.replication_factor.into(), factor.into());
         let memory = spec.memory.as_deref().map(|memory| bytes(&memory.into()).to_string());
         compare(format!("memory budget of {pod_name}"), memory.into(), setting("CMQ_MEMORY"));
         let signed = !setting("CMQ_ACCESS_KEYS").is_null();
@@ -157,6 +159,9 @@ fn queue(world: &World, object: &Value) -> Vec<String> {
         let own = world.server.read().get(named("Broker"), &namespace, &name).cloned();
         lies.extend(own.iter().flat_map(|own| broker(world, own)));
         let own = own.and_then(|own| serde_json::from_value::<Broker>(Value::clone(&own)).ok());
+        // It keeps the shards that it got for its pods.
+        let shards = own.as_ref().map_or(0, |own| own.spec.shards).max(wanted.shards);
+        let wanted = BrokerSpec { shards, ..wanted };
         if own.is_none_or(|own| own.spec != wanted) {
             lies.push("its Broker has another spec".into());
         }

@@ -78,7 +78,9 @@ impl Fleet {
             let address = self.brokers[*at].ports.peer.to_string();
             order.push(json!({"slot": at + 1, "volume": said["volume"], "address": address}));
         }
-        let order = json!({ "members": order }).to_string();
+        // With more members than copies, each stores only some of the shards.
+        let order = json!({"members": order, "shards": if members.len() > 3 { members.len() } else { 1 }})
+            .to_string();
         self.ask_members(members[0], "PUT", &order).await.map(drop)
     }
 

@@ -45,6 +45,8 @@ pub enum CatalogueCommand {
         /// Random number of the empty volume.
         volume: u128,
     },
+    /// Says how many members store each message: one of [`REPLICATION_FACTORS`](super::REPLICATION_FACTORS).
+    SetReplicationFactor(u8),
     /// Adds shards. Changes nothing if there are as many already.
     Grow(Growth),
     /// Creates or changes a queue.
@@ -228,6 +230,7 @@ impl CatalogueCommand {
             Self::ReplaceVolume { node, volume } => {
                 out.u8(12).int(*node).bytes.extend_from_slice(&volume.to_be_bytes());
             }
+            Self::SetReplicationFactor(factor) => _ = out.u8(17).u8(*factor),
             Self::Grow(growth) => growth.encode(out.u8(16)),
             Self::Raise(version) => _ = version.encode(out.u8(13)),
             Self::IfOwned { owners, command } => {
@@ -314,6 +317,7 @@ impl CatalogueCommand {
             12 => Self::ReplaceVolume { node: from.int()?, volume: u128::from_be_bytes(from.array()?) },
             13 => Self::Raise(EngineVersion::decode(from)?),
             16 => Self::Grow(Growth::decode(from)?),
+            17 => Self::SetReplicationFactor(from.u8()?),
             2 => Self::Put {
                 name: from.text()?.into(),
                 mode: match from.u8()? {

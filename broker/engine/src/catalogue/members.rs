@@ -13,6 +13,9 @@ pub const MEMBERS_MAX: usize = 9;
 /// Bytes of the name of a zone at most, as of a label in Kubernetes.
 pub const ZONE_BYTES_MAX: usize = 63;
 
+/// How many members may store each message. The first is the default.
+pub const REPLICATION_FACTORS: [u8; 2] = [3, 5];
+
 /// A node as whoever orders it describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
@@ -67,6 +70,11 @@ impl Seat {
         u64::from(self.member.slot) | self.life << 8
     }
 
+    /// Number of the node that was replaced last.
+    pub fn former_node(&self) -> Option<u64> {
+        self.former.map(|(_, life)| u64::from(self.member.slot) | life << 8)
+    }
+
     /// Gives the slot to the node of a volume.
     fn take_volume(&mut self, volume: u128) {
         if volume != self.member.volume && !faults::is_active(Fault::NumberUsedAgain) {
@@ -105,6 +113,24 @@ impl Catalogue {
     /// The nodes that the Broker wants.
     pub fn members(&self) -> impl Iterator<Item = &Seat> {
         self.seats.iter().filter(|seat| seat.is_wanted)
+    }
+
+    /// How many members store each message, where there are so many.
+    pub fn replication_factor(&self) -> u8 {
+        self.replication_factor.unwrap_or(REPLICATION_FACTORS[0])
+    }
+
+    pub(super) fn set_replication_factor(&mut self, factor: u8) -> Applied {
+        if !REPLICATION_FACTORS.contains(&factor) {
+            return Err(CatalogueRefusal::MembersWrong);
+        }
+        if factor == self.replication_factor() {
+            return Ok((None, None));
+        }
+        self.replication_factor = Some(factor);
+        self.place();
+        self.revision += 1;
+        Ok((None, Some(CatalogueEvent::Members(self.seats.clone()))))
     }
 
     /// Wants these nodes and no others. Asking twice is asking once.
@@ -149,6 +175,7 @@ impl Catalogue {
             return Ok((None, None));
         }
         self.seats = seats;
+        self.place();
         self.revision += 1;
         Ok((None, Some(CatalogueEvent::Members(self.seats.clone()))))
     }

@@ -12,7 +12,7 @@ use crate::limits::{REDRIVES_MAX, REWINDS_MAX, SHARDS_MAX};
 use crate::row::RowKey;
 use crate::version::EngineVersion;
 
-const FORMAT: u8 = 5;
+const FORMAT: u8 = 6;
 
 impl Catalogue {
     /// The rows that changed since the last checkpoint; None: the row is gone.
@@ -48,6 +48,8 @@ impl Catalogue {
                 self.seats.iter().for_each(|seat| seat.encode(&mut out));
                 out.int(self.growths.len() as u64);
                 self.growths.iter().for_each(|growth| growth.encode(&mut out));
+                out.u8(self.replication_factor.unwrap_or(0)).int(self.plan.len() as u64);
+                self.plan.iter().for_each(|slots| _ = out.blob(slots));
             }
             RowKey::Queue(epoch) => match self.names.get(&epoch.queue) {
                 Some(name) => {
@@ -95,6 +97,8 @@ impl Catalogue {
                 self.handle_key = from.array()?;
                 self.seats = from.list(MEMBERS_MAX, Seat::decode)?;
                 self.growths = from.list(usize::from(SHARDS_MAX), Growth::decode)?;
+                self.replication_factor = Some(from.u8()?).filter(|factor| *factor > 0);
+                self.plan = from.list(usize::from(SHARDS_MAX), |from| Ok(from.blob()?.to_vec()))?;
             }
             RowKey::Queue(epoch) if from.flag()? => {
                 let entry = QueueEntry {

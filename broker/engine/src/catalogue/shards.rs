@@ -54,6 +54,7 @@ impl Catalogue {
             return Ok((None, None));
         }
         self.growths.push(growth.clone());
+        self.place();
         self.revision += 1;
         // A new shard gets all queues in one entry. Between two parts it would refuse sends to queues that exist.
         self.complete_below = self.complete_below.max(1);

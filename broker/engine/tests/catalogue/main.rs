@@ -4,6 +4,7 @@ mod dead_letters;
 mod members;
 mod owners;
 mod patches;
+mod placement;
 mod queues;
 mod replicas;
 mod rules;

@@ -7,6 +7,7 @@ use std::time::Instant;
 use clap::Parser;
 use cmq_engine::faults::Fault;
 use cmq_sim::campaign::run_all;
+use cmq_sim::plan::Plan;
 
 /// Runs seeds of the simulator and prints what was done and found, as tables in Markdown.
 #[derive(Debug, Parser)]
@@ -23,6 +24,9 @@ struct Options {
     /// Switches on a bug that was put in on purpose, by its name.
     #[arg(long)]
     fault: Option<String>,
+    /// Leaves out the seeds in which no members come and go.
+    #[arg(long)]
+    members: bool,
     /// Goes on after a finding.
     #[arg(long)]
     keep_going: bool,
@@ -73,6 +77,7 @@ fn campaign(options: &Options, fault: Option<Fault>) -> ExitCode {
     let threads = options.threads.or_else(|| std::thread::available_parallelism().ok().map(usize::from));
     let done = AtomicU64::new(0);
     let seeds = options.start..options.start.saturating_add(options.seeds);
+    let seeds = seeds.filter(|seed| !options.members || Plan::new(*seed).changes_members());
     let campaign = run_all(seeds, threads.unwrap_or(1), fault, |report| {
         if let Some(finding) = &report.finding {
             println!("seed {}: {finding}", report.seed);

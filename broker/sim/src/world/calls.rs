@@ -38,7 +38,7 @@ impl World {
                 Some(queue) => self.clients.remove(queue, &self.history),
                 None => return self.at(100_000, Event::Client(client)),
             },
-            Phase::Storm if self.plan.machines > self.plan.replicas && self.rng.u8(..100) == 0 => {
+            Phase::Storm if self.plan.changes_members() && self.rng.u8(..100) == 0 => {
                 match self.order_members() {
                     Some(action) => action,
                     None => return self.at(100_000, Event::Client(client)),
@@ -71,7 +71,7 @@ impl World {
     /// Whom a client asks: any node takes any call. What is asked for the last time goes to one that runs.
     pub(super) fn whom(&mut self) -> NodeId {
         let running = self.running();
-        let is_patient = self.phase == Phase::Drain || self.plan.machines > self.plan.replicas;
+        let is_patient = self.phase == Phase::Drain || self.plan.changes_members();
         if is_patient && !running.is_empty() {
             return *pick(&mut self.rng, &running);
         }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_broker::replication::driver::Driver;
 use cmq_broker::replication::keys::KeyPrefix;
+use cmq_broker::replication::roles::Role;
 use cmq_broker::replication::{GroupId, NodeId, Reply};
 use cmq_broker::storage::Tree;
 use cmq_engine::attributes::QueueId;
@@ -47,6 +48,7 @@ impl World {
         self.come_level()?;
         self.check_leads()?;
         self.check_all_answered()?;
+        self.check_bodies()?;
         self.history.rest_us = Some(self.now_us);
         let stored = self.stored()?;
         let drained = self.drain()?;
@@ -160,6 +162,12 @@ impl World {
         let led = |id: &NodeId| leaders[1..].iter().filter(|leaders| leaders.contains(id)).count();
         let running = self.running();
         let driver = running.first().and_then(|id| self.nodes[*id as usize - 1].driver());
+        let sole =
+            driver.into_iter().flat_map(Driver::replicas).filter(|replica| replica.members.voters.len() == 1);
+        let sole = BTreeSet::from_iter(sole.map(|replica| replica.members.voters[0]));
+        if sole.len() > 1 {
+            return Err(Finding::new("one node has all single votes", format!("{sole:?}")));
+        }
         // Only voters can lead, and shards may have different ones.
         for (shard, leaders) in driver.into_iter().flat_map(Driver::replicas).zip(&leaders).skip(1) {
             let of_voters = Vec::from_iter(shard.members.voters.iter().map(|node| led(&machine(*node))));
@@ -168,6 +176,34 @@ impl World {
                     "leads are not shared out",
                     format!("{of_voters:?} shards by voter"),
                 ));
+            }
+        }
+        Ok(())
+    }
+
+    /// All holders of a shard have the same bodies, and its witnesses none. A drain would show only those of the nodes that it asks.
+    fn check_bodies(&mut self) -> Verdict {
+        self.come_to_rest()?;
+        if !self.is_level() {
+            return Ok(());
+        }
+        let mut held = BTreeMap::new();
+        for id in self.running() {
+            let node = &self.nodes[id as usize - 1];
+            let log = node.disk.rows(Tree::Log);
+            for (group, replica) in (0_u16..).zip(node.driver().into_iter().flat_map(Driver::replicas)) {
+                let rows = log.iter().filter(|(key, _)| key.starts_with(&group.to_be_bytes()));
+                let bodies = BTreeSet::from_iter(rows.filter_map(|(key, _)| KeyPrefix::body_of(key)));
+                let (role, none) = (replica.roles.of(node.number), BTreeSet::new());
+                let expected = if role == Role::Holder {
+                    &*held.entry(group).or_insert_with(|| bodies.clone())
+                } else {
+                    &none
+                };
+                if let Some(body) = bodies.symmetric_difference(expected).next() {
+                    let detail = format!("node {id}, {role:?} of group {group}, differs in {body:?}");
+                    return Err(Finding::new("holders have all bodies, and witnesses none", detail));
+                }
             }
         }
         Ok(())

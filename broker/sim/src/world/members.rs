@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use cmq_broker::replication::calls::CALL_WITHIN_MS;
 use cmq_broker::replication::{GroupId, NodeId};
-use cmq_engine::catalogue::{Catalogue, Member, Seat};
+use cmq_engine::catalogue::{Catalogue, Member, REPLICATION_FACTORS, Seat};
 
 use super::node::{Node, Running};
 use super::{Event, World};
 use crate::disk::Loss;
 use crate::history::Action;
-use crate::plan::member;
+use crate::plan::{member, pick};
 use crate::tally::Sight;
 
 /// Time between two looks at the members, microseconds.
@@ -109,11 +109,13 @@ impl World {
         })
     }
 
-    /// An order of other members; one in five replaces the volume of one that is there.
+    /// An order of other members; one in five replaces the volume of one that is there. Some others come before the one before is
+    /// carried out, or only change how many store each message.
     pub(super) fn order_members(&mut self) -> Option<Action> {
         let seats = self.seats();
-        let is_well =
-            self.has_settled() && self.nodes.iter().all(|node| !node.is_invited || node.is_running());
+        let has_settled = self.has_settled();
+        let is_well = (has_settled || self.rng.u8(..8) == 0)
+            && self.nodes.iter().all(|node| !node.is_invited || node.is_running());
         // Two orders at once could replace the volumes of a majority.
         let recent = self.history.operations.iter().rev();
         let recent = recent.take_while(|operation| operation.asked_us + ORDER_US > self.now_us);
@@ -124,7 +126,10 @@ impl World {
             return None;
         }
         let current: Vec<Member> = seats.into_iter().map(|seat| seat.member).collect();
-        if current.len() >= 3 && self.rng.u8(..5) == 0 {
+        if current.len() > 3 && self.rng.u8(..5) == 0 {
+            return Some(Action::ReplicationFactor(*pick(&mut self.rng, &REPLICATION_FACTORS)));
+        }
+        if has_settled && current.len() >= 3 && self.rng.u8(..5) == 0 {
             let lost = self.rng.usize(..current.len());
             let mut members = current;
             members[lost] = member(u64::from(members[lost].slot), self.now_us);

@@ -1,5 +1,6 @@
 //! What a turn wants done is done: rows to the disk, messages to peers, answers to clients.
 
+use cmq_broker::replication::transfer::{Page, Transfer};
 use cmq_broker::replication::{GroupId, Input, NodeId, Output, PeerBody, PeerMessage, Reply};
 use cmq_broker::storage::{Batch, Write};
 use raft::eraftpb::MessageType;
@@ -127,6 +128,13 @@ impl World {
         {
             self.tally.sight(Sight::Snapshot);
         }
+        if let PeerBody::Transfer(transfer) = &message.body {
+            match **transfer {
+                Transfer::Rows(_) => self.tally.sight(Sight::Lent),
+                Transfer::Page(Page { next: None, .. }) => self.tally.sight(Sight::Filled),
+                _ => {}
+            }
+        }
         self.trace.note(self.now_us, || {
             format!("node {from} tells {to} in group {}: {}", message.group.0, gist(&message.body))
         });
@@ -173,6 +181,13 @@ fn gist(body: &PeerBody) -> String {
         }
         PeerBody::SnapshotPage(page) => format!("page {} of {:?}", page.number, page.id),
         PeerBody::Call(call) => format!("call {} for term {}", call.number, call.term),
+        PeerBody::Transfer(transfer) => match &**transfer {
+            Transfer::Rows(rows) => format!("bodies {:?}", Vec::from_iter(rows.iter().map(|(body, _)| body))),
+            Transfer::Page(Page { range, rows, next, deleted_to }) => {
+                format!("{} bodies of {range:?}, next {next:?}, deleted to {deleted_to}", rows.len())
+            }
+            other => format!("{other:?}"),
+        },
         other => format!("{other:?}"),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cmq_broker::replication::roles::Role;
 use cmq_broker::replication::{GroupId, NodeId, decode_hard_state, keys};
 use cmq_broker::storage::Tree;
 use raft::eraftpb::{ConfState, Message, MessageType};
@@ -45,7 +46,8 @@ fn sorted(mut members: ConfState) -> ConfState {
 }
 
 impl World {
-    /// Replicas have the same members after the same entry, and nobody gets a vote who lacks the log up to the change before.
+    /// Replicas have the same members after the same entry, and nobody gets a vote who lacks bodies, or the log up to the
+    /// change before.
     pub(super) fn compare_members(&mut self, id: NodeId, group: GroupId) {
         let driver = self.nodes[id as usize - 1].driver();
         let Some(replica) = driver.and_then(|driver| driver.replicas().nth(usize::from(group.0))) else {
@@ -63,6 +65,8 @@ impl World {
             acknowledged <= earlier.map_or(0, |(index, _)| *index)
         };
         let is_early = own.voters.iter().filter(|node| !before.voters.contains(node)).any(is_behind);
+        let mut voters = own.voters.iter().chain(&own.voters_outgoing);
+        let is_early = is_early || voters.any(|node| replica.roles.of(*node) != Role::Holder);
         let begins_change = before.voters_outgoing.is_empty() && !own.voters_outgoing.is_empty();
         let detail = || format!("node {id}, group {}, entry {index}: {own:?}", group.0);
         if *known.entry(index).or_insert_with(|| own.clone()) != own {

@@ -146,6 +146,9 @@ pub(super) fn request(
         Action::Members(members) => {
             Request::Catalogue(CatalogueCommand::SetMembers { members: members.clone() })
         }
+        Action::ReplicationFactor(factor) => {
+            Request::Catalogue(CatalogueCommand::SetReplicationFactor(*factor))
+        }
         Action::Grow(shards) => Request::Catalogue(CatalogueCommand::Grow(Growth::to(*shards))),
         Action::Replace { node, volume } => {
             Request::Catalogue(CatalogueCommand::ReplaceVolume { node: *node, volume: *volume })

@@ -16,7 +16,7 @@ impl World {
         let founders = self.nodes.iter().filter(|node| node.is_invited && node.number <= self.plan.replicas);
         let has_founders = 2 * founders.count() as u64 > self.plan.replicas;
         // Where members change, the last one is for the time when most founders are gone.
-        let most = self.plan.shards - u16::from(has_founders && self.plan.machines > self.plan.replicas);
+        let most = self.plan.shards - u16::from(has_founders && self.plan.changes_members());
         if self.shards >= most || self.rng.u8(..if has_founders { 150 } else { 20 }) > 0 {
             return None;
         }

@@ -16,7 +16,7 @@ impl World {
                 deeds.push(if is_declared { Deed::Declare } else { Deed::Create });
             }
             Action::Remove(_) => deeds.push(Deed::Remove),
-            Action::Members(_) => deeds.push(Deed::Members),
+            Action::Members(_) | Action::ReplicationFactor(_) => deeds.push(Deed::Members),
             Action::Grow(_) => deeds.push(Deed::Grow),
             // It is counted when it is done.
             Action::Replace { .. } => {}

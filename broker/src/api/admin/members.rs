@@ -1,7 +1,7 @@
 //! The calls that order and show the brokers of a cluster. They are answered before there is one: somebody has to begin it.
 
 use cmq_admin::{MemberStatus, MembersAnswer, MembersRequest};
-use cmq_engine::catalogue::{MEMBERS_MAX, Member, ZONE_BYTES_MAX};
+use cmq_engine::catalogue::{MEMBERS_MAX, Member, REPLICATION_FACTORS, ZONE_BYTES_MAX};
 use cmq_engine::limits::SHARDS_MAX;
 use hyper::StatusCode;
 
@@ -9,10 +9,12 @@ use super::calls::{Object, object_of};
 use super::error::{ApiError, json};
 use crate::api::http::Response;
 use crate::peers::{Members, PeerAddress};
+use crate::replication::figures::Standing;
 use crate::service::Service;
+use crate::service::members::Membership;
 
 /// What is allowed as a body.
-const FORM: &str = "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal digits, \"address\": \"host:port\", \"zone\": up to 63 bytes, optional}], \"shards\": 1 to 511, optional}";
+const FORM: &str = "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal digits, \"address\": \"host:port\", \"zone\": up to 63 bytes, optional}], \"shards\": 1 to 511, optional, \"replicationFactor\": 3 or 5, optional}";
 
 /// Reads an order.
 pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
@@ -39,8 +41,11 @@ pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
     if let Some(shards) = request.shards.filter(|shards| !(1..=SHARDS_MAX).contains(shards)) {
         return Err(invalid(format!("there cannot be {shards} shards")));
     }
+    if let Some(factor) = request.replication_factor.filter(|factor| !REPLICATION_FACTORS.contains(factor)) {
+        return Err(invalid(format!("the replication factor cannot be {factor}")));
+    }
     let members = request.members.into_iter().map(member).collect::<Result<_, _>>()?;
-    Ok(MembersRequest { members, shards: request.shards })
+    Ok(MembersRequest { members, shards: request.shards, replication_factor: request.replication_factor })
 }
 
 /// What the volume of this broker knows of its cluster.
@@ -69,6 +74,9 @@ pub(super) async fn answer(
         match (service, &identity) {
             (Some(service), _) => {
                 service.set_members(order.members).await?;
+                if let Some(factor) = order.replication_factor {
+                    service.set_replication_factor(factor).await?;
+                }
                 if let Some(shards) = order.shards {
                     service.grow(shards).await?;
                 }
@@ -77,12 +85,12 @@ pub(super) async fn answer(
             (None, None) => found(own, *wanted, &order.members)?,
         }
     }
-    let (members, settled) = match service {
+    let Membership { members, is_settled, replication_factor } = match service {
         // Without a majority, it still says who it is.
         Some(service) => service.members().await.unwrap_or_default(),
         None => Default::default(),
     };
-    let status = |(seat, votes, follows): crate::service::members::Standing| MemberStatus {
+    let status = |Standing { seat, votes, follows, holds, fills }| MemberStatus {
         slot: seat.member.slot,
         volume: format!("{:032x}", seat.member.volume),
         address: seat.member.address.to_string(),
@@ -91,11 +99,14 @@ pub(super) async fn answer(
         wanted: seat.is_wanted,
         votes,
         follows,
+        holds,
+        fills,
     };
     let answer = MembersAnswer {
         volume: format!("{:032x}", own.volume()),
         node: own.joined().borrow().as_ref().map_or(0, |identity| identity.node),
-        settled,
+        settled: is_settled,
+        replication_factor,
         shards: service.map_or(0, Service::shards),
         members: members.into_iter().map(status).collect(),
     };
@@ -146,6 +157,13 @@ mod tests {
         for (shards, is_allowed) in [(0, false), (1, true), (SHARDS_MAX, true), (SHARDS_MAX + 1, false)] {
             let order = read(format!(r#"{{"members": [], "shards": {shards}}}"#).as_bytes());
             assert_eq!(order.ok().and_then(|order| order.shards), is_allowed.then_some(shards));
+        }
+        for factor in 0..7 {
+            let order = read(format!(r#"{{"members": [], "replicationFactor": {factor}}}"#).as_bytes());
+            assert_eq!(
+                order.ok().and_then(|order| order.replication_factor),
+                [3, 5].contains(&factor).then_some(factor)
+            );
         }
 
         read(format!(r#"[[{}]]"#, member(volume)).as_bytes()).unwrap_err();

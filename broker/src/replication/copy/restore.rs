@@ -129,8 +129,8 @@ impl Restored {
             clean_from: space.incarnation,
             applied: (index, term),
             truncated: (index, term),
-            spans: Default::default(),
             members: ConfState { voters: vec![1], ..ConfState::default() },
+            ..Progress::default()
         };
         put(Write::Put(Tree::Meta, keys::progress(self.id), progress.encode()))?;
         let state = HardState { term, commit: index, ..HardState::default() };

@@ -19,6 +19,8 @@ pub struct Step {
     pub browsed: Browsed,
     /// Where the rows of the shard are.
     pub(crate) space: KeyPrefix,
+    /// The newest entry of the shard, if this node does not store its bodies.
+    pub(crate) witnessed: Option<u64>,
     /// Of the pages that going on needs, those that are in memory.
     pub(crate) peeked: Vec<(ChunkKey, Peeked)>,
 }
@@ -46,6 +48,7 @@ impl<T: Token> Driver<T> {
         let browsed =
             state.browse(*queue, *from, *visited, bounds, pages, &mut |view| filter.accepts(view))?;
         let peeked = browsed.pages.iter().filter_map(|key| Some((*key, group.peek_page(key)?))).collect();
-        Some(Step { browsed, space: group.space(), peeked })
+        let witnessed = (!group.is_holder()).then(|| group.applied().0);
+        Some(Step { browsed, space: group.space(), witnessed, peeked })
     }
 }

@@ -41,12 +41,10 @@ impl<T: Token> Driver<T> {
         }
         // What is handed over in vain is not tried again at once.
         self.leads.since_ms = now_ms;
-        let wanted = self.wanted();
-        let shared = &mut self.shared;
         let mut led: BTreeMap<NodeId, usize> = BTreeMap::new();
         leaders.into_iter().flatten().for_each(|leader| *led.entry(leader).or_default() += 1);
         for group in &mut self.groups[1..] {
-            group.share_lead(&mut led, &wanted, shared);
+            group.share_lead(&mut led, shared);
         }
     }
 }

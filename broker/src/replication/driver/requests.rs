@@ -96,6 +96,10 @@ impl<T: Token> Driver<T> {
                 let until_ms = self.shared.patience_ms();
                 self.shared.reads.wait(Read::Count(token, queue), until_ms);
             }
+            Request::Bodies(shard, bodies) if self.has_shard(shard) => {
+                self.groups[usize::from(shard.0)].look_up(token, bodies, &mut self.shared);
+            }
+            Request::Bodies(..) => self.shared.out.replies.push((token, Reply::NoLeader)),
             Request::Refresh if faults::is_active(Fault::NameUnconfirmed) => {
                 self.shared.out.replies.push((token, Reply::Refreshed));
             }
@@ -188,16 +192,19 @@ impl<T: Token> Driver<T> {
         }
     }
 
-    /// The shard of the next message that may go to any: those that this node leads in turn; where it leads none, or its disk is
-    /// full, those that others lead.
+    /// The shard of the next message that may go to any: those that this node leads in turn; where it leads none that has room,
+    /// those that others lead.
     fn choose_for_send(&mut self) -> usize {
         let shards = self.groups.len() - 1;
         self.next_shard = (self.next_shard + 1) % shards;
         let start = self.next_shard;
         let in_turn = || (0..shards).map(|offset| 1 + (start + offset) % shards);
-        let led = in_turn().find(|at| self.groups[*at].is_serving());
-        let elsewhere = || in_turn().find(|at| self.groups[*at].leader_elsewhere().is_some());
-        let chosen = if self.shared.world.has_room { led.or_else(elsewhere) } else { elsewhere().or(led) };
+        let find = |is_so: &dyn Fn(&Group<T>) -> bool| in_turn().find(|at| is_so(&self.groups[*at]));
+        let has_room = |group: &Group<T>| group.may_have_room(&self.shared);
+        let chosen = find(&|group| group.is_serving() && has_room(group))
+            .or_else(|| find(&|group| group.leader_elsewhere().is_some() && has_room(group)))
+            .or_else(|| find(&Group::is_serving))
+            .or_else(|| find(&|group| group.leader_elsewhere().is_some()));
         chosen.unwrap_or(1 + start)
     }
 
@@ -371,6 +378,7 @@ impl<T: Token> Driver<T> {
         }
         for group in &mut self.groups {
             group.give_up_waiting(&mut self.shared);
+            group.look_after_borrowers(&mut self.shared);
         }
         let due = self.shared.calls.due(now_ms);
         self.send_calls(due);

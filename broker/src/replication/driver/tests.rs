@@ -276,12 +276,12 @@ fn a_copy_waits_for_what_was_finished_when_the_entries_were_sent() {
     // An entry that came in time, and is committed by the next one.
     bench.settle(vec![append(1, 1, 0)]);
     bench.settle(vec![append(2, 2, 1)]);
-    assert!(bench.driver.begin_copy().is_ok());
+    assert!(bench.driver.begin_copy(&[]).is_ok());
     bench.settle(Vec::new());
     bench.settle(vec![append(3, 4, 6)]);
-    assert_eq!(bench.driver.begin_copy().unwrap_err(), NotNow::Behind);
+    assert_eq!(bench.driver.begin_copy(&[]).unwrap_err(), NotNow::Behind);
     bench.settle(vec![append(5, 6, 6)]);
-    assert!(bench.driver.begin_copy().is_ok());
+    assert!(bench.driver.begin_copy(&[]).is_ok());
 }
 
 #[test]
@@ -294,7 +294,7 @@ fn a_copy_is_given_up_before_it_keeps_too_much() {
     let (driver, _) = Driver::open(config, disk.clone(), 0, world).unwrap();
     let mut bench = Bench { driver, disk, world };
     bench.pass(2_000);
-    let copy = bench.driver.begin_copy().unwrap();
+    let copy = bench.driver.begin_copy(&[]).unwrap();
     (0..3).for_each(|number| _ = bench.create(&format!("early-{number}")));
     assert!(!copy[0].progress.is_over());
     (0..10).for_each(|number| _ = bench.create(&format!("late-{number}")));
@@ -308,19 +308,19 @@ fn a_copy_waits_until_nothing_is_left_of_the_one_before() {
     let queue = bench.create("q");
     bench.send(queue, 1, 0);
     let received = bench.receive(queue);
-    let copy = bench.driver.begin_copy().unwrap();
+    let copy = bench.driver.begin_copy(&[]).unwrap();
     let deliveries = vec![received.delivery.id];
     bench.ask(Request::Delete { shard: GroupId(1), deliveries, stale: StaleHandle::Refuse });
     bench.driver.end_copy(GroupId(1), &copy[0].progress);
-    assert_eq!(bench.driver.begin_copy().unwrap_err(), NotNow::Behind, "the body is still there");
+    assert_eq!(bench.driver.begin_copy(&[]).unwrap_err(), NotNow::Behind, "the body is still there");
     bench.settle(Vec::new());
-    assert!(bench.driver.begin_copy().is_ok());
+    assert!(bench.driver.begin_copy(&[]).is_ok());
 }
 
 #[test]
 fn a_backup_of_a_newer_program_names_the_one_to_use() {
     let mut newer = open(&Arc::default(), 2..=2).unwrap();
-    let copy = newer.driver.begin_copy().unwrap().remove(0);
+    let copy = newer.driver.begin_copy(&[]).unwrap().remove(0);
     let rows = copy.rows.into_iter().map(|(key, row)| {
         let mut suffix = Vec::new();
         key.encode(&mut suffix);

@@ -6,9 +6,12 @@ use cmq_engine::faults::{self, Fault};
 use cmq_engine::shard::{Counts, RedriveProgress, Shard};
 
 use super::{Driver, GroupState};
-use crate::replication::figures::{DriverFigures, Replica, SURVEY_QUEUES, SurveyCursor, SurveyPage};
+use crate::replication::figures::{
+    DriverFigures, Replica, SURVEY_QUEUES, Standing, SurveyCursor, SurveyPage,
+};
 use crate::replication::fitness::DISK_HANGS_MS;
 use crate::replication::group::Group;
+use crate::replication::roles::Role;
 use crate::replication::upgrade::EngineWait;
 use crate::replication::{GroupId, NodeId, Token};
 
@@ -26,7 +29,10 @@ impl<T: Token> Driver<T> {
 
     pub(super) fn disk_hangs(&self) -> bool {
         let is_late = self.left_ms + DISK_HANGS_MS <= self.shared.world.monotonic_ms;
-        self.shared.is_writing() && is_late && !self.shared.is_alone && !faults::is_active(Fault::HungLeaderStays)
+        self.shared.is_writing()
+            && is_late
+            && !self.shared.is_alone
+            && !faults::is_active(Fault::HungLeaderStays)
     }
 
     /// Whether everything is done that was due at `now_ms` of a clock that is turned, and the clock is on disk.
@@ -62,27 +68,41 @@ impl<T: Token> Driver<T> {
             && shared.refreshes.is_empty()
     }
 
-    /// The nodes that are wanted, and those that have not left yet, each with how many groups have its vote and how many it only
-    /// follows; and whether nothing is on its way any more. All as far as this node has heard.
-    pub fn membership(&self) -> (Vec<(Seat, u16, u16)>, bool) {
-        let wanted = self.wanted();
-        let seats = self.catalogue().map(Catalogue::seats).unwrap_or_default();
+    /// The nodes that are wanted, and those that have not left yet; and whether nothing is on its way any more. All as far as this node
+    /// has heard.
+    pub fn membership(&self) -> (Vec<Standing>, bool) {
+        let (placement, seats) =
+            (&self.shared.placement, self.catalogue().map(Catalogue::seats).unwrap_or_default());
         let standing = |seat: &Seat| {
-            let groups = || self.groups.iter().map(Group::members);
-            let votes = self.groups.iter().filter(|group| group.needs_vote_of(seat.node())).count() as u16;
-            let follows = groups().filter(|members| members.learners.contains(&seat.node())).count() as u16;
-            (seat.is_wanted || votes + follows > 0).then(|| (seat.clone(), votes, follows))
+            let node = seat.node();
+            let count = |is_so: &dyn Fn(&Group<T>) -> bool| {
+                self.groups.iter().filter(|group| is_so(group)).count() as u16
+            };
+            let shards_as = |role| {
+                count(&|group| {
+                    group.id != GroupId::CATALOGUE && group.has_member(node) && group.role(node) == role
+                })
+            };
+            let votes = count(&|group| group.needs_vote_of(node));
+            let follows = count(&|group| group.members().learners.contains(&node));
+            let (holds, fills) = (shards_as(Role::Holder), shards_as(Role::Filling));
+            (seat.is_wanted || votes + follows > 0).then(|| Standing {
+                seat: seat.clone(),
+                votes,
+                follows,
+                holds,
+                fills,
+            })
         };
-        let is_settled = !wanted.is_empty() && self.groups.iter().all(|group| group.has_settled(&wanted));
+        let is_settled =
+            !placement.wanted().is_empty() && self.groups.iter().all(|group| group.has_settled(placement));
         (seats.iter().filter_map(standing).collect(), is_settled)
     }
 
-    /// Whether this node leads a group, and the group has the members that the catalogue names.
+    /// Whether this node leads a group, and the group has the members that the catalogue names, each in its role.
     pub fn has_settled(&self, group: GroupId) -> bool {
-        let wanted = self.wanted();
-        self.groups
-            .get(usize::from(group.0))
-            .is_some_and(|group| group.is_serving() && group.has_settled(&wanted))
+        let group = self.groups.get(usize::from(group.0));
+        group.is_some_and(|group| group.is_serving() && group.has_settled(&self.shared.placement))
     }
 
     /// Whether a group, as its leader here knows it, has the vote of a node, or needs it until its members have changed.
@@ -173,7 +193,7 @@ impl<T: Token> Driver<T> {
         let (catalogue, shared) = (&self.groups[0], &self.shared);
         let (ruling, known) = (catalogue.machine.engine().number, *shared.config.engines.end());
         let wait = (catalogue.leads() && known > ruling).then(|| {
-            let members = catalogue.nodes().chain(self.wanted()).collect();
+            let members = catalogue.nodes().chain(shared.placement.wanted().iter().copied()).collect();
             shared.upgrade.wait(known, &members, shared.config.upgrade_wait_ms, shared.world.monotonic_ms)
         });
         (ruling, wait)

@@ -7,22 +7,24 @@ use cmq_engine::chunk::Pages;
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::message::BodyRef;
-use cmq_engine::outcome::{Effects, Outcome};
+use cmq_engine::outcome::{Delivery, Effects, Outcome};
 use cmq_engine::row::RowKey;
 use raft::eraftpb::{self, EntryType};
 
 use super::hashes::HASH_INTERVAL;
 use super::{Group, Proposal};
-use crate::replication::body::Message;
+use crate::replication::body::{self, Message};
 use crate::replication::calls::CallId;
 use crate::replication::entry::{self, Commands};
 use crate::replication::machine::Machine;
 use crate::replication::pending::Caller;
+use crate::replication::placement::Placement;
+use crate::replication::roles::Role;
 use crate::replication::shared::{EpochWaiting, Shared};
 use crate::replication::upgrade::check_engine;
 use crate::replication::waiters::Waiter;
 use crate::replication::{Fatal, Received, Reply, Token};
-use crate::storage::{Tree, Write};
+use crate::storage::{StoreError, Tree, Write};
 
 /// A body row that keeps no more of its entry in memory than twice its size.
 fn detached(row: Bytes, entry_bytes: usize) -> Bytes {
@@ -64,7 +66,8 @@ impl<T: Token> Group<T> {
             };
             match commands {
                 Commands::Shard(commands) => {
-                    let bodies = (bodies, committed.data.len());
+                    let bodies =
+                        (self.keep_bodies(&commands, committed.index, bodies, shared)?, committed.data.len());
                     self.apply_shard(&commands, stamp_ms, committed.index, bodies, callers, shared)?;
                 }
                 Commands::Catalogue(commands) => {
@@ -119,7 +122,8 @@ impl<T: Token> Group<T> {
         for command in commands {
             let (outcome, event) = catalogue.apply(command, stamp_ms);
             match &event {
-                Some(CatalogueEvent::Members(seats)) => shared.note_members(seats),
+                Some(CatalogueEvent::Members(_)) => shared.note_members(catalogue),
+                Some(CatalogueEvent::Shards(_)) => shared.placement = Placement::of(catalogue),
                 Some(CatalogueEvent::Removed(queue)) => _ = shared.woken.insert(queue.id),
                 Some(CatalogueEvent::Reloaded(_)) => shared.woken.extend(shared.waiters.queues()),
                 _ => {}
@@ -190,7 +194,7 @@ impl<T: Token> Group<T> {
             if let Some(caller) = callers.next() {
                 self.answer(caller, outcome, shared)?;
             }
-            self.take_effects(effects, shared);
+            self.take_effects(effects, index, shared);
         }
         Ok(())
     }
@@ -221,14 +225,16 @@ impl<T: Token> Group<T> {
         Ok(shard.apply(command, first, pages))
     }
 
-    pub(super) fn take_effects(&mut self, effects: Effects, shared: &mut Shared<T>) {
-        let space = self.space();
+    /// Writes what comes of a command of the entry `index`, or of housework at that entry.
+    pub(super) fn take_effects(&mut self, effects: Effects, index: u64, shared: &mut Shared<T>) {
+        let (space, is_witness) = (self.space(), self.role(shared.config.node) == Role::Witness);
         for body in effects.dead_bodies {
             if faults::is_active(Fault::KeptBodies) {
                 continue;
             }
             shared.bodies.remove(self.id, body);
-            if !self.hold.as_mut().is_some_and(|hold| hold.keep(body)) {
+            self.fill.finish(body, index);
+            if !is_witness && !self.hold.as_mut().is_some_and(|hold| hold.keep(body)) {
                 shared.writes.push(Write::Delete(Tree::Log, space.body(body)));
             }
         }
@@ -247,7 +253,20 @@ impl<T: Token> Group<T> {
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
         match caller {
-            Caller::Own | Caller::Elsewhere(_) => {}
+            Caller::Own => {}
+            Caller::Elsewhere(CallId { node, .. }) => {
+                if let Outcome::Received { deliveries, .. } = outcome
+                    && !deliveries.is_empty()
+                    && self.role(node) != Role::Holder
+                {
+                    let rows = self.read_bodies(&deliveries, shared)?;
+                    self.lend(
+                        node,
+                        deliveries.iter().map(|delivery| delivery.body).zip(rows).collect(),
+                        shared,
+                    )?;
+                }
+            }
             Caller::Client(token) => {
                 let reply = match outcome {
                     Outcome::Sent(bodies) => Reply::Sent(self.id, bodies),
@@ -293,23 +312,47 @@ impl<T: Token> Group<T> {
             | Outcome::VisibilityChanged(_)
             | Outcome::Handled(_) => Vec::new(),
         };
-        let (space, applied) = (self.space(), self.applied().0);
         let bytes: usize = deliveries.iter().map(|delivery| delivery.bytes as usize).sum();
         shared.sizes.saw(waiter.queue, bytes / deliveries.len().max(1));
-        let mut received = Vec::with_capacity(deliveries.len());
-        for delivery in deliveries {
-            let is_first = delivery.receive_count == 1;
-            let message = shared.bodies.message(space, delivery.body, is_first, applied, &*shared.store)?;
-            if let Some(Message { head, text }) = message {
-                received.push(Received { shard: self.id, delivery, head, body: text });
-            }
+        if !self.is_holder() {
+            return self.borrow(waiter, deliveries, shared);
+        }
+        let rows = self.read_bodies(&deliveries, shared)?;
+        self.hand_out(waiter, deliveries, rows, shared)
+    }
+
+    /// The body rows of messages that are being handed out.
+    fn read_bodies(&self, deliveries: &[Delivery], shared: &mut Shared<T>) -> Result<Vec<Bytes>, StoreError> {
+        let (space, applied) = (self.space(), self.applied().0);
+        let read = |Delivery { body, receive_count, .. }: &Delivery| {
+            let row =
+                shared.bodies.row(space, *body, (*receive_count == 1).then_some(applied), &*shared.store)?;
             if faults::is_active(Fault::BodyDeletedEarly) {
-                shared.writes.push(Write::Delete(Tree::Log, space.body(delivery.body)));
-                shared.bodies.remove(self.id, delivery.body);
+                shared.writes.push(Write::Delete(Tree::Log, space.body(*body)));
+                shared.bodies.remove(self.id, *body);
             }
+            row.ok_or_else(|| StoreError::Damaged {
+                place: space.body_name(*body),
+                detail: "the row is missing".into(),
+            })
+        };
+        deliveries.iter().map(read).collect()
+    }
+
+    /// Answers a receive with its messages, except for those that are finished by now: their rows are empty.
+    pub(super) fn hand_out(
+        &self,
+        waiter: Waiter<T>,
+        deliveries: Vec<Delivery>,
+        rows: Vec<Bytes>,
+        shared: &mut Shared<T>,
+    ) -> Result<(), Fatal> {
+        let mut received = Vec::with_capacity(deliveries.len());
+        for (delivery, row) in deliveries.into_iter().zip(rows).filter(|(_, row)| !row.is_empty()) {
+            let Message { head, text } = body::read(&row, &|| self.space().body_name(delivery.body))?;
+            received.push(Received { shard: self.id, delivery, head, body: text });
         }
         if received.is_empty() {
-            // All of it is finished by now.
             shared.wait_on(waiter, true);
             return Ok(());
         }

@@ -10,6 +10,7 @@ impl<T: Token> Group<T> {
             committed: self.raw.raft.raft_log.committed,
             applied: self.applied().0,
             members: &self.raw.store().members,
+            roles: &self.raw.store().roles,
             revision: self.machine.shard().map(|shard| shard.revision()),
         }
     }

@@ -1,7 +1,5 @@
 //! The lead goes to another node, because this one leaves or others are fitter.
 
-use std::collections::BTreeSet;
-
 use super::{ELECTION_TICKS, Group};
 use crate::replication::fitness::{HEIR_WITHIN_MS, SLOW_SYNC_MS};
 use crate::replication::pulse::Pulse;
@@ -27,7 +25,7 @@ impl<T: Token> Group<T> {
     }
 
     /// Hands the lead to one of the `fitter` nodes, if there are any. To be repeated until it worked.
-    pub(crate) fn give_way(&mut self, fitter: &[NodeId], wanted: &BTreeSet<NodeId>, shared: &mut Shared<T>) {
+    pub(crate) fn give_way(&mut self, fitter: &[NodeId], shared: &mut Shared<T>) {
         if fitter.is_empty() || !self.leads() {
             return;
         }
@@ -41,8 +39,8 @@ impl<T: Token> Group<T> {
         };
         let mut heirs: Vec<NodeId> =
             fitter.iter().copied().filter(|node| self.is_level(*node, level)).collect();
-        if !shared.fitness.hangs() && !wanted.is_empty() {
-            let staying = self.staying_voters(wanted, shared);
+        if !shared.fitness.hangs() && !shared.placement.wanted().is_empty() {
+            let staying = self.staying_voters(shared);
             heirs.retain(|node| staying.contains(node));
         }
         self.offer(heirs, again_ms, shared);

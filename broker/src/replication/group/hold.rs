@@ -83,6 +83,12 @@ impl Hold {
 }
 
 impl<T: Token> Group<T> {
+    /// Bodies of finished messages that are on disk for a backup, and whose deletes were not written yet.
+    pub(super) fn kept_bodies(&self) -> impl Iterator<Item = BodyRef> {
+        let kept = self.hold.iter().flat_map(|hold| &hold.kept);
+        kept.chain(&self.released).map(|packed| BodyRef::unpacked(*packed))
+    }
+
     /// Whether the rows of this group are one whole state. `revision` is that of the catalogue here: a restored shard asks it for the
     /// changes that it lacks, so the shard may not know more.
     pub(crate) fn may_copy(&self, revision: u64, shared: &Shared<T>) -> Result<(), NotNow> {
@@ -96,14 +102,16 @@ impl<T: Token> Group<T> {
         let is_clean = self.released.is_empty();
         let knows_more = self.machine.shard().is_some_and(|shard| shard.revision() > revision);
         let is_new = self.id != GroupId::CATALOGUE && self.applied().0 == 0;
-        if self.applied().0 < self.whole_from || is_new || !is_clean || knows_more {
+        if self.applied().0 < self.whole_from || is_new || !is_clean || knows_more || !self.is_holder() {
             return Err(NotNow::Behind);
         }
         Ok(())
     }
 
     /// Captures the state as it is now, where [`Group::may_copy`].
-    pub(crate) fn begin_copy(&mut self, shared: &Shared<T>) -> Captured {
+    pub(crate) fn begin_copy(&mut self, shared: &mut Shared<T>) -> Captured {
+        // The copy waits for the batch.
+        shared.must_sync |= !shared.writes.is_empty();
         let (applied, progress) = (self.applied(), Arc::<Progress>::default());
         // The catalogue has nothing but its rows.
         if self.id != GroupId::CATALOGUE {

@@ -7,10 +7,12 @@ use cmq_engine::faults::{self, Fault};
 use cmq_engine::row::RowKey;
 
 use super::propose::expire_interval_ms;
-use super::{Group, Remains};
+use super::{Fill, Group, Remains};
 use crate::replication::keys::{self, KeyPrefix};
+use crate::replication::log::Chore;
 use crate::replication::machine::Machine;
 use crate::replication::pulse::DiskState;
+use crate::replication::roles::Role;
 use crate::replication::shared::Shared;
 use crate::replication::{Fatal, GroupId, NodeId, Token, World};
 use crate::storage::{ScanLimit, Tree, Write};
@@ -47,7 +49,11 @@ impl<T: Token> Group<T> {
         let persisted = shared.persisted_batch;
         let may_clean = self.remains.front().is_some_and(|remains| remains.after_batch <= persisted);
         let may_free = self.may_free() && self.machine.shard().is_some_and(|shard| shard.has_remains());
-        if (may_clean || may_free || self.may_delete_spent() || !self.released.is_empty())
+        if (may_clean
+            || may_free
+            || self.may_delete_spent()
+            || !self.released.is_empty()
+            || self.has_to_sweep(shared))
             && !shared.is_stopping
         {
             Some(wake_ms.map_or(now_ms + 1, |wake_ms| wake_ms.min(now_ms + 1)))
@@ -126,7 +132,7 @@ impl<T: Token> Group<T> {
                 self.pages.load(&[key], space, &*shared.store, shared.page_bytes(), &mut pages)?;
             }
             let effects = shard.clean_up(&pages);
-            self.take_effects(effects, shared);
+            self.take_effects(effects, self.applied().0, shared);
             self.dirty_since_ms.get_or_insert(shared.world.monotonic_ms);
             self.entries_since_checkpoint += 1;
         }
@@ -225,6 +231,11 @@ impl<T: Token> Group<T> {
         log.truncate(floor, &mut shared.writes)?;
         log.progress.applied = log.applied;
         log.progress.members = log.members.clone();
+        let (own, before) = (shared.config.node, mem::replace(&mut log.progress.roles, log.roles.clone()));
+        if before.since(own) != log.roles.since(own) {
+            log.progress.chore = (log.roles.of(own) != Role::Holder).then_some(Chore::Sweep);
+            self.fill = Fill::new(shared);
+        }
         shared.put(Tree::Meta, keys::progress(self.id), log.progress.encode());
         self.dirty_since_ms = None;
         self.entries_since_checkpoint = 0;

@@ -1,7 +1,8 @@
 //! Who belongs to a group: the leader brings it, a step at a time, to the nodes that the catalogue names.
 //!
 //! A newcomer learns first, and votes when it is level. Voters change in one joint step: single ones would pass through
-//! numbers of voters where one more failure stops the group.
+//! numbers of voters where one more failure stops the group. Only holders vote (`roles.rs`): a new one gets all bodies before its
+//! vote, and an old one keeps them until its vote is gone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,9 @@ use raft::eraftpb::{
 };
 
 use super::{Group, raft_failure};
+use crate::replication::placement::Placement;
 use crate::replication::pulse::Pulse;
+use crate::replication::roles::Role;
 use crate::replication::shared::Shared;
 use crate::replication::{Fatal, NodeId, Token, entry};
 
@@ -37,11 +40,10 @@ fn wanted_voters(
     zones: &BTreeMap<NodeId, Box<str>>,
     is_level: impl Fn(NodeId) -> bool,
 ) -> BTreeSet<NodeId> {
-    let (count, mut chosen) = (voters_of(wanted.len()), BTreeSet::<NodeId>::new());
-    for _ in 0..count {
+    let mut chosen = BTreeSet::<NodeId>::new();
+    for _ in 0..voters_of(wanted.len()) {
         let best = wanted.difference(&chosen).copied().min_by_key(|node| {
-            // A single vote must be the same in all groups, or each of two nodes would be needed.
-            let (is_new, is_behind) = (!voters.contains(node), count > 1 && !is_level(*node));
+            let (is_new, is_behind) = (!voters.contains(node), !is_level(*node));
             let taken = chosen.iter().filter_map(|voter| zones.get(voter));
             let neighbours = taken.filter(|zone| zones.get(node) == Some(*zone)).count();
             (is_new && is_behind, neighbours, is_new, is_behind)
@@ -123,14 +125,15 @@ impl<T: Token> Group<T> {
     }
 
     /// Whether the members are those that are wanted, and nothing changes any more.
-    pub(crate) fn has_settled(&self, wanted: &BTreeSet<NodeId>) -> bool {
+    pub(crate) fn has_settled(&self, placement: &Placement) -> bool {
         let members = self.members();
         let voters: BTreeSet<NodeId> = members.voters.iter().copied().collect();
         let all: BTreeSet<NodeId> = voters.iter().chain(&members.learners).copied().collect();
         members.voters_outgoing.is_empty()
             && self.former_voters.is_empty()
-            && all == *wanted
-            && voters.len() == voters_of(wanted.len())
+            && all == *placement.wanted()
+            && voters.len() == voters_of(placement.holders(self.id).len())
+            && self.has_planned_roles(placement)
     }
 
     /// All members except this node.
@@ -155,7 +158,6 @@ impl<T: Token> Group<T> {
     /// wanted or not.
     pub(crate) fn settle_members(
         &mut self,
-        wanted: &BTreeSet<NodeId>,
         staying: &BTreeSet<NodeId>,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
@@ -166,13 +168,14 @@ impl<T: Token> Group<T> {
         if is_sampled {
             (self.level_before, self.level) = (level, Some((committed, now_ms)));
         }
+        self.unstick_witnesses(shared);
         // What an older catalogue says may have been overtaken by this group's log.
         let is_informed = self.is_informed(shared);
         if self.applied().0 < self.growth_index {
             // The members of the new shards are not among those that are `staying` yet.
             return Ok(());
         }
-        let raft = &self.raw.raft;
+        let (raft, placement, wanted) = (&self.raw.raft, &shared.placement, shared.placement.wanted());
         if !self.is_serving() || !is_informed || wanted.is_empty() || raft.has_pending_conf() || !is_sampled {
             return Ok(());
         }
@@ -191,19 +194,28 @@ impl<T: Token> Group<T> {
         let hears = |node: &NodeId| self.raw.raft.prs().get(*node).is_some_and(|other| self.is_there(other));
         let stays =
             |node: &NodeId| wanted.contains(node) || staying.contains(node) || (is_farewell && hears(node));
-        let mut next = wanted_voters(wanted, &voters, &shared.zones, |node| self.is_level(node, level));
+        let holders = self.next_holders(shared);
+        let mut next = self.next_voters(&holders, level, shared);
         if next.is_disjoint(&voters) {
             // Nobody could take the lead: this node stays until somebody can.
             next.insert(raft.id);
         }
         if let Some(newcomer) = wanted.iter().find(|node| !voters.contains(node) && !learners.contains(node))
         {
-            return self.propose_members(of_learner(ConfChangeType::AddLearnerNode, *newcomer), shared);
+            let change = of_learner(ConfChangeType::AddLearnerNode, *newcomer);
+            let is_planned = placement.holders(self.id).contains(newcomer);
+            return self
+                .propose_members(if is_planned { change } else { Role::Witness.given_by(change) }, shared);
+        }
+        if let Some((learner, role)) = self.role_to_gain(&holders, shared) {
+            return self
+                .propose_members(role.given_by(of_learner(ConfChangeType::AddLearnerNode, learner)), shared);
         }
         if next != voters {
             // The sample may be of a time when this node followed, and was far behind, or when a new shard had no entry.
             let level = level.max(raft.pending_conf_index).max(1);
-            if !next.iter().all(|node| self.is_level(*node, level))
+            let has_bodies = |node| self.role(node) == Role::Holder || faults::is_active(Fault::WitnessVotes);
+            if !next.iter().all(|node| self.is_level(*node, level) && has_bodies(*node))
                 && !faults::is_active(Fault::PromotedEarly)
             {
                 return Ok(());
@@ -224,10 +236,16 @@ impl<T: Token> Group<T> {
             });
             return self.propose_members(of_voters(joining.chain(leaving).collect()), shared);
         }
-        match learners.iter().find(|node| !stays(node)) {
-            Some(leaver) => self.propose_members(of_learner(ConfChangeType::RemoveNode, *leaver), shared),
-            None => Ok(()),
-        }
+        let change = if let Some(leaver) = learners.iter().find(|node| !stays(node)) {
+            of_learner(ConfChangeType::RemoveNode, *leaver)
+        } else if let Some(spare) = self.spare_holder(level, placement) {
+            Role::Witness.given_by(of_learner(ConfChangeType::AddLearnerNode, spare))
+        } else if let Some(gone) = self.stale_role(placement) {
+            Role::Holder.given_by(of_learner(ConfChangeType::RemoveNode, gone))
+        } else {
+            return Ok(());
+        };
+        self.propose_members(change, shared)
     }
 
     /// Whether a member answers this leader.
@@ -245,27 +263,32 @@ impl<T: Token> Group<T> {
     }
 
     /// The voters that are to keep their votes. Any other would hand a lead back.
-    pub(super) fn staying_voters(&self, wanted: &BTreeSet<NodeId>, shared: &Shared<T>) -> BTreeSet<NodeId> {
-        let voters = BTreeSet::from_iter(self.members().voters);
-        &wanted_voters(wanted, &voters, &shared.zones, |node| self.is_level(node, self.level_before))
-            & &voters
+    pub(super) fn staying_voters(&self, shared: &Shared<T>) -> BTreeSet<NodeId> {
+        &self.next_voters(&self.next_holders(shared), self.level_before, shared)
+            & &BTreeSet::from_iter(self.members().voters)
+    }
+
+    /// Those of these holders that are to vote, where a node is level that has the entry `level`.
+    fn next_voters(&self, holders: &BTreeSet<NodeId>, level: u64, shared: &Shared<T>) -> BTreeSet<NodeId> {
+        // A single vote must be the same in all groups, or each of two nodes would be needed.
+        let is_single = voters_of(holders.len()) == 1;
+        let voters = if is_single { &shared.catalogue_voters } else { &self.raw.store().members.voters };
+        let voters = voters.iter().copied().collect();
+        wanted_voters(holders, &voters, &shared.placement.zones, |node| {
+            is_single || self.is_level(node, level)
+        })
     }
 
     /// Hands the lead to the fit voter that leads the fewest shards, if it has two less than this node. `led` has how many each
     /// leads.
-    pub(crate) fn share_lead(
-        &mut self,
-        led: &mut BTreeMap<NodeId, usize>,
-        wanted: &BTreeSet<NodeId>,
-        shared: &mut Shared<T>,
-    ) {
+    pub(crate) fn share_lead(&mut self, led: &mut BTreeMap<NodeId, usize>, shared: &mut Shared<T>) {
         let own = self.raw.raft.id;
         // Who leads next begins a snapshot anew, and could be one that is about to leave.
-        let is_free = self.is_serving() && self.sending.is_empty() && self.has_settled(wanted);
+        let is_free = self.is_serving() && self.sending.is_empty() && self.has_settled(&shared.placement);
         let Some((level, _)) = self.level.filter(|_| is_free) else { return };
         let count = |node: &NodeId| led.get(node).copied().unwrap_or(0);
         let fit = shared.pulses.present(shared.world.monotonic_ms, Pulse::is_fit);
-        let staying = self.staying_voters(wanted, shared);
+        let staying = self.staying_voters(shared);
         let able = fit.filter(|node| staying.contains(node) && self.is_level(*node, level));
         let Some(heir) = able.min_by_key(count).filter(|heir| count(heir) + 2 <= count(&own)) else {
             return;
@@ -297,6 +320,7 @@ impl<T: Token> Group<T> {
             let before = std::mem::replace(&mut self.raw.mut_store().members, members);
             self.former_voters.extend(before.voters_outgoing);
             shared.members_changed = true;
+            self.apply_role(&change, entry.index)?;
         }
         Ok(())
     }
@@ -336,10 +360,6 @@ mod tests {
                 "{wanted:?} of {voters:?}"
             );
         }
-        assert_eq!(
-            wanted_voters(&set(&[1, 2]), &set(&[1, 2, 3]), &BTreeMap::new(), |node| node != 1),
-            set(&[1])
-        );
     }
 
     #[test]

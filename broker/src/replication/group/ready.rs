@@ -9,7 +9,6 @@ use super::{Group, members, round_of, unreadable};
 use crate::replication::driver::UNSENT_MAX;
 use crate::replication::log::encode_hard_state;
 use crate::replication::shared::Shared;
-use crate::replication::snapshot::{Sending, SnapshotId};
 use crate::replication::{Fatal, GroupId, PeerBody, Token, entry, keys};
 use crate::storage::Tree;
 
@@ -104,19 +103,9 @@ impl<T: Token> Group<T> {
                     // It waited for the disk.
                     continue;
                 }
-                let now_ms = shared.world.monotonic_ms;
-                let (index, term) = self.applied();
-                // The state machine may have moved on since Raft made the message.
-                let metadata = message.mut_snapshot().mut_metadata();
-                (metadata.index, metadata.term) = (index, term);
-                metadata.set_conf_state(self.members());
-                let id = SnapshotId { index, term, attempt: shared.random() };
-                let (space, batch) = (self.space(), shared.building_batch());
-                let page_bytes = shared.config.snapshot_page_bytes;
-                self.sending.entry(to).or_insert_with(|| {
-                    Sending::new(message, id, space, &self.machine, now_ms, batch, page_bytes)
-                });
+                self.begin_snapshot(message, shared);
             } else {
+                self.strip_for_witness(&mut message);
                 shared.send(to, self.id, PeerBody::Raft(Box::new(message)));
             }
         }
@@ -138,10 +127,12 @@ impl<T: Token> Group<T> {
             self.persisting.push_back((batch, number));
         }
         self.building_syncs = false;
+        self.deleted_to.1 = self.deleting_to().unwrap_or(self.deleted_to.1);
     }
 
     pub(crate) fn persisted(&mut self, batch: u64, shared: &mut Shared<T>) {
         self.pages.persisted(batch);
+        self.deleted_to.0 = self.deleted_to.1;
         while let Some((_, to, ack)) = self.page_acks.pop_front_if(|(number, ..)| *number <= batch) {
             shared.send(to, self.id, PeerBody::SnapshotAck(ack));
         }

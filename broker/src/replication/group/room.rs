@@ -30,6 +30,16 @@ impl<T: Token> Group<T> {
         shared.world.has_room && (full.next().is_none() || self.has_majority(with_room))
     }
 
+    /// Whether the leader and a majority have room, as far as any member can tell.
+    pub(crate) fn may_have_room(&self, shared: &Shared<T>) -> bool {
+        let others =
+            shared.pulses.present(shared.world.monotonic_ms, |pulse| pulse.disk != DiskState::HasRoom);
+        let full = Vec::from_iter(others.chain((!shared.world.has_room).then_some(shared.config.node)));
+        full.is_empty()
+            || self.leader().is_some_and(|leader| !full.contains(&leader))
+                && self.has_majority(self.nodes().filter(|node| !full.contains(node)))
+    }
+
     /// Takes the entries out of a message that would fill the rest of the disk; says whether any are left. The leader sends them
     /// again, and once their messages are finished, without bodies.
     pub(super) fn keep_what_fits(&self, append: &mut Message, shared: &mut Shared<T>) -> bool {

@@ -2,16 +2,20 @@
 
 use std::mem;
 
+use cmq_engine::codec::{Reader, Writer};
 use raft::{SnapshotStatus, eraftpb};
 
-use super::{Group, Remains, unreadable};
+use super::{Fill, Group, Remains, unreadable};
 use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::log::Progress;
 use crate::replication::machine::Machine;
 use crate::replication::pages::PageCache;
 use crate::replication::pulse::DiskState;
+use crate::replication::roles::{Role, Roles};
 use crate::replication::shared::Shared;
-use crate::replication::snapshot::{Ack, PAGES_AHEAD, Page, Receipt, Receiving, Step};
+use crate::replication::snapshot::{
+    Ack, PAGES_AHEAD, Page, Receipt, Receiving, Sending, SnapshotId, Source, Step,
+};
 use crate::replication::{Fatal, GroupId, NodeId, PeerBody, Reply, Token};
 use crate::storage::Tree;
 
@@ -27,7 +31,7 @@ impl<T: Token> Group<T> {
             return Ok(());
         }
         let is_needed = page.id.index > self.applied().0;
-        if is_needed && !shared.world.has_room && self.id != GroupId::CATALOGUE {
+        if is_needed && !shared.world.has_room && self.id != GroupId::CATALOGUE && !page.is_for_witness {
             if self.refused.replace(page.id) != Some(page.id) {
                 tracing::error!(
                     group = self.id.0,
@@ -121,6 +125,8 @@ impl<T: Token> Group<T> {
         self.end_copy();
         // They go with the incarnation.
         self.released.clear();
+        let roles = Roles::decode(&mut Reader::new(&snapshot.data, "the roles in a snapshot"))
+            .map_err(|error| Fatal::Unreadable { group: self.id.0, detail: error.to_string() })?;
         let old = self.space();
         let progress = Progress {
             incarnation: receiving.space.incarnation,
@@ -128,13 +134,16 @@ impl<T: Token> Group<T> {
             applied: id,
             truncated: id,
             members: metadata.get_conf_state().clone(),
-            spans: Default::default(),
+            roles,
+            // It has the bodies that its role asks for, and no others.
+            ..Progress::default()
         };
         shared.put(Tree::Meta, keys::progress(self.id), progress.encode());
         self.raw.mut_store().install(progress);
         shared.members_changed = true;
         self.machine = receiving.machine;
         self.pages = PageCache::default();
+        self.fill = Fill::new(shared);
         self.hashes.clear();
         self.dirty_since_ms = None;
         self.entries_since_checkpoint = 0;
@@ -153,6 +162,30 @@ impl<T: Token> Group<T> {
             shared.reload_catalogue(catalogue);
         }
         Ok(())
+    }
+
+    /// Begins the snapshot that Raft asks for, unless one is on its way to that node.
+    pub(super) fn begin_snapshot(&mut self, mut message: eraftpb::Message, shared: &mut Shared<T>) {
+        let ((index, term), to) = (self.applied(), message.to);
+        if self.sending.contains_key(&to) {
+            return;
+        }
+        // The state machine may have moved on since Raft made the message.
+        let (snapshot, mut roles) = (message.mut_snapshot(), Writer::default());
+        self.raw.store().roles.encode(&mut roles);
+        snapshot.data = roles.bytes.into();
+        let metadata = snapshot.mut_metadata();
+        (metadata.index, metadata.term) = (index, term);
+        metadata.set_conf_state(self.members());
+        let source = Source {
+            space: self.space(),
+            machine: &self.machine,
+            finished: (self.role(to) != Role::Witness).then(|| self.kept_bodies().collect()),
+        };
+        let id = SnapshotId { index, term, attempt: shared.random() };
+        let (now_ms, page_bytes) = (shared.world.monotonic_ms, shared.config.snapshot_page_bytes);
+        let sending = Sending::new(message, id, source, now_ms, shared.building_batch(), page_bytes);
+        self.sending.insert(to, sending);
     }
 
     /// Snapshots that are on their way out.

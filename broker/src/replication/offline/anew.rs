@@ -101,8 +101,9 @@ impl GroupImage {
             clean_from: self.incarnation,
             applied: (index, term),
             truncated: (index, term),
-            spans: Default::default(),
             members: self.members.clone(),
+            roles: self.roles.clone(),
+            ..Progress::default()
         };
         put(Write::Put(Tree::Meta, keys::progress(self.id), progress.encode()));
         let state = HardState { term, vote, commit: index, ..HardState::default() };

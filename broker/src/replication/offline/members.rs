@@ -4,12 +4,18 @@ use raft::eraftpb::{ConfChangeType, ConfChangeV2, ConfState};
 
 use super::GroupImage;
 use crate::replication::NodeId;
+use crate::replication::roles::Role;
 
 impl GroupImage {
     /// Whether a node alone decides what the log of this group holds; None: the members cannot be read.
     pub fn is_decided_by(&self, node: NodeId) -> Option<bool> {
         let ConfState { voters, voters_outgoing, .. } = &self.members;
         (!voters.is_empty()).then(|| voters.iter().chain(voters_outgoing).all(|voter| *voter == node))
+    }
+
+    /// Whether a node stores the bodies of this group.
+    pub fn is_held_by(&self, node: NodeId) -> bool {
+        self.roles.of(node) == Role::Holder
     }
 
     /// Changes the members as Raft would.

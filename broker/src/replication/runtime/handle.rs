@@ -13,9 +13,10 @@ use super::clock::Clock;
 use super::counters::RuntimeFigures;
 use super::inbox::{Inbox, Urgency};
 use crate::replication::answers::AnswerShare;
+use crate::replication::copy::relay::Lines;
 use crate::replication::driver::Driver;
 use crate::replication::share::Share;
-use crate::replication::{Input, NodeId, PeerMessage, Receive, Reply, Request};
+use crate::replication::{Input, NodeId, PeerBody, PeerMessage, Receive, Reply, Request};
 use crate::storage::disk::DiskStore;
 
 /// What a request counts beside its bodies, in bytes.
@@ -110,6 +111,7 @@ pub struct NodeHandle {
     pub(super) inbox: Arc<Inbox>,
     pub(super) store: DiskStore,
     pub(super) clock: Clock,
+    pub(super) lines: Lines,
 }
 
 impl std::fmt::Debug for NodeHandle {
@@ -257,8 +259,20 @@ impl NodeHandle {
         &self.store
     }
 
+    /// The copies that this node borrows and lends.
+    pub(in super::super) fn lines(&self) -> &Lines {
+        &self.lines
+    }
+
     /// Hands in what another node says; waits while too much of it is there.
-    pub async fn deliver(&self, from: NodeId, messages: Vec<PeerMessage>) {
+    pub async fn deliver(&self, from: NodeId, mut messages: Vec<PeerMessage>) {
+        for PeerMessage { group, body } in
+            messages.extract_if(.., |message| matches!(message.body, PeerBody::Relay(_)))
+        {
+            if let PeerBody::Relay(relay) = body {
+                self.hear_relay(from, group, *relay);
+            }
+        }
         let bytes = messages.iter().map(|message| message.body.bytes()).sum::<usize>();
         loop {
             let emptied = self.inbox.emptied.notified();
@@ -292,7 +306,7 @@ impl NodeHandle {
 impl Request {
     fn queue(&self) -> Option<QueueId> {
         match self {
-            Self::Catalogue(_) | Self::Refresh => None,
+            Self::Catalogue(_) | Self::Bodies(..) | Self::Refresh => None,
             Self::Send { queue, .. }
             | Self::Follow { queue, .. }
             | Self::Receive { receive: Receive { queue, .. }, .. }
@@ -330,7 +344,7 @@ mod tests {
         let options = Options::new(dir.path().join("data"), MemoryBudget::split(64 << 20).unwrap());
         let store = DiskStore::open(&options).unwrap();
         let clock = Clock::open(false, &store).unwrap();
-        NodeHandle { inbox: Arc::new(Inbox::new(max)), store, clock }
+        NodeHandle { inbox: Arc::new(Inbox::new(max)), store, clock, lines: Lines::default() }
     }
 
     fn send(queue: u32, bytes: usize) -> Request {

@@ -1653,11 +1653,24 @@ spec:
                 default: 1
                 description: >-
                   Number of pods. With three or more, messages survive the loss of a pod and its
-                  volume, and calls are still served. When the number is lowered, the volumes of
-                  the pods that leave are deleted; the others have all messages.
+                  volume, and calls are still served. When the number is lowered, the pods that
+                  stay get all messages, and need room for them. Then the volumes of the pods that
+                  leave are deleted.
                 format: int32
                 maximum: 9
                 minimum: 1
+                type: integer
+              replicationFactor:
+                default: 3
+                description: >-
+                  Number of pods that store each message, if there are so many. With 3, one pod
+                  may be lost at once; with 5 and five pods or more, two. Pods beyond this number
+                  add room only if there are as many `shards` as pods. Can be raised and lowered
+                  while the pods serve.
+                enum:
+                - 3
+                - 5
+                format: int32
                 type: integer
               resources:
                 default: {}
@@ -1820,7 +1833,8 @@ spec:
                 description: >-
                   Number of shards, over which the messages of a standard queue are spread. Each
                   is a Raft group, which one pod leads. Can grow while the pods serve, and never
-                  shrinks.
+                  shrinks. The Broker of a Queue gets at least as many shards as `replicas`, if these
+                  are more than `replicationFactor`.
                 format: int32
                 maximum: 64
                 minimum: 1

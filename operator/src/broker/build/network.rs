@@ -21,7 +21,7 @@ const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 /// One pod at a time at every size: with three it protects the quorum, and with one it lets a drain through. A pod that does not
 /// serve blocks a drain only while messages may go with it.
 pub fn disruption_budget(model: &Model<'_>) -> PodDisruptionBudget {
-    let most = if model.blocks_evictions() { 0 } else { 1 };
+    let most = if model.blocks_evictions() || model.lacks_copies { 0 } else { 1 };
     let unhealthy = if model.is_at_risk { "IfHealthyBudget" } else { "AlwaysAllow" };
     PodDisruptionBudget {
         metadata: common_meta(model),

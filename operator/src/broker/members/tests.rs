@@ -43,7 +43,8 @@ fn said(pods: &str, seats: &str) -> BTreeMap<i32, MembersAnswer> {
     let answer = |word: &str| {
         let (ordinal, volume, node) = parts(word);
         let members = if node == 0 { Vec::new() } else { members.clone() };
-        (ordinal, MembersAnswer { volume, node, settled: !seats.ends_with('~'), shards: 1, members })
+        let settled = !seats.ends_with('~');
+        (ordinal, MembersAnswer { volume, node, settled, shards: 1, replication_factor: 3, members })
     };
     pods.split_whitespace().map(answer).collect()
 }
@@ -80,6 +81,7 @@ fn seen<'a>(
         namespace: "shop",
         replicas,
         shards: 1,
+        replication_factor: 3,
         is_founded: true,
         may_have_data: false,
         pods,
@@ -189,6 +191,32 @@ fn the_founder_is_told_its_address() {
     assert_eq!(told(&plan(&seen(1, 1, &claims, &said))), "1: settled");
     said.get_mut(&0).unwrap().members[0].address.clear();
     assert_eq!(told(&plan(&seen(1, 1, &claims, &said))), "1: order 1:a");
+}
+
+#[test]
+fn the_factor_is_ordered_where_the_cluster_names_another() {
+    for (wanted, named, expected) in
+        [(3, 3, None), (5, 3, Some(5)), (3, 5, Some(3)), (3, 0, None), (5, 0, None)]
+    {
+        let (claims, mut said) = (claims("0 1 2"), said("0:a/1", "1:a/1 2:b/2 3:c/3"));
+        said.get_mut(&0).unwrap().replication_factor = named;
+        match plan(&Seen { replication_factor: wanted, ..seen(3, 3, &claims, &said) }).step {
+            Step::Order(order) => {
+                assert!(expected.is_some(), "{named} to {wanted}: nothing is to be ordered");
+                assert_eq!((order.members.len(), order.replication_factor), (3, expected));
+            }
+            step => assert_eq!((step, expected), (Step::Settled, None), "{named} to {wanted}"),
+        }
+    }
+}
+
+#[test]
+fn pods_that_fetch_messages_are_named_and_nobody_goes_meanwhile() {
+    let (claims, mut said) = (claims("0 1 2 3"), said("0:a/1", "1:a/1 2:b/2 3:c/3 4:d/4- ~"));
+    said.get_mut(&0).unwrap().members[1].fills = 2;
+    let plan = plan(&seen(3, 4, &claims, &said));
+    assert_eq!(plan.pods, 4);
+    assert!(matches!(&plan.step, Step::Wait(why) if why.ends_with(": orders-cmq-1")), "{plan:?}");
 }
 
 #[test]

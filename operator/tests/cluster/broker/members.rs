@@ -21,6 +21,8 @@ pub(super) struct Cluster {
     /// Those of them that vote.
     voters: BTreeSet<u64>,
     pub(super) shards: u16,
+    /// Shards are not placed by it: here all that vote have all of them.
+    replication_factor: u8,
     pub(super) queues: BTreeMap<String, Queue>,
 }
 
@@ -100,6 +102,8 @@ impl Cluster {
                 wanted: seat.wanted,
                 votes: (1 + self.shards) * u16::from(votes),
                 follows: (1 + self.shards) * u16::from(self.has(node) && !votes),
+                holds: self.shards * u16::from(votes),
+                fills: 0,
             }
         };
         self.seats.iter().filter(|seat| seat.wanted || self.has(seat.node())).map(status).collect()
@@ -127,11 +131,12 @@ impl Brokers {
         2 * voters.iter().filter(|node| self.runs_node(id, **node)).count() > voters.len()
     }
 
-    /// Whether most of those that vote have their volumes.
+    /// Whether most of those that vote for a shard have their volumes, wherever the shard is.
     pub(super) fn is_kept(&self, id: &str) -> bool {
-        let voters = &self.clusters[id].voters;
+        let Cluster { voters, replication_factor, .. } = &self.clusters[id];
         let members = self.volumes.values().filter_map(|volume| volume.member.as_ref());
-        2 * members.filter(|(own, node)| own == id && voters.contains(node)).count() > voters.len()
+        let kept = members.filter(|(own, node)| own == id && voters.contains(node)).count();
+        2 * voters.len().saturating_sub(kept) < voters.len().min(usize::from(*replication_factor))
     }
 
     /// The cluster that a process serves.
@@ -149,6 +154,11 @@ impl Brokers {
     /// Shards of the cluster that a pod serves.
     pub(crate) fn shards(&self, pod: &str) -> Option<u16> {
         Some(self.clusters[&self.served_by(self.processes.get(pod)?)?].shards)
+    }
+
+    /// Replication factor of the cluster that a pod serves.
+    pub(crate) fn replication_factor(&self, pod: &str) -> Option<u8> {
+        Some(self.clusters[&self.served_by(self.processes.get(pod)?)?].replication_factor)
     }
 
     /// Takes in and lets go who was ordered, a while after it can be done. `over` says whether something that takes so many
@@ -210,6 +220,7 @@ impl Brokers {
             answer.settled = cluster.members == cluster.wanted() && cluster.voters == cluster.next_voters();
             answer.members = cluster.standings();
             answer.shards = cluster.shards;
+            answer.replication_factor = cluster.replication_factor;
         }
         answer
     }
@@ -225,8 +236,8 @@ impl Brokers {
     }
 
     pub(super) fn order(&mut self, process: &Process, request: &MembersRequest) -> Result<(), CallError> {
-        let MembersRequest { members, shards } = request;
-        if !members.iter().all(is_valid) {
+        let MembersRequest { members, shards, replication_factor } = request;
+        if !members.iter().all(is_valid) || !matches!(replication_factor, None | Some(3 | 5)) {
             return Err(process.refuses(400, "invalid_body"));
         }
         if self.volumes[&process.volume].member.is_none() {
@@ -239,8 +250,10 @@ impl Brokers {
             return Err(process.refuses(409, "refused"));
         }
         let shards = cluster.shards.max(shards.unwrap_or(0));
-        self.revision += u64::from(cluster.seats != before || cluster.shards != shards);
-        cluster.shards = shards;
+        let factor = replication_factor.unwrap_or(cluster.replication_factor);
+        let is_the_same = (cluster.shards, cluster.replication_factor) == (shards, factor);
+        self.revision += u64::from(cluster.seats != before || !is_the_same);
+        (cluster.shards, cluster.replication_factor) = (shards, factor);
         Ok(())
     }
 
@@ -267,7 +280,9 @@ impl Brokers {
         let member = Member { slot: 1, volume: volume.number.clone(), ..Member::default() };
         let seat = Seat { member, life: 0, wanted: true };
         volume.member = Some((id.clone(), seat.node()));
-        self.clusters.insert(id, Cluster { seats: vec![seat], shards: 1, queues, ..Cluster::default() });
+        let cluster =
+            Cluster { seats: vec![seat], shards: 1, replication_factor: 3, queues, ..Cluster::default() };
+        self.clusters.insert(id, cluster);
         self.revision += 1;
     }
 }

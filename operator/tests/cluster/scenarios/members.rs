@@ -60,8 +60,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     })
     .after(THREE),
     Scenario::new(
-        "more shards",
-        &[|world| set(world, "Queue", "orders", "/spec/broker/shards", json!(4))],
+        "more shards and copies",
+        &[|world| {
+            set(world, "Queue", "orders", "/spec/broker/shards", json!(4));
+            set(world, "Queue", "orders", "/spec/broker/replicationFactor", json!(5));
+        }],
         |world| {
             orders_have_pods(world, 3);
             for name in ["orders-cmq-0", "orders-cmq-1", "orders-cmq-2"] {
@@ -83,6 +86,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         ],
         |world| {
             orders_have_pods(world, 3);
+            assert_eq!(
+                get(world, "Broker", "orders")["spec"]["shards"],
+                5,
+                "one for each pod, and they stay"
+            );
             assert!((0..3).all(|pod| same_pod(world, &format!("orders-cmq-{pod}"))));
         },
     )

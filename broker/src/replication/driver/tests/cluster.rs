@@ -3,6 +3,7 @@
 mod behind;
 mod fitness;
 mod full;
+mod placement;
 mod rolled_back;
 mod shards;
 mod sole_voter;
@@ -27,6 +28,8 @@ struct Cluster {
     muted: Option<GroupId>,
     /// A node that hears nothing of a group.
     deaf: Option<(NodeId, GroupId)>,
+    /// Whether all that is said about bodies gets lost.
+    loses_bodies: bool,
     replies: Vec<Reply>,
     /// How long the syncs of slow nodes take.
     sync_ms: BTreeMap<NodeId, u64>,
@@ -94,6 +97,7 @@ impl Cluster {
             for (to, PeerMessage { group, body }) in sent {
                 match (body, &mut self.pages) {
                     (PeerBody::SnapshotPage(page), Some(pages)) => pages.push(*page),
+                    (PeerBody::Transfer(_), _) if self.loses_bodies => {}
                     (body, _) => inputs.push_back((to, Some(Input::Peer(node, PeerMessage { group, body })))),
                 }
             }

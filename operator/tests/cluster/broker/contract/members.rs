@@ -98,6 +98,8 @@ struct Both {
     processes: Vec<Process>,
     /// What orders say of shards.
     shards: Option<u16>,
+    /// What they say of the replication factor.
+    factor: Option<u8>,
 }
 
 impl Both {
@@ -144,8 +146,9 @@ impl Both {
             let volume = self.memory.volumes[&process.volume].number.clone();
             memory.push(Member { slot: *slot, volume, address: process.peer_address(), zone: String::new() });
         }
-        let body = json!({ "members": real, "shards": self.shards }).to_string();
-        let memory = MembersRequest { members: memory, shards: self.shards };
+        let body = json!({ "members": real, "shards": self.shards, "replicationFactor": self.factor });
+        let body = body.to_string();
+        let memory = MembersRequest { members: memory, shards: self.shards, replication_factor: self.factor };
         let (status, answer) = self.real[asked].call("PUT", "members", &body).await;
         let said = format!("{status} {}", answer["error"]["code"].as_str().unwrap_or_default());
         let expected = match self.memory.order(&self.processes[asked], &memory) {
@@ -191,15 +194,22 @@ fn essence(answer: &MembersAnswer, serves: bool) -> String {
         .iter()
         .map(|it| (it.slot, it.node, it.wanted, it.votes, it.follows, it.address.is_empty()))
         .collect();
-    format!("node {}, settled {}, {} shards, {members:?}", answer.node, answer.settled, answer.shards)
+    let MembersAnswer { node, settled, shards, replication_factor, .. } = answer;
+    format!("node {node}, settled {settled}, {shards} shards, factor {replication_factor}, {members:?}")
 }
 
 #[tokio::test]
 async fn both_have_the_same_members() {
     let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("members-{}", std::process::id()));
     fs::create_dir_all(&dir).unwrap();
-    let mut both =
-        Both { dir: dir.clone(), real: vec![], memory: Brokers::default(), processes: vec![], shards: None };
+    let mut both = Both {
+        dir: dir.clone(),
+        real: vec![],
+        memory: Brokers::default(),
+        processes: vec![],
+        shards: None,
+        factor: None,
+    };
     both.start(false).await;
     both.start(false).await;
     both.level().await;
@@ -219,9 +229,11 @@ async fn both_have_the_same_members() {
     assert_eq!(both.order(0, &[(1, 0), (1, 1)]).await, "409 refused");
     assert_eq!(both.order(0, &[(1, 0), (2, 1), (3, 2)]).await, "200 ");
     both.shards = Some(2);
+    both.factor = Some(5);
     // With two, one votes. Who left still says who it was.
     assert_eq!(both.order(2, &[(1, 0), (3, 2)]).await, "200 ");
     assert_eq!(both.order(2, &[(3, 2)]).await, "200 ");
+    both.factor = Some(3);
     // It comes back as what it was.
     assert_eq!(both.order(2, &[(1, 0), (2, 1), (3, 2)]).await, "200 ");
     drop(both);

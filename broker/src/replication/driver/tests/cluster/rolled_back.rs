@@ -43,6 +43,8 @@ fn a_loss_that_a_person_accepted_is_forgotten() {
 #[test]
 fn votes_wait_for_the_report_of_the_candidate_and_a_while_for_a_majority() {
     let mut cluster = Cluster::new(5, &[1; 5]);
+    assert!(cluster.takes(CatalogueCommand::SetReplicationFactor(5)));
+    cluster.pass(20_000);
     let cases: [(&[NodeId], u64, bool); 4] =
         [(&[3, 4], 3_000, false), (&[2], 0, false), (&[2, 3], 0, true), (&[2], 3_000, true)];
     for (heard, waited_ms, votes) in cases {

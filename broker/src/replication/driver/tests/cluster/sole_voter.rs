@@ -79,7 +79,7 @@ fn those_who_leave_are_needed_until_the_last_one_can_start_alone() {
         cluster.sync_ms.insert(last, 2 * TICK_MS);
         cluster.pass_until(|cluster| {
             let (seats, _) = cluster.node(asked).driver.membership();
-            seats.iter().all(|(seat, votes, _)| seat.is_wanted || *votes == 0)
+            seats.iter().all(|member| member.seat.is_wanted || member.votes == 0)
         });
         cluster.nodes.retain(|node, _| *node == last);
         cluster.syncing.clear();

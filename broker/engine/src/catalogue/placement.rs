@@ -1,0 +1,116 @@
+//! Which members are to store the messages of which shard.
+//!
+//! The plan is a part of the state, and each change of the members, the shards or the replication factor mends it with the fewest
+//! moves. So a newcomer takes shards from the others, and they, whose disks may be full, take none from each other.
+
+use std::cmp::Reverse;
+
+use super::{Catalogue, Member, Seat};
+
+/// For each shard, from the first one on, the slots of its holders.
+pub(super) type Plan = Vec<Vec<u8>>;
+
+impl Catalogue {
+    /// The members that are to store the messages of a shard, 1 or more.
+    pub fn holders(&self, shard: u16) -> impl Iterator<Item = &Seat> {
+        let slots = usize::from(shard).checked_sub(1).and_then(|at| self.plan.get(at));
+        self.members().filter(move |seat| slots.is_some_and(|slots| slots.contains(&seat.member.slot)))
+    }
+
+    /// Mends the plan after a change.
+    pub(super) fn place(&mut self) {
+        let mut plan = std::mem::take(&mut self.plan);
+        plan.resize(self.shards().into(), Vec::new());
+        let members = Vec::from_iter(self.members().map(|seat| &seat.member));
+        self.plan = Planner::new(plan, members).mend(self.replication_factor().into());
+    }
+}
+
+struct Planner<'a> {
+    plan: Plan,
+    members: Vec<&'a Member>,
+    /// Shards that each slot holds.
+    held: [usize; 256],
+}
+
+impl<'a> Planner<'a> {
+    fn new(mut plan: Plan, members: Vec<&'a Member>) -> Self {
+        let mut held = [0; 256];
+        for holders in &mut plan {
+            holders.retain(|slot| members.iter().any(|member| member.slot == *slot));
+            holders.iter().for_each(|slot| held[usize::from(*slot)] += 1);
+        }
+        Self { plan, members, held }
+    }
+
+    /// Gives each shard `factor` holders, or all members. As few holders of a shard as can be share a zone; after that, members hold as
+    /// equal numbers of shards as can be.
+    fn mend(mut self, factor: usize) -> Plan {
+        for shard in 0..self.plan.len() {
+            while self.plan[shard].len() > factor
+                && let Some(giver) = self.giver(shard, None)
+            {
+                self.give(shard, giver);
+            }
+            while self.plan[shard].len() < factor
+                && let Some(taker) = self.others(shard).min_by_key(|slot| self.burden(shard, *slot, *slot))
+            {
+                self.take(shard, taker);
+            }
+        }
+        while let Some((shard, giver, taker)) = self.best_move() {
+            self.give(shard, giver);
+            self.take(shard, taker);
+        }
+        self.plan
+    }
+
+    /// The shard, the member that should give it up, and the one that should take it. Of equals it is the newest shard, which may be
+    /// empty.
+    fn best_move(&self) -> Option<(usize, u8, u8)> {
+        let open = (0..self.plan.len()).flat_map(|shard| self.others(shard).map(move |taker| (shard, taker)));
+        let moves = open.filter_map(|(shard, taker)| {
+            let giver = self.giver(shard, Some(taker))?;
+            let ((before, most), (after, least)) =
+                (self.burden(shard, giver, giver), self.burden(shard, taker, giver));
+            let is_better = after < before || after == before && least + 1 < most;
+            is_better.then_some(((after == before, least, Reverse((most, shard))), (shard, giver, taker)))
+        });
+        moves.min().map(|(_, chosen)| chosen)
+    }
+
+    /// The holder that a shard does best without, if the `taker` comes in its place.
+    fn giver(&self, shard: usize, taker: Option<u8>) -> Option<u8> {
+        self.plan[shard].iter().copied().max_by_key(|giver| {
+            let (before, held) = self.burden(shard, *giver, *giver);
+            let after = taker.map_or(0, |taker| self.burden(shard, taker, *giver).0);
+            (before as isize - after as isize, held, *giver)
+        })
+    }
+
+    /// How many holders of a shard, `except` one, are in the zone of a member; and how many shards that member holds. An empty zone is
+    /// one of its own.
+    fn burden(&self, shard: usize, slot: u8, except: u8) -> (usize, usize) {
+        let zone = |slot: u8| {
+            self.members.iter().find(|member| member.slot == slot).map_or("", |member| &member.zone)
+        };
+        let own = zone(slot);
+        let is_beside = |other: &&u8| !own.is_empty() && **other != except && zone(**other) == own;
+        (self.plan[shard].iter().filter(is_beside).count(), self.held[usize::from(slot)])
+    }
+
+    /// The members that do not hold a shard.
+    fn others(&self, shard: usize) -> impl Iterator<Item = u8> {
+        self.members.iter().map(|member| member.slot).filter(move |slot| !self.plan[shard].contains(slot))
+    }
+
+    fn give(&mut self, shard: usize, slot: u8) {
+        self.plan[shard].retain(|holder| *holder != slot);
+        self.held[usize::from(slot)] -= 1;
+    }
+
+    fn take(&mut self, shard: usize, slot: u8) {
+        self.plan[shard].push(slot);
+        self.held[usize::from(slot)] += 1;
+    }
+}

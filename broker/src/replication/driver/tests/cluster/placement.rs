@@ -1,0 +1,185 @@
+//! More members than copies: each stores a part of the messages, and hands out all.
+
+use cmq_engine::catalogue::Growth;
+
+use super::*;
+use crate::replication::keys::KeyPrefix;
+use crate::replication::roles::Role;
+
+const MESSAGES: usize = 30;
+const RECEIVE: Request = Request::Receive {
+    ticket: 0,
+    receive: Receive { queue: QueueId(0), max: 1, wait_ms: 0, visibility_ms: None, attempt: None },
+};
+
+impl Cluster {
+    /// Five members with so many shards. Each shard got its messages while there were three.
+    fn of_five(shards: u16) -> Self {
+        let mut cluster = Self::new(3, &[shards; 5]);
+        assert!(cluster.takes(creation("q")));
+        for shard in (1..=shards).cycle().take(MESSAGES * usize::from(shards)) {
+            assert!(matches!(cluster.send(GroupId(shard)), Reply::Sent(..)));
+        }
+        cluster.change_to(&[1, 2, 3, 4, 5]);
+        cluster
+    }
+
+    fn change_to(&mut self, slots: &[u8]) {
+        assert!(self.order(Vec::from_iter(slots.iter().copied().map(member))));
+        self.pass(50_000);
+        self.nodes.retain(|node, _| slots.contains(&(*node as u8)));
+        assert!(self.nodes.values().all(|bench| bench.driver.membership().1));
+    }
+
+    /// How many bodies each node has on its disk.
+    fn stored(&self) -> Vec<usize> {
+        let is_body = |(tree, key): &&(Tree, Bytes)| *tree == Tree::Log && KeyPrefix::body_of(key).is_some();
+        self.nodes.values().map(|bench| bench.disk.with(|rows| rows.keys().filter(is_body).count())).collect()
+    }
+
+    fn role(&mut self, node: NodeId) -> Role {
+        self.node(node).driver.groups[1].role(node)
+    }
+
+    fn finish_at(&mut self, node: NodeId) {
+        let Some(Reply::Received(held)) = self.ask_at(node, RECEIVE) else { panic!("no answer at once") };
+        assert_eq!(held[0].body, "x");
+        let (shard, deliveries) = (held[0].shard, vec![held[0].delivery.id]);
+        self.ask_at(node, Request::Delete { shard, deliveries, stale: StaleHandle::Refuse }).unwrap();
+    }
+}
+
+#[test]
+fn five_members_store_three_fifths_each_and_hand_out_all() {
+    let mut cluster = Cluster::of_five(5);
+    assert_eq!(cluster.stored(), [3 * MESSAGES; 5]);
+    (0..5 * MESSAGES).for_each(|_| cluster.finish_at(5));
+    cluster.pass(3_000);
+    assert_eq!(cluster.stored(), [0; 5]);
+}
+
+#[test]
+fn a_witness_gets_no_bodies_with_its_entries() {
+    let mut cluster = Cluster::of_five(1);
+    let (leader, messages, bodies) = (cluster.leader(), vec![MESSAGE], vec![Bytes::from(vec![7; 10_000])]);
+    cluster.turn_bytes = 0;
+    cluster.ask_at(leader, Request::Send { queue: QueueId(0), messages, bodies, home: None }).unwrap();
+    assert!((20_000..25_000).contains(&cluster.turn_bytes), "{}", cluster.turn_bytes);
+}
+
+#[test]
+fn those_who_stay_fetch_what_they_lack() {
+    let mut cluster = Cluster::of_five(5);
+    cluster.change_to(&[3, 4, 5]);
+    assert_eq!(cluster.stored(), [5 * MESSAGES; 3]);
+
+    let mut cluster = Cluster::of_five(1);
+    cluster.change_to(&[5]);
+    (0..MESSAGES).for_each(|_| cluster.finish_at(5));
+}
+
+#[test]
+fn the_replication_factor_goes_up_and_down() {
+    let mut cluster = Cluster::of_five(1);
+    assert!(!cluster.takes(CatalogueCommand::SetReplicationFactor(4)));
+    for (factor, stored) in [(5, [MESSAGES; 5]), (3, [MESSAGES, MESSAGES, MESSAGES, 0, 0])] {
+        assert!(cluster.takes(CatalogueCommand::SetReplicationFactor(factor)));
+        cluster.pass(20_000);
+        assert_eq!(cluster.stored(), stored);
+        let voters = cluster.node(1).driver.groups[1].members().voters;
+        assert_eq!(voters.len(), usize::from(factor));
+    }
+}
+
+#[test]
+fn a_member_without_room_serves_and_gets_no_vote_until_it_has_fetched_all() {
+    let mut cluster = Cluster::of_five(1);
+    [4, 5].into_iter().for_each(|node| cluster.set_free(node, Free::Reserve));
+    assert!(cluster.order([1, 2, 4].map(member)));
+    cluster.pass(20_000);
+    assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Filling, 0));
+    assert!(cluster.node(1).driver.groups[1].has_vote(3) && cluster.node(4).driver.is_ready());
+    cluster.finish_at(4);
+
+    cluster.restart(4);
+    cluster.set_free(4, Free::Plenty);
+    cluster.pass(20_000);
+    assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Holder, MESSAGES - 1));
+    assert!(!cluster.node(1).driver.groups[1].has_vote(3));
+}
+
+#[test]
+fn bodies_that_the_leader_never_sent_come_from_another_holder() {
+    let mut cluster = Cluster::of_five(1);
+    let leader = cluster.leader();
+    cluster.loses_bodies = true;
+    assert_eq!(cluster.ask_at(5, RECEIVE), None);
+    cluster.nodes.remove(&leader);
+    cluster.loses_bodies = false;
+    cluster.pass(2_500);
+    assert!(
+        matches!(&cluster.replies[..], [Reply::Received(held)] if held[0].body == "x"),
+        "{:?}",
+        cluster.replies
+    );
+
+    cluster.replies.clear();
+    cluster.loses_bodies = true;
+    assert_eq!(cluster.ask_at(5, RECEIVE), None);
+    cluster.pass(3_100);
+    assert_eq!(cluster.replies, [Reply::Unknown]);
+}
+
+#[test]
+fn sends_go_to_the_shards_whose_holders_have_room() {
+    let mut cluster = Cluster::of_five(1);
+    assert!(cluster.takes(CatalogueCommand::Grow(Growth::to(5))));
+    cluster.pass(20_000);
+    [1, 2].into_iter().for_each(|node| cluster.set_free(node, Free::Reserve));
+    cluster.pass(5_000);
+    for node in (1..=5).cycle().take(25) {
+        let sent = cluster.send_at(node);
+        assert!(matches!(sent, Some(Reply::Sent(..))), "node {node}: {sent:?}");
+    }
+}
+
+#[test]
+fn a_snapshot_leaves_out_what_is_only_kept_for_a_backup() {
+    let (mut cluster, [leader, follower, _]) = Cluster::of_three();
+    (0..MESSAGES).for_each(|_| _ = cluster.send_at(leader));
+    let away = cluster.nodes.remove(&follower).unwrap();
+    for _ in 0..100 {
+        cluster.send_at(leader);
+        cluster.pass(250);
+    }
+    let _copies = cluster.node(leader).driver.begin_copy(&[]).unwrap();
+    (0..MESSAGES).for_each(|_| cluster.finish_at(leader));
+    cluster.nodes.insert(follower, away);
+    cluster.pass(10_000);
+    assert_eq!(cluster.node(follower).driver.groups[1].space().incarnation, 1);
+    assert_eq!(cluster.stored()[follower as usize - 1], 100);
+}
+
+#[test]
+fn of_two_members_the_same_one_votes_in_all_groups() {
+    let mut cluster = Cluster::of_five(5);
+    cluster.change_to(&[1, 2]);
+    let voters =
+        BTreeSet::from_iter(cluster.node(1).driver.groups.iter().map(|group| group.members().voters));
+    assert_eq!(voters.len(), 1, "{voters:?}");
+}
+
+#[test]
+fn a_holder_that_is_stuck_gives_up_its_shard_to_a_newcomer() {
+    let mut cluster = Cluster::new(3, &[1; 4]);
+    assert!(cluster.takes(creation("q")));
+    let placed = |(slot, zone): (u8, &str)| Member { zone: zone.into(), ..member(slot) };
+    (0..MESSAGES).for_each(|_| _ = cluster.send(SHARD));
+    cluster.set_free(3, Free::LastReserve);
+    cluster.pass(5_000);
+    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+    assert!(cluster.order([(1, "a"), (2, "b"), (3, "b"), (4, "c")].map(placed)));
+    cluster.pass(30_000);
+    assert_eq!(cluster.stored(), [MESSAGES + 1, MESSAGES + 1, 0, MESSAGES + 1]);
+    assert!(cluster.node(3).driver.is_ready());
+}

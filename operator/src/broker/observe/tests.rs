@@ -1,0 +1,59 @@
+//! What may be taken from a cluster of five pods and five shards.
+
+use super::*;
+
+/// All pods vote, and the claims of the first ones, so many, are being deleted.
+fn five(replication_factor: u8, ending: i32) -> Observed {
+    let seat = |slot: u8| MemberStatus {
+        slot,
+        node: u64::from(slot),
+        wanted: true,
+        votes: 1,
+        ..MemberStatus::default()
+    };
+    let members: Vec<_> = (1..=5).map(seat).collect();
+    let mut observed = Observed::default();
+    for (ordinal, node) in (0..5).zip(1_u64..) {
+        let pod = serde_json::json!({ "metadata": {
+            "name": names::pod("orders", ordinal), "creationTimestamp": "2030-01-01T00:00:00Z",
+        }});
+        observed.pods.push(pods::view("orders", &serde_json::from_value(pod).unwrap()).unwrap());
+        let claim = ClaimView { ordinal, bound: true, ending: ordinal < ending, ..ClaimView::default() };
+        observed.claims.push(claim);
+        let said = MembersAnswer {
+            node,
+            settled: true,
+            shards: 5,
+            replication_factor,
+            members: members.clone(),
+            ..MembersAnswer::default()
+        };
+        observed.said.insert(ordinal, said);
+    }
+    observed
+}
+
+#[test]
+fn the_factor_says_how_many_volumes_may_go() {
+    for (factor, ending, is_at_risk) in
+        [(3, 0, false), (3, 1, false), (3, 2, true), (5, 2, false), (5, 3, true), (0, 2, false), (0, 3, true)]
+    {
+        assert_eq!(five(factor, ending).irreplaceable().is_some(), is_at_risk, "{ending} of {factor}");
+    }
+}
+
+#[test]
+fn copies_lack_while_a_new_volume_fills_and_not_while_shards_move() {
+    for (what, holds, fills, expected) in [
+        ("at rest", [3, 3, 3, 3, 3], 0, false),
+        ("shards move to a new pod", [4, 4, 4, 3, 0], 3, false),
+        ("a volume is new", [3, 3, 3, 3, 0], 3, true),
+        ("nothing is copied", [3, 3, 3, 3, 0], 0, false),
+    ] {
+        let mut observed = five(3, 0);
+        let members = &mut observed.said.get_mut(&0).unwrap().members;
+        members.iter_mut().zip(holds).for_each(|(seat, holds)| seat.holds = holds);
+        members[4].fills = fills;
+        assert_eq!(observed.lacks_copies(), expected, "{what}");
+    }
+}
