@@ -41,6 +41,8 @@ pub struct MembersAnswer {
     pub node: u64,
     /// Whether every shard has the members that were ordered, and nothing is on its way.
     pub settled: bool,
+    /// Whether a volume was replaced, and the new one does not vote in its place yet. No other member should stop meanwhile.
+    pub degraded: bool,
     /// Shards of the cluster; 0 before this broker serves.
     pub shards: u16,
     /// How many members store each message, where there are so many; 0 while no majority answers.

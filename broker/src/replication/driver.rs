@@ -105,7 +105,7 @@ pub struct Config {
     pub snapshot_page_bytes: usize,
     /// Milliseconds in which no leader changed, before leads are shared out.
     pub calm_ms: u64,
-    /// Milliseconds after an order of other members in which a node that leaves goes on learning, unless it ends. Until then its
+    /// Milliseconds after its last vote in which a node that leaves goes on learning, unless it ends. Until then its
     /// clients are served.
     pub farewell_ms: u64,
     /// The engine versions that this node knows.
@@ -387,9 +387,12 @@ impl<T: Token> Driver<T> {
             self.send_pulses();
             self.send_reports();
             self.compare_engines();
-            let (staying, nobody) = (self.staying(), BTreeSet::new());
+            let (staying, voting) = (self.staying(), self.leavers_with_votes());
+            if !voting.is_empty() {
+                self.shared.ordered_ms = now_ms;
+            }
             for group in &mut self.groups {
-                let staying = if group.id == GroupId::CATALOGUE { &staying } else { &nobody };
+                let staying = if group.id == GroupId::CATALOGUE { &staying } else { &voting };
                 group.settle_members(staying, &mut self.shared)?;
                 group.hold_back(&fitter, &mut self.shared);
                 group.tick(&mut self.shared);
@@ -420,6 +423,17 @@ impl<T: Token> Driver<T> {
             return;
         }
         shared.upgrade.forget();
+    }
+
+    /// The nodes that are to leave, and still vote in some group. That may last as long as others fetch a shard, and they need all
+    /// groups to serve their clients.
+    fn leavers_with_votes(&self) -> BTreeSet<NodeId> {
+        let leavers = self.groups[0].nodes().filter(|node| !self.shared.placement.wanted().contains(node));
+        leavers
+            .filter(|node| {
+                !self.shared.is_alone && self.groups.iter().any(|group| group.needs_vote_of(*node))
+            })
+            .collect()
     }
 
     /// The nodes that may not leave the catalogue's group yet. Who has left hears no more of the members, and one that still

@@ -110,7 +110,7 @@ pub(crate) struct Shared<T> {
     pub(crate) placement: Placement,
     /// The voters of the catalogue at the last tick.
     pub(crate) catalogue_voters: Vec<NodeId>,
-    /// When this node heard last which members are wanted.
+    /// When this node heard last which members are wanted, or saw one vote that is not.
     pub(crate) ordered_ms: u64,
     /// Whether this node is the whole Broker, and leads all groups: nobody can know more.
     pub(crate) knows_all: bool,

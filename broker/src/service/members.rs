@@ -13,6 +13,8 @@ pub struct Membership {
     pub members: Vec<Standing>,
     /// Whether nothing is on its way any more.
     pub is_settled: bool,
+    /// Whether some group still has the vote of a volume that was replaced.
+    pub is_degraded: bool,
     /// How many members store each message, where there are so many.
     pub replication_factor: u8,
 }
@@ -54,6 +56,7 @@ impl Service {
             Membership {
                 members,
                 is_settled,
+                is_degraded: driver.has_lost_voter(),
                 replication_factor: driver.catalogue().map_or(0, Catalogue::replication_factor),
             }
         });

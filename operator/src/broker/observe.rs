@@ -91,16 +91,10 @@ impl Observed {
         self.said.values().find(|said| !said.members.is_empty())
     }
 
-    /// Whether messages are on fewer pods than they should be, and are being copied. A pod may serve before it has them, so that
-    /// being ready does not say that another one can be spared.
+    /// Whether a new volume does not vote yet in the place of one that was lost. Its pod may be ready before, so being ready does not say
+    /// that another one can be spared.
     pub(super) fn lacks_copies(&self) -> bool {
-        self.cluster().is_some_and(|cluster| {
-            let seats = || cluster.members.iter();
-            let copies =
-                seats().filter(|seat| seat.wanted).count().min(usize::from(cluster.replication_factor));
-            let held: usize = seats().map(|seat| usize::from(seat.holds)).sum();
-            seats().any(|seat| seat.fills > 0) && held < copies * usize::from(cluster.shards)
-        })
+        self.cluster().is_some_and(|cluster| cluster.degraded)
     }
 
     /// A pod whose end may lose messages: its claim is being deleted, and it is not known that most voters of each shard keep their

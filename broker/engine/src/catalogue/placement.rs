@@ -22,25 +22,32 @@ impl Catalogue {
         let mut plan = std::mem::take(&mut self.plan);
         plan.resize(self.shards().into(), Vec::new());
         let members = Vec::from_iter(self.members().map(|seat| &seat.member));
-        self.plan = Planner::new(plan, members).mend(self.replication_factor().into());
+        self.plan = Planner::new(plan, &members).mend(self.replication_factor().into());
     }
 }
 
-struct Planner<'a> {
+struct Planner {
     plan: Plan,
-    members: Vec<&'a Member>,
+    slots: Vec<u8>,
+    /// For each slot, the first one of its zone. An empty zone is one of its own.
+    zones: [u8; 256],
     /// Shards that each slot holds.
     held: [usize; 256],
 }
 
-impl<'a> Planner<'a> {
-    fn new(mut plan: Plan, members: Vec<&'a Member>) -> Self {
-        let mut held = [0; 256];
+impl Planner {
+    fn new(mut plan: Plan, members: &[&Member]) -> Self {
+        let (slots, mut zones, mut held) =
+            (Vec::from_iter(members.iter().map(|member| member.slot)), [0; 256], [0; 256]);
+        for member in members {
+            let first = members.iter().find(|other| !other.zone.is_empty() && other.zone == member.zone);
+            zones[usize::from(member.slot)] = first.unwrap_or(member).slot;
+        }
         for holders in &mut plan {
-            holders.retain(|slot| members.iter().any(|member| member.slot == *slot));
+            holders.retain(|slot| slots.contains(slot));
             holders.iter().for_each(|slot| held[usize::from(*slot)] += 1);
         }
-        Self { plan, members, held }
+        Self { plan, slots, zones, held }
     }
 
     /// Gives each shard `factor` holders, or all members. As few holders of a shard as can be share a zone; after that, members hold as
@@ -88,20 +95,16 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// How many holders of a shard, `except` one, are in the zone of a member; and how many shards that member holds. An empty zone is
-    /// one of its own.
+    /// How many holders of a shard, `except` one, are in the zone of a member; and how many shards that member holds.
     fn burden(&self, shard: usize, slot: u8, except: u8) -> (usize, usize) {
-        let zone = |slot: u8| {
-            self.members.iter().find(|member| member.slot == slot).map_or("", |member| &member.zone)
-        };
-        let own = zone(slot);
-        let is_beside = |other: &&u8| !own.is_empty() && **other != except && zone(**other) == own;
+        let zone = |slot: u8| self.zones[usize::from(slot)];
+        let is_beside = |other: &&u8| **other != except && zone(**other) == zone(slot);
         (self.plan[shard].iter().filter(is_beside).count(), self.held[usize::from(slot)])
     }
 
     /// The members that do not hold a shard.
     fn others(&self, shard: usize) -> impl Iterator<Item = u8> {
-        self.members.iter().map(|member| member.slot).filter(move |slot| !self.plan[shard].contains(slot))
+        self.slots.iter().copied().filter(move |slot| !self.plan[shard].contains(slot))
     }
 
     fn give(&mut self, shard: usize, slot: u8) {

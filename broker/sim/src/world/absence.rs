@@ -91,8 +91,13 @@ impl World {
         let operation = self.history.operation(id);
         let wait_ms = if let Action::Receive { wait_ms, .. } = operation.action { wait_ms } else { 0 };
         let took_ms = (self.now_us - operation.asked_us) / 1_000;
-        let has_failed =
-            took_ms > wait_ms + CALL_WITHIN_MS || matches!(reply, Reply::NoLeader | Reply::Unknown);
+        // At a witness, others may have finished some of the messages before their bodies came.
+        let may_be_overtaken = self.plan.changes_members()
+            && matches!(operation.action, Action::Receive { max: 2.., .. })
+            && took_ms < CALL_WITHIN_MS;
+        let has_failed = took_ms > wait_ms + CALL_WITHIN_MS
+            || *reply == Reply::NoLeader
+            || *reply == Reply::Unknown && !may_be_overtaken;
         let is_wrong = if since_us + ELECTION_US <= operation.asked_us {
             has_failed
         } else {

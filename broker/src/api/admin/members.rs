@@ -85,7 +85,7 @@ pub(super) async fn answer(
             (None, None) => found(own, *wanted, &order.members)?,
         }
     }
-    let Membership { members, is_settled, replication_factor } = match service {
+    let Membership { members, is_settled, is_degraded, replication_factor } = match service {
         // Without a majority, it still says who it is.
         Some(service) => service.members().await.unwrap_or_default(),
         None => Default::default(),
@@ -106,6 +106,7 @@ pub(super) async fn answer(
         volume: format!("{:032x}", own.volume()),
         node: own.joined().borrow().as_ref().map_or(0, |identity| identity.node),
         settled: is_settled,
+        degraded: is_degraded,
         replication_factor,
         shards: service.map_or(0, Service::shards),
         members: members.into_iter().map(status).collect(),

@@ -23,8 +23,8 @@ const AGAIN: Duration = Duration::from_secs(1);
 const SILENCE: Duration = Duration::from_secs(15);
 /// Copies that a node borrows and lends at once at most.
 const LINES_MAX: usize = 2 * SHARDS_MAX as usize;
-/// Messages that wait for one copy; more are repetitions.
-const HEARD_MAX: usize = 4;
+/// Messages that wait for one copy: all that come while a holder waits to begin.
+const HEARD_MAX: usize = 32;
 
 /// A word about one copy.
 #[derive(Clone, Debug, PartialEq, Eq)]

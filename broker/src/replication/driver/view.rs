@@ -99,6 +99,13 @@ impl<T: Token> Driver<T> {
         (seats.iter().filter_map(standing).collect(), is_settled)
     }
 
+    /// Whether some group has a voter whose volume was replaced: it cannot spare another one.
+    pub fn has_lost_voter(&self) -> bool {
+        let seats = self.catalogue().map(Catalogue::seats).unwrap_or_default();
+        let is_lost = |node: &NodeId| !seats.is_empty() && seats.iter().all(|seat| seat.node() != *node);
+        self.groups.iter().any(|group| group.nodes().filter(is_lost).any(|node| group.has_vote(node)))
+    }
+
     /// Whether this node leads a group, and the group has the members that the catalogue names, each in its role.
     pub fn has_settled(&self, group: GroupId) -> bool {
         let group = self.groups.get(usize::from(group.0));

@@ -66,7 +66,12 @@ impl<T: Token> Group<T> {
         let raft = &self.raw.raft;
         let is_of_term = raft.term == call.term || faults::is_active(Fault::CallOfOtherTerm);
         // Who is told nothing learns from the log that somebody else leads.
-        if raft.state != StateRole::Leader || !is_of_term || !self.seen.is_new(from, &call) {
+        // One that has left would never learn it, and its receives would hide messages from everybody.
+        if raft.state != StateRole::Leader
+            || !is_of_term
+            || !self.has_member(from)
+            || !self.seen.is_new(from, &call)
+        {
             return;
         }
         if call.revision > shared.catalogue_revision && self.id != GroupId::CATALOGUE {

@@ -19,11 +19,15 @@ use crate::storage::{StoreError, Tree, Write};
 
 impl<T: Token> Group<T> {
     /// The nodes that are to be holders now. These are the planned ones; but nobody waits for one that has no vote, and is away or has no
-    /// room for the bodies, while another member can stand in.
+    /// room for the bodies, while another member can stand in. A witness only does so while a voter is away.
     pub(super) fn next_holders(&self, shared: &Shared<T>) -> BTreeSet<NodeId> {
         let (planned, voters) = (shared.placement.holders(self.id), &self.raw.store().members.voters);
         let (pulses, now_ms) = (&shared.pulses, shared.world.monotonic_ms);
         let mut members = Vec::from_iter(shared.placement.wanted().iter().copied());
+        let is_away = |node: &NodeId| {
+            *node != shared.config.node && pulses.present(now_ms, |_| true).all(|there| there != *node)
+        };
+        let lacks_voter = voters.iter().any(is_away);
         // Else the same member would stand in for all shards.
         let first = usize::from(self.id.0).checked_rem(members.len()).unwrap_or(0);
         members.rotate_left(first);
@@ -31,7 +35,8 @@ impl<T: Token> Group<T> {
             let (is_new, role) = (!voters.contains(node), self.role(*node));
             let can_hold = |pulse: &Pulse| role == Role::Holder || pulse.disk == DiskState::HasRoom;
             let is_unfit = is_new && pulses.present(now_ms, can_hold).all(|fit| fit != *node);
-            (is_unfit, !planned.contains(node), is_new, role == Role::Witness)
+            let is_spared = role == Role::Witness && !planned.contains(node) && !lacks_voter;
+            (is_unfit || is_spared, !planned.contains(node), is_new, role == Role::Witness)
         });
         members.into_iter().take(planned.len()).collect()
     }
@@ -59,9 +64,12 @@ impl<T: Token> Group<T> {
         let (log, planned) = (self.raw.store(), shared.placement.holders(self.id));
         log.members.learners.iter().find_map(|node| {
             let is_needed = holders.contains(node) || planned.contains(node);
+            // One that stood in keeps what it has fetched until the change is over, or it might fetch it again and again.
+            let may_be_needed = shared.placement.wanted().contains(node)
+                && !log.members.voters.iter().all(|voter| planned.contains(voter));
             let next = match log.roles.since(*node) {
                 (Role::Witness, _) if is_needed => Role::Filling,
-                (Role::Filling, _) if !is_needed => Role::Witness,
+                (Role::Filling, _) if !is_needed && !may_be_needed => Role::Witness,
                 (Role::Filling, since) if self.filled.contains(&(*node, since)) => Role::Holder,
                 _ => return None,
             };

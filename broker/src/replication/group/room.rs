@@ -30,14 +30,16 @@ impl<T: Token> Group<T> {
         shared.world.has_room && (full.next().is_none() || self.has_majority(with_room))
     }
 
-    /// Whether the leader and a majority have room, as far as any member can tell.
+    /// The same, as far as any member can tell.
     pub(crate) fn may_have_room(&self, shared: &Shared<T>) -> bool {
-        let others =
-            shared.pulses.present(shared.world.monotonic_ms, |pulse| pulse.disk != DiskState::HasRoom);
-        let full = Vec::from_iter(others.chain((!shared.world.has_room).then_some(shared.config.node)));
-        full.is_empty()
-            || self.leader().is_some_and(|leader| !full.contains(&leader))
-                && self.has_majority(self.nodes().filter(|node| !full.contains(node)))
+        if self.leads() {
+            return self.has_room(shared);
+        }
+        let (now_ms, own) = (shared.world.monotonic_ms, shared.world.has_room.then_some(shared.config.node));
+        let mut full = shared.pulses.present(now_ms, |pulse| pulse.disk != DiskState::HasRoom);
+        let with_room = || shared.pulses.present(now_ms, can_store).chain(own);
+        own.is_some() && full.next().is_none()
+            || with_room().any(|node| Some(node) == self.leader()) && self.has_majority(with_room())
     }
 
     /// Takes the entries out of a message that would fill the rest of the disk; says whether any are left. The leader sends them

@@ -44,7 +44,18 @@ fn said(pods: &str, seats: &str) -> BTreeMap<i32, MembersAnswer> {
         let (ordinal, volume, node) = parts(word);
         let members = if node == 0 { Vec::new() } else { members.clone() };
         let settled = !seats.ends_with('~');
-        (ordinal, MembersAnswer { volume, node, settled, shards: 1, replication_factor: 3, members })
+        (
+            ordinal,
+            MembersAnswer {
+                volume,
+                node,
+                settled,
+                shards: 1,
+                replication_factor: 3,
+                members,
+                degraded: false,
+            },
+        )
     };
     pods.split_whitespace().map(answer).collect()
 }

@@ -41,19 +41,3 @@ fn the_factor_says_how_many_volumes_may_go() {
         assert_eq!(five(factor, ending).irreplaceable().is_some(), is_at_risk, "{ending} of {factor}");
     }
 }
-
-#[test]
-fn copies_lack_while_a_new_volume_fills_and_not_while_shards_move() {
-    for (what, holds, fills, expected) in [
-        ("at rest", [3, 3, 3, 3, 3], 0, false),
-        ("shards move to a new pod", [4, 4, 4, 3, 0], 3, false),
-        ("a volume is new", [3, 3, 3, 3, 0], 3, true),
-        ("nothing is copied", [3, 3, 3, 3, 0], 0, false),
-    ] {
-        let mut observed = five(3, 0);
-        let members = &mut observed.said.get_mut(&0).unwrap().members;
-        members.iter_mut().zip(holds).for_each(|(seat, holds)| seat.holds = holds);
-        members[4].fills = fills;
-        assert_eq!(observed.lacks_copies(), expected, "{what}");
-    }
-}

@@ -26,7 +26,7 @@ impl Cluster {
 
     fn change_to(&mut self, slots: &[u8]) {
         assert!(self.order(Vec::from_iter(slots.iter().copied().map(member))));
-        self.pass(50_000);
+        self.pass(60_000);
         self.nodes.retain(|node, _| slots.contains(&(*node as u8)));
         assert!(self.nodes.values().all(|bench| bench.driver.membership().1));
     }
@@ -182,4 +182,47 @@ fn a_holder_that_is_stuck_gives_up_its_shard_to_a_newcomer() {
     cluster.pass(30_000);
     assert_eq!(cluster.stored(), [MESSAGES + 1, MESSAGES + 1, 0, MESSAGES + 1]);
     assert!(cluster.node(3).driver.is_ready());
+}
+
+#[test]
+fn who_leaves_serves_as_long_as_any_shard_needs_its_vote() {
+    let mut cluster = Cluster::of_five(5);
+    cluster.set_free(1, Free::Reserve);
+    let before = cluster.stored();
+    assert!(cluster.order([1, 2, 3].map(member)));
+    cluster.pass(60_000);
+    assert_eq!(cluster.stored()[0], before[0]);
+    let needed = Vec::from_iter(
+        [4, 5]
+            .into_iter()
+            .filter(|node| cluster.node(2).driver.groups.iter().any(|group| group.has_vote(*node))),
+    );
+    assert!(!needed.is_empty() && needed.into_iter().all(|node| cluster.node(node).driver.is_ready()));
+}
+
+#[test]
+fn a_witness_stands_in_only_for_a_voter_that_is_away() {
+    let mut cluster = Cluster::of_five(1);
+    cluster.set_free(4, Free::Reserve);
+    assert!(cluster.order([1, 2, 4, 5].map(member)));
+    cluster.pass(20_000);
+    assert_eq!(cluster.role(5), Role::Witness);
+    cluster.nodes.remove(&3);
+    cluster.pass(20_000);
+    assert!(cluster.node(1).driver.groups[1].has_vote(5));
+}
+
+#[test]
+fn a_cluster_says_that_it_lacks_a_voter_until_the_new_volume_votes() {
+    let (mut cluster, _) = Cluster::of_three();
+    assert!(!cluster.node(1).driver.has_lost_voter());
+    assert!(cluster.takes(CatalogueCommand::ReplaceVolume { node: 3, volume: 33 }));
+    let Bench { driver, world, .. } = cluster.nodes.remove(&3).unwrap();
+    cluster.pass(10_000);
+    assert!(cluster.node(1).driver.has_lost_voter());
+    let (config, disk) = (Config { node: 3 | 1 << 8, ..driver.shared.config }, Arc::<Memory>::default());
+    let (node, (driver, _)) = (config.node, Driver::open(config, disk.clone(), 0, world).unwrap());
+    cluster.nodes.insert(node, Bench { driver, disk, world });
+    cluster.pass(10_000);
+    assert!(!cluster.node(1).driver.has_lost_voter());
 }
