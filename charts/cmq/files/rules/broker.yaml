@@ -116,7 +116,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The volume of {{ $labels.instance }} is full. Sends are refused, unless most pods have room.
+          summary: The volume of {{ $labels.instance }} is full. Sends are refused, unless most pods of their shard have room.
           description: >-
             Less than the reserve is free on the volume of {{ $labels.instance }} ({{ $labels.job }}). Receives and deletes go on.
           runbook_url: docs/metrics.md#cmqsendsrefusedfordisk

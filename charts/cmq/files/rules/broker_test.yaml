@@ -195,7 +195,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: cmq, instance: full}
             exp_annotations:
-              summary: The volume of full is full. Sends are refused, unless most pods have room.
+              summary: The volume of full is full. Sends are refused, unless most pods of their shard have room.
               description: Less than the reserve is free on the volume of full (cmq). Receives and deletes go on.
               runbook_url: docs/metrics.md#cmqsendsrefusedfordisk
 
