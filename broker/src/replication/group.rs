@@ -476,6 +476,15 @@ impl<T: Token> Group<T> {
             // Whoever wanted to hand over the lead keeps it.
             return Ok(());
         }
+        let acknowledged = self.raw.raft.prs().get(message.from).map_or(0, |follower| follower.matched);
+        if message.get_msg_type() == MessageType::MsgAppendResponse
+            && message.reject
+            && message.term == self.raw.raft.term
+            && message.reject_hint < acknowledged
+        {
+            // It is late. Raft would go back to entries that the log does not keep any more, and send a snapshot.
+            return Ok(());
+        }
         if message.get_msg_type() == MessageType::MsgReadIndex {
             if self.leads_without_vote() {
                 return Ok(());

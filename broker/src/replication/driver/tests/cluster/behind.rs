@@ -298,3 +298,25 @@ fn an_election_reads_no_bodies_of_a_long_log() {
     assert_eq!(entries.len(), 50);
     assert!(entries.iter().map(|entry| entry.data.len()).sum::<usize>() < 20_000);
 }
+
+#[test]
+fn a_late_rejection_does_not_take_back_what_a_follower_has_acknowledged() {
+    let (mut cluster, [leader, follower, _]) = Cluster::of_three();
+    (0..3).for_each(|_| _ = cluster.send_at(leader));
+    let (index, term) = cluster.node(leader).driver.groups[1].last();
+    let (msg_type, reject_hint) = (MessageType::MsgAppendResponse, index - 2);
+    let late = Message {
+        msg_type,
+        from: follower,
+        to: leader,
+        term,
+        index,
+        reject: true,
+        reject_hint,
+        ..Message::default()
+    };
+    let late = Input::Peer(follower, PeerMessage { group: SHARD, body: PeerBody::Raft(Box::new(late)) });
+    // The log may be cut off there, and the follower would get a snapshot.
+    let said = cluster.node(leader).turn(vec![Input::Lost(follower), late]).messages;
+    assert!(said.is_empty(), "{said:?}");
+}
