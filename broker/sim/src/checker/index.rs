@@ -335,18 +335,22 @@ impl<'a> Index<'a> {
             let Action::Receive { queue, attempt: Some(attempt), .. } = operation.action else { continue };
             let attempted = self.by_attempt.entry((queue, attempt)).or_default();
             attempted.operations.push(id);
-            if operation.reply.is_none() {
-                let (asked_us, answered_us) = (operation.asked_us, operation.answered_us);
-                for (key, generation) in &attempted.handed {
-                    let change = Change {
+            let (asked_us, answered_us) = (operation.asked_us, operation.answered_us);
+            for (message, generation) in &attempted.handed {
+                // A receive whose messages are deleted before their bodies come looks for others.
+                let mut deletes = self.attempts.get(message).into_iter().flatten();
+                let is_overtaken = matches!(&operation.reply, Some(Reply::Received(received))
+                    if received.iter().all(|one| key(one.shard, &one.delivery.id) != *message))
+                    && deletes.any(|delete| delete.asked_us < answered_us && asked_us < delete.answered_us);
+                if operation.reply.is_none() || is_overtaken {
+                    self.changes.entry(*message).or_default().push(Change {
                         generation: *generation,
                         visibility_ms: 0,
                         verdict: None,
                         asked_us,
                         answered_us,
                         is_repetition: true,
-                    };
-                    self.changes.entry(*key).or_default().push(change);
+                    });
                 }
             }
         }
