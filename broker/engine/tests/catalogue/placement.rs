@@ -15,7 +15,7 @@ fn order(catalogue: &mut Catalogue, zones: &str, shards: u16) -> Vec<BTreeSet<u8
     };
     let members = (1..).zip(zones.chars()).map(member).collect();
     for command in [CatalogueCommand::SetMembers { members }, CatalogueCommand::Grow(Growth::to(shards))] {
-        catalogue.apply(&command, 0).0.unwrap();
+        catalogue.apply(&command, 0).0.expect("the order is right");
     }
     let plan =
         (1..=catalogue.shards()).map(|shard| catalogue.holders(shard).map(|seat| seat.member.slot).collect());
@@ -29,7 +29,7 @@ fn order(catalogue: &mut Catalogue, zones: &str, shards: u16) -> Vec<BTreeSet<u8
 /// The fewest and the most shards that one of so many members holds.
 fn shares(plan: &[BTreeSet<u8>], members: u8) -> (usize, usize) {
     let held = (1..=members).map(|slot| plan.iter().filter(|holders| holders.contains(&slot)).count());
-    (held.clone().min().unwrap(), held.max().unwrap())
+    (held.clone().min().unwrap_or(0), held.max().unwrap_or(0))
 }
 
 #[test]

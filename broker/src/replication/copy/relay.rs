@@ -52,12 +52,15 @@ pub enum Word {
     Failed(String),
 }
 
+/// By the other node, and the id of the copy.
+type Listeners = HashMap<(NodeId, u64), mpsc::Sender<Word>>;
+
 /// Where the words about each copy go.
 #[derive(Clone, Debug, Default)]
-pub(in crate::replication) struct Lines(Arc<Mutex<HashMap<(NodeId, u64), mpsc::Sender<Word>>>>);
+pub(in crate::replication) struct Lines(Arc<Mutex<Listeners>>);
 
 impl Lines {
-    fn lock(&self) -> MutexGuard<'_, HashMap<(NodeId, u64), mpsc::Sender<Word>>> {
+    fn lock(&self) -> MutexGuard<'_, Listeners> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
