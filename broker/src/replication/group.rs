@@ -161,8 +161,10 @@ pub(crate) struct Group<T> {
     fill: Fill,
     /// Members that say they have fetched all bodies, each with the entry since which it is filling.
     filled: BTreeSet<(NodeId, u64)>,
-    /// The entry up to which all finished bodies are off the disk: now, and when the batch on its way is durable.
-    deleted_to: (u64, u64),
+    /// The entry up to which all finished bodies are off the disk.
+    deleted_to: u64,
+    /// The same, once the batch on its way is durable.
+    deleted_with_batch_to: u64,
 }
 
 impl<T> std::fmt::Debug for Group<T> {
@@ -287,7 +289,8 @@ impl<T: Token> Group<T> {
             borrowers: Borrowers::new(),
             fill: Fill::default(),
             filled: BTreeSet::new(),
-            deleted_to: (0, 0),
+            deleted_to: 0,
+            deleted_with_batch_to: 0,
         };
         group.find_remains();
         group.find_spent(shared)?;

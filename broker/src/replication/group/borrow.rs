@@ -10,8 +10,6 @@ use cmq_engine::message::BodyRef;
 use cmq_engine::outcome::Delivery;
 
 use super::Group;
-use crate::replication::pending::Caller;
-use crate::replication::roles::Role;
 use crate::replication::shared::Shared;
 use crate::replication::transfer::{BodyRows, Transfer};
 use crate::replication::waiters::Waiter;
@@ -41,16 +39,6 @@ pub(super) struct Awaited<T> {
 pub(super) type Borrowers<T> = BTreeMap<Vec<BodyRef>, Awaited<T>>;
 
 impl<T: Token> Group<T> {
-    /// The role of a member.
-    pub(crate) fn role(&self, node: NodeId) -> Role {
-        self.raw.store().roles.of(node)
-    }
-
-    /// Whether this replica stores all bodies.
-    pub(crate) fn is_holder(&self) -> bool {
-        self.role(self.raw.raft.id) == Role::Holder
-    }
-
     pub(super) fn take_transfer(
         &mut self,
         from: NodeId,
@@ -105,7 +93,7 @@ impl<T: Token> Group<T> {
         let overdue = self.borrowers.extract_if(.., |_, awaited| awaited.until_ms <= now_ms);
         for borrower in overdue.flat_map(|(_, awaited)| awaited.borrowers) {
             let (Borrower::Receive(Waiter { token, .. }, _) | Borrower::Look(token)) = borrower;
-            shared.answer(Caller::Client(token), Reply::Unknown);
+            shared.out.replies.push((token, Reply::Unknown));
         }
         let mut late = Vec::new();
         for (bodies, awaited) in self.borrowers.iter_mut().filter(|(_, awaited)| awaited.ask_ms <= now_ms) {
@@ -145,7 +133,7 @@ impl<T: Token> Group<T> {
                 Borrower::Receive(waiter, deliveries) => {
                     self.hand_out(waiter, deliveries, rows.clone(), shared)?
                 }
-                Borrower::Look(token) => shared.answer(Caller::Client(token), Reply::Bodies(rows.clone())),
+                Borrower::Look(token) => shared.out.replies.push((token, Reply::Bodies(rows.clone()))),
             }
         }
         Ok(())

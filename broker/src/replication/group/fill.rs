@@ -48,8 +48,8 @@ struct Finished {
 }
 
 impl Fill {
-    /// Nothing is done yet, and the role is in the batch that is being built.
-    pub(super) fn new<T>(shared: &mut Shared<T>) -> Self {
+    /// Nothing is done yet, and the role is in the batch that is being built. Has that batch synced.
+    pub(super) fn begin<T>(shared: &mut Shared<T>) -> Self {
         shared.must_sync = true;
         Self { after_batch: shared.next_batch, ..Self::default() }
     }
@@ -170,7 +170,7 @@ impl<T: Token> Group<T> {
             return Ok(());
         }
         let is_all_written = shared.building_batch() <= shared.persisted_batch;
-        let deleted_to = self.deleting_to().filter(|_| is_all_written).unwrap_or(self.deleted_to.0);
+        let deleted_to = self.deleting_to().filter(|_| is_all_written).unwrap_or(self.deleted_to);
         let (mut rows, next) = self.read_page(range, shared)?;
         rows.retain(|(_, row)| !row.is_empty());
         shared.note_read(shared.config.snapshot_page_bytes);

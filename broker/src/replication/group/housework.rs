@@ -234,7 +234,7 @@ impl<T: Token> Group<T> {
         let (own, before) = (shared.config.node, mem::replace(&mut log.progress.roles, log.roles.clone()));
         if before.since(own) != log.roles.since(own) {
             log.progress.chore = (log.roles.of(own) != Role::Holder).then_some(Chore::Sweep);
-            self.fill = Fill::new(shared);
+            self.fill = Fill::begin(shared);
         }
         shared.put(Tree::Meta, keys::progress(self.id), log.progress.encode());
         self.dirty_since_ms = None;

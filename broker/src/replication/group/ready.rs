@@ -127,12 +127,12 @@ impl<T: Token> Group<T> {
             self.persisting.push_back((batch, number));
         }
         self.building_syncs = false;
-        self.deleted_to.1 = self.deleting_to().unwrap_or(self.deleted_to.1);
+        self.deleted_with_batch_to = self.deleting_to().unwrap_or(self.deleted_with_batch_to);
     }
 
     pub(crate) fn persisted(&mut self, batch: u64, shared: &mut Shared<T>) {
         self.pages.persisted(batch);
-        self.deleted_to.0 = self.deleted_to.1;
+        self.deleted_to = self.deleted_with_batch_to;
         while let Some((_, to, ack)) = self.page_acks.pop_front_if(|(number, ..)| *number <= batch) {
             shared.send(to, self.id, PeerBody::SnapshotAck(ack));
         }

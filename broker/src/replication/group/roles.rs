@@ -18,6 +18,16 @@ use crate::replication::{Fatal, NodeId, Token, entry};
 use crate::storage::{StoreError, Tree, Write};
 
 impl<T: Token> Group<T> {
+    /// The role of a member.
+    pub(crate) fn role(&self, node: NodeId) -> Role {
+        self.raw.store().roles.of(node)
+    }
+
+    /// Whether this replica stores all bodies.
+    pub(crate) fn is_holder(&self) -> bool {
+        self.role(self.raw.raft.id) == Role::Holder
+    }
+
     /// The nodes that are to be holders now. These are the planned ones; but nobody waits for one that has no vote, and is away or has no
     /// room for the bodies, while another member can stand in. A witness only does so while a voter is away.
     pub(super) fn next_holders(&self, shared: &Shared<T>) -> BTreeSet<NodeId> {

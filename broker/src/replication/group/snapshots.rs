@@ -143,7 +143,7 @@ impl<T: Token> Group<T> {
         shared.members_changed = true;
         self.machine = receiving.machine;
         self.pages = PageCache::default();
-        self.fill = Fill::new(shared);
+        self.fill = Fill::begin(shared);
         self.hashes.clear();
         self.dirty_since_ms = None;
         self.entries_since_checkpoint = 0;
