@@ -279,6 +279,17 @@ pub struct Operation {
     pub reply: Option<Reply>,
 }
 
+/// A witness asked for a body so late that others had finished the message. Its receive counts, and no client has seen it.
+#[derive(Clone, Copy, Debug)]
+pub struct Overtaken {
+    /// The machine of the witness.
+    pub witness: NodeId,
+    /// The message, by its shard and its body.
+    pub message: (GroupId, BodyRef),
+    /// When a holder told it so.
+    pub told_us: u64,
+}
+
 /// All operations of a run.
 #[derive(Debug, Default)]
 pub struct History {
@@ -293,6 +304,8 @@ pub struct History {
     /// Receives of real clients, who are not told exactly when a lease ends: by how many milliseconds it may end later than the
     /// reply here says.
     pub margins_ms: BTreeMap<OperationId, u64>,
+    /// Messages that were finished before a witness had their bodies. No client can know of this.
+    pub overtaken: Vec<Overtaken>,
 }
 
 impl History {

@@ -194,6 +194,8 @@ kinds! {
         Lent => "bodies lent to a witness",
         /// A holder sent the last page to a node that fetched the bodies of a shard.
         Filled => "shard fetched by a witness",
+        /// All replicas were level before the drain, so that their bodies could be compared.
+        BodiesCompared => "bodies of all replicas compared",
         /// A node whose data could not be trusted got that of the others, under a new number.
         TakenAnew => "replica taken in anew",
         /// A message that was deleted came out again after a rewind.

@@ -55,8 +55,8 @@ enum Event {
     Heard(Vec<Received>),
     /// The client of an operation gets its answer, or gives up.
     Over(OperationId),
-    /// A message of a peer reaches a node.
-    Peer { from: NodeId, to: NodeId, message: PeerMessage },
+    /// A message of a peer reaches a node. It is boxed, because the queue of events moves them all the time.
+    Peer { from: NodeId, to: NodeId, message: Box<PeerMessage> },
     /// A node hears that the connection of another one broke.
     Lost { node: NodeId, peer: NodeId },
     /// The driver of a process is due.
@@ -271,7 +271,7 @@ impl World {
             Event::Request(node, operation) => self.request_arrives(node, operation),
             Event::Heard(received) => self.clients.heard(&received, self.phase == Phase::Drain),
             Event::Over(operation) => self.operation_is_over(operation),
-            Event::Peer { from, to, message } => self.message_arrives(from, to, message),
+            Event::Peer { from, to, message } => self.message_arrives(from, to, *message),
             Event::Lost { node, peer } => _ = self.input(node, Input::Lost(peer)),
             Event::Turn { node, process } => self.turn(node, process),
             Event::Shown { node, process } => {

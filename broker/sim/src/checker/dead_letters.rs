@@ -61,7 +61,13 @@ fn check_move(index: &Index<'_>, source: QueueNumber, before: &[&Handed<'_>], fi
                     && !matches!(operation.reply, Some(Reply::Received(_) | Reply::Refused(_)))
                     && operation.asked_us < first.answered_us
             });
-            if before.len() < max as usize && before.len() + unknown.count() < max as usize {
+            let overtaken = index
+                .history
+                .overtaken
+                .iter()
+                .filter(|one| one.message == (first.shard, first.delivery.body));
+            let unseen = || unknown.count() + overtaken.count();
+            if before.len() < max as usize && before.len() + unseen() < max as usize {
                 let detail = format!("moved after {} of {max} receives: {first:?}", before.len());
                 return Err(Finding::new(RULE, detail));
             }

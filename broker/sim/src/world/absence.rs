@@ -92,9 +92,12 @@ impl World {
         let wait_ms = if let Action::Receive { wait_ms, .. } = operation.action { wait_ms } else { 0 };
         let took_ms = (self.now_us - operation.asked_us) / 1_000;
         // At a witness, others may have finished some of the messages before their bodies came.
-        let may_be_overtaken = self.plan.changes_members()
-            && matches!(operation.action, Action::Receive { max: 2.., .. })
-            && took_ms < CALL_WITHIN_MS;
+        let may_be_overtaken = matches!(operation.action, Action::Receive { max: 2.., .. })
+            && self
+                .history
+                .overtaken
+                .iter()
+                .any(|one| one.witness == node && one.told_us >= operation.asked_us);
         let has_failed = took_ms > wait_ms + CALL_WITHIN_MS
             || *reply == Reply::NoLeader
             || *reply == Reply::Unknown && !may_be_overtaken;

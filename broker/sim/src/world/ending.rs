@@ -17,6 +17,7 @@ use super::turn::machine;
 use super::{Event, Phase, World};
 use crate::finding::{Finding, Verdict};
 use crate::history::{Action, KnownQueue, QueueNumber};
+use crate::tally::Sight;
 
 /// Time in which nodes start again and elect, microseconds.
 const HEALING_US: u64 = 2_000_000;
@@ -187,6 +188,7 @@ impl World {
         if !self.is_level() {
             return Ok(());
         }
+        self.tally.sight(Sight::BodiesCompared);
         let mut held = BTreeMap::new();
         for id in self.running() {
             let node = &self.nodes[id as usize - 1];

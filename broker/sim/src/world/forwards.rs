@@ -31,7 +31,7 @@ impl World {
     pub(super) fn forward_again(&mut self, leader: NodeId, group: GroupId) {
         let to = self.node(leader).number;
         if let Some((from, message)) = self.forwards.latest.remove(&(to, group)) {
-            self.at(1, Event::Peer { from, to, message });
+            self.at(1, Event::Peer { from, to, message: Box::new(message) });
         }
     }
 }

@@ -1,6 +1,6 @@
 //! What a turn wants done is done: rows to the disk, messages to peers, answers to clients.
 
-use cmq_broker::replication::transfer::{Page, Transfer};
+use cmq_broker::replication::transfer::{BodyRows, Page, Transfer};
 use cmq_broker::replication::{GroupId, Input, NodeId, Output, PeerBody, PeerMessage, Reply};
 use cmq_broker::storage::{Batch, Write};
 use raft::eraftpb::MessageType;
@@ -9,7 +9,7 @@ use super::node::Doom;
 use super::turn::machine;
 use super::{Event, World};
 use crate::disk::Loss;
-use crate::history::OperationId;
+use crate::history::{OperationId, Overtaken};
 use crate::tally::{Blow, Sight};
 
 /// Time between two writes of the side file, microseconds.
@@ -129,8 +129,8 @@ impl World {
             self.tally.sight(Sight::Snapshot);
         }
         if let PeerBody::Transfer(transfer) = &message.body {
-            match **transfer {
-                Transfer::Rows(_) => self.tally.sight(Sight::Lent),
+            match &**transfer {
+                Transfer::Rows(rows) => self.note_lent(machine(to), message.group, rows),
                 Transfer::Page(Page { next: None, .. }) => self.tally.sight(Sight::Filled),
                 _ => {}
             }
@@ -142,7 +142,15 @@ impl World {
         self.check_forward(number, to, &message);
         let arrivals = self.network.arrivals(from, machine(to), self.now_us);
         for (message, at_us) in std::iter::repeat_n(message, arrivals.len()).zip(arrivals) {
-            self.at(at_us - self.now_us, Event::Peer { from: number, to, message });
+            self.at(at_us - self.now_us, Event::Peer { from: number, to, message: Box::new(message) });
+        }
+    }
+
+    fn note_lent(&mut self, witness: NodeId, shard: GroupId, rows: &BodyRows) {
+        self.tally.sight(Sight::Lent);
+        for (body, _) in rows.iter().filter(|(_, row)| row.is_empty()) {
+            self.trace.note(self.now_us, || format!("{body:?} is finished before node {witness} has it"));
+            self.history.overtaken.push(Overtaken { witness, message: (shard, *body), told_us: self.now_us });
         }
     }
 
