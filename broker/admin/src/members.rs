@@ -74,6 +74,6 @@ pub struct MemberStatus {
     pub follows: u16,
     /// Shards whose messages it stores.
     pub holds: u16,
-    /// Shards whose messages it is fetching, in order to store them.
+    /// Shards whose messages it has yet to fetch, in order to store them.
     pub fills: u16,
 }

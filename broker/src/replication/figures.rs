@@ -68,7 +68,7 @@ pub struct Standing {
     pub follows: u16,
     /// Shards whose bodies it stores.
     pub holds: u16,
-    /// Shards whose bodies it is fetching.
+    /// Shards whose bodies it has yet to fetch.
     pub fills: u16,
 }
 

@@ -135,6 +135,12 @@ impl<T> Shared<T> {
         self.disk() == DiskState::Stuck && level.next().is_some()
     }
 
+    /// Whether a member has not been heard for some time.
+    pub(crate) fn is_away(&self, node: NodeId) -> bool {
+        node != self.config.node
+            && self.pulses.present(self.world.monotonic_ms, |_| true).all(|there| there != node)
+    }
+
     /// How the disk of this node is.
     pub(crate) fn disk(&self) -> DiskState {
         match self.stuck_ms {

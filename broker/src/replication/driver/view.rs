@@ -78,14 +78,16 @@ impl<T: Token> Driver<T> {
             let count = |is_so: &dyn Fn(&Group<T>) -> bool| {
                 self.groups.iter().filter(|group| is_so(group)).count() as u16
             };
-            let shards_as = |role| {
-                count(&|group| {
-                    group.id != GroupId::CATALOGUE && group.has_member(node) && group.role(node) == role
-                })
-            };
             let votes = count(&|group| group.needs_vote_of(node));
             let follows = count(&|group| group.members().learners.contains(&node));
-            let (holds, fills) = (shards_as(Role::Holder), shards_as(Role::Filling));
+            let holds = count(&|group| {
+                group.id != GroupId::CATALOGUE && group.has_member(node) && group.role(node) == Role::Holder
+            });
+            let fills = count(&|group| match group.role(node) {
+                Role::Holder => false,
+                Role::Filling => group.has_member(node),
+                Role::Witness => placement.holders(group.id).contains(&node),
+            });
             (seat.is_wanted || votes + follows > 0).then(|| Standing {
                 seat: seat.clone(),
                 votes,

@@ -331,7 +331,8 @@ impl<T: Token> Group<T> {
                 shared.writes.push(Write::Delete(Tree::Log, space.body(*body)));
                 shared.bodies.remove(self.id, *body);
             }
-            row.ok_or_else(|| StoreError::Damaged {
+            // An empty row says that a later entry finishes the message, and a leader that serves has applied all those.
+            row.filter(|row| !row.is_empty() || !self.is_serving()).ok_or_else(|| StoreError::Damaged {
                 place: space.body_name(*body),
                 detail: "the row is missing".into(),
             })

@@ -30,7 +30,8 @@ impl<T: Token> Group<T> {
         let now_ms = shared.world.monotonic_ms;
         // What holds checkpoints up ends by a message or an order.
         let since_ms = self.dirty_since_ms.filter(|_| self.may_checkpoint());
-        let mut wake_ms = since_ms.map(|since_ms| since_ms + shared.config.checkpoint_interval_ms);
+        let checkpoint_ms = since_ms.map(|since_ms| since_ms + shared.config.checkpoint_interval_ms);
+        let mut wake_ms = checkpoint_ms.into_iter().chain(self.gathers_until(now_ms)).min();
         // While the lead is handed over, Raft takes no entry.
         let takes_entries = self.is_serving() && self.raw.raft.lead_transferee.is_none();
         if takes_entries && !self.expire_in_flight && !shared.is_stopping {

@@ -212,12 +212,8 @@ impl<T: Token> Group<T> {
                 .propose_members(role.given_by(of_learner(ConfChangeType::AddLearnerNode, learner)), shared);
         }
         if next != voters {
-            // The sample may be of a time when this node followed, and was far behind, or when a new shard had no entry.
-            let level = level.max(raft.pending_conf_index).max(1);
-            let has_bodies = |node| self.role(node) == Role::Holder || faults::is_active(Fault::WitnessVotes);
-            if !next.iter().all(|node| self.is_level(*node, level) && has_bodies(*node))
-                && !faults::is_active(Fault::PromotedEarly)
-            {
+            let next = self.reachable_voters(next, &voters, level, shared);
+            if next == voters {
                 return Ok(());
             }
             if !next.contains(&raft.id) {
@@ -248,6 +244,33 @@ impl<T: Token> Group<T> {
         self.propose_members(change, shared)
     }
 
+    /// The voters that can be had now on the way to the `next` ones: these, if all are ready. Otherwise those that are ready take the
+    /// votes of those that are gone, one for one.
+    fn reachable_voters(
+        &self,
+        next: BTreeSet<NodeId>,
+        voters: &BTreeSet<NodeId>,
+        level: u64,
+        shared: &Shared<T>,
+    ) -> BTreeSet<NodeId> {
+        // The sample may be of a time when this node followed, and was far behind, or when a new shard had no entry.
+        let level = level.max(self.raw.raft.pending_conf_index).max(1);
+        let is_ready =
+            |node: &&NodeId| self.may_vote(**node, level) || faults::is_active(Fault::PromotedEarly);
+        if next.iter().all(|node| is_ready(&node)) {
+            return next;
+        }
+        let gone = voters.difference(&next).filter(|node| shared.is_away(**node));
+        let swapped = next.difference(voters).filter(is_ready).zip(gone).flat_map(|(new, old)| [*new, *old]);
+        voters ^ &swapped.collect()
+    }
+
+    /// Whether a node has the entry `level`, and all bodies.
+    fn may_vote(&self, node: NodeId, level: u64) -> bool {
+        self.is_level(node, level)
+            && (self.role(node) == Role::Holder || faults::is_active(Fault::WitnessVotes))
+    }
+
     /// Whether a member answers this leader.
     fn is_there(&self, member: &Progress) -> bool {
         let raft = &self.raw.raft;
@@ -275,7 +298,7 @@ impl<T: Token> Group<T> {
         let voters = if is_single { &shared.catalogue_voters } else { &self.raw.store().members.voters };
         let voters = voters.iter().copied().collect();
         wanted_voters(holders, &voters, &shared.placement.zones, |node| {
-            is_single || self.is_level(node, level)
+            is_single || self.may_vote(node, level)
         })
     }
 

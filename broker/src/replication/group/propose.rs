@@ -247,7 +247,7 @@ impl<T: Token> Group<T> {
         }
         self.admit_early(shared);
         self.propose_own(catalogue, shared);
-        if self.is_gathering(shared.world.monotonic_ms) {
+        if self.gathers_until(shared.world.monotonic_ms).is_some() {
             return Ok(());
         }
         let mut allowance = Allowance::default();
@@ -301,11 +301,12 @@ impl<T: Token> Group<T> {
         Ok(())
     }
 
-    /// Whether requests wait for the commit of the entry before. Every entry costs each replica a sync and some messages, however
-    /// small it is, and a fast disk at the leader would make many small ones.
-    fn is_gathering(&self, now_ms: u64) -> bool {
-        self.pending.bytes() < GATHER_BYTES
-            && self.proposals.back().is_some_and(|newest| now_ms < newest.proposed_ms + GATHER_MS)
+    /// Until when requests wait for the commit of the entry before, if any do. Every entry costs each replica a sync and some
+    /// messages, however small it is, and a fast disk at the leader would make many small ones.
+    pub(super) fn gathers_until(&self, now_ms: u64) -> Option<u64> {
+        let until_ms = self.proposals.back()?.proposed_ms + GATHER_MS;
+        (now_ms < until_ms && !self.pending.is_empty() && self.pending.bytes() < GATHER_BYTES)
+            .then_some(until_ms)
     }
 
     /// The data of the entry that was proposed last; it shares the log's memory.

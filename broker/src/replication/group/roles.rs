@@ -34,16 +34,18 @@ impl<T: Token> Group<T> {
         let (planned, voters) = (shared.placement.holders(self.id), &self.raw.store().members.voters);
         let (pulses, now_ms) = (&shared.pulses, shared.world.monotonic_ms);
         let mut members = Vec::from_iter(shared.placement.wanted().iter().copied());
-        let is_away = |node: &NodeId| {
-            *node != shared.config.node && pulses.present(now_ms, |_| true).all(|there| there != *node)
-        };
-        let lacks_voter = voters.iter().any(is_away);
+        let lacks_voter = voters.iter().any(|voter| shared.is_away(*voter));
         // Else the same member would stand in for all shards.
         let first = usize::from(self.id.0).checked_rem(members.len()).unwrap_or(0);
         members.rotate_left(first);
         members.sort_by_cached_key(|node| {
             let (is_new, role) = (!voters.contains(node), self.role(*node));
-            let can_hold = |pulse: &Pulse| role == Role::Holder || pulse.disk == DiskState::HasRoom;
+            // A new volume is a holder from the start. It is stuck if it has no room for its snapshot.
+            let can_hold = |pulse: &Pulse| match pulse.disk {
+                DiskState::HasRoom => true,
+                DiskState::Full => role == Role::Holder,
+                DiskState::Stuck => false,
+            };
             let is_unfit = is_new && pulses.present(now_ms, can_hold).all(|fit| fit != *node);
             let is_spared = role == Role::Witness && !planned.contains(node) && !lacks_voter;
             (is_unfit || is_spared, !planned.contains(node), is_new, role == Role::Witness)
@@ -77,9 +79,11 @@ impl<T: Token> Group<T> {
             // One that stood in keeps what it has fetched until the change is over, or it might fetch it again and again.
             let may_be_needed = shared.placement.wanted().contains(node)
                 && !log.members.voters.iter().all(|voter| planned.contains(voter));
+            let has = |disk| shared.pulses.with_disk(disk, shared.world.monotonic_ms).any(|one| one == *node);
             let next = match log.roles.since(*node) {
-                (Role::Witness, _) if is_needed => Role::Filling,
-                (Role::Filling, _) if !is_needed && !may_be_needed => Role::Witness,
+                // One that fills gets the bodies of all new entries, and no send waits for it. They would use up its reserve.
+                (Role::Witness, _) if is_needed && has(DiskState::HasRoom) => Role::Filling,
+                (Role::Filling, _) if !is_needed && !may_be_needed || has(DiskState::Stuck) => Role::Witness,
                 (Role::Filling, since) if self.filled.contains(&(*node, since)) => Role::Holder,
                 _ => return None,
             };

@@ -340,6 +340,8 @@ fn requests_gather_behind_an_entry_until_it_is_committed_or_old() {
     let before = last(&mut cluster);
     (0..10).for_each(|_| assert_eq!(cluster.send_at(leader), None));
     assert_eq!(last(&mut cluster), before + 1);
+    let Bench { driver, world, .. } = cluster.node(leader);
+    assert_eq!(driver.next_wake_ms(), Some(world.monotonic_ms + 20));
     cluster.pass(TICK_MS);
     assert_eq!(last(&mut cluster), before + 2);
     cluster.pass(1_500);

@@ -41,6 +41,21 @@ impl Cluster {
         self.node(node).driver.groups[1].role(node)
     }
 
+    /// Gives a member of the first generation an empty volume; answers its new number.
+    fn replace(&mut self, node: NodeId) -> NodeId {
+        assert!(self.takes(CatalogueCommand::ReplaceVolume { node, volume: 11 * u128::from(node) }));
+        let Bench { driver, world, .. } = self.nodes.remove(&node).unwrap();
+        let (config, disk) =
+            (Config { node: node | 1 << 8, ..driver.shared.config }, Arc::<Memory>::default());
+        let (node, (driver, _)) = (config.node, Driver::open(config, disk.clone(), 0, world).unwrap());
+        self.nodes.insert(node, Bench { driver, disk, world });
+        node
+    }
+
+    fn voters(&mut self) -> BTreeSet<NodeId> {
+        BTreeSet::from_iter(self.node(1).driver.groups[1].members().voters)
+    }
+
     fn finish_at(&mut self, node: NodeId) {
         let Some(Reply::Received(held)) = self.ask_at(node, RECEIVE) else { panic!("no answer at once") };
         assert_eq!(held[0].body, "x");
@@ -95,10 +110,12 @@ fn the_replication_factor_goes_up_and_down() {
 fn a_member_without_room_serves_and_gets_no_vote_until_it_has_fetched_all() {
     let mut cluster = Cluster::of_five(1);
     [4, 5].into_iter().for_each(|node| cluster.set_free(node, Free::Reserve));
+    cluster.pass(1_000);
     assert!(cluster.order([1, 2, 4].map(member)));
     cluster.pass(20_000);
-    assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Filling, 0));
+    assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Witness, 0));
     assert!(cluster.node(1).driver.groups[1].has_vote(3) && cluster.node(4).driver.is_ready());
+    assert!(cluster.node(1).driver.membership().0.iter().any(|one| (one.seat.node(), one.fills) == (4, 1)));
     cluster.finish_at(4);
 
     cluster.restart(4);
@@ -216,13 +233,87 @@ fn a_witness_stands_in_only_for_a_voter_that_is_away() {
 fn a_cluster_says_that_it_lacks_a_voter_until_the_new_volume_votes() {
     let (mut cluster, _) = Cluster::of_three();
     assert!(!cluster.node(1).driver.has_lost_voter());
-    assert!(cluster.takes(CatalogueCommand::ReplaceVolume { node: 3, volume: 33 }));
-    let Bench { driver, world, .. } = cluster.nodes.remove(&3).unwrap();
+    let node = cluster.replace(3);
+    let late = cluster.nodes.remove(&node).unwrap();
     cluster.pass(10_000);
     assert!(cluster.node(1).driver.has_lost_voter());
-    let (config, disk) = (Config { node: 3 | 1 << 8, ..driver.shared.config }, Arc::<Memory>::default());
-    let (node, (driver, _)) = (config.node, Driver::open(config, disk.clone(), 0, world).unwrap());
-    cluster.nodes.insert(node, Bench { driver, disk, world });
+    cluster.nodes.insert(node, late);
     cluster.pass(10_000);
     assert!(!cluster.node(1).driver.has_lost_voter());
+}
+
+#[test]
+fn a_witness_stands_in_for_a_new_volume_that_is_too_small() {
+    let mut cluster = Cluster::of_five(1);
+    let small = cluster.replace(3);
+    cluster.set_free(small, Free::Reserve);
+    cluster.pass(30_000);
+    let voters = cluster.voters();
+    assert!(!voters.contains(&3) && !voters.contains(&small) && voters.len() == 3, "{voters:?}");
+
+    cluster.set_free(small, Free::Plenty);
+    cluster.pass(30_000);
+    assert_eq!(cluster.voters(), [1, 2, small].into());
+}
+
+#[test]
+fn a_voter_that_is_gone_is_replaced_while_another_newcomer_has_no_room() {
+    let mut cluster = Cluster::of_five(1);
+    cluster.set_free(5, Free::Reserve);
+    assert!(cluster.order([1, 4, 5].map(member)));
+    cluster.pass(20_000);
+    assert_eq!(cluster.voters(), [1, 2, 3].into());
+    cluster.nodes.remove(&3);
+    cluster.pass(10_000);
+    assert_eq!(cluster.voters(), [1, 2, 4].into());
+}
+
+#[test]
+fn of_four_holders_the_vote_goes_to_one_that_has_the_bodies() {
+    let mut cluster = Cluster::of_five(1);
+    cluster.change_to(&[1, 2, 3, 4]);
+    cluster.loses_bodies = true;
+    assert!(cluster.takes(CatalogueCommand::SetReplicationFactor(5)));
+    cluster.pass(10_000);
+    let new = cluster.replace(3);
+    cluster.pass(20_000);
+    assert_eq!(cluster.voters(), [1, 2, new].into());
+}
+
+#[test]
+fn a_member_that_fills_up_while_it_fetches_gives_the_bodies_up() {
+    let mut cluster = Cluster::of_five(1);
+    cluster.loses_bodies = true;
+    assert!(cluster.order([1, 2, 4].map(member)));
+    cluster.pass(10_000);
+    assert_eq!(cluster.role(4), Role::Filling);
+    (0..MESSAGES).for_each(|_| _ = cluster.send(SHARD));
+    cluster.set_free(4, Free::LastReserve);
+    for _ in 0..100 {
+        assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+        cluster.pass(250);
+    }
+    cluster.pass(10_000);
+    assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Witness, 0));
+}
+
+#[test]
+fn a_leader_does_not_skip_a_message_whose_body_it_lacks() {
+    let mut cluster = Cluster::new(1, &[1]);
+    assert!(cluster.takes(creation("q")));
+    cluster.send(SHARD);
+    cluster.pass(5_000);
+    // So a replica stores a body that the one it caught up from could not find.
+    let is_body = |(tree, key): &(Tree, Bytes)| *tree == Tree::Log && KeyPrefix::body_of(key).is_some();
+    cluster
+        .node(1)
+        .disk
+        .with(|rows| rows.iter_mut().filter(|(key, _)| is_body(key)).for_each(|(_, row)| row.clear()));
+    cluster.restart(1);
+    cluster.pass(1_000);
+    let bench = cluster.node(1);
+    let (batch, _) = bench.turn(vec![Input::Request(0, RECEIVE)]).batch.unwrap();
+    let written = bench.write(batch);
+    let fatal = bench.driver.turn(vec![written], bench.world).fatal;
+    assert!(format!("{fatal:?}").contains("the row is missing"), "{fatal:?}");
 }
