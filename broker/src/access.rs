@@ -226,11 +226,6 @@ pub(crate) fn keys_in(text: &str) -> Keys {
     file::parse("keys.yaml".as_ref(), text).unwrap()
 }
 
-#[cfg(test)]
-pub(crate) fn with_keys<const N: usize>(keys: [(&str, &str); N]) -> Access {
-    Access::signed(keys_of(keys), LENIENT)
-}
-
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) fn keys_of<const N: usize>(keys: [(&str, &str); N]) -> Keys {
     let by_id = keys.into_iter().map(|(id, secret)| (id.to_owned(), Key::new(id, secret, None))).collect();

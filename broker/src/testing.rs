@@ -122,27 +122,27 @@ impl TestNode {
 
     /// Starts so many that found a cluster together, and waits until all are ready.
     pub async fn start_cluster(nodes: usize, rules: Rules) -> Vec<Self> {
-        let listeners = join_all((0..nodes).map(|_| TcpListener::bind("127.0.0.1:0"))).await;
-        let listeners: Vec<TcpListener> = listeners.into_iter().map(Result::unwrap).collect();
-        let addresses: Vec<String> =
-            listeners.iter().map(|listener| listener.local_addr().unwrap().to_string()).collect();
-        let peers = &addresses.join(",");
-        let start = async |(listener, own): (TcpListener, &String)| {
-            let dir = tempfile::tempdir().unwrap();
-            let data = dir.path().join("data");
-            let flags = ["cmq-broker", "--shards", "3", "--peers", peers, "--peer-addr", own, "--data-dir"];
-            let config = Cli::parse_from(flags.map(OsStr::new).into_iter().chain([data.as_os_str()])).serve;
-            let (stop, stopped) = watch::channel(false);
-            let (meeting, _talking) = Peers::meet(&config, Some(listener), None, stopped).unwrap().unwrap();
-            let (feed, budget) = (Feed::default(), MemoryBudget::split(MEMORY_BYTES).unwrap());
-            let (recovered, mut has_recovered) = watch::channel(false);
-            let peers = Some(meeting.join().await);
-            let (node, _) = node::start(&config, budget, peers, feed.clone(), recovered).await.unwrap();
-            timeout(SOON, has_recovered.wait_for(|recovered| *recovered)).await.unwrap().unwrap();
-            let node = Self::serve(node, feed, rules).await;
-            Self { dir: Some(dir), _stop: Some(stop), ..node }
-        };
-        join_all(listeners.into_iter().zip(&addresses).map(start)).await
+        let listeners =
+            join_all((0..nodes).map(|_| async { TcpListener::bind("127.0.0.1:0").await.unwrap() })).await;
+        let addresses = listeners.iter().map(|listener| listener.local_addr().unwrap().to_string());
+        let peers = Vec::from_iter(addresses).join(",");
+        join_all(listeners.into_iter().map(|listener| Self::start_member(listener, &peers, rules))).await
+    }
+
+    /// Starts the one of the `peers` that listens there, and waits until their cluster is ready.
+    pub async fn start_member(listener: TcpListener, peers: &str, rules: Rules) -> Self {
+        let (own, dir) = (listener.local_addr().unwrap().to_string(), tempfile::tempdir().unwrap());
+        let data = dir.path().join("data");
+        let flags = ["cmq-broker", "--shards", "3", "--peers", peers, "--peer-addr", &own, "--data-dir"];
+        let config = Cli::parse_from(flags.map(OsStr::new).into_iter().chain([data.as_os_str()])).serve;
+        let (stop, stopped) = watch::channel(false);
+        let (meeting, _talking) = Peers::meet(&config, Some(listener), None, stopped).unwrap().unwrap();
+        let (feed, budget) = (Feed::default(), MemoryBudget::split(MEMORY_BYTES).unwrap());
+        let (recovered, mut has_recovered) = watch::channel(false);
+        let peers = Some(meeting.join().await);
+        let (node, _) = node::start(&config, budget, peers, feed.clone(), recovered).await.unwrap();
+        timeout(SOON, has_recovered.wait_for(|recovered| *recovered)).await.unwrap().unwrap();
+        Self { dir: Some(dir), _stop: Some(stop), ..Self::serve(node, feed, rules).await }
     }
 
     async fn serve(node: Node, feed: Feed, rules: Rules) -> Self {

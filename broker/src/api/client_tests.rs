@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use super::*;
 use crate::access::{self, Policy};
 use crate::api::http::limits::BODY_BYTES_MAX;
-use crate::api::testing::{Broker, SOON, Setup, encode, object};
+use crate::api::testing::{Bounds, Broker, ONE_KEY, SOON, Setup, encode, object};
 
 const OK: &str = "0 ";
 
@@ -248,9 +248,7 @@ async fn requests_that_break_a_rule() {
 #[tokio::test]
 async fn pages_of_other_sites_may_not_call() {
     let open = Broker::open().await;
-    let signed =
-        Broker::start(Setup { access: access::with_keys([("AKIDexample", "key")]), ..Setup::default() })
-            .await;
+    let signed = Broker::start(Setup { keys: Some(ONE_KEY), ..Setup::default() }).await;
     for (headers, foreign) in [
         ("host: localhost\r\norigin: http://evil.example\r\n", "requests of pages of http://evil.example"),
         ("host: localhost\r\nsec-fetch-site: cross-site\r\n", "requests of pages of another site"),
@@ -300,8 +298,7 @@ async fn what_is_not_cmq() {
 
 #[tokio::test]
 async fn signatures_are_asked_for_when_there_are_keys() {
-    let access = access::with_keys([("AKIDexample", "example-secret-key")]);
-    let broker = Broker::start(Setup { access, ..Setup::default() }).await;
+    let broker = Broker::start(Setup { keys: Some(ONE_KEY), ..Setup::default() }).await;
     assert_eq!(
         broker.said("Action=CreateQueue&queueName=q").await,
         "4000 (10390)lacked of required parameter SecretId"
@@ -330,8 +327,9 @@ fn signed(form: &str) -> String {
 #[tokio::test]
 async fn signed_calls_have_their_time_and_count_once() {
     let policy = Policy { clock_skew_seconds: Some(300), replay_guard: true, ..access::LENIENT };
-    let access = Access::signed(access::keys_of([("AKIDexample", "example-secret-key")]), policy);
-    let broker = Broker::start(Setup { access: access.clone(), ..Setup::default() }).await;
+    // Each broker remembers only the calls that it has taken itself.
+    let setup = Setup { keys: Some(ONE_KEY), ..Setup::default() };
+    let broker = Broker::start_alone(setup, Bounds { policy, ..Bounds::default() }).await;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     let call = |action: &str, nonce: u32, time: u64| {
         signed(&format!("Action={action}&Nonce={nonce}&SecretId=AKIDexample&Timestamp={time}&queueName=q"))
@@ -349,7 +347,7 @@ async fn signed_calls_have_their_time_and_count_once() {
     assert_eq!(broker.said(&send(1)).await, OK);
     assert_eq!(broker.said(&send(1)).await, repeated);
     assert_eq!(broker.said(&send(2)).await, OK);
-    assert_eq!(access.guard_figures().unwrap().signatures, 2);
+    assert_eq!(broker.access.guard_figures().unwrap().signatures, 2);
     // Equal receives in one second are two receives.
     for _ in 0..2 {
         assert_eq!(broker.said(&call("ReceiveMessage", 3, now)).await, OK);
@@ -374,11 +372,8 @@ async fn signed_calls_have_their_time_and_count_once() {
 
 #[tokio::test]
 async fn overload_is_an_error_to_be_repeated() {
-    let broker = Broker::start_alone(Setup {
-        limits: Limits { request_bytes: 100, ..Limits::default() },
-        ..Setup::default()
-    })
-    .await;
+    let limits = Limits { request_bytes: 100, ..Limits::default() };
+    let broker = Broker::start_alone(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
     let form = format!("Action=SendMessage&queueName=q&msgBody={}", "x".repeat(100));
     assert_eq!(
         broker.said(&form).await,
@@ -390,7 +385,7 @@ async fn overload_is_an_error_to_be_repeated() {
 #[tokio::test]
 async fn what_was_done_is_said_without_memory_for_answers() {
     let limits = Limits { answer_bytes: 0, ..Limits::default() };
-    let broker = Broker::start_alone(Setup { limits, ..Setup::default() }).await;
+    let broker = Broker::start_alone(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
     assert_eq!(broker.said("Action=CreateQueue&queueName=q").await, OK);
     let io = TokioIo::new(TcpStream::connect(broker.address).await.unwrap());
     let (mut sender, connection) =

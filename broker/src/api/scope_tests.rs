@@ -13,7 +13,6 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::testing::{Broker, Setup, encode};
-use crate::access::{Access, LENIENT, keys_in};
 use crate::hex;
 use crate::service::declare::{Leaving, Takeover, WantedQueue};
 use crate::service::types::Outgoing;
@@ -34,14 +33,11 @@ const MISSING: &str = "QueueDoesNotExist";
 /// Nobody declares the queue `free`.
 struct Teams {
     broker: Broker,
-    access: Access,
 }
 
 impl Teams {
     async fn start() -> Self {
-        let access = Access::signed(keys_in(KEYS), LENIENT);
-        let broker = Broker::start(Setup { access: access.clone(), ..Setup::default() }).await;
-        let teams = Self { broker, access };
+        let teams = Self { broker: Broker::start(Setup { keys: Some(KEYS), ..Setup::default() }).await };
         for team in ["shop", "bank"] {
             teams.declare(team, team, None).await;
             teams.declare(team, &format!("{team}-source"), Some(team)).await;

@@ -1,8 +1,11 @@
 //! A whole broker for tests of the client port.
 
+mod member;
+
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use cmq_harness::process::Ports;
 use futures_util::future::join_all;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -13,39 +16,42 @@ use tokio::time::timeout;
 
 use super::client;
 use super::http::limits::Limits;
-use crate::access::Access;
+use crate::access::{Access, LENIENT, Policy, keys_in};
 use crate::metrics::Metrics;
 use crate::service::{Rates, Rules, Service, Waits};
 pub(crate) use crate::testing::SOON;
 use crate::testing::TestNode;
+use member::Member;
 
-/// How the broker of a test is made.
-#[derive(Clone)]
+/// A file of access keys that has one.
+pub(crate) const ONE_KEY: &str = "[{id: AKIDexample, secret: example-secret-key}]";
+
+/// How the brokers of a test are made.
+#[derive(Clone, Copy, Default)]
 pub(crate) struct Setup {
-    pub(crate) access: Access,
-    pub(crate) limits: Limits,
+    /// The file of access keys; None: calls need no signature.
+    pub(crate) keys: Option<&'static str>,
     pub(crate) waits: Waits,
-    pub(crate) rates: Rates,
-    pub(crate) creates_queues: bool,
-    pub(crate) shards: u16,
+    /// Whether a broker that is alone has three shards.
+    pub(crate) is_sharded: bool,
 }
 
-impl Setup {
-    fn rules(&self) -> Rules {
-        Rules { waits: self.waits, rates: self.rates, creates_queues: self.creates_queues }
+/// What each broker counts for itself.
+pub(crate) struct Bounds {
+    pub(crate) limits: Limits,
+    pub(crate) rates: Rates,
+    pub(crate) policy: Policy,
+}
+
+impl Default for Bounds {
+    fn default() -> Self {
+        Self { limits: Limits::default(), rates: Rates::default(), policy: LENIENT }
     }
 }
 
-impl Default for Setup {
-    fn default() -> Self {
-        Self {
-            access: Access::open(),
-            limits: Limits::default(),
-            waits: Waits::default(),
-            rates: Rates::default(),
-            creates_queues: true,
-            shards: 1,
-        }
+impl Setup {
+    fn rules(&self, rates: Rates) -> Rules {
+        Rules { waits: self.waits, rates, creates_queues: true }
     }
 }
 
@@ -56,17 +62,19 @@ pub(crate) struct Broker {
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) serving: JoinHandle<()>,
     pub(crate) address: SocketAddr,
+    pub(crate) access: Access,
     /// How its clients call it: a name that only signed calls may use, where calls are signed.
     host: &'static str,
     /// The others of its cluster. Forms are posted to all by turns.
-    others: Vec<Broker>,
+    others: Vec<Member>,
     posted: AtomicUsize,
 }
 
 impl Broker {
     /// Starts one that is alone in every shape, for tests of what holds within one broker or one shard.
-    pub(crate) async fn start_alone(setup: Setup) -> Self {
-        Self::serve(TestNode::start(setup.shards, setup.rules()).await, setup).await
+    pub(crate) async fn start_alone(setup: Setup, bounds: Bounds) -> Self {
+        let shards = if setup.is_sharded { 3 } else { 1 };
+        Self::serve(TestNode::start(shards, setup.rules(bounds.rates)).await, setup, bounds).await
     }
 
     /// Starts one with the default settings.
@@ -74,56 +82,65 @@ impl Broker {
         Self::start(Setup::default()).await
     }
 
-    /// Starts one. `CMQ_TEST_SHAPE` may ask for three `shards`, or for a `cluster` of three: what the protocols promise holds for each.
+    /// Starts one. `CMQ_TEST_SHAPE` may ask for three `shards`, or for a `cluster` of three processes, this one among them: what the
+    /// protocols promise holds for each.
     pub(crate) async fn start(setup: Setup) -> Self {
-        let rules = setup.rules();
-        let nodes = match std::env::var("CMQ_TEST_SHAPE").as_deref() {
-            Err(_) => return Self::start_alone(setup).await,
-            Ok("shards") => vec![TestNode::start(3, rules).await],
-            Ok("cluster") => TestNode::start_cluster(3, rules).await,
+        match std::env::var("CMQ_TEST_SHAPE").as_deref() {
+            Err(_) => Self::start_alone(setup, Bounds::default()).await,
+            Ok("shards") => Self::start_alone(Setup { is_sharded: true, ..setup }, Bounds::default()).await,
+            Ok("cluster") => Self::start_cluster(setup).await,
             Ok(other) => panic!("CMQ_TEST_SHAPE {other}: allowed are shards and cluster"),
-        };
-        let mut brokers = join_all(nodes.into_iter().map(|node| Self::serve(node, setup.clone()))).await;
-        let first = brokers.remove(0);
-        Self { others: brokers, ..first }
+        }
     }
 
-    async fn serve(node: TestNode, setup: Setup) -> Self {
-        let Setup { access, limits, .. } = setup;
+    async fn start_cluster(setup: Setup) -> Self {
+        let (listener, ports) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Ports::reserve(2).unwrap());
+        let peers = format!("{},{},{}", listener.local_addr().unwrap(), ports[0].peer, ports[1].peer);
+        let (node, others) = tokio::join!(
+            TestNode::start_member(listener, &peers, setup.rules(Rates::default())),
+            join_all(ports.iter().map(|ports| Member::start(*ports, &peers, &setup)))
+        );
+        Self { others, ..Self::serve(node, setup, Bounds::default()).await }
+    }
+
+    async fn serve(node: TestNode, setup: Setup, Bounds { limits, policy, .. }: Bounds) -> Self {
+        let access = setup.keys.map_or_else(Access::open, |keys| Access::signed(keys_in(keys), policy));
         let host = if access.is_open() { "mq.test" } else { "mq.example" };
-        let (service, own_service) = (node.service.clone(), node.service.clone());
+        let (service, served) = (node.service.clone(), (node.service.clone(), access.clone()));
 
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (stop, stopped) = watch::channel(false);
         let serving = tokio::spawn(async move {
+            let (service, access) = served;
             client::serve(listener, service, access, &Metrics::new(), limits, None, stopped).await;
         });
         let (others, posted) = (Vec::new(), AtomicUsize::new(0));
-        Self { service: own_service, node, stop, serving, address, host, others, posted }
+        Self { service, node, stop, serving, address, access, host, others, posted }
     }
 
     /// Receives that wait in the whole cluster.
     pub(crate) async fn waiters(&self) -> usize {
-        let all = self
-            .others
-            .iter()
-            .chain([self])
-            .map(|one| one.node.handle.query(|driver| driver.figures().waiters));
-        join_all(all).await.into_iter().map(Result::unwrap).sum()
+        let own = self.node.handle.query(|driver| driver.figures().waiters).await.unwrap();
+        own + join_all(self.others.iter().map(Member::waiters)).await.iter().sum::<usize>()
     }
 
     /// Waits until every broker of the cluster has heard of all that was answered.
     pub(crate) async fn come_level(&self) {
-        for one in self.others.iter().chain([self]) {
-            one.service.catch_up().await.unwrap();
-        }
+        self.service.catch_up().await.unwrap();
+        join_all(self.others.iter().map(Member::catch_up)).await;
+    }
+
+    /// Gives every broker of the cluster another file of access keys.
+    pub(crate) async fn replace_keys(&self, keys: &str) {
+        self.access.replace(keys_in(keys));
+        join_all(self.others.iter().map(|other| other.replace_keys(keys))).await;
     }
 
     /// Sends bytes and reads until the broker closes.
     pub(crate) async fn raw(&self, request: &[u8]) -> String {
         let turn = self.posted.fetch_add(1, Relaxed) % (1 + self.others.len());
-        let address = turn.checked_sub(1).map_or(self.address, |at| self.others[at].address);
+        let address = turn.checked_sub(1).map_or(self.address, |at| self.others[at].address());
         let mut stream = TcpStream::connect(address).await.unwrap();
         stream.write_all(request).await.unwrap();
         let mut answer = Vec::new();

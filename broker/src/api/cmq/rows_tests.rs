@@ -12,9 +12,8 @@ use cmq_engine::limits::QUEUES_MAX;
 use tokio::task::JoinSet;
 
 use super::error::ROWS;
-use crate::access;
 use crate::api::http::limits::Limits;
-use crate::api::testing::{Broker, Setup, encode, object};
+use crate::api::testing::{Bounds, Broker, ONE_KEY, Setup, encode, object};
 use crate::service::declare::{Leaving, Takeover, WantedQueue};
 use crate::service::{Rates, Waits};
 
@@ -245,8 +244,7 @@ async fn messages(caused: &mut Caused) {
 }
 
 async fn keys(caused: &mut Caused) {
-    let access = access::with_keys([("AKIDexample", "example-secret-key")]);
-    let broker = Broker::start(Setup { access, ..Setup::default() }).await;
+    let broker = Broker::start(Setup { keys: Some(ONE_KEY), ..Setup::default() }).await;
     let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let form = |id: &str| {
         format!(
@@ -261,7 +259,7 @@ async fn keys(caused: &mut Caused) {
 async fn bounds(caused: &mut Caused) {
     let rates = Rates { queue: NonZeroU32::new(1), manage: NonZeroU32::new(2) };
     let limits = Limits { request_bytes: 100, ..Limits::default() };
-    let broker = Broker::start_alone(Setup { rates, limits, ..Setup::default() }).await;
+    let broker = Broker::start_alone(Setup::default(), Bounds { rates, limits, ..Bounds::default() }).await;
     done(&broker, "Action=CreateQueue&queueName=q").await;
     caused.soon_by(&broker, "Action=SendMessage&queueName=q&msgBody=m", (4420, 10250)).await;
     caused.soon_by(&broker, "Action=ReceiveMessage&queueName=q", (4420, 10250)).await;

@@ -17,7 +17,7 @@ fn access() -> Access {
         ["AKIDPcYDclDJCn8D", "0Xypa4f3pKYUCVYLn3zT"].concat(),
         ["pPgfLipfEXZ7VcRz", "hAMIyPaU7UbQyFFx"].concat(),
     );
-    access::with_keys([(&vendor_id, &vendor_key), ("AKIDexample", KEY)])
+    Access::signed(access::keys_of([(&vendor_id, &vendor_key), ("AKIDexample", KEY)]), LENIENT)
 }
 
 /// Checks a request with form-encoded parameters against the known keys.

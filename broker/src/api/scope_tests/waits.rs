@@ -48,10 +48,10 @@ async fn a_long_poll_ends_when_its_key_changes() {
         ("[{id: AKIDshop, secret: t, namespaces: [shop]}]", "SignatureDoesNotMatch"),
         ("[{id: AKIDall, secret: s}]", "InvalidClientTokenId"),
     ] {
-        teams.access.replace(keys_in(KEYS));
+        teams.broker.replace_keys(KEYS).await;
         let change = async {
-            teams.access.replace(keys_in(KEYS));
-            teams.access.replace(keys_in(keys));
+            teams.broker.replace_keys(KEYS).await;
+            teams.broker.replace_keys(keys).await;
         };
         assert_refused(teams.poll_during(change).await, "ServiceUnavailable");
         assert_refused(teams.sqs("shop", "ReceiveMessage", json!({"QueueUrl": "shop"})).await, then);
@@ -62,7 +62,7 @@ async fn a_long_poll_ends_when_its_key_changes() {
 async fn a_long_poll_outlasts_changes_of_other_keys_and_queues() {
     let teams = Teams::start().await;
     let changes = async {
-        teams.access.replace(keys_in("[{id: AKIDshop, secret: s, namespaces: [shop]}]"));
+        teams.broker.replace_keys("[{id: AKIDshop, secret: s, namespaces: [shop]}]").await;
         teams.declare("bank", "free", None).await;
         teams.broker.service.send("shop", vec![Outgoing::text("mine")]).await.unwrap();
     };

@@ -6,8 +6,7 @@ use futures_util::future::{join, join_all};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::access;
-use crate::api::testing::{Broker, Setup};
+use crate::api::testing::{Bounds, Broker, ONE_KEY, Setup};
 
 #[path = "conformance_tests/batches.rs"]
 mod batches;
@@ -150,8 +149,7 @@ async fn both_protocols_see_the_same_queue() {
 
 #[tokio::test]
 async fn calls_are_signed_where_keys_are_set() {
-    let access = access::with_keys([("AKIDexample", "secret")]);
-    let broker = Broker::start(Setup { access, ..Setup::default() }).await;
+    let broker = Broker::start(Setup { keys: Some(ONE_KEY), ..Setup::default() }).await;
     let unsigned = broker.sqs("ListQueues", json!({})).await.unwrap_err();
     assert!(unsigned.starts_with("MissingAuthenticationToken: "), "{unsigned}");
 }
@@ -159,9 +157,9 @@ async fn calls_are_signed_where_keys_are_set() {
 /// An SDK that takes a refusal for a success believes that its message is stored.
 #[tokio::test]
 async fn refusals_are_in_the_protocol_of_the_caller() {
-    let mut setup = Setup::default();
-    setup.limits.calls = 0;
-    let broker = Broker::start(setup).await;
+    let mut bounds = Bounds::default();
+    bounds.limits.calls = 0;
+    let broker = Broker::start_alone(Setup::default(), bounds).await;
     let refused = broker.sqs("SendMessage", json!({"QueueUrl": "q", "MessageBody": "m"})).await;
     assert_eq!(refused.unwrap_err(), "ServiceUnavailable: the broker is busy: too many calls at once; retry");
     // Nobody knows which protocol this is; the status says that it failed.

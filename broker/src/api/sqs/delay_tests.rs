@@ -52,7 +52,7 @@ async fn a_delay_that_is_too_long_fails_alone() {
 
 #[tokio::test]
 async fn a_message_of_next_week_does_not_draw_receives_to_its_shard() {
-    let broker = Broker::start(Setup { shards: 3, ..Setup::default() }).await;
+    let broker = Broker::start(Setup { is_sharded: true, ..Setup::default() }).await;
     broker.sqs("CreateQueue", json!({"QueueName": "q"})).await.unwrap();
     let message = |body: &str| json!({"QueueUrl": "q", "MessageBody": body});
     broker.sqs("SendMessage", delayed(message("next week"), 300_000)).await.unwrap();

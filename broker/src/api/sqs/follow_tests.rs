@@ -4,7 +4,7 @@ use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::Labels;
 use serde_json::{Value, json};
 
-use crate::api::testing::{Broker, Setup};
+use crate::api::testing::{Bounds, Broker, Setup};
 
 async fn call(broker: &Broker, action: &str, asked: Value) -> Value {
     broker.sqs(action, asked.clone()).await.unwrap_or_else(|error| panic!("{action} {asked}: {error}"))
@@ -68,7 +68,7 @@ async fn one_message_is_done_and_here_is_the_next() {
 
 #[tokio::test]
 async fn the_order_of_a_fifo_queue_is_kept_by_one_shard() {
-    let broker = Broker::start(Setup { shards: 3, ..Setup::default() }).await;
+    let broker = Broker::start(Setup { is_sharded: true, ..Setup::default() }).await;
     for queue in ["steps.fifo", "other.fifo"] {
         let attributes = json!({"FifoQueue": "true", "ContentBasedDeduplication": "true"});
         call(&broker, "CreateQueue", json!({"QueueName": queue, "Attributes": attributes})).await;
@@ -105,7 +105,7 @@ async fn a_repetition_is_known_when_the_first_queue_is_gone() {
 
 #[tokio::test]
 async fn a_limited_group_stays_on_its_shard_from_queue_to_queue() {
-    let broker = Broker::start_alone(Setup { shards: 3, ..Setup::default() }).await;
+    let broker = Broker::start_alone(Setup { is_sharded: true, ..Setup::default() }, Bounds::default()).await;
     let limited = QueueAttributes { group_max_in_flight: Some(1), ..QueueAttributes::default() };
     for (queue, attributes) in
         [("open", QueueAttributes::default()), ("scan", limited.clone()), ("bill", limited)]

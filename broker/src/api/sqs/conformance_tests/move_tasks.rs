@@ -3,7 +3,7 @@
 use super::*;
 
 async fn three_shards() -> Broker {
-    Broker::start(Setup { shards: 3, ..Setup::default() }).await
+    Broker::start(Setup { is_sharded: true, ..Setup::default() }).await
 }
 
 /// The queue `dead` with ten messages on one shard, and its source `q`.

@@ -44,8 +44,8 @@ async fn woken<T>(poll: impl Future<Output = T>, event: impl Future) -> T {
 async fn at_the_limit_only_a_short_poll_of_a_standard_queue_fails() {
     let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
     let kinds = [("q", QueueKind::Standard), ("q.fifo", fifo)];
-    for ((name, kind), shards) in kinds.into_iter().flat_map(|kind| [(kind, 1), (kind, 3)]) {
-        let broker = Broker::start(Setup { shards, ..Setup::default() }).await;
+    for ((name, kind), is_sharded) in kinds.into_iter().flat_map(|kind| [(kind, false), (kind, true)]) {
+        let broker = Broker::start(Setup { is_sharded, ..Setup::default() }).await;
         let attributes = QueueAttributes {
             kind,
             content_based_deduplication: kind == fifo,

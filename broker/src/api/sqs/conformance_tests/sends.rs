@@ -101,7 +101,7 @@ async fn a_delay_by_an_attribute() {
 #[tokio::test]
 async fn a_priority_by_an_attribute() {
     // On several shards each has an order of its own.
-    let broker = Broker::start_alone(Setup::default()).await;
+    let broker = Broker::start_alone(Setup::default(), Bounds::default()).await;
     let queue = Queue::create(&broker, "plain", json!({})).await;
     let message = |priority: &str| {
         let priority = json!({"DataType": "Number", "StringValue": priority});
