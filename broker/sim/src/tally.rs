@@ -56,6 +56,8 @@ kinds! {
         Partition => "partition",
         /// One node is heard by nobody, or hears nobody.
         AsymmetricPartition => "asymmetric partition",
+        /// Connections of a node that goes on running break, with what was on its way.
+        BrokenConnection => "connection breaks",
         /// Many messages get lost for a while.
         Loss => "spell of loss",
         /// Many messages arrive twice for a while.
@@ -78,7 +80,7 @@ impl Blow {
     pub fn needs_peers(self) -> bool {
         match self {
             Self::LostSynced | Self::DamagedPage | Self::WrongState => true,
-            Self::Partition | Self::AsymmetricPartition => true,
+            Self::Partition | Self::AsymmetricPartition | Self::BrokenConnection => true,
             Self::Loss | Self::Duplication | Self::Reordering | Self::Delay => true,
             Self::Kill | Self::PowerCut | Self::TornWrite | Self::MidTurn | Self::PowerCutAll => false,
             Self::Stop | Self::SlowSync | Self::DiskFull | Self::OutOfSpace | Self::Pause => false,

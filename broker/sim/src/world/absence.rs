@@ -93,6 +93,7 @@ impl World {
         let took_ms = (self.now_us - operation.asked_us) / 1_000;
         // At a witness, others may have finished some of the messages before their bodies came.
         let may_be_overtaken = matches!(operation.action, Action::Receive { max: 2.., .. })
+            && took_ms < CALL_WITHIN_MS
             && self
                 .history
                 .overtaken

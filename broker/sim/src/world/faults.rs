@@ -3,6 +3,7 @@
 use cmq_broker::replication::{Input, NodeId};
 
 use super::node::Doom;
+use super::turn::machine;
 use super::{Event, World};
 use crate::disk::Loss;
 use crate::plan::{Link, pick};
@@ -104,6 +105,10 @@ impl World {
                 self.end_later(Relief::Heal);
                 true
             }
+            Blow::BrokenConnection => {
+                self.break_connections(node);
+                true
+            }
             Blow::Loss | Blow::Duplication | Blow::Reordering | Blow::Delay => {
                 self.begin_spell(kind);
                 true
@@ -198,6 +203,18 @@ impl World {
             }
             if !is_one_way || !is_deaf {
                 self.network.block(node, other);
+            }
+        }
+    }
+
+    /// Most others take the node for dead, and soon stand for election where it leads.
+    fn break_connections(&mut self, node: NodeId) {
+        let peer = self.node(node).number;
+        for other in (1..=self.plan.machines).filter(|other| *other != node) {
+            if self.rng.u8(..4) > 0 {
+                self.events.retain(|_, event| !matches!(*event, Event::Peer { from, to, .. } if from == peer && machine(to) == other));
+                let delay_us = self.rng.u64(100..2_000);
+                self.at(delay_us, Event::Lost { node: other, peer });
             }
         }
     }
