@@ -63,7 +63,8 @@ impl Bench {
 
     fn declare(&mut self, queues: u32, kind: QueueKind, rewind_seconds: u32) {
         let own = QueueAttributes::default();
-        let attributes = QueueAttributes { kind, max_in_flight: 120_000, rewind_seconds, ..own };
+        let attributes =
+            QueueAttributes { kind, max_in_flight: 120_000, max_delayed: u32::MAX, rewind_seconds, ..own };
         self.keeps_deleted = rewind_seconds > 0;
         let put = |queue| Change::Put {
             queue: QueueId(queue),
@@ -203,6 +204,28 @@ fn measure(case: &Case) {
     );
 }
 
+/// The state for a snapshot is taken in one turn of the driver. This one is near its limit of hidden messages.
+fn measure_capture() {
+    let mut bench = Bench::default();
+    bench.declare(10, QueueKind::Standard, 0);
+    for batch in 0..900 {
+        let hidden = |at: u128| NewMessage {
+            delay_ms: Some(900_000),
+            deduplication: Some(at.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835)),
+            ..message(0, 0)
+        };
+        bench.send(QueueId(batch as u32 % 10), (1_000 * batch..1_000 * (batch + 1)).map(hidden).collect());
+    }
+    let start = thread_time();
+    let rows = bench.shard.capture();
+    let (took, sizes) = (thread_time() - start, bench.shard.sizes());
+    let bytes: usize = rows.map(|(_, row)| row.len()).sum();
+    println!(
+        "capture of {} records and {} ids: {bytes} bytes in {took:.1?}",
+        sizes.records, sizes.deduplication_ids
+    );
+}
+
 fn main() {
     println!(
         "{:<38} {:>9} {:>8} {:>6} | {:>6} {:>8} {:>7} {:>6} | rows of checkpoints",
@@ -238,4 +261,5 @@ fn main() {
     let line: Option<usize> = std::env::args().nth(1).and_then(|line| line.parse().ok());
     let cases = cases.iter().zip(1..).filter(|(_, at)| line.is_none_or(|line| line == *at));
     cases.for_each(|(case, _)| measure(case));
+    measure_capture();
 }

@@ -1,6 +1,7 @@
 //! The deduplication window: ids that were seen a short while ago, and which message they named.
 
-use std::collections::{BTreeSet, HashMap};
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, BinaryHeap, HashMap};
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
@@ -13,10 +14,29 @@ const FORMAT: u8 = 1;
 /// Ids forgotten with each new one, so that the table shrinks without a walk.
 const FORGET_PER_INSERT: usize = 2;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Seen {
     expires_ms: u64,
     body: BodyRef,
+}
+
+impl Seen {
+    fn row(&self) -> Vec<u8> {
+        let mut out = Writer::with_format(FORMAT);
+        out.int(self.expires_ms).int(self.body.packed());
+        out.bytes
+    }
+}
+
+/// A copy of the ids of a queue. A heap is made much faster than a sorted list, and leaves the sorting to its reader.
+#[derive(Debug)]
+pub(crate) struct Ids(BinaryHeap<Reverse<(u128, Seen)>>);
+
+impl Ids {
+    /// Takes the smallest id, with its row.
+    pub(crate) fn next_row(&mut self) -> Option<(u128, Vec<u8>)> {
+        self.0.pop().map(|Reverse((hash, seen))| (hash, seen.row()))
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -87,15 +107,12 @@ impl Deduplication {
         limit
     }
 
-    pub(crate) fn hashes(&self) -> impl Iterator<Item = u128> {
-        self.by_expiry.iter().map(|(_, hash)| *hash)
+    pub(crate) fn row(&self, hash: u128) -> Option<Vec<u8>> {
+        self.seen.get(&hash).map(Seen::row)
     }
 
-    pub(crate) fn row(&self, hash: u128) -> Option<Vec<u8>> {
-        let seen = self.seen.get(&hash)?;
-        let mut out = Writer::with_format(FORMAT);
-        out.int(seen.expires_ms).int(seen.body.packed());
-        Some(out.bytes)
+    pub(crate) fn copy(&self) -> Ids {
+        Ids(self.seen.iter().map(|(hash, seen)| Reverse((*hash, *seen))).collect())
     }
 
     pub(crate) fn restore(&mut self, hash: u128, row: &[u8]) -> Result<(), DecodeError> {

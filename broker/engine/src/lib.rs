@@ -5,6 +5,7 @@
 
 pub mod attributes;
 pub mod browse;
+pub mod capture;
 pub mod catalogue;
 pub mod chunk;
 pub mod codec;

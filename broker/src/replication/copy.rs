@@ -8,12 +8,11 @@ pub mod format;
 pub mod relay;
 pub mod restore;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use cmq_engine::row::RowKey;
+use cmq_engine::capture::Capture;
 use futures_util::future::try_join_all;
 
 use super::driver::Driver;
@@ -87,7 +86,7 @@ pub enum CopyError {
 
 #[derive(Debug)]
 enum Phase {
-    State(VecDeque<(RowKey, Vec<u8>)>),
+    State(Capture),
     Chunks(Bytes),
     Bodies(Bytes),
     Done,
@@ -198,7 +197,7 @@ impl NodeHandle {
             space,
             applied,
             progress,
-            phase: Phase::State(rows.into()),
+            phase: Phase::State(rows),
         };
         let copies: Vec<OwnCopy> = captured.into_iter().map(copy).collect();
         while Some(self.store().durable_batch()) < after_batch {
@@ -285,11 +284,11 @@ fn stripped(key: &Bytes) -> Bytes {
     key.slice(key.len() - KeyPrefix::strip(key).len()..)
 }
 
-fn take_page(rows: &mut VecDeque<(RowKey, Vec<u8>)>) -> Vec<Row> {
+fn take_page(rows: &mut Capture) -> Vec<Row> {
     let (mut page, mut bytes) = (Vec::new(), 0);
     while bytes < PAGE.bytes
         && page.len() < PAGE.rows
-        && let Some((key, row)) = rows.pop_front()
+        && let Some((key, row)) = rows.next()
     {
         let mut suffix = Vec::new();
         key.encode(&mut suffix);

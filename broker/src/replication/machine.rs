@@ -1,5 +1,6 @@
 //! The state machine of a group, whichever it is.
 
+use cmq_engine::capture::Capture;
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::codec::DecodeError;
 use cmq_engine::row::RowKey;
@@ -53,10 +54,10 @@ impl Machine {
         }
     }
 
-    pub(crate) fn export(&self) -> Vec<(RowKey, Vec<u8>)> {
+    pub(crate) fn capture(&self) -> Capture {
         match self {
-            Self::Catalogue(catalogue) => catalogue.export(),
-            Self::Shard(shard) => shard.export(),
+            Self::Catalogue(catalogue) => catalogue.export().into(),
+            Self::Shard(shard) => shard.capture(),
         }
     }
 

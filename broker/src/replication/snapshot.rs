@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
+use cmq_engine::capture::Capture;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::message::BodyRef;
 use cmq_engine::row::RowKey;
@@ -107,7 +108,7 @@ pub(crate) struct Sending {
     pub(crate) id: SnapshotId,
     space: KeyPrefix,
     message: Message,
-    rows: VecDeque<(RowKey, Vec<u8>)>,
+    rows: Capture,
     finished: Option<BTreeSet<BodyRef>>,
     phase: Phase,
     /// The pages that wait for their acknowledgement.
@@ -145,7 +146,7 @@ impl Sending {
             id,
             space,
             message,
-            rows: machine.export().into(),
+            rows: machine.capture(),
             finished,
             phase: Phase::State,
             ahead: VecDeque::new(),
@@ -226,7 +227,7 @@ impl Sending {
         while rows.len() < PAGE_ROWS && bytes < self.page_bytes && passed < PASSED_BYTES {
             let limit = ScanLimit { rows: PAGE_ROWS - rows.len(), bytes: self.page_bytes - bytes };
             match &self.phase {
-                Phase::State => match self.rows.pop_front() {
+                Phase::State => match self.rows.next() {
                     Some((key, row)) => {
                         let mut suffix = Vec::new();
                         key.encode(&mut suffix);

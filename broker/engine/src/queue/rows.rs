@@ -1,13 +1,12 @@
 //! The rows of a queue: its attributes and counters, its lanes, records and deduplication ids.
 
-use std::collections::BTreeSet;
-
 use super::Queue;
 use super::attempts::Attempt;
 use super::redrive::Task;
 use crate::attributes::QueueAttributes;
 use crate::chunk::ChunkKey;
 use crate::codec::{DecodeError, Reader, Writer};
+use crate::deduplication::Ids;
 use crate::lane::Lane;
 use crate::limits::{ATTEMPTS_MAX, CHUNK_MESSAGES};
 use crate::message::{LaneId, QueueEpoch};
@@ -81,16 +80,23 @@ impl Queue {
         }
     }
 
-    /// The keys of all rows of this queue but for closed chunks.
+    /// The keys of all rows of this queue except for closed chunks and deduplication ids.
     pub(crate) fn row_keys(&self) -> Vec<RowKey> {
         let mut keys = vec![RowKey::Queue(self.epoch)];
         for (id, lane) in &self.lanes {
             keys.push(RowKey::Lane(self.epoch, *id));
-            let numbers: BTreeSet<u64> =
-                lane.records.keys().map(|sequence| sequence / CHUNK_MESSAGES).collect();
-            keys.extend(numbers.into_iter().map(|number| RowKey::Records(self.epoch, *id, number)));
+            let first_from = |number: u64| {
+                let (sequence, _) = lane.records.range(number.checked_mul(CHUNK_MESSAGES)?..).next()?;
+                Some(sequence / CHUNK_MESSAGES)
+            };
+            let numbers = std::iter::successors(first_from(0), |number| first_from(number + 1));
+            keys.extend(numbers.map(|number| RowKey::Records(self.epoch, *id, number)));
         }
-        keys.extend(self.deduplication.hashes().map(|hash| RowKey::Deduplication(self.epoch, hash)));
         keys
+    }
+
+    /// A copy of its deduplication ids.
+    pub(crate) fn ids(&self) -> Ids {
+        self.deduplication.copy()
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{Shard, Sizes};
 use crate::attributes::QueueId;
+use crate::capture::Capture;
 use crate::chunk::{ChunkKey, Pages};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
@@ -32,13 +33,18 @@ impl Shard {
         keys.into_iter().filter(|key| !leaves_out(key)).map(row).collect()
     }
 
-    /// Every row of the state but for closed chunks.
+    /// Every row of the state except for closed chunks.
     pub fn export(&self) -> Vec<(RowKey, Vec<u8>)> {
+        self.capture().collect()
+    }
+
+    /// The same for a shard that serves, which must not be held up for long.
+    pub fn capture(&self) -> Capture {
         let queues = self.queues.values().chain(self.removed.values());
-        let keys = queues.flat_map(Queue::row_keys).chain([RowKey::Machine]);
+        let keys = queues.clone().flat_map(Queue::row_keys).chain([RowKey::Machine]);
         let mut rows: Vec<_> = keys.filter_map(|key| Some((key, self.row(&key)?))).collect();
         rows.sort_unstable_by_key(|(key, _)| *key);
-        rows
+        Capture::new(rows, queues.map(|queue| (queue.epoch, queue.ids())).collect())
     }
 
     fn row(&self, key: &RowKey) -> Option<Vec<u8>> {

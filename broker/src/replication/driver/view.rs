@@ -226,6 +226,6 @@ impl<T: Token> Driver<T> {
     /// Applied index, state hash and all rows but closed chunks of a group, for comparing replicas.
     pub fn state(&self, group: GroupId) -> Option<GroupState> {
         let group = self.groups.get(usize::from(group.0))?;
-        Some((group.applied().0, group.machine.hash(), group.machine.export()))
+        Some((group.applied().0, group.machine.hash(), group.machine.capture().collect()))
     }
 }

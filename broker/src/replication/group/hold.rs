@@ -7,8 +7,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use cmq_engine::capture::Capture;
 use cmq_engine::message::BodyRef;
-use cmq_engine::row::RowKey;
 
 use super::Group;
 use crate::replication::copy::NotNow;
@@ -55,7 +55,7 @@ pub(crate) struct Captured {
     /// Index and term of the newest entry in it.
     pub(crate) applied: (u64, u64),
     /// Rows of the state machine but for closed chunks.
-    pub(crate) rows: Vec<(RowKey, Vec<u8>)>,
+    pub(crate) rows: Capture,
     /// Everything else is on disk when this batch is.
     pub(crate) after_batch: u64,
     pub(crate) progress: Arc<Progress>,
@@ -125,7 +125,7 @@ impl<T: Token> Group<T> {
         Captured {
             space: self.space(),
             applied,
-            rows: self.machine.export(),
+            rows: self.machine.capture(),
             after_batch: shared.building_batch(),
             progress,
         }

@@ -84,7 +84,7 @@ impl GroupImage {
         if is_lossy && let Machine::Shard(shard) = &mut self.machine {
             shard.forget_catalogue();
         }
-        for (key, row) in self.machine.export() {
+        for (key, row) in self.machine.capture() {
             put(Write::Put(Tree::State, space.row(&key), row.into()));
         }
         self.put_chunks(image, substitutes, put);
