@@ -263,7 +263,7 @@ fn addresses_are_names_or_numbers_with_a_port() {
 }
 
 #[tokio::test]
-async fn a_broker_without_useful_data_says_so() {
+async fn a_broker_says_that_it_has_no_useful_data_or_another_protocol() {
     let dir = tempfile::tempdir().unwrap();
     assert!(lost(dir.path(), 3));
     let members = Members::open(dir.path(), None, 8).unwrap();
@@ -280,6 +280,13 @@ async fn a_broker_without_useful_data_says_so() {
         let said = hello::Answer::decode(&hello::read(&mut stream).await.unwrap()).unwrap();
         assert_eq!(matches!(said, hello::Answer::Refused(_)).then_some(None).unwrap_or(Some(said)), answer);
     }
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    hello::write(&mut stream, b"cmq-peer\xffwhatever comes").await.unwrap();
+    let said = hello::Answer::decode(&hello::read(&mut stream).await.unwrap()).unwrap();
+    assert!(
+        matches!(&said, hello::Answer::Refused(reason) if reason.starts_with("protocol 255 ")),
+        "{said:?}"
+    );
     serving.abort();
 }
 

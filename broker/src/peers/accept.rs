@@ -75,7 +75,12 @@ async fn greet(
     stream: TcpStream,
 ) -> io::Result<Option<(Box<dyn Stream>, PeerCertificates, NodeId, NodeHandle)>> {
     let (mut stream, shown) = stream::accept(cluster, stream).await?;
-    let hello = Hello::decode(&hello::read(&mut stream).await?).map_err(invalid)?;
+    let greeting = hello::read(&mut stream).await?;
+    if let Some(reason) = hello::other_protocol(&greeting) {
+        tracing::warn!("refused another broker: {reason}");
+        return hello::write(&mut stream, &Answer::Refused(reason).encode()).await.map(|()| None);
+    }
+    let hello = Hello::decode(&greeting).map_err(invalid)?;
     let node = cluster.node.borrow().clone();
     let is_member = !hello.card.founders.is_empty();
     let answer = match judge(cluster, &hello) {

@@ -68,6 +68,16 @@ impl Card {
     }
 }
 
+/// Why a broker that greets so cannot be talked to, if it is one of another protocol. The first bytes of a greeting and the form of a
+/// refusal never change, so that both sides can tell their logs.
+pub(super) fn other_protocol(greeting: &[u8]) -> Option<String> {
+    let theirs = greeting.strip_prefix(MAGIC)?.first().filter(|theirs| **theirs != PROTOCOL)?;
+    Some(format!(
+        "protocol {theirs} was offered to cmq-broker {}, which speaks {PROTOCOL}: the changelog says which versions work together",
+        env!("CARGO_PKG_VERSION")
+    ))
+}
+
 impl Hello {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut out = Writer::default();
