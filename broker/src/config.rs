@@ -18,6 +18,7 @@ use crate::backup::BackupArgs;
 use crate::inspect::InspectArgs;
 use crate::peers::PeerAddress;
 use crate::repair::RepairArgs;
+use crate::replication::upgrade::UPGRADE_WAIT_HOURS;
 use crate::restore::RestoreArgs;
 use crate::service::{Rates, Rules, Waits};
 use crate::storage::budget::MEMORY_BYTES_MIN;
@@ -151,6 +152,11 @@ pub struct Config {
     #[arg(long, env = "CMQ_PURGE_WAIT", value_name = "SECONDS", default_value_t = 0,
           value_parser = whole(0..=PURGE_WAIT_MS_MAX / 1_000))]
     pub purge_wait: u64,
+    /// Hours after an upgrade of all brokers in which you can go back to the version before. Until then, data is kept in the old way.
+    /// Give all brokers the same.
+    #[arg(long, env = "CMQ_UPGRADE_WAIT", value_name = "HOURS", default_value_t = UPGRADE_WAIT_HOURS,
+          value_parser = whole(0..=365 * 24_u64))]
+    pub upgrade_wait: u64,
     /// Number of queues with metrics of their own. If there are more queues, those with the most messages have them. The
     /// sums cover all queues.
     #[arg(long, env = "CMQ_METRICS_QUEUES", value_name = "N", default_value_t = METRICS_QUEUES_DEFAULT,

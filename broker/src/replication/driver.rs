@@ -144,7 +144,7 @@ impl Config {
             calm_ms: 60_000,
             farewell_ms: 30_000,
             engines: ENGINE_VERSIONS,
-            upgrade_wait_ms: 24 * 3_600_000,
+            upgrade_wait_ms: super::upgrade::UPGRADE_WAIT_HOURS * 3_600_000,
             is_clock_manual: false,
         }
     }

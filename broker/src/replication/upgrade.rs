@@ -12,6 +12,8 @@ use super::pulse::PRESENT_MS;
 use super::{GroupId, NodeId};
 use crate::storage::StoreError;
 
+/// Hours for which all members know a version before it comes into force, by default.
+pub const UPGRADE_WAIT_HOURS: u64 = 24;
 /// Parts of the wait, the last of which a restart costs: a quarter of an hour of a day.
 const PARTS: u64 = 96;
 

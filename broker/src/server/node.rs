@@ -173,6 +173,7 @@ fn open(
         founders: peers.as_ref().map_or_else(|| alone.founders.clone(), Peers::founders),
         members: peers.as_ref().map_or_else(|| alone.members.clone(), Peers::members),
         founds,
+        upgrade_wait_ms: config.upgrade_wait * 3_600_000,
         accepts_loss: peers.as_ref().is_some_and(|peers| peers.members.accepts_loss()),
         seed: u64::from_be_bytes(random()?),
         body_bytes: budget.head_cache as usize,
