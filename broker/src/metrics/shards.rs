@@ -9,8 +9,16 @@ use crate::replication::runtime::RuntimeFigures;
 /// A figure of a group: its name, its help and where it is.
 type Figure = (&'static str, &'static str, fn(&GroupFigures) -> u64);
 
-const FIGURES: [Figure; 12] = [
+const FIGURES: [Figure; 14] = [
     ("cmq_shard_leader", "Whether this node leads the shard.", |group| u64::from(group.is_serving)),
+    ("cmq_shard_changing", "Whether its members are not yet as ordered.", |group| {
+        u64::from(group.is_changing)
+    }),
+    (
+        "cmq_shard_diverged",
+        "Whether another replica had another state since this process started.",
+        |group| u64::from(group.has_differed),
+    ),
     ("cmq_shard_term", "Term of the Raft protocol.", |group| group.term),
     ("cmq_shard_applied_index", "Index of the newest applied log entry.", |group| group.applied),
     ("cmq_shard_unapplied_entries", "Log entries behind the newest applied one.", |group| group.unapplied),

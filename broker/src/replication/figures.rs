@@ -94,6 +94,10 @@ pub struct DriverFigures {
 pub struct GroupFigures {
     /// Whether this node leads it and answers for it.
     pub is_serving: bool,
+    /// Whether its members or their roles are not yet as ordered.
+    pub is_changing: bool,
+    /// Whether another replica had another state after the same entry, since this process started.
+    pub has_differed: bool,
     /// Term of the Raft protocol.
     pub term: u64,
     /// Index of the newest applied entry.

@@ -8,6 +8,7 @@ mod hashes;
 mod heirs;
 pub(crate) mod hold;
 mod housework;
+mod lag;
 mod members;
 mod propose;
 mod ready;
@@ -47,6 +48,7 @@ use fill::Fill;
 use hashes::Hashes;
 use heirs::Offers;
 use hold::Hold;
+use lag::Lag;
 
 /// Ticks of silence after which a follower stands for election.
 const ELECTION_TICKS: usize = 12;
@@ -159,6 +161,7 @@ pub(crate) struct Group<T> {
     page_acks: VecDeque<(u64, NodeId, Ack)>,
     borrowers: Borrowers<T>,
     fill: Fill,
+    lag: Lag,
     /// Members that say they have fetched all bodies, each with the entry since which it is filling.
     filled: BTreeSet<(NodeId, u64)>,
     /// The entry up to which all finished bodies are off the disk.
@@ -229,6 +232,7 @@ impl<T: Token> Group<T> {
             max_inflight_msgs: 64,
             check_quorum: true,
             pre_vote: true,
+            // `skip_bcast_commit` stays off: followers answer their clients when they hear of the commit.
             read_only_option: if faults::is_active(Fault::LeadUnconfirmed) { LeaseBased } else { Safe },
             max_uncommitted_size: 64 << 20,
             max_committed_size_per_ready: 4 << 20,
@@ -288,6 +292,7 @@ impl<T: Token> Group<T> {
             page_acks: VecDeque::new(),
             borrowers: Borrowers::new(),
             fill: Fill::default(),
+            lag: Lag::default(),
             filled: BTreeSet::new(),
             deleted_to: 0,
             deleted_with_batch_to: 0,
@@ -412,6 +417,7 @@ impl<T: Token> Group<T> {
             }
             self.with_raft(shared, RawNode::tick);
         }
+        self.lag.look(self.applied().0, shared.world.monotonic_ms);
         self.announce_hash(shared);
         self.report_filled(shared);
     }

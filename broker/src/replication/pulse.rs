@@ -1,6 +1,6 @@
 //! What members tell each other of themselves, again and again, and what follows from it: whether there is room, and what time it is.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::fitness::SLOW_SYNC_MS;
 use super::{NodeId, World};
@@ -54,6 +54,8 @@ pub enum DiskState {
 pub(crate) struct Pulses {
     /// The latest of each other member, and when it came, monotonic milliseconds.
     heard: BTreeMap<NodeId, (Pulse, u64)>,
+    /// Those whose last two pulses said that they do not hear this node. One may say so of a node that has just started.
+    deaf: BTreeSet<NodeId>,
     /// What the own one said last of the disk, whether that hung, and when.
     said: Option<((DiskState, bool), u64)>,
 }
@@ -69,12 +71,23 @@ impl Pulses {
     }
 
     pub(super) fn hear(&mut self, member: NodeId, pulse: Pulse, now_ms: u64) {
-        self.heard.insert(member, (pulse, now_ms));
+        let before = self.heard.insert(member, (pulse, now_ms));
+        if pulse.hears_you {
+            self.deaf.remove(&member);
+        } else if before.is_some_and(|(before, _)| !before.hears_you) {
+            self.deaf.insert(member);
+        }
+    }
+
+    /// Whether a member that is present does not hear this node.
+    pub(super) fn is_unheard_by(&self, member: NodeId, now_ms: u64) -> bool {
+        self.deaf.contains(&member) && self.present(now_ms, |_| true).any(|there| there == member)
     }
 
     /// Forgets those that have left.
     pub(super) fn keep(&mut self, members: &[NodeId]) {
         self.heard.retain(|member, _| members.contains(member));
+        self.deaf.retain(|member| members.contains(member));
     }
 
     /// The other members that are present, and whose pulse is so.

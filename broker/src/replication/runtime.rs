@@ -204,7 +204,7 @@ impl Turning {
                 if self.driver.is_ready() {
                     ready_until = started + READY_WITHOUT_LEADER;
                 }
-                let is_ready = started < ready_until && !self.driver.is_held_up_by_disk();
+                let is_ready = started < ready_until && !self.driver.is_held_up();
                 self.ready.send_if_modified(|ready| std::mem::replace(ready, is_ready) != is_ready);
             }
             if let Some(stops_at) = stops_at {

@@ -84,6 +84,11 @@ impl<T: Token> Driver<T> {
             self.tails.note(from, report);
         }
         self.groups.iter_mut().zip(&report.floors).for_each(|(group, floor)| group.hear_floor(from, *floor));
+        let now_ms = self.shared.world.monotonic_ms;
+        self.groups
+            .iter_mut()
+            .zip(&report.own)
+            .for_each(|(group, (index, _))| group.hear_applied(from, *index, now_ms));
         if report.asks {
             self.send_report(from);
         }

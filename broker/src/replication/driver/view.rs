@@ -22,9 +22,13 @@ impl<T: Token> Driver<T> {
         has_shards && self.groups.iter().all(Group::is_in_touch) && !self.shared.is_left_behind()
     }
 
-    /// Whether the disk keeps this node from answering, while others could.
-    pub fn is_held_up_by_disk(&self) -> bool {
-        self.disk_hangs() || self.shared.is_left_behind()
+    /// Whether this node cannot answer in time, while others could: because of its disk, because it is far behind, or because a leader
+    /// does not hear it.
+    pub fn is_held_up(&self) -> bool {
+        let is_unheard =
+            |(leader, _)| self.shared.pulses.is_unheard_by(leader, self.shared.world.monotonic_ms);
+        let is_apart = |group: &Group<T>| group.lags() || group.leader_elsewhere().is_some_and(is_unheard);
+        self.disk_hangs() || self.shared.is_left_behind() || self.groups.iter().any(is_apart)
     }
 
     pub(super) fn disk_hangs(&self) -> bool {
@@ -163,7 +167,7 @@ impl<T: Token> Driver<T> {
     /// One look at the driver and its groups.
     pub fn figures(&self) -> DriverFigures {
         let mut figures = DriverFigures {
-            groups: self.groups.iter().map(Group::figures).collect(),
+            groups: self.groups.iter().map(|group| group.figures(&self.shared.placement)).collect(),
             waiters: self.shared.waiters.len(),
             body_bytes: self.shared.bodies.bytes(),
             ..DriverFigures::default()

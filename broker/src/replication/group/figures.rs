@@ -3,6 +3,7 @@
 use super::Group;
 use crate::replication::Token;
 use crate::replication::figures::{GroupFigures, Replica};
+use crate::replication::placement::Placement;
 
 impl<T: Token> Group<T> {
     pub(crate) fn replica(&self) -> Replica<'_> {
@@ -16,10 +17,12 @@ impl<T: Token> Group<T> {
     }
 
     /// One look at the group.
-    pub(crate) fn figures(&self) -> GroupFigures {
+    pub(crate) fn figures(&self, placement: &Placement) -> GroupFigures {
         let applied = self.applied().0;
         GroupFigures {
             is_serving: self.is_serving(),
+            is_changing: !placement.wanted().is_empty() && !self.has_settled(placement),
+            has_differed: self.hashes.is_reported,
             term: self.raw.raft.term,
             applied,
             unapplied: self.raw.raft.raft_log.last_index().saturating_sub(applied),

@@ -24,7 +24,7 @@ pub(super) struct Hashes {
     /// The newest index that this replica told as leader.
     announced: u64,
     /// Whether the log has a line about a difference.
-    is_reported: bool,
+    pub(super) is_reported: bool,
 }
 
 /// What is known of one index.

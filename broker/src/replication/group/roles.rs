@@ -83,8 +83,9 @@ impl<T: Token> Group<T> {
             let next = match log.roles.since(*node) {
                 // One that fills gets the bodies of all new entries, and no send waits for it. They would use up its reserve.
                 (Role::Witness, _) if is_needed && has(DiskState::HasRoom) => Role::Filling,
-                (Role::Filling, _) if !is_needed && !may_be_needed || has(DiskState::Stuck) => Role::Witness,
+                (Role::Filling, _) if !is_needed && !may_be_needed => Role::Witness,
                 (Role::Filling, since) if self.filled.contains(&(*node, since)) => Role::Holder,
+                (Role::Filling, _) if has(DiskState::Stuck) => Role::Witness,
                 _ => return None,
             };
             Some((*node, next))

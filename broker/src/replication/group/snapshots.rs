@@ -40,7 +40,9 @@ impl<T: Token> Group<T> {
                 );
             }
             let now_ms = shared.world.monotonic_ms;
-            if self.has_majority(shared.pulses.with_disk(DiskState::HasRoom, now_ms)) {
+            // An empty replica knows only the first voters, who may be gone.
+            if self.applied().0 == 0 || self.has_majority(shared.pulses.with_disk(DiskState::HasRoom, now_ms))
+            {
                 shared.stuck_ms = Some(now_ms);
             }
             return Ok(());

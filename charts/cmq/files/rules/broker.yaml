@@ -34,6 +34,25 @@ groups:
           description: No broker has answered for shard {{ $labels.shard }} of {{ $labels.job }} for 1 minute.
           runbook_url: docs/metrics.md#cmqshardwithoutleader
 
+      - alert: CmqMembersNotSettled
+        expr: max by (namespace, job) (cmq_shard_changing) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The members of {{ $labels.job }} are not as ordered.
+          description: A change of the members of {{ $labels.job }} has not ended for 1 hour.
+          runbook_url: docs/metrics.md#cmqmembersnotsettled
+
+      - alert: CmqReplicasDiverged
+        expr: max by (namespace, job, shard) (cmq_shard_diverged) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: Replicas of shard {{ $labels.shard }} of {{ $labels.job }} differed.
+          description: Two replicas of shard {{ $labels.shard }} of {{ $labels.job }} had different states after the same entry.
+          runbook_url: docs/metrics.md#cmqreplicasdiverged
+
       # Messages are meant to lie in dead-letter queues: names that end like theirs are left out.
       - alert: CmqQueueOldestMessage
         expr: >-

@@ -62,6 +62,35 @@ tests:
               description: No broker has answered for shard 2 of cmq for 1 minute.
               runbook_url: docs/metrics.md#cmqshardwithoutleader
 
+  - name: a change that does not end, and replicas that differ
+    interval: 1m
+    input_series:
+      - series: cmq_shard_changing{namespace="n", job="cmq", instance="a", shard="1"}
+        values: 1x70
+      - series: cmq_shard_changing{namespace="n", job="cmq", instance="a", shard="2"}
+        values: 0x70
+      - series: cmq_shard_diverged{namespace="n", job="cmq", instance="a", shard="1"}
+        values: 0 0 1 1
+    alert_rule_test:
+      - {eval_time: 59m, alertname: CmqMembersNotSettled, exp_alerts: []}
+      - eval_time: 61m
+        alertname: CmqMembersNotSettled
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: cmq}
+            exp_annotations:
+              summary: The members of cmq are not as ordered.
+              description: A change of the members of cmq has not ended for 1 hour.
+              runbook_url: docs/metrics.md#cmqmembersnotsettled
+      - {eval_time: 1m, alertname: CmqReplicasDiverged, exp_alerts: []}
+      - eval_time: 2m
+        alertname: CmqReplicasDiverged
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: n, job: cmq, shard: "1"}
+            exp_annotations:
+              summary: Replicas of shard 1 of cmq differed.
+              description: Two replicas of shard 1 of cmq had different states after the same entry.
+              runbook_url: docs/metrics.md#cmqreplicasdiverged
+
   - name: old messages, but for those that are kept aside
     interval: 1m
     input_series:

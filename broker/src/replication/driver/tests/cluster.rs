@@ -28,6 +28,8 @@ struct Cluster {
     muted: Option<GroupId>,
     /// A node that hears nothing of a group.
     deaf: Option<(NodeId, GroupId)>,
+    /// A node whose messages get lost.
+    unheard: Option<NodeId>,
     /// Whether all that is said about bodies gets lost.
     loses_bodies: bool,
     replies: Vec<Reply>,
@@ -98,6 +100,7 @@ impl Cluster {
                 match (body, &mut self.pages) {
                     (PeerBody::SnapshotPage(page), Some(pages)) => pages.push(*page),
                     (PeerBody::Transfer(_), _) if self.loses_bodies => {}
+                    _ if self.unheard == Some(node) => {}
                     (body, _) => inputs.push_back((to, Some(Input::Peer(node, PeerMessage { group, body })))),
                 }
             }

@@ -320,3 +320,29 @@ fn a_late_rejection_does_not_take_back_what_a_follower_has_acknowledged() {
     let said = cluster.node(leader).turn(vec![Input::Lost(follower), late]).messages;
     assert!(said.is_empty(), "{said:?}");
 }
+
+#[test]
+fn a_follower_that_is_not_heard_sends_its_clients_away() {
+    let (mut cluster, [leader, follower, _]) = Cluster::of_three();
+    let follower = if cluster.node(leader).driver.leaders()[0] == Some(follower) {
+        6 - leader - follower
+    } else {
+        follower
+    };
+    cluster.unheard = Some(follower);
+    cluster.pass(5_000);
+    assert!(cluster.node(follower).driver.is_held_up() && !cluster.node(leader).driver.is_held_up());
+    cluster.unheard = None;
+    cluster.pass(2_000);
+    assert!(!cluster.node(follower).driver.is_held_up());
+}
+
+#[test]
+fn a_follower_that_is_far_behind_sends_its_clients_away_until_it_keeps_up() {
+    let mut cluster = Cluster::with_snapshot();
+    cluster.pass(3_000);
+    assert!(cluster.node(BEHIND).driver.is_held_up() && !cluster.node(LEADER).driver.is_held_up());
+    cluster.pages = None;
+    cluster.pass(5_000);
+    assert!(!cluster.node(BEHIND).driver.is_held_up());
+}

@@ -43,7 +43,7 @@ fn a_full_leader_hands_over_and_follows_down_to_its_last_reserve() {
     assert!(matches!(cluster.send_at(other), Some(Reply::Sent(..))));
     cluster.pass(5_000);
     assert_eq!(cluster.node(full).driver.counts(QueueId(0)).active, 1);
-    assert!(cluster.node(full).driver.is_held_up_by_disk());
+    assert!(cluster.node(full).driver.is_held_up());
     assert_eq!(cluster.ask_at(full, RECEIVE), Some(Reply::DiskFull), "it could not hand the message out");
 
     cluster.set_free(full, Free::Plenty);
@@ -136,7 +136,7 @@ fn a_node_that_stays_behind_is_probed_once_a_second() {
     let mut refusals = Vec::new();
     for _ in 0..5_000 / TICK_MS {
         cluster.pass(TICK_MS);
-        assert!(cluster.node(full).driver.is_held_up_by_disk());
+        assert!(cluster.node(full).driver.is_held_up());
         refusals.push(cluster.node(full).driver.shared.stuck_ms);
     }
     refusals.dedup();

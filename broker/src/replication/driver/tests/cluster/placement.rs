@@ -115,6 +115,7 @@ fn a_member_without_room_serves_and_gets_no_vote_until_it_has_fetched_all() {
     cluster.pass(20_000);
     assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Witness, 0));
     assert!(cluster.node(1).driver.groups[1].has_vote(3) && cluster.node(4).driver.is_ready());
+    assert!(cluster.node(1).driver.figures().groups[1].is_changing);
     assert!(cluster.node(1).driver.membership().0.iter().any(|one| (one.seat.node(), one.fills) == (4, 1)));
     cluster.finish_at(4);
 
@@ -123,6 +124,8 @@ fn a_member_without_room_serves_and_gets_no_vote_until_it_has_fetched_all() {
     cluster.pass(20_000);
     assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Holder, MESSAGES - 1));
     assert!(!cluster.node(1).driver.groups[1].has_vote(3));
+    cluster.pass(40_000);
+    assert!(!cluster.node(1).driver.figures().groups[1].is_changing);
 }
 
 #[test]
@@ -245,6 +248,9 @@ fn a_cluster_says_that_it_lacks_a_voter_until_the_new_volume_votes() {
 #[test]
 fn a_witness_stands_in_for_a_new_volume_that_is_too_small() {
     let mut cluster = Cluster::of_five(1);
+    // Most of the voters that an empty replica knows of are gone then.
+    let second = cluster.replace(2);
+    cluster.pass(20_000);
     let small = cluster.replace(3);
     cluster.set_free(small, Free::Reserve);
     cluster.pass(30_000);
@@ -253,7 +259,7 @@ fn a_witness_stands_in_for_a_new_volume_that_is_too_small() {
 
     cluster.set_free(small, Free::Plenty);
     cluster.pass(30_000);
-    assert_eq!(cluster.voters(), [1, 2, small].into());
+    assert_eq!(cluster.voters(), [1, second, small].into());
 }
 
 #[test]

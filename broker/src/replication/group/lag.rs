@@ -1,0 +1,44 @@
+//! Whether a follower keeps up with its leader. It answers its clients by its own log, so one that is far behind cannot answer in time.
+
+use super::Group;
+use crate::replication::{NodeId, Token};
+
+/// Milliseconds that a follower may take to apply what its leader has applied.
+const LAG_MS_MAX: u64 = 2_000;
+
+/// How long a replica takes for what its leader has.
+#[derive(Debug, Default)]
+pub(super) struct Lag {
+    /// An entry that the leader has applied, and when it said so, monotonic milliseconds.
+    goal: Option<(u64, u64)>,
+    /// It stays so until a goal is reached in time: to reach an old one says nothing.
+    is_too_long: bool,
+}
+
+impl Lag {
+    pub(super) fn look(&mut self, applied: u64, now_ms: u64) {
+        let Some((index, since_ms)) = self.goal else { return };
+        let is_late = since_ms + LAG_MS_MAX <= now_ms;
+        if applied >= index {
+            // It may have been paused, and have had the entry all the time.
+            (self.goal, self.is_too_long) = (None, self.is_too_long && is_late);
+        } else {
+            self.is_too_long |= is_late;
+        }
+    }
+}
+
+impl<T: Token> Group<T> {
+    /// Takes note of the newest entry that a member has applied.
+    pub(crate) fn hear_applied(&mut self, from: NodeId, index: u64, now_ms: u64) {
+        // After a repair a leader may have less than the one before.
+        if self.leader() == Some(from) && self.lag.goal.is_none_or(|(goal, _)| index < goal) {
+            self.lag.goal = Some((index, now_ms));
+        }
+    }
+
+    /// Whether this replica follows, and is too far behind for its clients.
+    pub(crate) fn lags(&self) -> bool {
+        self.lag.is_too_long && !self.leads()
+    }
+}
