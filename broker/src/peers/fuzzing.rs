@@ -89,6 +89,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
             sync_ms: 0,
             is_clock_off: true,
             hears_you: false,
+            lags: true,
         }),
         PeerBody::Pulse(Pulse {
             engine: 2,
@@ -97,6 +98,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
             sync_ms: 900,
             is_clock_off: false,
             hears_you: true,
+            lags: false,
         }),
         call(Work::Shard(send, vec![b"ab".to_vec().into(), b"cd".to_vec().into()])),
         call(Work::Catalogue(crate::fuzzing::catalogue_commands().remove(0))),

@@ -417,7 +417,7 @@ impl<T: Token> Group<T> {
             }
             self.with_raft(shared, RawNode::tick);
         }
-        self.lag.look(self.applied().0, shared.world.monotonic_ms);
+        self.look_at_lag(shared.world.monotonic_ms);
         self.announce_hash(shared);
         self.report_filled(shared);
     }

@@ -29,6 +29,8 @@ pub struct Pulse {
     pub is_clock_off: bool,
     /// Whether pulses of the receiver reach it.
     pub hears_you: bool,
+    /// Whether it is far behind a leader, or a leader does not hear it.
+    pub lags: bool,
 }
 
 impl Pulse {
@@ -56,6 +58,8 @@ pub(crate) struct Pulses {
     heard: BTreeMap<NodeId, (Pulse, u64)>,
     /// Those whose last two pulses said that they do not hear this node. One may say so of a node that has just started.
     deaf: BTreeSet<NodeId>,
+    /// Whether the own one said last that this node lags.
+    pub(super) lags: bool,
     /// What the own one said last of the disk, whether that hung, and when.
     said: Option<((DiskState, bool), u64)>,
 }
@@ -160,7 +164,15 @@ mod tests {
                 let disk = DiskState::HasRoom;
                 pulses.hear(
                     member,
-                    Pulse { engine: 1, wall_ms, disk, sync_ms: 0, is_clock_off: false, hears_you: true },
+                    Pulse {
+                        engine: 1,
+                        wall_ms,
+                        disk,
+                        sync_ms: 0,
+                        is_clock_off: false,
+                        hears_you: true,
+                        lags: false,
+                    },
                     0,
                 );
             }

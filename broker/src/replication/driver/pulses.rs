@@ -13,6 +13,12 @@ impl<T: Token> Driver<T> {
         if self.shared.pulses.take_turn(disk, self.shared.world.monotonic_ms) {
             let others = self.groups[0].others();
             self.shared.pulses.keep(&others);
+            let lags = self.lags();
+            match (std::mem::replace(&mut self.shared.pulses.lags, lags), lags) {
+                (false, true) => tracing::warn!("is far behind a leader, or a leader does not hear it"),
+                (true, false) => tracing::info!("keeps up again"),
+                _ => {}
+            }
             others.into_iter().for_each(|node| self.send_pulse(node));
         }
     }
@@ -29,6 +35,7 @@ impl<T: Token> Driver<T> {
                 .pulses
                 .present(self.shared.world.monotonic_ms, |_| true)
                 .any(|node| node == to),
+            lags: self.shared.pulses.lags,
         };
         self.shared.send(to, GroupId::CATALOGUE, PeerBody::Pulse(pulse));
     }

@@ -22,13 +22,17 @@ impl<T: Token> Driver<T> {
         has_shards && self.groups.iter().all(Group::is_in_touch) && !self.shared.is_left_behind()
     }
 
-    /// Whether this node cannot answer in time, while others could: because of its disk, because it is far behind, or because a leader
-    /// does not hear it.
+    /// Whether this node cannot answer in time, while others could. If all lag, each of them is still better than none.
     pub fn is_held_up(&self) -> bool {
+        let mut better = self.shared.pulses.present(self.shared.world.monotonic_ms, |pulse| !pulse.lags);
+        self.disk_hangs() || self.shared.is_left_behind() || self.lags() && better.next().is_some()
+    }
+
+    /// Whether this node is far behind a leader, or a leader does not hear it.
+    pub(super) fn lags(&self) -> bool {
         let is_unheard =
             |(leader, _)| self.shared.pulses.is_unheard_by(leader, self.shared.world.monotonic_ms);
-        let is_apart = |group: &Group<T>| group.lags() || group.leader_elsewhere().is_some_and(is_unheard);
-        self.disk_hangs() || self.shared.is_left_behind() || self.groups.iter().any(is_apart)
+        self.groups.iter().any(|group| group.lags() || group.leader_elsewhere().is_some_and(is_unheard))
     }
 
     pub(super) fn disk_hangs(&self) -> bool {

@@ -16,7 +16,7 @@ pub(super) struct Lag {
 }
 
 impl Lag {
-    pub(super) fn look(&mut self, applied: u64, now_ms: u64) {
+    fn look(&mut self, applied: u64, now_ms: u64) {
         let Some((index, since_ms)) = self.goal else { return };
         let is_late = since_ms + LAG_MS_MAX <= now_ms;
         if applied >= index {
@@ -37,8 +37,15 @@ impl<T: Token> Group<T> {
         }
     }
 
-    /// Whether this replica follows, and is too far behind for its clients.
+    pub(super) fn look_at_lag(&mut self, now_ms: u64) {
+        if self.leads() {
+            self.lag = Lag::default();
+        }
+        self.lag.look(self.applied().0, now_ms);
+    }
+
+    /// Whether this replica is too far behind for its clients.
     pub(crate) fn lags(&self) -> bool {
-        self.lag.is_too_long && !self.leads()
+        self.lag.is_too_long
     }
 }

@@ -34,8 +34,9 @@ groups:
           description: No broker has answered for shard {{ $labels.shard }} of {{ $labels.job }} for 1 minute.
           runbook_url: docs/metrics.md#cmqshardwithoutleader
 
+      # What a broker knows that has left, or is cut off, may be old.
       - alert: CmqMembersNotSettled
-        expr: max by (namespace, job) (cmq_shard_changing) == 1
+        expr: max by (namespace, job) (cmq_shard_changing and on (namespace, job, instance) cmq_ready == 1) == 1
         for: 1h
         labels:
           severity: warning

@@ -69,6 +69,12 @@ tests:
         values: 1x70
       - series: cmq_shard_changing{namespace="n", job="cmq", instance="a", shard="2"}
         values: 0x70
+      - series: cmq_ready{namespace="n", job="cmq", instance="a"}
+        values: 1x70
+      - series: cmq_shard_changing{namespace="n", job="settled", instance="left", shard="1"}
+        values: 1x70
+      - series: cmq_ready{namespace="n", job="settled", instance="left"}
+        values: 0x70
       - series: cmq_shard_diverged{namespace="n", job="cmq", instance="a", shard="1"}
         values: 0 0 1 1
     alert_rule_test:

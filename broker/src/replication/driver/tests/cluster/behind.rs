@@ -6,6 +6,7 @@ use raft::{GetEntriesContext, Storage as _};
 use super::*;
 use crate::replication::keys::KeyPrefix;
 use crate::replication::log::GroupLog;
+use crate::replication::pulse::{DiskState, Pulse};
 use crate::replication::snapshot::{PAGES_AHEAD, SILENCE_MS};
 
 const QUEUE: QueueId = QueueId(0);
@@ -345,4 +346,16 @@ fn a_follower_that_is_far_behind_sends_its_clients_away_until_it_keeps_up() {
     cluster.pages = None;
     cluster.pass(5_000);
     assert!(!cluster.node(BEHIND).driver.is_held_up());
+}
+
+#[test]
+fn nobody_sends_clients_away_when_all_lag() {
+    let mut cluster = Cluster::with_snapshot();
+    cluster.pass(3_000);
+    let (wall_ms, disk) = (cluster.node(LEADER).world.wall_ms, DiskState::HasRoom);
+    let pulse =
+        Pulse { engine: 1, wall_ms, disk, sync_ms: 0, is_clock_off: false, hears_you: true, lags: true };
+    let message = PeerMessage { group: GroupId::CATALOGUE, body: PeerBody::Pulse(pulse) };
+    cluster.settle(BEHIND, Some(Input::Peer(LEADER, message)));
+    assert!(cluster.node(BEHIND).driver.lags() && !cluster.node(BEHIND).driver.is_held_up());
 }
