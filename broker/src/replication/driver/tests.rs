@@ -321,7 +321,7 @@ fn a_copy_waits_until_nothing_is_left_of_the_one_before() {
 fn a_backup_of_a_newer_program_names_the_one_to_use() {
     let mut newer = open(&Arc::default(), 2..=2).unwrap();
     let copy = newer.driver.begin_copy(&[]).unwrap().remove(0);
-    let rows = copy.rows.into_iter().map(|(key, row)| {
+    let rows = copy.rows.map(|(key, row)| {
         let mut suffix = Vec::new();
         key.encode(&mut suffix);
         (Tree::State, suffix.into(), row.into())
