@@ -24,9 +24,6 @@ use super::waiters::{Waiter, Waiters};
 use super::{GroupId, NodeId, Output, PeerBody, PeerMessage, Reply, Token, World};
 use crate::storage::{Store, Tree, Write};
 
-/// How often a receive looks again, because others took what the leaders knew of.
-const CONFIRMATIONS_MAX: u8 = 4;
-
 /// What is said when the shards of this node are new enough.
 #[derive(Debug)]
 pub(crate) enum Read<T> {
@@ -272,8 +269,7 @@ impl<T> Shared<T> {
     /// A receive finds nothing. Another shard may have a message, or other nodes may know of one that this node has not heard
     /// of, so all are asked.
     pub(super) fn answer_empty(&mut self, waiter: Waiter<T>) {
-        let is_certain = waiter.confirmations >= CONFIRMATIONS_MAX || self.is_stopping;
-        if is_certain || faults::is_active(Fault::EmptyUnconfirmed) {
+        if self.is_stopping || faults::is_active(Fault::EmptyUnconfirmed) {
             self.say_empty(waiter);
         } else {
             let until_ms = self.patience_ms();

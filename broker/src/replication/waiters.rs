@@ -4,6 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::attributes::QueueId;
 
+use super::GroupId;
+
+/// How often a receive tries a shard at which others take the messages first.
+const MISSES_MAX: usize = 5;
+
 /// Waiters of one queue at most.
 pub const WAITERS_PER_QUEUE_MAX: usize = 10_000;
 /// Waiters of a node at most.
@@ -28,8 +33,15 @@ pub(crate) struct Waiter<T> {
     pub(crate) claim: u64,
     /// Bytes of the message that it was too small for; 0: of none.
     pub(crate) needs_bytes: u32,
-    /// How often the leaders were asked whether there really is nothing.
-    pub(crate) confirmations: u8,
+    /// The shards that had nothing for it after its time to wait was over, each as often as that happened.
+    pub(crate) misses: Vec<GroupId>,
+}
+
+impl<T> Waiter<T> {
+    /// Whether others were faster at a shard so often that it may count as empty. It says nothing of the other shards.
+    pub(crate) fn gives_up_on(&self, shard: GroupId) -> bool {
+        self.misses.iter().filter(|missed| **missed == shard).count() >= MISSES_MAX
+    }
 }
 
 /// All waiters of a node.
@@ -131,7 +143,7 @@ mod tests {
             ticket,
             claim: 0,
             needs_bytes: 0,
-            confirmations: 0,
+            misses: Vec::new(),
         }
     }
 

@@ -60,7 +60,7 @@ impl<T: Token> Driver<T> {
                     ticket,
                     claim: 0,
                     needs_bytes: 0,
-                    confirmations: 0,
+                    misses: Vec::new(),
                 };
                 if attempt.is_none() || self.shared.knows_all {
                     self.receive(waiter);
@@ -225,20 +225,21 @@ impl<T: Token> Driver<T> {
 
     /// The shard from which a receive gets its messages, if there are any.
     fn choose_for(&mut self, waiter: &Waiter<T>) -> Option<usize> {
-        self.shard_of_attempt(waiter).or_else(|| self.choose_for_receive(waiter.queue))
+        let repeating = self.shard_of_attempt(waiter).filter(|at| !waiter.gives_up_on(self.groups[*at].id));
+        repeating.or_else(|| self.choose_for_receive(waiter))
     }
 
     /// The shard from which a receive takes next, of those that have something ready and a leader: the one with the most urgent
     /// message. Of equals it is the one whose message is the oldest; older ones that are delayed for days do not count. Where
     /// there are message groups it is any of them, or a long backlog of one group would hold up groups of other shards.
-    fn choose_for_receive(&mut self, queue: QueueId) -> Option<usize> {
-        let (mut oldest, mut any, mut has_groups) = (None, None, false);
+    fn choose_for_receive(&mut self, waiter: &Waiter<T>) -> Option<usize> {
+        let (queue, mut oldest, mut any, mut has_groups) = (waiter.queue, None, None, false);
         let first =
             |so_far: Option<(u8, u64, usize)>, other| Some(so_far.map_or(other, |best| best.min(other)));
         for at in 1..self.groups.len() {
             let group = &mut self.groups[at];
             let is_led = group.is_serving();
-            if !is_led && group.leader_elsewhere().is_none() {
+            if !is_led && group.leader_elsewhere().is_none() || waiter.gives_up_on(group.id) {
                 continue;
             }
             // Only a leader knows what is due now. Others hear of it from the log.
@@ -275,7 +276,7 @@ impl<T: Token> Driver<T> {
         }
         let is_first = self.shared.waiters.of(waiter.queue) == 0;
         let waits = waiter.deadline_ms > self.shared.world.monotonic_ms;
-        match self.choose_for_receive(waiter.queue) {
+        match self.choose_for_receive(&waiter) {
             Some(at) if is_first || !waits => {
                 let available = self.available(waiter.queue);
                 let claimed = self.claimed(waiter.queue);
@@ -321,8 +322,7 @@ impl<T: Token> Driver<T> {
         while let Some(read) = self.shared.reads.take(of_shards) {
             match read {
                 Read::Count(token, queue) => self.count(token, queue),
-                Read::Empty(mut waiter) => {
-                    waiter.confirmations += 1;
+                Read::Empty(waiter) => {
                     // A shard that nobody leads just now is not empty for that: the receive waits for its next leader.
                     let queue = waiter.queue;
                     match self.choose_for(&waiter).or_else(|| self.leaderless_with_messages(queue)) {
@@ -410,7 +410,8 @@ impl<T: Token> Driver<T> {
     fn forward(&mut self, mut waiter: Waiter<T>, at: usize, unclaimed: u64) {
         let queue = waiter.queue;
         // The messages of a receive that is repeated are out already.
-        let left = if self.shard_of_attempt(&waiter).is_some() { u64::MAX } else { self.leases_left(queue) };
+        let left =
+            if self.shard_of_attempt(&waiter) == Some(at) { u64::MAX } else { self.leases_left(queue) };
         let max = left.clamp(1, u64::from(waiter.max)) as u16;
         let group = &mut self.groups[at];
         waiter.claim = unclaimed.clamp(1, u64::from(max));
@@ -488,7 +489,7 @@ impl<T: Token> Driver<T> {
         if let Some(at) = self.shard_of_attempt(waiter) {
             return Some((at, 1));
         }
-        let at = self.choose_for_receive(waiter.queue)?;
+        let at = self.choose_for_receive(waiter)?;
         let claimed = self.claimed(waiter.queue);
         let available = self.available(waiter.queue).max(u64::from(claimed == 0));
         (available > claimed).then(|| (at, available - claimed))

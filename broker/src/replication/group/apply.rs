@@ -297,7 +297,11 @@ impl<T: Token> Group<T> {
                 }
                 if deliveries.is_empty() {
                     waiter.needs_bytes = next_bytes;
-                    shared.wait_on(waiter, is_partial || next_bytes > 0);
+                    let has_more = is_partial || next_bytes > 0;
+                    if !has_more && waiter.deadline_ms <= shared.world.monotonic_ms {
+                        waiter.misses.push(self.id);
+                    }
+                    shared.wait_on(waiter, has_more);
                     return Ok(());
                 }
                 deliveries

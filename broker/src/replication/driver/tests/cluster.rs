@@ -41,6 +41,8 @@ struct Cluster {
     turn_bytes: usize,
     /// Pages of snapshots that have left, where a test carries them itself.
     pages: Option<Vec<SnapshotPage>>,
+    /// Calls to other nodes that have left, where a test carries them itself.
+    calls: Option<Vec<(NodeId, Input<u64>)>>,
 }
 
 impl Cluster {
@@ -101,6 +103,11 @@ impl Cluster {
                     (PeerBody::SnapshotPage(page), Some(pages)) => pages.push(*page),
                     (PeerBody::Transfer(_), _) if self.loses_bodies => {}
                     _ if self.unheard == Some(node) => {}
+                    (body @ PeerBody::Call(_), _) if self.calls.is_some() => {
+                        self.calls
+                            .get_or_insert_default()
+                            .push((to, Input::Peer(node, PeerMessage { group, body })));
+                    }
                     (body, _) => inputs.push_back((to, Some(Input::Peer(node, PeerMessage { group, body })))),
                 }
             }

@@ -100,3 +100,38 @@ fn a_broker_that_runs_alone_grows_by_its_flag_and_never_shrinks() {
         assert_eq!(bench.driver.shared.shards, shards);
     }
 }
+
+#[test]
+fn a_receive_that_others_always_beat_at_one_shard_goes_to_another() {
+    let mut cluster = Cluster::new(3, &[2; 3]);
+    assert!(cluster.takes(creation("q")));
+    let Reply::Sent(patient, _) = cluster.send(GroupId(2)) else { panic!() };
+    let (leader, queue) = (cluster.leader(), QueueId(0));
+    let receive = Receive { queue, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+    let receive = || Request::Receive { ticket: 0, receive };
+    let urgent = || {
+        let (messages, bodies) =
+            (vec![NewMessage { priority: 9, ..MESSAGE }], vec![Bytes::from_static(b"x")]);
+        Request::Send { queue, messages, bodies, home: Some(SHARD) }
+    };
+    cluster.ask_at(leader, urgent()).unwrap();
+    cluster.calls = Some(Vec::new());
+    assert_eq!(cluster.ask_at(leader % 3 + 1, receive()), None);
+    while cluster.replies.is_empty() {
+        let calls = cluster.calls.replace(Vec::new()).unwrap();
+        // No round ends before the next urgent message is there.
+        cluster.muted = Some(GroupId::CATALOGUE);
+        assert!(matches!(cluster.ask_at(leader, receive()), Some(Reply::Received(_))));
+        calls.into_iter().for_each(|(to, call)| cluster.settle(to, Some(call)));
+        let answer = cluster.replies.pop();
+        cluster.ask_at(leader, urgent()).unwrap();
+        cluster.replies.extend(answer);
+        cluster.muted = None;
+        cluster.pass(TICK_MS);
+    }
+    assert!(
+        matches!(&cluster.replies[..], [Reply::Received(got)] if got.iter().any(|one| one.shard == patient)),
+        "{:?}",
+        cluster.replies
+    );
+}
