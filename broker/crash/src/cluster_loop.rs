@@ -3,6 +3,7 @@
 //! Clients are spread over all brokers, and go on at another one when theirs does not answer. Meanwhile a probe measures for
 //! how long no send is acknowledged.
 
+mod disk;
 mod fleet;
 mod groups;
 mod members;
@@ -26,11 +27,13 @@ use crate::load::Load;
 use crate::report::acknowledged;
 use crate::volume::Loss;
 use crate::{queues, rest};
+use disk::DiskTimer;
 use fleet::Fleet;
 use groups::Groups;
 pub use members::way;
 pub use network::Direction;
 use probe::Probe;
+use report::Gap;
 pub use report::Report;
 
 /// How long a leader is paused or cut off, or its disk in trouble, in milliseconds.
@@ -150,6 +153,7 @@ pub async fn run(plan: &Plan, mut progress: impl FnMut(&str)) -> io::Result<Repo
     let mut run = Run {
         plan,
         fleet: Fleet::new(plan)?,
+        disk: DiskTimer::start(&plan.root)?,
         load: Rc::new(Load::new(book.clone())),
         random: fastrand::Rng::with_seed(plan.seed),
         report: Report::new(plan.seed),
@@ -172,6 +176,7 @@ pub async fn run(plan: &Plan, mut progress: impl FnMut(&str)) -> io::Result<Repo
 struct Run<'a> {
     plan: &'a Plan,
     fleet: Fleet,
+    disk: DiskTimer,
     book: Rc<Book>,
     load: Rc<Load>,
     random: fastrand::Rng,
@@ -251,13 +256,18 @@ impl Run<'_> {
         };
         within(loaded, "the load between two faults").await?;
         let leader = self.fleet.leader().await?;
-        self.report.gap(None, probe.take_longest());
+        let take_gap =
+            |disk: &DiskTimer| Gap { time: probe.take_longest(), slowest_sync: disk.take_slowest() };
+        self.report.gap(None, take_gap(&self.disk));
         self.harm(fault, leader).await?;
         within(probe.acknowledged(self.book.now()), "a send after a fault").await?;
-        let gap = probe.take_longest();
+        let gap @ Gap { time, slowest_sync } = take_gap(&self.disk);
         self.report.gap(Some(fault), gap);
-        if let Some(most) = fault.gap_max().filter(|most| gap > *most + self.plan.slack) {
-            let text = format!("{fault}: no send was acknowledged for {gap:.2?}; allowed are {most:?}");
+        if let Some(most) = fault.gap_max().filter(|most| time > *most + self.plan.slack) {
+            let text = format!(
+                "{fault}: no send was acknowledged for {time:.2?}; allowed are {most:?}; the machine's disk took up to \
+                 {slowest_sync:.2?} for a sync"
+            );
             self.book.queues[0].ledger().findings.add(Finding::NotServing, text);
         }
         Ok(())

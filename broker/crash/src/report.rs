@@ -202,7 +202,7 @@ pub(crate) fn show(f: &mut fmt::Formatter<'_>, totals: &Tally<Event>, findings: 
 }
 
 /// Median and maximum.
-pub(crate) fn median_and_longest(times: &[Duration]) -> (Duration, Duration) {
+pub(crate) fn median_and_longest<T: Copy + Default + Ord>(times: &[T]) -> (T, T) {
     let mut times = times.to_vec();
     times.sort();
     let median = times.get(times.len() / 2).copied().unwrap_or_default();

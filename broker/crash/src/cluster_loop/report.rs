@@ -12,12 +12,20 @@ use super::Harm;
 use super::groups::Totals;
 use crate::report::{Expectation, Outcome, median_and_longest, show};
 
+/// The longest time without an acknowledged send during a fault, or before it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Gap {
+    pub(super) time: Duration,
+    /// Of the machine's disk, during the same fault.
+    pub(super) slowest_sync: Duration,
+}
+
 /// What a run did and found.
 #[derive(Debug, Default)]
 pub struct Report {
     seed: u64,
-    /// Longest times without an acknowledged send: one for each fault of a kind, and without one before each fault.
-    gaps: BTreeMap<Option<Harm>, Vec<Duration>>,
+    /// One for each fault of a kind, and without one before each fault.
+    gaps: BTreeMap<Option<Harm>, Vec<Gap>>,
     restarts: Vec<Duration>,
     recovery_kills: u32,
     bytes_lost: u64,
@@ -43,8 +51,8 @@ impl Report {
         &self.totals
     }
 
-    pub(super) fn gap(&mut self, fault: Option<Harm>, longest: Duration) {
-        self.gaps.entry(fault).or_default().push(longest);
+    pub(super) fn gap(&mut self, fault: Option<Harm>, gap: Gap) {
+        self.gaps.entry(fault).or_default().push(gap);
     }
 
     pub(super) fn restarted(&mut self, after: Duration) {
@@ -90,13 +98,17 @@ impl Outcome for Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "| longest time without an acknowledged send | times | median | maximum |")?;
-        writeln!(f, "|---|--:|--:|--:|")?;
+        writeln!(
+            f,
+            "| longest time without an acknowledged send | times | median | maximum | slowest sync then |"
+        )?;
+        writeln!(f, "|---|--:|--:|--:|--:|")?;
         for (fault, gaps) in &self.gaps {
             let (median, longest) = median_and_longest(gaps);
             let name = fault.map_or("no fault".to_owned(), |fault| fault.to_string());
-            let (median, longest) = (median.as_secs_f64(), longest.as_secs_f64());
-            writeln!(f, "| {name} | {} | {median:.2} s | {longest:.2} s |", gaps.len())?;
+            let [median, time, sync] =
+                [median.time, longest.time, longest.slowest_sync].map(|time| time.as_secs_f64());
+            writeln!(f, "| {name} | {} | {median:.2} s | {time:.2} s | {sync:.2} s |", gaps.len())?;
         }
         let (median, slowest) = median_and_longest(&self.restarts);
         writeln!(f, "\n| what | how many |\n|---|--:|")?;
