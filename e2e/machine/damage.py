@@ -125,6 +125,14 @@ class Ledger:
         return f"{number:08}:" + chr(97 + number % 26) * BODY_BYTES
 
 
+def delete(client, received, asked_at):
+    """Whether the message is deleted. On a slow disk its lease of a second may end first: it comes again then."""
+    answer = client.call("DeleteMessage", queueName="orders", receiptHandle=received["receiptHandle"])
+    is_late = answer["code"] == 4430 and time.monotonic() - asked_at > 0.9
+    assert answer["code"] == 0 or is_late, f"DeleteMessage: {answer}"
+    return not is_late
+
+
 def fill(program, data):
     """A volume with messages that were sent and, every third of them, deleted."""
     broker = Broker(program, data, {"CMQ_MEMORY": str(64 << 20)}).wait_ready()
@@ -143,9 +151,10 @@ def fill(program, data):
         sent = client.must("SendMessage", queueName="orders", msgBody=ledger.body(number))
         ledger.sent[number] = sent["msgId"]
         if number % 3 == 2:
+            asked_at = time.monotonic()
             received = client.must("ReceiveMessage", queueName="orders", pollingWaitSeconds=1)
-            client.must("DeleteMessage", queueName="orders", receiptHandle=received["receiptHandle"])
-            ledger.deleted.add(int(received["msgBody"][:8]))
+            if delete(client, received, asked_at):
+                ledger.deleted.add(int(received["msgBody"][:8]))
     broker.kill()
     return ledger
 
@@ -206,6 +215,7 @@ def check(program, case, data, ledger):
     client = broker.client()
     found = set()
     while True:
+        asked_at = time.monotonic()
         answer = client.call("ReceiveMessage", queueName="orders", pollingWaitSeconds=2)
         if answer["code"] == 7000 or case.empties and answer["code"] == 4440:
             break
@@ -214,8 +224,8 @@ def check(program, case, data, ledger):
         assert answer["msgBody"] == ledger.body(number) and answer["msgId"] == ledger.sent[number]
         assert number not in found, f"message {number} twice"
         assert answer["msgId"] not in lost, f"message {number} was reported lost and is there"
-        found.add(number)
-        client.must("DeleteMessage", queueName="orders", receiptHandle=answer["receiptHandle"])
+        if delete(client, answer, asked_at):
+            found.add(number)
     if case.empties:
         client.must("CreateQueue", queueName="orders")
     sent = client.must("SendMessage", queueName="orders", msgBody="new")

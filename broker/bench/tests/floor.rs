@@ -63,7 +63,13 @@ async fn a_closed_loop_counts_what_the_server_counts() {
             let cycles = messages / 2;
             assert!((round.messages..=round.messages + 8).contains(&cycles), "{cycles} {round:?}");
             assert!((0.9..5.0).contains(&round.seconds), "{round:?}");
-            assert!(round.cpu_seconds > 0.0, "{round:?}");
+            // CPU time is counted in ticks, and a round that waits for the disk may have none.
+            let (mut round, mut tries) = (round, 1);
+            while round.cpu_seconds <= 0.0 {
+                assert!(tries < 10, "no CPU time in {tries} rounds: {round:?}");
+                round = closed_loop(&[floor.client], plan, make, || floor.usage()).await.unwrap();
+                tries += 1;
+            }
             floor.stop().await.unwrap();
         })
         .await;

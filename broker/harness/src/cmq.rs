@@ -205,6 +205,7 @@ mod tests {
         let mut client = Client::of_cluster(addresses, Duration::from_millis(50));
         let error = client.call("ListQueue", "", NONE).await.unwrap_err();
         assert!(matches!(error, Error::Timeout { .. }), "{error}");
+        client.answer_within = ANSWER_WITHIN;
 
         let answer = async {
             let (mut stream, _) = speaking.accept().await.unwrap();

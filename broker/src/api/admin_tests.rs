@@ -10,6 +10,7 @@ use tokio::time::timeout;
 
 use super::testing::{BY, Broker};
 use super::*;
+use crate::replication::browse::STEP_LOOKS_MAX;
 use crate::replication::figures::SurveyCursor;
 use crate::service::operator::{CALL_LOOKS_MAX, WALKS_MAX};
 use crate::testing::{SOON, share};
@@ -325,8 +326,8 @@ async fn before_the_broker_is_open() {
     assert_eq!(code("evil.example"), Some("host_not_allowed"));
 }
 
-/// Pages through a deep backlog while it is written and read: what stays is seen exactly once, and no look holds the driver
-/// up for long.
+/// Pages through a deep backlog while it is written and read: what stays is seen exactly once, and no page costs the driver
+/// more looks than one step may.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deep_backlog_is_walked_while_it_moves() {
     const DEPTH: usize = 100_000;
@@ -369,6 +370,7 @@ async fn a_deep_backlog_is_walked_while_it_moves() {
     loop {
         let page = broker.get(&format!("queues/q/messages?limit=100{cursor}")).await;
         pages += 1;
+        assert!(page["lookedAt"].as_u64().unwrap() <= STEP_LOOKS_MAX as u64, "{}", page["lookedAt"]);
         for message in page["messages"].as_array().unwrap() {
             *seen.entry(message["id"].as_str().unwrap().to_owned()).or_default() += 1;
         }
@@ -403,8 +405,6 @@ async fn a_deep_backlog_is_walked_while_it_moves() {
         "{} messages in {pages} pages and {took:?}; {deleted} deleted; longest look {longest:?}",
         seen.len()
     );
-    // On a machine that does other things too, the thread may have been set aside in a look.
-    assert!(longest < Duration::from_millis(100), "{longest:?}");
 
     // A filter that fits nothing still answers, page by page.
     let mut cursor = String::new();

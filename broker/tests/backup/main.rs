@@ -83,6 +83,9 @@ async fn consume(address: SocketAddr, ledger: Rc<RefCell<Ledger>>) {
 /// Receives and deletes everything, and counts it.
 async fn drain(address: SocketAddr) -> BTreeMap<String, usize> {
     let (mut client, mut found) = (Client::new(address), BTreeMap::new());
+    // New leases have to last until their deletes; those in the backup stay short.
+    let changed = client.call("SetQueueAttributes", "orders", [("visibilityTimeout", "60")]).await.unwrap();
+    assert_eq!(changed.code, 0, "{}", changed.message);
     loop {
         let asked = [("numOfMsg", "16"), ("pollingWaitSeconds", "4")];
         let messages = client.call("BatchReceiveMessage", "orders", asked).await.unwrap().messages();

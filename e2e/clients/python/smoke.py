@@ -192,6 +192,8 @@ def visibility(account):
     with new_queue(account, visibilityTimeout=1) as queue:
         queue.send_message(Message("again"))
         first = queue.receive_message(SLACK)
+        # The second lease has to last for the calls below.
+        account.get_client().set_queue_attributes({"queueName": queue.queue_name, "visibilityTimeout": 30})
         second = queue.receive_message(20)
         equal((second.msgId, second.dequeueCount), (first.msgId, 2))
         equal(second.firstDequeueTime, first.firstDequeueTime)

@@ -2,6 +2,8 @@
 
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener};
 use std::ops::Range;
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::error::{Error, Result};
 use crate::http::{self, Connection};
@@ -11,6 +13,10 @@ const PORTS_RESERVED: Range<u16> = 10_000..32_000;
 const PORT_TRIES: usize = 1_000;
 /// The line of the metrics by which a broker says that it leads shard 1.
 const LEADS: &str = "cmq_shard_leader{shard=\"1\"} 1";
+
+/// Counts the ports that were tried, so that tests of one process get different ones. Each process begins somewhere else.
+static NEXT_PORT: LazyLock<AtomicUsize> =
+    LazyLock::new(|| AtomicUsize::new(fastrand::usize(..PORTS_RESERVED.len())));
 
 /// Where a broker listens.
 #[derive(Clone, Copy, Debug)]
@@ -33,11 +39,12 @@ impl Ports {
     /// # Errors
     /// There are too few.
     pub fn reserve(brokers: usize) -> Result<Vec<Ports>> {
-        let tried = (0..PORT_TRIES).map(|_| local(fastrand::u16(PORTS_RESERVED)));
-        // All are held until the last is found, so that they differ.
-        let held: Vec<TcpListener> =
-            tried.filter_map(|address| TcpListener::bind(address).ok()).take(brokers * 3).collect();
-        let addresses: Vec<SocketAddr> = held.iter().filter_map(|port| port.local_addr().ok()).collect();
+        let tried = (0..PORT_TRIES).map(|_| {
+            let offset = NEXT_PORT.fetch_add(1, Ordering::Relaxed) % PORTS_RESERVED.len();
+            local(PORTS_RESERVED.start + offset as u16)
+        });
+        let addresses: Vec<SocketAddr> =
+            tried.filter(|address| TcpListener::bind(address).is_ok()).take(brokers * 3).collect();
         let (ports, _) = addresses.as_chunks();
         if ports.len() < brokers {
             return Err(Error::Server(format!("there are no free ports for {brokers} brokers")));

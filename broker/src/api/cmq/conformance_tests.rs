@@ -39,6 +39,8 @@ async fn handles_die() {
     let sent = call(&broker, "SendMessage&queueName=q&msgBody=m").await;
     let first = receive(&broker, "q").await;
     assert_eq!(broker.said(&delete("other", &first)).await, HANDLE, "a handle of another queue");
+    // The second lease has to last for the calls below.
+    call(&broker, "SetQueueAttributes&queueName=q&visibilityTimeout=60").await;
     sleep(Duration::from_millis(1_200)).await;
     assert_eq!(broker.said(&delete("q", &first)).await, HANDLE, "its lease is over");
     let second = receive(&broker, "q").await;
@@ -53,12 +55,13 @@ async fn handles_die() {
 async fn delays() {
     let broker = Broker::open().await;
     call(&broker, "CreateQueue&queueName=q").await;
-    let started = Instant::now();
-    call(&broker, "BatchSendMessage&queueName=q&msgBody.0=a&msgBody.1=b&delaySeconds=1").await;
+    call(&broker, "BatchSendMessage&queueName=q&msgBody.0=far&msgBody.1=far&delaySeconds=3600").await;
     call(&broker, "SendMessage&queueName=q&msgBody=far&delaySeconds=3600").await;
     let seen = call(&broker, "GetQueueAttributes&queueName=q").await;
     assert_eq!((&seen["delayMsgNum"], &seen["activeMsgNum"]), (&json!(3), &json!(0)));
     assert_eq!(broker.said("Action=ReceiveMessage&queueName=q").await, NO_MESSAGE);
+    let started = Instant::now();
+    call(&broker, "BatchSendMessage&queueName=q&msgBody.0=a&msgBody.1=b&delaySeconds=1").await;
     let mut bodies =
         [receive(&broker, "q").await, receive(&broker, "q").await].map(|got| got["msgBody"].to_string());
     assert!(started.elapsed() >= Duration::from_secs(1), "{:?}", started.elapsed());
@@ -182,26 +185,27 @@ async fn receives_wait_as_long_as_the_queue_says() {
     let started = Instant::now();
     assert_eq!(broker.said("Action=ReceiveMessage&queueName=q").await, NO_MESSAGE);
     assert!(started.elapsed() >= Duration::from_secs(1), "{:?}", started.elapsed());
+    call(&broker, "CreateQueue&queueName=long&pollingWaitSeconds=30").await;
     let started = Instant::now();
-    assert_eq!(broker.said("Action=ReceiveMessage&queueName=q&pollingWaitSeconds=0").await, NO_MESSAGE);
-    assert!(started.elapsed() < Duration::from_secs(1), "the call overrides it: {:?}", started.elapsed());
+    assert_eq!(broker.said("Action=ReceiveMessage&queueName=long&pollingWaitSeconds=0").await, NO_MESSAGE);
+    assert!(started.elapsed() < Duration::from_secs(10), "the call overrides it: {:?}", started.elapsed());
 }
 
 #[tokio::test]
 async fn names_and_purged_queues_are_closed_for_a_while() {
-    let waits = Waits { recreate: Duration::from_secs(1), purge: Duration::from_secs(1) };
+    let waits = Waits { recreate: Duration::from_secs(3), purge: Duration::from_secs(3) };
     let broker = Broker::start(Setup { waits, ..Setup::default() }).await;
     call(&broker, "CreateQueue&queueName=q").await;
+    call(&broker, "CreateQueue&queueName=purged").await;
     call(&broker, "DeleteQueue&queueName=q").await;
     let again = broker.said("Action=CreateQueue&queueName=q").await;
     assert!(again.starts_with("6040 (10660)"), "{again}");
-    sleep(Duration::from_millis(1_200)).await;
-    call(&broker, "CreateQueue&queueName=q").await;
-    call(&broker, "ClearQueue&queueName=q").await;
-    let again = broker.said("Action=ClearQueue&queueName=q").await;
+    call(&broker, "ClearQueue&queueName=purged").await;
+    let again = broker.said("Action=ClearQueue&queueName=purged").await;
     assert!(again.starts_with("6000 (10050)"), "{again}");
-    sleep(Duration::from_millis(1_200)).await;
-    call(&broker, "ClearQueue&queueName=q").await;
+    sleep(Duration::from_millis(3_200)).await;
+    call(&broker, "CreateQueue&queueName=q").await;
+    call(&broker, "ClearQueue&queueName=purged").await;
 }
 
 #[tokio::test]

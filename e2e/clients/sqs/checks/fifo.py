@@ -2,7 +2,7 @@
 
 import time
 
-from support import BAD_VALUE, MISSING, NO_DEDUPLICATION, equal, refused
+from support import BAD_VALUE, MISSING, NO_DEDUPLICATION, SLACK, equal, refused, within
 
 
 def in_order(sqs):
@@ -28,11 +28,13 @@ def a_message_in_flight_locks_its_group(sqs):
 
 def those_before_a_hidden_one_are_free(sqs):
     """Three messages are in flight. What can be received depends on which of them is hidden for longer."""
-    for extended, free in ((0, []), (1, ["1"]), (2, ["1", "2"])):
-        queue = sqs.fifo(VisibilityTimeout="1")
+    queues = [sqs.fifo(VisibilityTimeout="3") for _ in range(3)]
+    for extended, queue in enumerate(queues):
         queue.send_to("a", "1", "2", "3")
-        queue.hide(queue.receive_all(3)[extended], 30)
-        time.sleep(1.2)
+        queue.hide(queue.receive_all(3)[extended], 60)
+    time.sleep(3.2)
+    for extended, free in ((0, []), (1, ["1"]), (2, ["1", "2"])):
+        queue = queues[extended]
         equal(queue.bodies(WaitTimeSeconds=1), free, f"free messages when number {extended + 1} is hidden")
 
 
@@ -66,11 +68,11 @@ def repeated_receives(sqs):
 
 
 def handles_expire(sqs):
-    queue = sqs.fifo(VisibilityTimeout="1")
+    queue = sqs.fifo(VisibilityTimeout="3")
     queue.send_to("a", "1", "2")
     first, second = queue.receive_all(2)
     queue.hide(second, 30)
-    time.sleep(1.2)
+    time.sleep(3.2)
     handle = first["ReceiptHandle"]
     text = f"Value {handle} for parameter ReceiptHandle is invalid. Reason: The receipt handle has expired."
     refused(BAD_VALUE, queue.delete_message, text, ReceiptHandle=handle)
@@ -141,6 +143,7 @@ def wrong_sends(sqs):
 
 def delay_of_the_queue(sqs):
     queue = sqs.fifo(DelaySeconds="1")
+    started = time.monotonic()
     queue.send("later", MessageGroupId="a", DelaySeconds=0)
-    equal(queue.bodies(), [], "delayed messages")
     equal(queue.receive_one()["Body"], "later")
+    within(0.9, time.monotonic() - started, 1 + SLACK)

@@ -87,18 +87,17 @@ def a_long_poll_wakes(sqs):
 
 
 def an_empty_poll_ends(sqs):
-    queue = sqs.queue(ReceiveMessageWaitTimeSeconds="3")
-    for more, low in (({}, 3), ({"WaitTimeSeconds": 1}, 1), ({"WaitTimeSeconds": 0}, 0)):
+    short, long = (sqs.queue(ReceiveMessageWaitTimeSeconds=seconds) for seconds in ("3", "20"))
+    for queue, more, low in ((short, {}, 3), (long, {"WaitTimeSeconds": 1}, 1), (long, {"WaitTimeSeconds": 0}, 0)):
         started = time.monotonic()
         equal("Messages" in queue.receive_message(**more), False, "messages of an empty queue")
-        # With more slack, the queue's own time would pass for that of the call.
-        within(low - 0.1, time.monotonic() - started, low + 1.5)
+        within(low - 0.1, time.monotonic() - started, low + SLACK)
 
 
 def a_poll_sees_what_becomes_visible(sqs):
     queue = sqs.queue()
     queue.send("again")
-    queue.receive_one(VisibilityTimeout=1)
     started = time.monotonic()
+    queue.receive_one(VisibilityTimeout=1)
     equal(queue.receive_one(WaitTimeSeconds=20)["Body"], "again")
-    within(0.5, time.monotonic() - started, 1 + SLACK)
+    within(0.9, time.monotonic() - started, 1 + SLACK)

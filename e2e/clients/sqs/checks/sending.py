@@ -64,16 +64,18 @@ def size_has_attributes(sqs):
 
 
 def delays(sqs):
-    queue = sqs.queue(DelaySeconds="1")
-    started = time.monotonic()
-    queue.send("as the queue says")
-    queue.send("at once", DelaySeconds=0)
-    queue.send("later", DelaySeconds=2)
-    for body, seconds in (("at once", 0), ("as the queue says", 1), ("later", 2)):
+    short, long = sqs.queue(DelaySeconds="1"), sqs.queue(DelaySeconds="900")
+    for queue, body, more, seconds in (
+        (long, "at once", {"DelaySeconds": 0}, 0),
+        (short, "as the queue says", {}, 1),
+        (short, "later", {"DelaySeconds": 2}, 2),
+    ):
+        started = time.monotonic()
+        queue.send(body, **more)
         equal(queue.receive_one()["Body"], body)
         within(seconds - 0.1, time.monotonic() - started, seconds + SLACK)
     for bad in (-1, 901):
-        refused(BAD_VALUE, queue.send_message, MessageBody="x", DelaySeconds=bad)
+        refused(BAD_VALUE, short.send_message, MessageBody="x", DelaySeconds=bad)
 
 
 def trace_headers(sqs):

@@ -2,7 +2,7 @@
 
 import time
 
-from support import BAD_HANDLE, BAD_VALUE, equal, refused
+from support import BAD_HANDLE, BAD_VALUE, SLACK, equal, refused, within
 
 
 def another_handle_each_time(sqs):
@@ -59,19 +59,19 @@ def no_handle_at_all(sqs):
 def timeouts_of_queue_and_call(sqs):
     queue = sqs.queue(VisibilityTimeout="1")
     queue.send()
+    started = time.monotonic()
     queue.receive_one()
-    equal(queue.receive(), [], "messages in flight")
     queue.receive_one(VisibilityTimeout=3)
-    time.sleep(1.5)
-    equal(queue.receive(), [], "messages in flight for the time of the call")
-    queue.receive_one()
+    within(0.9, time.monotonic() - started, 1 + SLACK, "seconds in flight for the time of the queue")
+    queue.receive_one(WaitTimeSeconds=20)
+    within(3.9, time.monotonic() - started, 4 + SLACK, "seconds in flight for the times of queue and call")
 
 
 def changed(sqs):
     queue = sqs.queue(VisibilityTimeout="1")
     queue.send()
     got = queue.receive_one()
-    queue.hide(got, 3)
+    queue.hide(got, 30)
     time.sleep(1.5)
     equal(queue.receive(), [], "messages whose timeout was extended")
     queue.hide(got, 0)
