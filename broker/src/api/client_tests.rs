@@ -79,10 +79,8 @@ async fn messages_come_back_as_they_were_sent() {
         assert_eq!(received["msgBody"], body);
         assert_eq!(received["msgId"], sent["msgId"]);
         assert_eq!(received["dequeueCount"], 1);
-        assert_eq!(
-            received["enqueueTime"].as_u64().unwrap() / 100_000,
-            received["firstDequeueTime"].as_u64().unwrap() / 100_000
-        );
+        let seconds = |name: &str| received[name].as_u64().unwrap();
+        assert!(seconds("firstDequeueTime").abs_diff(seconds("enqueueTime")) < 60, "{received}");
         assert!(received["nextVisibleTime"].as_u64() > received["firstDequeueTime"].as_u64(), "{received}");
         let delete = format!(
             "Action=DeleteMessage&queueName=q&receiptHandle={}",
@@ -329,7 +327,7 @@ async fn signed_calls_have_their_time_and_count_once() {
     let policy = Policy { clock_skew_seconds: Some(300), replay_guard: true, ..access::LENIENT };
     // Each broker remembers only the calls that it has taken itself.
     let setup = Setup { keys: Some(ONE_KEY), ..Setup::default() };
-    let broker = Broker::start_alone(setup, Bounds { policy, ..Bounds::default() }).await;
+    let broker = Broker::start_bounded(setup, Bounds { policy, ..Bounds::default() }).await;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     let call = |action: &str, nonce: u32, time: u64| {
         signed(&format!("Action={action}&Nonce={nonce}&SecretId=AKIDexample&Timestamp={time}&queueName=q"))
@@ -373,7 +371,7 @@ async fn signed_calls_have_their_time_and_count_once() {
 #[tokio::test]
 async fn overload_is_an_error_to_be_repeated() {
     let limits = Limits { request_bytes: 100, ..Limits::default() };
-    let broker = Broker::start_alone(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
+    let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
     let form = format!("Action=SendMessage&queueName=q&msgBody={}", "x".repeat(100));
     assert_eq!(
         broker.said(&form).await,
@@ -385,7 +383,7 @@ async fn overload_is_an_error_to_be_repeated() {
 #[tokio::test]
 async fn what_was_done_is_said_without_memory_for_answers() {
     let limits = Limits { answer_bytes: 0, ..Limits::default() };
-    let broker = Broker::start_alone(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
+    let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
     assert_eq!(broker.said("Action=CreateQueue&queueName=q").await, OK);
     let io = TokioIo::new(TcpStream::connect(broker.address).await.unwrap());
     let (mut sender, connection) =

@@ -65,18 +65,14 @@ pub(crate) struct Broker {
     pub(crate) access: Access,
     /// How its clients call it: a name that only signed calls may use, where calls are signed.
     host: &'static str,
-    /// The others of its cluster. Forms are posted to all by turns.
+    /// The others of its cluster.
     others: Vec<Member>,
+    /// Whether forms are posted to all by turns.
+    is_spread: bool,
     posted: AtomicUsize,
 }
 
 impl Broker {
-    /// Starts one that is alone in every shape, for tests of what holds within one broker or one shard.
-    pub(crate) async fn start_alone(setup: Setup, bounds: Bounds) -> Self {
-        let shards = if setup.is_sharded { 3 } else { 1 };
-        Self::serve(TestNode::start(shards, setup.rules(bounds.rates)).await, setup, bounds).await
-    }
-
     /// Starts one with the default settings.
     pub(crate) async fn open() -> Self {
         Self::start(Setup::default()).await
@@ -85,22 +81,28 @@ impl Broker {
     /// Starts one. `CMQ_TEST_SHAPE` may ask for three `shards`, or for a `cluster` of three processes, this one among them: what the
     /// protocols promise holds for each.
     pub(crate) async fn start(setup: Setup) -> Self {
-        match std::env::var("CMQ_TEST_SHAPE").as_deref() {
-            Err(_) => Self::start_alone(setup, Bounds::default()).await,
-            Ok("shards") => Self::start_alone(Setup { is_sharded: true, ..setup }, Bounds::default()).await,
-            Ok("cluster") => Self::start_cluster(setup).await,
-            Ok(other) => panic!("CMQ_TEST_SHAPE {other}: allowed are shards and cluster"),
-        }
+        Self { is_spread: true, ..Self::start_bounded(setup, Bounds::default()).await }
     }
 
-    async fn start_cluster(setup: Setup) -> Self {
+    /// As [`Broker::start`], for tests of what each broker counts for itself. This one has the bounds, and takes all calls.
+    pub(crate) async fn start_bounded(setup: Setup, bounds: Bounds) -> Self {
+        let shards = match std::env::var("CMQ_TEST_SHAPE").as_deref() {
+            Err(_) if !setup.is_sharded => 1,
+            Err(_) | Ok("shards") => 3,
+            Ok("cluster") => return Self::start_cluster(setup, bounds).await,
+            Ok(other) => panic!("CMQ_TEST_SHAPE {other}: allowed are shards and cluster"),
+        };
+        Self::serve(TestNode::start(shards, setup.rules(bounds.rates)).await, setup, bounds).await
+    }
+
+    async fn start_cluster(setup: Setup, bounds: Bounds) -> Self {
         let (listener, ports) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Ports::reserve(2).unwrap());
         let peers = format!("{},{},{}", listener.local_addr().unwrap(), ports[0].peer, ports[1].peer);
         let (node, others) = tokio::join!(
-            TestNode::start_member(listener, &peers, setup.rules(Rates::default())),
+            TestNode::start_member(listener, &peers, setup.rules(bounds.rates)),
             join_all(ports.iter().map(|ports| Member::start(*ports, &peers, &setup)))
         );
-        Self { others, ..Self::serve(node, setup, Bounds::default()).await }
+        Self { others, ..Self::serve(node, setup, bounds).await }
     }
 
     async fn serve(node: TestNode, setup: Setup, Bounds { limits, policy, .. }: Bounds) -> Self {
@@ -116,7 +118,7 @@ impl Broker {
             client::serve(listener, service, access, &Metrics::new(), limits, None, stopped).await;
         });
         let (others, posted) = (Vec::new(), AtomicUsize::new(0));
-        Self { service, node, stop, serving, address, access, host, others, posted }
+        Self { service, node, stop, serving, address, access, host, others, is_spread: false, posted }
     }
 
     /// Receives that wait in the whole cluster.
@@ -140,7 +142,10 @@ impl Broker {
     /// Sends bytes and reads until the broker closes.
     pub(crate) async fn raw(&self, request: &[u8]) -> String {
         let turn = self.posted.fetch_add(1, Relaxed) % (1 + self.others.len());
-        let address = turn.checked_sub(1).map_or(self.address, |at| self.others[at].address());
+        let address = turn
+            .checked_sub(1)
+            .filter(|_| self.is_spread)
+            .map_or(self.address, |at| self.others[at].address());
         let mut stream = TcpStream::connect(address).await.unwrap();
         stream.write_all(request).await.unwrap();
         let mut answer = Vec::new();

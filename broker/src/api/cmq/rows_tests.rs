@@ -259,7 +259,7 @@ async fn keys(caused: &mut Caused) {
 async fn bounds(caused: &mut Caused) {
     let rates = Rates { queue: NonZeroU32::new(1), manage: NonZeroU32::new(2) };
     let limits = Limits { request_bytes: 100, ..Limits::default() };
-    let broker = Broker::start_alone(Setup::default(), Bounds { rates, limits, ..Bounds::default() }).await;
+    let broker = Broker::start_bounded(Setup::default(), Bounds { rates, limits, ..Bounds::default() }).await;
     done(&broker, "Action=CreateQueue&queueName=q").await;
     caused.soon_by(&broker, "Action=SendMessage&queueName=q&msgBody=m", (4420, 10250)).await;
     caused.soon_by(&broker, "Action=ReceiveMessage&queueName=q", (4420, 10250)).await;

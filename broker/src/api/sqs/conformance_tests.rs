@@ -159,7 +159,7 @@ async fn calls_are_signed_where_keys_are_set() {
 async fn refusals_are_in_the_protocol_of_the_caller() {
     let mut bounds = Bounds::default();
     bounds.limits.calls = 0;
-    let broker = Broker::start_alone(Setup::default(), bounds).await;
+    let broker = Broker::start_bounded(Setup::default(), bounds).await;
     let refused = broker.sqs("SendMessage", json!({"QueueUrl": "q", "MessageBody": "m"})).await;
     assert_eq!(refused.unwrap_err(), "ServiceUnavailable: the broker is busy: too many calls at once; retry");
     // Nobody knows which protocol this is; the status says that it failed.

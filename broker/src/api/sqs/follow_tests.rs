@@ -4,7 +4,7 @@ use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::Labels;
 use serde_json::{Value, json};
 
-use crate::api::testing::{Bounds, Broker, Setup};
+use crate::api::testing::{Broker, Setup};
 
 async fn call(broker: &Broker, action: &str, asked: Value) -> Value {
     broker.sqs(action, asked.clone()).await.unwrap_or_else(|error| panic!("{action} {asked}: {error}"))
@@ -105,7 +105,7 @@ async fn a_repetition_is_known_when_the_first_queue_is_gone() {
 
 #[tokio::test]
 async fn a_limited_group_stays_on_its_shard_from_queue_to_queue() {
-    let broker = Broker::start_alone(Setup { is_sharded: true, ..Setup::default() }, Bounds::default()).await;
+    let broker = Broker::start(Setup { is_sharded: true, ..Setup::default() }).await;
     let limited = QueueAttributes { group_max_in_flight: Some(1), ..QueueAttributes::default() };
     for (queue, attributes) in
         [("open", QueueAttributes::default()), ("scan", limited.clone()), ("bill", limited)]
@@ -121,19 +121,19 @@ async fn a_limited_group_stays_on_its_shard_from_queue_to_queue() {
         let page = receive(&broker, "scan").await.unwrap();
         call(&broker, "SendMessage", of_group(next("bill", "2", &page), group)).await;
     }
-    // Without a limit a message lies on any shard. Three in a row lie on all.
-    let mut refusals = Vec::new();
-    for _ in 0..3 {
-        call(&broker, "SendMessage", of_group(json!({"QueueUrl": "open", "MessageBody": "1"}), "a")).await;
+    // Without a limit a message lies on any shard, so that of its group is soon another one.
+    for group in (0..50).map(|number| number.to_string()) {
+        call(&broker, "SendMessage", of_group(json!({"QueueUrl": "open", "MessageBody": "1"}), &group)).await;
         let page = receive(&broker, "open").await.unwrap();
-        refusals.extend(broker.sqs("SendMessage", of_group(next("bill", "2", &page), "a")).await.err());
-        // Those without a group go anywhere.
-        if refusals.len() == 1 {
-            call(&broker, "SendMessage", next("bill", "2", &page)).await;
+        let Err(refused) = broker.sqs("SendMessage", of_group(next("bill", "2", &page), &group)).await else {
+            continue;
+        };
+        for what_to_do in ["send without cmq.completes, then delete", "both queues have groups.maxInFlight"] {
+            assert!(refused.contains(what_to_do), "{refused}");
         }
+        // Those without a group go anywhere.
+        call(&broker, "SendMessage", next("bill", "2", &page)).await;
+        return;
     }
-    assert_eq!(refusals.len(), 2);
-    for what_to_do in ["send without cmq.completes, then delete", "both queues have groups.maxInFlight"] {
-        assert!(refusals[0].contains(what_to_do), "{}", refusals[0]);
-    }
+    panic!("none was refused");
 }

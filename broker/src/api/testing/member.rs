@@ -55,7 +55,8 @@ impl Member {
 
     /// Waits until it has heard of all that was answered, as it does before it tells how a redrive is going.
     pub(super) async fn catch_up(&self) {
-        self.admin("/api/v1/queues/any/redrive").await;
+        let answer = self.admin("/api/v1/queues/any/redrive").await;
+        assert!(answer.contains("queue_not_found"), "{answer}");
     }
 
     /// Changes its file of keys, and waits until it has taken them.

@@ -64,7 +64,7 @@ async fn batches_fail_by_entry() {
 
 #[tokio::test]
 async fn a_batch_that_the_broker_cannot_take_fails_as_a_whole() {
-    let broker = Broker::start_alone(Setup::default(), Bounds::default()).await;
+    let broker = Broker::start_bounded(Setup::default(), Bounds::default()).await;
     let queue = Queue::create(&broker, "q", json!({})).await;
     queue.send("m").await;
     let handle = &queue.next().await["ReceiptHandle"];

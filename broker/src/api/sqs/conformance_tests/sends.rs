@@ -100,8 +100,7 @@ async fn a_delay_by_an_attribute() {
 
 #[tokio::test]
 async fn a_priority_by_an_attribute() {
-    // On several shards each has an order of its own.
-    let broker = Broker::start_alone(Setup::default(), Bounds::default()).await;
+    let broker = Broker::open().await;
     let queue = Queue::create(&broker, "plain", json!({})).await;
     let message = |priority: &str| {
         let priority = json!({"DataType": "Number", "StringValue": priority});
@@ -111,7 +110,11 @@ async fn a_priority_by_an_attribute() {
     for priority in ["0", "3", "9", "3"] {
         queue.call("SendMessage", message(priority)).await;
     }
-    assert_eq!(queue.bodies().await, ["9", "3", "3", "none", "0"]);
+    for due in ["9", "3", "3", "none", "0"] {
+        // A broker chooses the shard by what it has heard.
+        broker.come_level().await;
+        assert_eq!(queue.next().await["Body"], due);
+    }
 
     let invalid = |value: &str, reason: &str| {
         format!(
