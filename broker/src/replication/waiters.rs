@@ -6,7 +6,7 @@ use cmq_engine::attributes::QueueId;
 
 use super::GroupId;
 
-/// How often a receive tries a shard at which others take the messages first.
+/// How often others may take the messages first, before a receive tries only shards that it has not tried yet.
 const MISSES_MAX: usize = 5;
 
 /// Waiters of one queue at most.
@@ -38,9 +38,9 @@ pub(crate) struct Waiter<T> {
 }
 
 impl<T> Waiter<T> {
-    /// Whether others were faster at a shard so often that it may count as empty. It says nothing of the other shards.
+    /// Whether a shard counts as empty: its leader had nothing at one moment of the call, and others were faster too often to try again.
     pub(crate) fn gives_up_on(&self, shard: GroupId) -> bool {
-        self.misses.iter().filter(|missed| **missed == shard).count() >= MISSES_MAX
+        self.misses.len() >= MISSES_MAX && self.misses.contains(&shard)
     }
 }
 
@@ -145,6 +145,17 @@ mod tests {
             needs_bytes: 0,
             misses: Vec::new(),
         }
+    }
+
+    #[test]
+    fn a_receive_that_always_loses_tries_every_shard_and_few_of_them_again() {
+        let (mut waiter, shards) = (waiter(1, 1), (1..=32).map(GroupId));
+        while let Some(shard) = shards.clone().find(|shard| !waiter.gives_up_on(*shard)) {
+            waiter.misses.push(shard);
+        }
+        assert_eq!(waiter.misses.len(), 31 + MISSES_MAX);
+        waiter.misses.dedup();
+        assert!(waiter.misses.into_iter().eq(shards));
     }
 
     #[test]

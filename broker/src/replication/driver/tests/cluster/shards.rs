@@ -117,7 +117,11 @@ fn a_receive_that_others_always_beat_at_one_shard_goes_to_another() {
     cluster.ask_at(leader, urgent()).unwrap();
     cluster.calls = Some(Vec::new());
     assert_eq!(cluster.ask_at(leader % 3 + 1, receive()), None);
-    while cluster.replies.is_empty() {
+    for tries in 0.. {
+        if !cluster.replies.is_empty() {
+            break;
+        }
+        assert!(tries < 20, "it never ends");
         let calls = cluster.calls.replace(Vec::new()).unwrap();
         // No round ends before the next urgent message is there.
         cluster.muted = Some(GroupId::CATALOGUE);
