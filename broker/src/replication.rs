@@ -325,7 +325,7 @@ impl PeerBody {
         MESSAGE_BYTES
             + match self {
                 Self::Raft(message) => message.entries.iter().map(|entry| entry.data.len()).sum(),
-                Self::SnapshotPage(page) => page.rows.iter().map(|(_, key, row)| key.len() + row.len()).sum(),
+                Self::SnapshotPage(page) => page.bytes(),
                 Self::Report(report) => size_of_val(&report.own[..]) + size_of_val(&report.yours[..]),
                 Self::Call(call) => call.work.body_bytes(),
                 Self::Transfer(transfer) => transfer.bytes(),

@@ -70,7 +70,15 @@ pub(super) fn families(driver: &DriverFigures, runtime: &RuntimeFigures) -> Vec<
         .collect();
     let refused =
         runtime.refused.iter().map(|(reason, count)| counter_of(&[("reason", reason)], *count as f64));
+    let shards = names.iter().zip(&driver.groups);
+    let copied = shards.map(|(shard, group)| counter_of(&[("shard", shard)], group.copied_bytes as f64));
     families.extend([
+        family(
+            "cmq_shard_copied_bytes_total",
+            "Bytes of the shard's data that this node got from others, outside the log.",
+            MetricType::COUNTER,
+            copied.collect(),
+        ),
         gauge("cmq_waiting_receives", "Receives that wait for a message.", driver.waiters as f64),
         gauge(
             "cmq_inbox_requests",

@@ -133,6 +133,8 @@ pub(crate) struct Group<T> {
     receiving: Option<Receiving>,
     /// The latest snapshot for which there was no room.
     refused: Option<SnapshotId>,
+    /// Bytes that came by snapshots and by fetching, since this process started.
+    copied_bytes: usize,
     /// From this entry on, the state has the bodies of all its messages. Those that others had finished before came without.
     whole_from: u64,
     /// What a backup still has to read.
@@ -275,6 +277,7 @@ impl<T: Token> Group<T> {
             leader_floor: 0,
             receiving: None,
             refused: None,
+            copied_bytes: 0,
             whole_from: 0,
             hold: None,
             released: Vec::new(),

@@ -29,7 +29,7 @@ pub struct Pulse {
     pub is_clock_off: bool,
     /// Whether pulses of the receiver reach it.
     pub hears_you: bool,
-    /// Whether it is far behind a leader, or a leader does not hear it.
+    /// Whether it is far behind a leader, a leader does not hear it, or it hears nobody.
     pub lags: bool,
 }
 
@@ -85,7 +85,12 @@ impl Pulses {
 
     /// Whether a member that is present does not hear this node.
     pub(super) fn is_unheard_by(&self, member: NodeId, now_ms: u64) -> bool {
-        self.deaf.contains(&member) && self.present(now_ms, |_| true).any(|there| there == member)
+        self.deaf.contains(&member) && self.is_present(member, now_ms)
+    }
+
+    /// Whether another member was heard a moment ago.
+    pub(super) fn is_present(&self, member: NodeId, now_ms: u64) -> bool {
+        self.present(now_ms, |_| true).any(|there| there == member)
     }
 
     /// Forgets those that have left.

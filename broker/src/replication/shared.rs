@@ -134,8 +134,7 @@ impl<T> Shared<T> {
 
     /// Whether a member has not been heard for some time.
     pub(crate) fn is_away(&self, node: NodeId) -> bool {
-        node != self.config.node
-            && self.pulses.present(self.world.monotonic_ms, |_| true).all(|there| there != node)
+        node != self.config.node && !self.pulses.is_present(node, self.world.monotonic_ms)
     }
 
     /// How the disk of this node is.

@@ -62,6 +62,13 @@ pub struct Page {
     pub last: Option<Message>,
 }
 
+impl Page {
+    /// Bytes of its keys and values.
+    pub(super) fn bytes(&self) -> usize {
+        self.rows.iter().map(|(_, key, row)| key.len() + row.len()).sum()
+    }
+}
+
 /// What became of a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ack {

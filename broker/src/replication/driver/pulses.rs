@@ -24,18 +24,16 @@ impl<T: Token> Driver<T> {
     }
 
     fn send_pulse(&mut self, to: NodeId) {
+        let (pulses, now_ms) = (&self.shared.pulses, self.shared.world.monotonic_ms);
         let pulse = Pulse {
             engine: *self.shared.config.engines.end(),
             wall_ms: self.shared.world.wall_ms,
             disk: self.shared.disk(),
             sync_ms: self.shared.fitness.sync_ms(),
             is_clock_off: self.shared.fitness.is_clock_off(),
-            hears_you: self
-                .shared
-                .pulses
-                .present(self.shared.world.monotonic_ms, |_| true)
-                .any(|node| node == to),
-            lags: self.shared.pulses.lags,
+            hears_you: pulses.is_present(to, now_ms),
+            // Who hears nobody does not know how far behind it is, and is no better place for clients.
+            lags: pulses.lags || pulses.present(now_ms, |_| true).next().is_none(),
         };
         self.shared.send(to, GroupId::CATALOGUE, PeerBody::Pulse(pulse));
     }

@@ -178,8 +178,16 @@ fn a_stop_does_not_wait_for_what_falls_due() {
 
 /// A driver on a disk, with a program that knows these engine versions.
 fn open(disk: &Arc<Memory>, engines: RangeInclusive<u32>) -> Result<Bench, Fatal> {
+    open_waiting(disk, engines, 60_000)
+}
+
+fn open_waiting(
+    disk: &Arc<Memory>,
+    engines: RangeInclusive<u32>,
+    upgrade_wait_ms: u64,
+) -> Result<Bench, Fatal> {
     let world = World { monotonic_ms: 0, wall_ms: 1_000_000, has_room: true, is_on_last_reserve: false };
-    let config = Config { engines, upgrade_wait_ms: 60_000, ..Config::standalone(1, (1, [7; 32])) };
+    let config = Config { engines, upgrade_wait_ms, ..Config::standalone(1, (1, [7; 32])) };
     let (driver, _) = Driver::open(config, disk.clone(), 0, world)?;
     let mut bench = Bench { driver, disk: disk.clone(), world };
     bench.pass(0);
@@ -226,6 +234,16 @@ fn a_newer_program_can_be_set_back_for_a_time_and_is_named_after_it() {
     );
     assert_eq!(refused, Some(advice));
     assert_eq!(open(&disk, 2..=2).unwrap().engines(), [2, 2]);
+}
+
+#[test]
+fn an_upgrade_is_held_by_a_long_wait_and_made_final_by_none() {
+    let (disk, hours_ms) = (Arc::default(), |hours: u64| hours * 3_600_000);
+    open(&disk, 1..=1).unwrap();
+    let mut held = open_waiting(&disk, 1..=2, hours_ms(8_760)).unwrap();
+    held.pass(hours_ms(100));
+    assert_eq!(held.engines(), [1, 1]);
+    assert_eq!(open_waiting(&disk, 1..=2, 0).unwrap().engines(), [2, 2]);
 }
 
 #[test]

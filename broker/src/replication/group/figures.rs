@@ -23,6 +23,7 @@ impl<T: Token> Group<T> {
             is_serving: self.is_serving(),
             is_changing: !placement.wanted().is_empty() && !self.has_settled(placement),
             has_differed: self.hashes.is_reported,
+            copied_bytes: self.copied_bytes,
             term: self.raw.raft.term,
             applied,
             unapplied: self.raw.raft.raft_log.last_index().saturating_sub(applied),

@@ -152,6 +152,7 @@ impl<T: Token> Group<T> {
         if !faults::is_active(Fault::FinishedBodiesFetched) {
             rows.retain(|(body, _)| !finished.bodies.contains_key(body));
         }
+        self.copied_bytes += rows.iter().map(|(_, row)| row.len()).sum::<usize>();
         finished.since = deleted_to;
         finished.bodies.retain(|_, index| *index > deleted_to);
         shared

@@ -197,9 +197,7 @@ impl<T: Token> Group<T> {
             // Else whoever got a long snapshot would need the next at once.
             let on_top = match snapshot {
                 Some(index) => spans.bytes_after(index),
-                None if shared.pulses.present(now_ms, |_| true).any(|there| there == *node) => {
-                    granted.min(spans.bytes_after(has))
-                }
+                None if shared.pulses.is_present(*node, now_ms) => granted.min(spans.bytes_after(has)),
                 None => 0,
             };
             self.snapshot_log_bytes = self.snapshot_log_bytes.max(on_top);

@@ -49,3 +49,24 @@ impl<T: Token> Group<T> {
         self.lag.is_too_long
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_goal_that_is_reached_in_time_ends_a_lag() {
+        let mut lag = Lag::default();
+        let mut look = |goal, applied, now_ms| {
+            lag.goal = Some(goal);
+            lag.look(applied, now_ms);
+            lag.is_too_long
+        };
+        assert!(!look((10, 0), 10, 5_000), "it was paused, and had the entry");
+        assert!(!look((20, 5_000), 19, 6_999));
+        assert!(look((20, 5_000), 19, 7_000));
+        assert!(look((20, 5_000), 20, 8_000), "the leader is further by now");
+        assert!(look((30, 8_000), 29, 9_000));
+        assert!(!look((30, 8_000), 30, 9_999));
+    }
+}

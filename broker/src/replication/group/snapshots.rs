@@ -68,6 +68,7 @@ impl<T: Token> Group<T> {
             self.next_incarnation += 1;
         }
         let Some(receiving) = &mut self.receiving else { return Ok(()) };
+        self.copied_bytes += page.bytes();
         let taken =
             receiving.take(page, shared.world.monotonic_ms, &shared.config.engines, &mut shared.writes);
         let last = taken.map_err(|error| unreadable(self.id, error))?;

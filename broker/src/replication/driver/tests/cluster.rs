@@ -336,6 +336,21 @@ fn a_node_without_room_for_a_snapshot_waits_until_it_has_some() {
 }
 
 #[test]
+fn a_replica_that_hears_of_another_state_shows_it_and_goes_on() {
+    let (mut cluster, [leader, other, _]) = Cluster::of_three();
+    (0..64).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+    let differed = |cluster: &mut Cluster| {
+        Vec::from_iter(cluster.node(leader).driver.figures().groups.iter().map(|group| group.has_differed))
+    };
+    cluster.pass(2_000);
+    assert_eq!(differed(&mut cluster), [false, false]);
+    let body = PeerBody::Hash { index: 64, hash: 0 };
+    cluster.settle(leader, Some(Input::Peer(other, PeerMessage { group: SHARD, body })));
+    assert_eq!(differed(&mut cluster), [false, true]);
+    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+}
+
+#[test]
 fn a_message_that_raft_only_sends_to_itself_is_dropped() {
     let message = Message { msg_type: MessageType::MsgHup, from: 2, to: 1, ..Message::default() };
     let body = PeerBody::Raft(Box::new(message));

@@ -343,9 +343,21 @@ fn a_follower_that_is_far_behind_sends_its_clients_away_until_it_keeps_up() {
     let mut cluster = Cluster::with_snapshot();
     cluster.pass(3_000);
     assert!(cluster.node(BEHIND).driver.is_held_up() && !cluster.node(LEADER).driver.is_held_up());
+    let copied = |cluster: &mut Cluster| cluster.node(BEHIND).driver.figures().groups[1].copied_bytes;
+    let before = copied(&mut cluster);
     cluster.pages = None;
     cluster.pass(5_000);
     assert!(!cluster.node(BEHIND).driver.is_held_up());
+    assert!(copied(&mut cluster) > before, "its progress shows");
+}
+
+#[test]
+fn one_that_hears_nobody_is_no_better_than_those_that_lag() {
+    let (mut cluster, [leader, deaf, _]) = Cluster::of_three();
+    cluster.deaf = Some((deaf, GroupId::CATALOGUE));
+    cluster.pass(5_000);
+    let shared = &cluster.node(leader).driver.shared;
+    assert!(shared.pulses.present(shared.world.monotonic_ms, |pulse| pulse.lags).eq([deaf]));
 }
 
 #[test]

@@ -123,6 +123,7 @@ fn a_member_without_room_serves_and_gets_no_vote_until_it_has_fetched_all() {
     cluster.set_free(4, Free::Plenty);
     cluster.pass(20_000);
     assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Holder, MESSAGES - 1));
+    assert!(cluster.node(4).driver.figures().groups[1].copied_bytes >= MESSAGES - 1, "its progress shows");
     assert!(!cluster.node(1).driver.groups[1].has_vote(3));
     cluster.pass(40_000);
     assert!(!cluster.node(1).driver.figures().groups[1].is_changing);
