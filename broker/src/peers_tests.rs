@@ -327,10 +327,13 @@ async fn silent_connections_keep_nobody_waiting() {
 fn a_broker_is_looked_for_where_catalogue_and_flag_say() {
     let at = |text: &str| text.parse::<PeerAddress>().unwrap();
     let contacts = Contacts::new(&[at("new:1"), at("b:1")]);
-    contacts.follow(&[seat(1, 0, "old:1", true)]);
-    let known = contacts.known.borrow();
-    assert_eq!(contacts.addresses(&known[&1].0), [at("old:1"), at("new:1")]);
-    assert_eq!(contacts.addresses(&known[&2].0), [at("b:1")]);
+    let addresses = |node| contacts.addresses(&contacts.known.borrow()[&node].0);
+    // The second one has replaced the data of the first.
+    for seat in [0, 1].map(|life| seat(1, life, "old:1", true)) {
+        contacts.follow(std::slice::from_ref(&seat));
+        assert_eq!(addresses(seat.node()), [at("old:1"), at("new:1")]);
+        assert_eq!(addresses(2), [at("b:1")]);
+    }
 }
 
 #[tokio::test]
