@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing_subscriber::EnvFilter;
 
 use crate::access::{self, Access};
@@ -45,6 +45,9 @@ use signals::Signals;
 /// Pause before a newcomer asks the others again whether it has everything.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
 
+/// How long calls wait for a broker with others that has opened its volume. After that they are told to come back.
+const SERVE_WITHIN: Duration = Duration::from_secs(2);
+
 /// How long a broker with others still serves once it was told to end: clients go to these with their next calls, and no call
 /// meets a connection that closes.
 const LEAVE_WITHIN: Duration = Duration::from_secs(1);
@@ -60,21 +63,30 @@ pub fn run(config: Config) -> ExitCode {
     let dir = config.data_dir.clone();
     let descriptors = descriptors::raise_limit();
     loop {
-        let Err(failure) = run_once(config.clone(), descriptors) else { return ExitCode::SUCCESS };
-        if failure.is_of_data() && begin_anew(&dir) {
-            tracing::error!("{failure}: this broker asks the others for their data");
-            continue;
+        let mut signals = None;
+        let Err(failure) = run_once(config.clone(), descriptors, &mut signals) else {
+            return ExitCode::SUCCESS;
+        };
+        if !(failure.is_of_data() && begin_anew(&dir)) {
+            tracing::error!("{failure}{}", failure.advice(&dir));
+            return ExitCode::FAILURE;
         }
-        tracing::error!("{failure}{}", failure.advice(&dir));
-        return ExitCode::FAILURE;
+        if signals.as_mut().is_some_and(Signals::was_heard) {
+            tracing::error!("{failure}: at its next start this broker asks the others for their data");
+            return ExitCode::FAILURE;
+        }
+        tracing::error!("{failure}: this broker asks the others for their data");
     }
 }
 
-fn run_once(config: Config, descriptors: u64) -> Result<(), Failure> {
+/// Leaves the `signals` behind, which know whether the process was asked to end.
+fn run_once(config: Config, descriptors: u64, signals: &mut Option<Signals>) -> Result<(), Failure> {
     let workers = std::thread::available_parallelism().map_or(2, |cores| cores.get().clamp(1, 4));
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::System("start the runtime", error))?;
-    let result = runtime.block_on(serve(config, descriptors));
+    // Heard from here on: a recovery may take a while, and a container's first process ignores what nobody listens for.
+    let result =
+        runtime.block_on(async { serve(config, descriptors, signals.insert(Signals::listen()?)).await });
     // Frees the ports.
     runtime.shutdown_timeout(END_WITHIN);
     result
@@ -98,9 +110,7 @@ fn start_log(format: LogFormat) {
     }
 }
 
-async fn serve(config: Config, descriptors: u64) -> Result<(), Failure> {
-    // Heard from here on: a recovery may take a while, and a container's first process ignores what nobody listens for.
-    let mut signals = Signals::listen()?;
+async fn serve(config: Config, descriptors: u64, signals: &mut Signals) -> Result<(), Failure> {
     let inputs = Inputs::read(&config)?;
     let ports = Ports::open(&config).await?;
     let mut parts = Parts::new(config);
@@ -113,6 +123,11 @@ async fn serve(config: Config, descriptors: u64) -> Result<(), Failure> {
         () = signals.heard() => return Ok(()),
     };
     say_what_is_open(&parts.config);
+    let why = "this broker waits for the others of its cluster, or for their data; retry";
+    let putting_off = match parts.config.is_alone() {
+        true => None,
+        false => Some(put_off(&ports.client, why, SERVE_WITHIN, &parts.metrics, inputs.client_tls.clone())?),
+    };
     let declared = tokio::select! {
         declared = parts.declare(inputs.manifests, &service, store, recovered.clone(), &console) => declared.map(Some),
         () = signals.heard() => Ok(None),
@@ -126,6 +141,7 @@ async fn serve(config: Config, descriptors: u64) -> Result<(), Failure> {
             return early.map(drop);
         }
     };
+    drop(putting_off);
     parts.serve_clients(ports.client, &service, inputs.access, inputs.client_tls, descriptors, declarer);
     let following = tokio::spawn(follow_node(recovered, parts.ready.clone()));
 
@@ -276,7 +292,9 @@ impl Parts {
                 self.tasks.push(talking);
                 console.meet(meeting.members.clone(), config.cluster_id);
                 let _early = match meeting.lacks() {
-                    Some(why) => Some(put_off(client, why, &self.metrics, client_tls.clone())?),
+                    Some(why) => {
+                        Some(put_off(client, why, Duration::ZERO, &self.metrics, client_tls.clone())?)
+                    }
                     None => None,
                 };
                 Some(meeting.join().await)
@@ -375,19 +393,24 @@ impl Parts {
     }
 }
 
-/// Tells clients to come back, and why, until what is returned is dropped.
+/// Tells clients to come back, and why, from `after` on until what is returned is dropped.
 fn put_off(
     listener: &TcpListener,
     why: &'static str,
+    after: Duration,
     metrics: &Metrics,
     tls: Option<Tls>,
 ) -> Result<watch::Sender<bool>, Failure> {
     let again = listener.as_fd().try_clone_to_owned().map(std::net::TcpListener::from);
     let again = again.and_then(TcpListener::from_std);
     let again = again.map_err(|error| Failure::System("listen for clients", error))?;
-    let (stop, stopped) = watch::channel(false);
+    let (stop, mut stopped) = watch::channel(false);
     let metrics = metrics.clone();
-    tokio::spawn(async move { api::client::put_off(again, why, &metrics, tls, stopped).await });
+    tokio::spawn(async move {
+        if timeout(after, stopped.changed()).await.is_err() {
+            api::client::put_off(again, why, &metrics, tls, stopped).await;
+        }
+    });
     Ok(stop)
 }
 

@@ -44,6 +44,11 @@ async fn start(dir: &Path) -> Vec<(Ports, Server)> {
     brokers
 }
 
+/// Leaves the data of three brokers that have served.
+async fn start_and_kill(dir: &Path) -> Vec<Ports> {
+    start(dir).await.into_iter().map(|(ports, _killed)| ports).collect()
+}
+
 /// Waits until one of the brokers leads, and takes it out.
 async fn take_leader(brokers: &mut Vec<(Ports, Server)>) -> Server {
     loop {
@@ -302,6 +307,42 @@ async fn clients_are_told_that_a_cluster_has_not_begun() {
 }
 
 #[tokio::test]
+async fn clients_are_told_that_a_broker_waits_for_the_others() {
+    let dir = tempfile::tempdir().unwrap();
+    let ports = start_and_kill(dir.path()).await;
+    let mut first = spawn(dir.path(), &one_of(&ports), &ports[0]);
+    members(&ports[0], None).await;
+    let mut client = Client::of_cluster([ports[0].client], Duration::from_secs(20));
+    let answer = client.call("CreateQueue", "orders", NONE).await.unwrap();
+    assert_eq!(answer.code, 6000, "{}", answer.message);
+    assert!(answer.message.contains("waits for the others"), "{}", answer.message);
+    let _second = spawn(dir.path(), &one_of(&ports), &ports[1]);
+    first.ready().await.unwrap();
+    let answer = Client::new(ports[0].client).call("CreateQueue", "orders", NONE).await.unwrap();
+    assert_eq!(answer.code, 0, "{}", answer.message);
+}
+
+#[tokio::test]
+async fn a_repair_lets_a_broker_go_on_with_data_that_it_had_given_up() {
+    let dir = tempfile::tempdir().unwrap();
+    let ports = start_and_kill(dir.path()).await;
+    let place = place(dir.path(), &ports[0]);
+    assert!(cmq_broker::peers::begin_anew(&place, 7).unwrap());
+    let repair = |flags: &[&str]| {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_cmq-broker"));
+        let done = command.args(["repair", "--data-dir"]).arg(&place).args(flags).output().unwrap();
+        (done.status.success(), String::from_utf8(done.stdout).unwrap())
+    };
+    let (is_done, said) = repair(&["--apply"]);
+    assert!(!is_done && said.contains("--apply --accept-loss lets it go on"), "{said}");
+    let (is_done, said) = repair(&["--apply", "--accept-loss"]);
+    assert!(is_done, "{said}");
+    // The third stays away, so the other one has no majority without it.
+    let [mut first, _second] = [0, 1].map(|at| spawn(dir.path(), &one_of(&ports), &ports[at]));
+    first.ready().await.unwrap();
+}
+
+#[tokio::test]
 async fn who_leaves_serves_until_it_ends() {
     let dir = tempfile::tempdir().unwrap();
     let mut brokers = start(dir.path()).await;
@@ -331,15 +372,11 @@ async fn who_leaves_serves_until_it_ends() {
 #[tokio::test]
 async fn who_is_told_to_end_before_it_serves_never_serves() {
     let dir = tempfile::tempdir().unwrap();
-    let brokers = start(dir.path()).await;
-    let ports: Vec<Ports> = brokers.into_iter().map(|(ports, _killed)| ports).collect();
-    let peers: Vec<String> = ports.iter().map(|ports| ports.peer.to_string()).collect();
-    let program = Program::new(env!("CARGO_BIN_EXE_cmq-broker")).with(&["--peers", &peers.join(",")]);
-    let place = dir.path().join(ports[0].peer.port().to_string());
-    let log = place.with_extension("log");
+    let ports = start_and_kill(dir.path()).await;
+    let log = place(dir.path(), &ports[0]).with_extension("log");
     let said = |what: &str| std::fs::read_to_string(&log).unwrap().contains(what);
     // Without the others it never has recovered.
-    let alone = Server::spawn("broker", &mut program.command_at(&place, &ports[0]), &log).unwrap();
+    let alone = spawn(dir.path(), &one_of(&ports), &ports[0]);
     while !said("runs as a member of a cluster") {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

@@ -1,5 +1,6 @@
 //! Who asks the process to end: SIGTERM or SIGINT.
 
+use futures_util::FutureExt;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::failure::Failure;
@@ -28,5 +29,10 @@ impl Signals {
             }
             self.was_heard = true;
         }
+    }
+
+    /// Whether the process was asked to end. It needs no runtime.
+    pub(super) fn was_heard(&mut self) -> bool {
+        self.heard().now_or_never().is_some()
     }
 }

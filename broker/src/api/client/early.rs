@@ -20,7 +20,7 @@ use crate::metrics::Metrics;
 use crate::tls::Tls;
 
 /// Tells clients to come back, and why, until `stop` turns true or its sender is gone: the broker cannot serve before its cluster has
-/// begun, and that may need a person.
+/// begun, or without the others, and that may need a person.
 pub async fn put_off(
     listener: TcpListener,
     why: &'static str,
@@ -33,7 +33,7 @@ pub async fn put_off(
     http::serve(listener, port, limits, metrics.client_port.clone(), tls, stop).await;
 }
 
-/// How long a call waits for a cluster that has not begun. Clients that try again at once are held up by it.
+/// How long a call waits for a broker that does not serve yet. Clients that try again at once are held up by it.
 const PUT_OFF_AFTER: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
