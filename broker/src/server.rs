@@ -62,31 +62,31 @@ pub fn run(config: Config) -> ExitCode {
     start_log(config.log_format);
     let dir = config.data_dir.clone();
     let descriptors = descriptors::raise_limit();
+    // They outlive a new beginning, which must not forget that the process was asked to end.
+    let mut signals = None;
     loop {
-        let mut signals = None;
         let Err(failure) = run_once(config.clone(), descriptors, &mut signals) else {
             return ExitCode::SUCCESS;
         };
-        if !(failure.is_of_data() && begin_anew(&dir)) {
-            tracing::error!("{failure}{}", failure.advice(&dir));
-            return ExitCode::FAILURE;
+        if failure.is_of_data() && begin_anew(&dir) {
+            tracing::error!("{failure}: this broker asks the others for their data");
+            continue;
         }
-        if signals.as_mut().is_some_and(Signals::was_heard) {
-            tracing::error!("{failure}: at its next start this broker asks the others for their data");
-            return ExitCode::FAILURE;
-        }
-        tracing::error!("{failure}: this broker asks the others for their data");
+        tracing::error!("{failure}{}", failure.advice(&dir));
+        return ExitCode::FAILURE;
     }
 }
 
-/// Leaves the `signals` behind, which know whether the process was asked to end.
 fn run_once(config: Config, descriptors: u64, signals: &mut Option<Signals>) -> Result<(), Failure> {
     let workers = std::thread::available_parallelism().map_or(2, |cores| cores.get().clamp(1, 4));
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::System("start the runtime", error))?;
     // Heard from here on: a recovery may take a while, and a container's first process ignores what nobody listens for.
-    let result =
-        runtime.block_on(async { serve(config, descriptors, signals.insert(Signals::listen()?)).await });
+    let signals = match signals {
+        Some(signals) => signals,
+        None => signals.insert(runtime.block_on(async { Signals::listen() })?),
+    };
+    let result = runtime.block_on(serve(config, descriptors, signals));
     // Frees the ports.
     runtime.shutdown_timeout(END_WITHIN);
     result
@@ -123,7 +123,7 @@ async fn serve(config: Config, descriptors: u64, signals: &mut Signals) -> Resul
         () = signals.heard() => return Ok(()),
     };
     say_what_is_open(&parts.config);
-    let why = "this broker waits for the others of its cluster, or for their data; retry";
+    let why = "this broker recovers, or waits for the others of its cluster or for their data; retry";
     let putting_off = match parts.config.is_alone() {
         true => None,
         false => Some(put_off(&ports.client, why, SERVE_WITHIN, &parts.metrics, inputs.client_tls.clone())?),

@@ -1,6 +1,5 @@
 //! Who asks the process to end: SIGTERM or SIGINT.
 
-use futures_util::FutureExt;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::failure::Failure;
@@ -29,10 +28,5 @@ impl Signals {
             }
             self.was_heard = true;
         }
-    }
-
-    /// Whether the process was asked to end. It needs no runtime.
-    pub(super) fn was_heard(&mut self) -> bool {
-        self.heard().now_or_never().is_some()
     }
 }
