@@ -131,6 +131,8 @@ pub(crate) struct World {
     waiting: BTreeMap<OperationId, usize>,
     /// The queues that clients empty in the end: those that had messages a moment ago.
     undrained: Vec<QueueNumber>,
+    /// When a node last found that it cannot trust its data. It may find old damage long after the faults.
+    gave_up_us: u64,
     silent_until_us: u64,
     silence_at: Option<u64>,
     tally: Tally,
@@ -189,6 +191,7 @@ impl World {
             phase: Phase::Founding,
             waiting: BTreeMap::new(),
             undrained: Vec::new(),
+            gave_up_us: 0,
             silent_until_us: 0,
             silence_at,
             tally: Tally::default(),

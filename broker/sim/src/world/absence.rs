@@ -16,7 +16,7 @@ const UNHEARD_US: u64 = 10_000;
 /// hangs only from its next batch on.
 const ELECTION_US: u64 = 2_000_000;
 /// Time after a node went away in which those sends are done, microseconds.
-const OUTAGE_US: u64 = 3_000_000;
+pub(super) const OUTAGE_US: u64 = 3_000_000;
 /// What each election after the first adds to both, microseconds: by chance, votes are split several times in a row.
 const SPLIT_VOTE_US: u64 = 1_300_000;
 /// What a leader that is deaf adds, microseconds: if it offers its lead just then, it notices later that nobody answers.

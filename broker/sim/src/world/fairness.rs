@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use cmq_broker::replication::NodeId;
 use cmq_engine::attributes::QueueId;
 
+use super::absence::OUTAGE_US;
 use super::{Phase, World};
 use crate::history::{Action, OperationId};
 
@@ -24,7 +25,9 @@ impl World {
             return;
         };
         let known = &self.history.queues[queue];
-        let is_old = known.created_us + KNOWN_US < operation.asked_us && known.removal_asked_us.is_none();
+        // The one that gave up may have led the catalogue, and taken the news with it.
+        let since_us = known.created_us.max(self.gave_up_us + OUTAGE_US);
+        let is_old = since_us + KNOWN_US < operation.asked_us && known.removal_asked_us.is_none();
         if self.phase == Phase::Fair && is_old {
             let detail = format!("operation {id}, queue {}", known.name);
             self.find("a queue is not known", detail);

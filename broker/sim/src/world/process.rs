@@ -140,6 +140,7 @@ impl World {
             return self.find("a replica gives up", format!("node {id}: {why}"));
         }
         self.crash(id, Loss::None);
+        self.gave_up_us = self.now_us;
         let next_volume = member(id, self.now_us).volume;
         let node = self.node(id);
         (node.running, node.next_volume) = (Running::Out, next_volume);
