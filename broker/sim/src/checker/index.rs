@@ -78,6 +78,7 @@ pub(super) struct Attempt {
 /// What an operator asked of one message.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Operated {
+    pub(super) operation: OperationId,
     pub(super) meant: Meant,
     /// None: in doubt.
     pub(super) verdict: Option<Handled>,
@@ -300,7 +301,7 @@ impl<'a> Index<'a> {
                     Some(Reply::Handled(verdict)) => Some(*verdict),
                     _ => None,
                 };
-                let operated = Operated { meant: *meant, verdict, asked_us, answered_us };
+                let operated = Operated { operation: id, meant: *meant, verdict, asked_us, answered_us };
                 let key = key(meant.shard, &meant.message);
                 if matches!(action, Action::ReturnOne(_)) {
                     return self.returns.entry(key).or_default().push(operated);

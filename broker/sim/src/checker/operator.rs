@@ -95,10 +95,8 @@ fn current<'a, 'h>(index: &'a Index<'h>, key: &MessageKey, one: &Operated) -> Op
 
 /// Whether nobody else may have finished the message before.
 fn is_alone(index: &Index<'_>, key: &MessageKey, one: &Operated) -> bool {
-    let times = (one.asked_us, one.answered_us);
-    let is_itself_or_later = |attempt: &Attempt| {
-        (attempt.asked_us, attempt.answered_us) == times || attempt.asked_us > one.answered_us
-    };
+    let is_itself_or_later =
+        |attempt: &Attempt| attempt.operation == one.operation || attempt.asked_us > one.answered_us;
     index.attempts(key).iter().all(is_itself_or_later)
 }
 
