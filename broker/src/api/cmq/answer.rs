@@ -14,6 +14,8 @@ use crate::service::types::{MessageId, QueueDescription, QueuePage, ReceivedMess
 const FIELDS_BYTES: usize = 256;
 /// Bytes that one entry of a list needs besides its body.
 const ENTRY_BYTES: usize = 384;
+/// Bytes of an entry that is only the id of a message.
+const ID_BYTES: usize = 33;
 
 /// What a call came to.
 #[derive(Debug)]
@@ -69,14 +71,14 @@ pub(super) fn outcome(ids: Ids, outcome: &Outcome) -> Bytes {
         Outcome::Queue(queue) => object(ids, None, 2 * ENTRY_BYTES, fields::Queue::from(queue.as_ref())),
         Outcome::Sent(id) => {
             let mut answer = begun(ids, 0);
-            answer.extend_from_slice(br#","msgId":""#);
-            digits(id.0, &mut answer);
-            answer.push(b'"');
+            answer.push(b',');
+            write_id(id, &mut answer);
             ended(answer)
         }
         Outcome::SentBatch(list) => {
-            let entries = fields::SentBatch { msg_list: list.iter().map(fields::Sent::from).collect() };
-            object(ids, None, list.len() * ENTRY_BYTES, entries)
+            let mut answer = begun(ids, list.len() * ID_BYTES);
+            write_list("msgList", list, write_id, &mut answer);
+            ended(answer)
         }
         Outcome::Received(received) => {
             let mut answer = begun(ids, ENTRY_BYTES + received.body.len());
@@ -87,16 +89,7 @@ pub(super) fn outcome(ids: Ids, outcome: &Outcome) -> Bytes {
         Outcome::ReceivedBatch(list) => {
             let bytes = list.iter().map(|message| ENTRY_BYTES + message.body.len()).sum();
             let mut answer = begun(ids, bytes);
-            answer.extend_from_slice(br#","msgInfoList":["#);
-            for (at, received) in list.iter().enumerate() {
-                if at > 0 {
-                    answer.push(b',');
-                }
-                answer.push(b'{');
-                message::write(received, &mut answer);
-                answer.push(b'}');
-            }
-            answer.push(b']');
+            write_list("msgInfoList", list, message::write, &mut answer);
             ended(answer)
         }
         Outcome::NotDeleted { error, failures } => {
@@ -126,6 +119,25 @@ fn begun(ids: Ids, extra_bytes: usize) -> Vec<u8> {
 fn ended(mut answer: Vec<u8>) -> Bytes {
     answer.push(b'}');
     Bytes::from(answer)
+}
+
+/// Appends a field that is a list of objects, whose fields `write` appends.
+fn write_list<T>(name: &str, list: &[T], write: impl Fn(&T, &mut Vec<u8>), out: &mut Vec<u8>) {
+    out.extend_from_slice(b",\"");
+    out.extend_from_slice(name.as_bytes());
+    out.extend_from_slice(b"\":[");
+    for (at, entry) in list.iter().enumerate() {
+        out.extend_from_slice(if at == 0 { b"{" } else { b",{" });
+        write(entry, out);
+        out.push(b'}');
+    }
+    out.push(b']');
+}
+
+fn write_id(id: &MessageId, out: &mut Vec<u8>) {
+    out.extend_from_slice(br#""msgId":""#);
+    digits(id.0, out);
+    out.push(b'"');
 }
 
 fn digits(number: u64, out: &mut Vec<u8>) {

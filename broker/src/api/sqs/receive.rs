@@ -118,7 +118,7 @@ impl ReceiveMessage {
         if context.form == Form::Query {
             // The digest must be that of the text which the receiver reads.
             for message in &mut received {
-                if let Some(mended) = str::from_utf8(&message.body).ok().and_then(query::mended) {
+                if let Some(mended) = simdutf8::basic::from_utf8(&message.body).ok().and_then(query::mended) {
                     message.body = mended.into();
                 }
             }
@@ -206,7 +206,10 @@ fn is_meant(wanted: &str, name: &str) -> bool {
 
 /// Sends take only UTF-8.
 fn text<S: Serializer>(body: &bytes::Bytes, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_str(&String::from_utf8_lossy(body))
+    match simdutf8::basic::from_utf8(body) {
+        Ok(text) => to.serialize_str(text),
+        Err(_) => to.serialize_str(&String::from_utf8_lossy(body)),
+    }
 }
 
 #[cfg(test)]

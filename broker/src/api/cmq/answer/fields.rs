@@ -6,7 +6,7 @@ use serde::{Serialize, Serializer};
 
 use super::super::dead_letter;
 use super::super::error::Error;
-use crate::service::types::{MessageId, QueueDescription, QueuePage, QueueSummary};
+use crate::service::types::{QueueDescription, QueuePage, QueueSummary};
 
 /// What every answer has, and then the fields of its action.
 #[derive(Serialize)]
@@ -164,25 +164,6 @@ impl<'a> From<&'a QueueDescription> for Queue<'a> {
             dead_letter_policy: policy.map(|(policy, name)| dead_letter::write(name, policy.rule)),
         }
     }
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Sent {
-    #[serde(serialize_with = "decimal")]
-    msg_id: u64,
-}
-
-impl From<&MessageId> for Sent {
-    fn from(id: &MessageId) -> Self {
-        Self { msg_id: id.0 }
-    }
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct SentBatch {
-    pub(super) msg_list: Vec<Sent>,
 }
 
 #[derive(Serialize)]

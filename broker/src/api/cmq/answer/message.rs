@@ -1,7 +1,7 @@
 //! Messages in answers. They are most of what a busy broker writes, so they take the short way: no look at each byte where a
 //! body has nothing to escape.
 
-use super::digits;
+use super::{digits, write_id};
 use crate::service::types::ReceivedMessage;
 
 /// Bytes that are looked at together.
@@ -11,10 +11,9 @@ const ESCAPED_BYTES_MAX: usize = 6;
 
 /// Appends the fields of a message, without braces.
 pub(super) fn write(message: &ReceivedMessage, out: &mut Vec<u8>) {
-    out.extend_from_slice(br#""msgId":""#);
-    digits(message.id.0, out);
+    write_id(&message.id, out);
     // Handles are letters, digits, `-` and `_`.
-    out.extend_from_slice(br#"","receiptHandle":""#);
+    out.extend_from_slice(br#","receiptHandle":""#);
     out.extend_from_slice(message.receipt_handle.as_bytes());
     out.extend_from_slice(br#"","msgBody":""#);
     match simdutf8::basic::from_utf8(&message.body) {
