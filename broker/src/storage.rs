@@ -18,6 +18,7 @@ mod manifest;
 mod mover;
 pub mod offline;
 pub mod options;
+mod pace;
 pub mod pressure;
 mod recent;
 mod side_file;

@@ -254,13 +254,6 @@ impl DiskStore {
         (self.inner.memory.log_index / ROW_BYTES) as usize
     }
 
-    /// Makes a segment ahead once the log is in use.
-    pub(super) fn prepare_segment(&self) {
-        if self.counters().totals().0 > self.files().segment_bytes() / 4 {
-            self.files().prepare();
-        }
-    }
-
     /// Looks at the free space.
     pub(super) fn look_at_space(&self) -> Result<Volume, StoreError> {
         self.inner.space.refresh()

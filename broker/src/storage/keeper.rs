@@ -1,5 +1,5 @@
-//! The thread that looks after the volume beside the committer: stores the number of the last durable batch, makes segments ahead,
-//! watches the free space, and has space won back. None of it may hold up a commit.
+//! The thread that looks after the volume beside the committer: stores the number of the last durable batch, watches the free space,
+//! and has space won back. None of it may hold up a commit.
 
 mod reclaim;
 
@@ -65,7 +65,6 @@ impl Worker {
         self.store.tables().check_health()?;
         self.store.look_at_space()?;
         self.store.restore_ballast();
-        self.store.prepare_segment();
         self.store.remember(|durable| durable.batch = self.store.durable_batch())?;
         self.reclaimer.tick();
         Ok(())

@@ -4,7 +4,8 @@
 //! choose the oldest lives ─▶ write their rows as sorted runs, synced ─▶ the log starts behind them ─▶ forget the rows ─▶ free files
 //! ```
 //! A crash before the start moves on leaves rows in both places; the log is read again, and hides them. Nothing is moved before
-//! half of the log is full, for most messages are gone by then.
+//! half of the log is full, for most messages are gone by then. The other half gives the time to do it slowly (see `pace`): the less of it
+//! is free, the shorter are the pauses. They end long before a commit has to wait for room.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -18,9 +19,10 @@ use super::committer::Queue;
 use super::disk::DiskStore;
 use super::key::Key;
 use super::options::KEEPER_INTERVAL;
+use super::pace::{Pace, Step};
 use super::recent::{Newest, Place};
 use super::tables::ALL_TREES;
-use super::{PREFIX_BYTES, StoreError, Tree};
+use super::{PREFIX_BYTES, Room, StoreError, Tree};
 
 /// Lives that are moved together at most.
 const LIVES_PER_MOVE: usize = 2;
@@ -32,6 +34,10 @@ const MERGE_PAUSE: Duration = Duration::from_millis(1);
 const ROWS_PER_READ: usize = 64;
 /// Sorted runs of a tree that may wait to be merged: reads look into each.
 const RUNS_MAX: usize = 8;
+/// The pause after a piece of a file while half of the log is free, in times of what the piece took.
+const PAUSE_FACTOR_MAX: f64 = 8.0;
+/// With no more than this part of the log free, the mover hurries. The rest must last until a whole move is done.
+const HURRY_FROM_FREE: f64 = 0.25;
 
 impl DiskStore {
     /// Whether the oldest lives should go.
@@ -49,18 +55,37 @@ impl DiskStore {
             && (self.files().available() < wanted || recent.rows() > self.rows_max())
     }
 
+    /// How to go on after a piece of a file, while there are commits.
+    pub(super) fn next_step(&self) -> Step {
+        let free_files = self.files().available() as f64 / self.files().max() as f64;
+        let free_rows = 1.0 - self.recent().rows() as f64 / self.rows_max() as f64;
+        let share = (free_files.min(free_rows) - HURRY_FROM_FREE) / (0.5 - HURRY_FROM_FREE);
+        // The reserves of a full volume count on a log that is half empty.
+        if share <= 0.0 || self.room() == Room::BelowReserve {
+            return Step::Hurry;
+        }
+        Step::Pause(PAUSE_FACTOR_MAX * share.min(1.0))
+    }
+
+    /// Makes a file ahead once the log is in use.
+    fn prepare_segment(&self, pace: &mut Pace<'_>) {
+        if self.counters().totals().0 > self.files().segment_bytes() / 4 {
+            self.files().prepare(pace);
+        }
+    }
+
     /// Moves everything that was written so far.
     pub(super) fn move_all(&self) -> Result<(), StoreError> {
         self.begin_new_life()?;
         let written = self.recent().written_life();
         while self.recent().oldest_life() < written {
-            self.move_oldest()?;
+            self.move_oldest(&mut Pace::at_once())?;
         }
         Ok(())
     }
 
     /// Moves the oldest lives, if there are others than the one that is written to. Says whether there were.
-    pub(super) fn move_oldest(&self) -> Result<bool, StoreError> {
+    pub(super) fn move_oldest(&self, pace: &mut Pace<'_>) -> Result<bool, StoreError> {
         let _moving = self.moving();
         let rows_max = self.rows_max() / ROWS_PER_MOVE_PART;
         let Some(last) = self.recent_mut().begin_move(LIVES_PER_MOVE, rows_max) else { return Ok(false) };
@@ -69,7 +94,7 @@ impl DiskStore {
             let rows = self.rows_up_to(last, tree);
             self.counters().moved(rows.len());
             for run in runs(tree, &rows) {
-                self.write_run(tree, &run)?;
+                self.write_run(tree, &run, pace)?;
             }
             moved.push((tree, rows));
         }
@@ -95,7 +120,7 @@ impl DiskStore {
         }
     }
 
-    fn write_run(&self, tree: Tree, run: &[(Key, Newest)]) -> Result<(), StoreError> {
+    fn write_run(&self, tree: Tree, run: &[(Key, Newest)], pace: &mut Pace<'_>) -> Result<(), StoreError> {
         // While all of a tree is merged, runs may pile up: waiting for the end of it would stop commits.
         while self.tables().runs(tree) >= RUNS_MAX && !self.tables().is_compacting(tree) {
             self.tables().merge(tree)?;
@@ -103,7 +128,7 @@ impl DiskStore {
             std::thread::sleep(MERGE_PAUSE);
         }
         let (mut rest, mut read) = (run, Vec::new().into_iter());
-        self.tables().ingest(tree, || {
+        self.tables().ingest(tree, pace, || {
             if let Some(row) = read.next() {
                 return Ok(Some(row));
             }
@@ -153,8 +178,18 @@ impl Mover {
         let stop = Arc::new(AtomicBool::new(false));
         let is_over = stop.clone();
         let run = move || -> Result<(), StoreError> {
+            let mut seen = store.durable_batch();
+            let mut step = || {
+                let has_commits = std::mem::replace(&mut seen, store.durable_batch()) < seen;
+                match store.next_step() {
+                    _ if is_over.load(Ordering::Acquire) => Step::Hurry,
+                    Step::Pause(_) if !has_commits => Step::Pause(0.0),
+                    step => step,
+                }
+            };
             while !is_over.load(Ordering::Acquire) {
-                if !store.wants_move() || !store.move_oldest()? {
+                if !store.wants_move() || !store.move_oldest(&mut Pace::new(&mut step))? {
+                    store.prepare_segment(&mut Pace::new(&mut step));
                     std::thread::park_timeout(KEEPER_INTERVAL);
                 }
             }

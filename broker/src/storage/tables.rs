@@ -5,6 +5,7 @@
 
 mod options;
 
+use std::fs::File;
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -17,12 +18,15 @@ use rustix::io::Errno;
 
 use super::files::io_error;
 use super::options::{FJALL_WORKERS, KEY_BYTES_MAX, OPEN_FILES_MAX, SHARED_VALUE_BYTES_MIN};
+use super::pace::Pace;
 use super::{PREFIX_BYTES, StoreError, Tree, manifest};
 
 /// The trees in the order of all arrays by tree.
 pub(super) const ALL_TREES: [Tree; 3] = [Tree::Log, Tree::State, Tree::Meta];
 /// fjall writes this file last when it makes a database.
 pub(super) const FJALL_MARKER: &str = "version";
+/// Where fjall has the tables of a tree, each under its number.
+pub(super) const TABLES_DIR: &str = "tables";
 /// Target size of a table of a forced compaction, in bytes.
 const COMPACTED_TABLE_BYTES: u64 = 64 << 20;
 
@@ -100,16 +104,25 @@ impl Tables {
     pub(super) fn ingest(
         &self,
         tree: Tree,
+        pace: &mut Pace<'_>,
         mut next: impl FnMut() -> Result<Option<(Bytes, Option<Bytes>)>, StoreError>,
     ) -> Result<(), StoreError> {
         let refused = |error: fjall::Error| refused("write a table", &error);
-        let mut run = self.tree(tree).start_ingestion().map_err(refused)?;
+        let keyspace = self.tree(tree);
+        let path = keyspace.path().join(TABLES_DIR).join(keyspace.tree.next_table_id().to_string());
+        let mut run = keyspace.start_ingestion().map_err(refused)?;
+        // fjall does not lend its file. Should a compaction take that number first, its table is synced in pieces instead of this one.
+        let file = File::open(&path).ok();
         while let Some((key, value)) = next()? {
+            let bytes = key.len() + value.as_ref().map_or(0, Bytes::len);
             match value {
                 Some(value) => run.write(key, value),
                 None => run.write_tombstone(key),
             }
             .map_err(refused)?;
+            if let Some(file) = &file {
+                pace.wrote(file, bytes).map_err(|error| io_error("write a table", &path, &error))?;
+            }
         }
         run.finish().map_err(refused)
     }

@@ -8,6 +8,7 @@ use super::super::files::{io_error, lock_dir, sync_dir};
 use super::super::log::Log;
 use super::super::log::replay::{Break, Lives};
 use super::super::options::Options;
+use super::super::pace::Pace;
 use super::super::pressure::Counters;
 use super::super::recent::Recent;
 use super::super::side_file::{Durable, SideFile};
@@ -133,7 +134,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
         }),
     };
     // Each open begins a life. A process that fails after it would leave one more each time.
-    while store.wants_move() && store.move_oldest()? {}
+    while store.wants_move() && store.move_oldest(&mut Pace::at_once())? {}
     Ok(store)
 }
 

@@ -1,3 +1,4 @@
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
@@ -5,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::super::committer::{CommitEvent, Committer};
+use super::super::pace::{PIECE_BYTES, Pace, Step};
 use super::super::{ScanLimit, Store, conformance};
 use super::*;
 
@@ -160,6 +162,50 @@ fn data_that_is_set_aside_is_whole_and_only_the_first_stays() {
     assert!(DiskStore::has_aside(dir.path()));
     DiskStore::delete_aside(dir.path()).unwrap();
     assert!(!DiskStore::has_aside(dir.path()));
+}
+
+/// Also tells when a new version of fjall has its tables elsewhere.
+#[test]
+fn tables_and_new_files_of_the_log_are_written_in_pieces() {
+    const PIECES: usize = 8;
+    let dir = tempfile::tempdir().unwrap();
+    let segment_bytes = (2 * PIECES * PIECE_BYTES) as u64;
+    let store = DiskStore::open(&Options { segment_bytes, ..options(dir.path()) }).unwrap();
+    let writes = (0..4 * PIECES as u64).map(|number| put(number, PIECE_BYTES / 4)).collect();
+    store.commit(&[Batch { number: 1, writes }]).unwrap();
+    store.begin_new_life().unwrap();
+
+    let pieces = Cell::new(0);
+    let mut pace = Pace::new(|| {
+        pieces.set(pieces.get() + 1);
+        Step::Pause(0.0)
+    });
+    store.files().prepare(&mut pace);
+    assert_eq!(pieces.take(), 2 * PIECES);
+    assert!(store.move_oldest(&mut pace).unwrap());
+    assert_eq!(pieces.take(), PIECES);
+}
+
+#[test]
+fn the_mover_hurries_before_a_commit_waits_for_it() {
+    // The log fills up by its files, and by its index.
+    for rows_a_life in [0, 14_000] {
+        let dir = tempfile::tempdir().unwrap();
+        let store = DiskStore::open(&Options { segment_bytes: 1 << 20, ..options(dir.path()) }).unwrap();
+        let mut steps = Vec::new();
+        while !store.is_log_full(0) {
+            let life = steps.len() as u64;
+            steps.push((store.wants_move(), store.next_step()));
+            let writes = (0..rows_a_life).map(|row| put(life * rows_a_life + row, 1)).collect();
+            store.commit(&[Batch { number: life + 1, writes }]).unwrap();
+            store.begin_new_life().unwrap();
+        }
+        steps.retain(|(wants_move, _)| *wants_move);
+        assert!(
+            matches!(steps[..], [(_, Step::Pause(1.0..)), .., (_, Step::Hurry), (_, Step::Hurry)]),
+            "{steps:?}"
+        );
+    }
 }
 
 #[test]

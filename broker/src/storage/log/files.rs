@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::super::StoreError;
 use super::super::files::{io_error, sync_dir};
+use super::super::pace::Pace;
 use super::segment::{Segment, SegmentFile};
 
 /// All files that are in no life.
@@ -76,7 +77,7 @@ impl Files {
     }
 
     /// Makes a file ahead if none is free, so that the next life need not wait and syncs cheaply.
-    pub(in super::super) fn prepare(&self) {
+    pub(in super::super) fn prepare(&self, pace: &mut Pace<'_>) {
         let path = {
             let mut state = self.lock();
             state.collect();
@@ -88,7 +89,7 @@ impl Files {
             self.path(state.next_name - 1)
         };
         // Without the lock, for the writer may need a file meanwhile.
-        let made = SegmentFile::create(path, self.segment_bytes, true)
+        let made = SegmentFile::create(path, self.segment_bytes, Some(pace))
             .and_then(|file| sync_dir(&self.dir).map(|()| file));
         let mut state = self.lock();
         match made {
@@ -99,7 +100,7 @@ impl Files {
     }
 
     fn make(&self, state: &mut State) -> Result<SegmentFile, StoreError> {
-        let file = SegmentFile::create(self.path(state.next_name), self.segment_bytes, false)?;
+        let file = SegmentFile::create(self.path(state.next_name), self.segment_bytes, None)?;
         sync_dir(&self.dir)?;
         state.all += 1;
         state.next_name += 1;

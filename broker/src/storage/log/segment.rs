@@ -14,9 +14,11 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate};
+use rustix::io::Errno;
 
 use super::super::StoreError;
 use super::super::files::io_error;
+use super::super::pace::{PIECE_BYTES, Pace};
 use super::frame::{PAGE, Value};
 use crate::checksum;
 
@@ -86,19 +88,18 @@ pub(super) struct SegmentFile {
 }
 
 impl SegmentFile {
-    /// Makes a file whose blocks are allocated. With `is_written` they hold zeros: syncing them later costs no change of the
-    /// file system's own, but making it takes a while.
-    pub(super) fn create(path: PathBuf, bytes: u64, is_written: bool) -> Result<Self, StoreError> {
+    /// Makes a file whose blocks are allocated. With a pace they are filled with zeros: syncing them later costs no change of the file
+    /// system's own, but making it takes a while.
+    pub(super) fn create(
+        path: PathBuf,
+        bytes: u64,
+        zeros: Option<&mut Pace<'_>>,
+    ) -> Result<Self, StoreError> {
         let make = || {
             let file = File::options().read(true).write(true).create(true).truncate(true).open(&path)?;
-            if is_written || !allocate(&file, bytes)? {
-                let zeros = vec![0; 1 << 20];
-                let mut at = 0;
-                while at < bytes {
-                    let part = (bytes - at).min(zeros.len() as u64);
-                    file.write_all_at(&zeros[..part as usize], at)?;
-                    at += part;
-                }
+            match zeros {
+                Some(pace) => fill(&file, bytes, pace)?,
+                None => allocate(&file, bytes)?,
             }
             file.sync_all()?;
             Ok(file)
@@ -131,13 +132,22 @@ impl SegmentFile {
     }
 }
 
-/// Says whether the file system can do it.
-fn allocate(file: &File, bytes: u64) -> io::Result<bool> {
+fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     match fallocate(file, FallocateFlags::empty(), 0, bytes) {
-        Ok(()) => Ok(true),
-        Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => Ok(false),
-        Err(error) => Err(error.into()),
+        Err(Errno::OPNOTSUPP | Errno::NOSYS) => fill(file, bytes, &mut Pace::at_once()),
+        allocated => Ok(allocated?),
     }
+}
+
+/// Writes zeros.
+fn fill(file: &File, bytes: u64, pace: &mut Pace<'_>) -> io::Result<()> {
+    let zeros = vec![0; PIECE_BYTES];
+    for at in (0..bytes).step_by(zeros.len()) {
+        let part = &zeros[..zeros.len().min((bytes - at) as usize)];
+        file.write_all_at(part, at)?;
+        pace.wrote(file, part.len())?;
+    }
+    Ok(())
 }
 
 /// A life in a file. It is not ended before its last reader lets go.

@@ -13,7 +13,7 @@ use super::super::files::io_error;
 use super::super::key::Key;
 use super::super::log::replay::Lives;
 use super::super::recent::{Found, Recent};
-use super::super::tables::Tables;
+use super::super::tables::{TABLES_DIR, Tables};
 use super::super::{ScanLimit, Store, StoreError, Tree, manifest};
 use super::Survey;
 
@@ -256,7 +256,7 @@ fn copy_folder(from: &Path, to: &Path) -> Result<(), StoreError> {
         let (path, target) = (entry.path(), to.join(entry.file_name()));
         if entry.file_type().map_err(fail)?.is_dir() {
             copy_folder(&path, &target)?;
-        } else if from.file_name().is_some_and(|name| name == "tables") {
+        } else if from.file_name().is_some_and(|name| name == TABLES_DIR) {
             let absolute = std::path::absolute(&path).map_err(fail)?;
             symlink(absolute, target).map_err(fail)?;
         } else {

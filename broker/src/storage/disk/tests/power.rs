@@ -146,7 +146,7 @@ impl World {
     fn tear_move(mut self) -> Self {
         self.store.begin_new_life().unwrap();
         let before = files(self.dir.path());
-        self.store.move_oldest().unwrap();
+        self.store.move_oldest(&mut Pace::at_once()).unwrap();
         let after = files(self.dir.path());
         let mut torn = before.clone();
         for tree in ["1", "2", "3"] {
@@ -185,7 +185,7 @@ fn live(seed: u64, steps: usize) {
         match world.random.u8(..40) {
             0 | 1 => world = world.tear_commit(),
             2 => world = world.tear_move(),
-            3..6 => _ = world.store.move_oldest().unwrap(),
+            3..6 => _ = world.store.move_oldest(&mut Pace::at_once()).unwrap(),
             6 => world.store.begin_new_life().unwrap(),
             7 => world.check(),
             _ => world.commit(3 * PAGE),
