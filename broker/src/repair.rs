@@ -106,8 +106,8 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         let kept = swap::exchange(dir)?;
         println!("done; what was there before is kept in {}", kept.display());
     } else {
-        for fault in &volume.survey.tree_faults {
-            mend_tree(fault)?;
+        for damage in &volume.survey.damaged_trees {
+            mend_tree(damage)?;
         }
         if !matches!(volume.survey.side_file, SideFileState::Number(_)) {
             write_side_file(dir, volume.survey.log_batch)?;

@@ -221,7 +221,7 @@ kinds! {
         /// A program that does not know the engine version any more refused the data.
         TooOld => "older program refused",
         /// Several requests went in one turn.
-        Folding => "requests folded into one turn",
+        Batching => "several requests in one turn",
     }
 }
 

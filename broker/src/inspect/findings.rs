@@ -20,8 +20,8 @@ pub fn of(volume: &Volume) -> Vec<Finding> {
     let batch = survey.log_batch;
     let mut found = Vec::new();
     let mut add = |what, remedy: String, is_lossy| found.push(Finding { what, remedy, is_lossy });
-    for fault in &survey.tree_faults {
-        let what = format!("{}: {}", fault.path.display(), fault.what);
+    for damage in &survey.damaged_trees {
+        let what = format!("{}: {}", damage.path.display(), damage.what);
         add(what, "the file \"current\" is written anew, nothing is lost".to_owned(), false);
     }
     let rewritten = || {
@@ -49,8 +49,9 @@ pub fn of(volume: &Volume) -> Vec<Finding> {
         );
         add(what, "messages sent in them are gone, deletes in them undone".to_owned(), true);
     }
-    for fault in volume.faults.iter().chain(volume.groups.iter().flat_map(|group| &group.faults)) {
-        add(format!("{}: {}", fault.place, fault.detail), "what is left is written anew".to_owned(), true);
+    for damage in volume.damage_found.iter().chain(volume.groups.iter().flat_map(|group| &group.damage_found))
+    {
+        add(format!("{}: {}", damage.place, damage.detail), "what is left is written anew".to_owned(), true);
     }
     found
 }

@@ -23,7 +23,7 @@ pub struct Volume {
     /// The catalogue and the shards, in order.
     pub groups: Vec<GroupImage>,
     /// What is wrong with rows that belong to no group.
-    pub faults: Vec<Damage>,
+    pub damage_found: Vec<Damage>,
     _guard: Guard,
 }
 
@@ -45,9 +45,9 @@ impl Volume {
             return Err(StoreError::Io("open the data directory", format!("{}: {detail}", dir.display())));
         }
         let image = Image::open(dir, scratch, &survey)?;
-        let mut faults = Vec::new();
-        let (shards, fault) = shards(&image);
-        faults.extend(fault);
+        let mut damage_found = Vec::new();
+        let (shards, damage) = shards(&image);
+        damage_found.extend(damage);
         let catalogue = GroupImage::read(&image, GroupId::CATALOGUE, &BTreeMap::new())?;
         let attributes: BTreeMap<QueueId, QueueAttributes> =
             catalogue.queues().map(|entry| (entry.id, entry.attributes.clone())).collect();
@@ -56,7 +56,7 @@ impl Volume {
             std::iter::once(Ok(catalogue)).chain((1..=shards).map(read)).collect::<Result<_, _>>()?;
         // Who needs the number for certain asks for it again, and gets the error.
         let node = peers::node_of(dir).ok().flatten().unwrap_or(1);
-        Ok(Self { node, survey, image, groups, faults, _guard: guard })
+        Ok(Self { node, survey, image, groups, damage_found, _guard: guard })
     }
 
     /// The catalogue.

@@ -82,9 +82,9 @@ pub(super) fn find(volume: &mut Volume) -> Losses {
         group.give_up(&gone);
     }
     for group in groups.iter() {
-        let space = group.space();
-        for (tree, from) in [(Tree::Log, space.first()), (Tree::State, space.chunks())] {
-            let gaps = image.salvage(tree, &from, &space.end(), |_, _| ());
+        let prefix = group.prefix();
+        for (tree, from) in [(Tree::Log, prefix.first()), (Tree::State, prefix.chunks())] {
+            let gaps = image.salvage(tree, &from, &prefix.end(), |_, _| ());
             losses
                 .blocks
                 .extend(gaps.iter().map(|_| format!("a block of a table of {tree:?}, group {}", group.id.0)));

@@ -336,13 +336,13 @@ fn members_that_changed_after_the_checkpoint_count() {
     };
     for (offset, change) in [(1, joint), (2, ConfChangeV2::default())] {
         assert!(!repair(&arguments(dir, true, true)).unwrap(), "node 1 still votes");
-        for space in [CATALOGUE, SHARD] {
-            let (index, term) = progress(dir, space.group).applied;
+        for prefix in [CATALOGUE, SHARD] {
+            let (index, term) = progress(dir, prefix.group).applied;
             let (index, data) = (index + offset, change.write_to_bytes().unwrap().into());
             let entry =
                 Entry { entry_type: EntryType::EntryConfChangeV2, index, term, data, ..Entry::default() };
-            let (header, _) = entry::rows(&entry, space.group).unwrap();
-            edit(dir, Write::Put(Tree::Log, space.header(index), header));
+            let (header, _) = entry::rows(&entry, prefix.group).unwrap();
+            edit(dir, Write::Put(Tree::Log, prefix.header(index), header));
         }
     }
     assert!(repair(&arguments(dir, true, true)).unwrap());

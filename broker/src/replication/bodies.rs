@@ -82,24 +82,24 @@ impl BodyCache {
     /// When the disk cannot be read.
     pub fn row(
         &mut self,
-        space: KeyPrefix,
+        prefix: KeyPrefix,
         body: BodyRef,
         applied: Option<u64>,
         store: &dyn Store,
     ) -> Result<Option<Bytes>, StoreError> {
-        if let Some(row) = self.cached(space.group, body) {
+        if let Some(row) = self.cached(prefix.group, body) {
             return Ok(Some(row));
         }
-        let Some(applied) = applied else { return store.get(Tree::Log, &space.body(body)) };
-        let end = space.header(applied.min(body.index + READ_AHEAD_ENTRIES) + 1);
-        let rows = store.scan(Tree::Log, &space.body(body), &end, READ_AHEAD)?;
+        let Some(applied) = applied else { return store.get(Tree::Log, &prefix.body(body)) };
+        let end = prefix.header(applied.min(body.index + READ_AHEAD_ENTRIES) + 1);
+        let rows = store.scan(Tree::Log, &prefix.body(body), &end, READ_AHEAD)?;
         let mut found = None;
         for (key, row) in rows {
             let Some(at) = KeyPrefix::body_of(&key) else { continue };
             if at == body {
                 found = Some(row.clone());
             }
-            self.insert(space.group, at, row);
+            self.insert(prefix.group, at, row);
         }
         Ok(found)
     }

@@ -75,7 +75,7 @@ pub struct Stretch {
     pub next: Option<Place>,
     /// Messages and lanes that were looked at.
     pub looked_at: usize,
-    space: Option<KeyPrefix>,
+    prefix: Option<KeyPrefix>,
     witnessed: Option<u64>,
 }
 
@@ -128,9 +128,9 @@ impl NodeHandle {
             };
             let asked = walk.clone();
             let step = self.query(move |driver| driver.browse(&asked, bounds, &pages));
-            let Some(Step { browsed, space, witnessed, peeked }) = step.await? else { return Ok(stretch) };
+            let Some(Step { browsed, prefix, witnessed, peeked }) = step.await? else { return Ok(stretch) };
             stretch.epoch = Some(browsed.epoch);
-            (stretch.space, stretch.witnessed) = (Some(space), witnessed);
+            (stretch.prefix, stretch.witnessed) = (Some(prefix), witnessed);
             stretch.next = browsed.next;
             stretch.looked_at += browsed.looked_at;
             stretch.found.extend(browsed.found);
@@ -143,7 +143,7 @@ impl NodeHandle {
             }
             let first = browsed.pages.first().copied();
             let store = self.store().clone();
-            let load = move || load(&store, space, &browsed.pages, peeked);
+            let load = move || load(&store, prefix, &browsed.pages, peeked);
             pages = tokio::task::spawn_blocking(load).await.map_err(|_| QueryError::Stopping)??;
             missed = first.filter(|key| pages.get(key).is_none());
         }
@@ -158,21 +158,21 @@ impl NodeHandle {
         stretch: &Stretch,
         bodies: Vec<BodyRef>,
     ) -> Result<Vec<LookedUp>, BrowseError> {
-        let Some(space) = stretch.space else { return Ok(Vec::new()) };
+        let Some(prefix) = stretch.prefix else { return Ok(Vec::new()) };
         if let Some(applied) = stretch.witnessed {
             // An address that a caller made up may be of no entry yet.
             let known = Vec::from_iter(bodies.iter().copied().filter(|body| body.index <= applied));
-            let Reply::Bodies(rows) = self.request(Request::Bodies(space.group, known.clone())).await else {
+            let Reply::Bodies(rows) = self.request(Request::Bodies(prefix.group, known.clone())).await else {
                 return Err(BrowseError::NoHolder);
             };
             let rows = BTreeMap::from_iter(known.into_iter().zip(rows));
             return bodies
                 .into_iter()
-                .map(|body| looked_up(Ok(rows.get(&body).cloned()), space, body))
+                .map(|body| looked_up(Ok(rows.get(&body).cloned()), prefix, body))
                 .collect();
         }
         let store = self.store().clone();
-        let at = move |body| looked_up(store.get(Tree::Log, &space.body(body)), space, body);
+        let at = move |body| looked_up(store.get(Tree::Log, &prefix.body(body)), prefix, body);
         let read = move || bodies.into_iter().map(at).collect();
         tokio::task::spawn_blocking(read).await.map_err(|_| QueryError::Stopping)?
     }
@@ -180,7 +180,7 @@ impl NodeHandle {
 
 fn load(
     store: &DiskStore,
-    space: KeyPrefix,
+    prefix: KeyPrefix,
     keys: &[ChunkKey],
     peeked: Vec<(ChunkKey, Peeked)>,
 ) -> Result<Pages, BrowseError> {
@@ -196,7 +196,7 @@ fn load(
         let chunk = match in_memory {
             Some(Peeked::Chunk(chunk)) => chunk.clone(),
             Some(Peeked::Row(row)) => decode(key, row)?,
-            None => match store.get(Tree::State, &space.row(&RowKey::Chunk(*key)))? {
+            None => match store.get(Tree::State, &prefix.row(&RowKey::Chunk(*key)))? {
                 Some(row) => decode(key, &row)?,
                 None => continue,
             },
@@ -208,10 +208,10 @@ fn load(
 
 fn looked_up(
     row: Result<Option<Bytes>, StoreError>,
-    space: KeyPrefix,
+    prefix: KeyPrefix,
     body: BodyRef,
 ) -> Result<LookedUp, BrowseError> {
-    let text = |row| Ok(body::read(&row, &|| space.body_name(body))?.text);
+    let text = |row| Ok(body::read(&row, &|| prefix.body_name(body))?.text);
     match row.and_then(|row| row.filter(|row| !row.is_empty()).map(text).transpose()) {
         Ok(Some(body)) => Ok(LookedUp::Found(body)),
         Ok(None) => Ok(LookedUp::Gone),

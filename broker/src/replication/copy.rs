@@ -133,7 +133,7 @@ impl GroupCopy {
 #[derive(Debug)]
 struct OwnCopy {
     node: NodeHandle,
-    space: KeyPrefix,
+    prefix: KeyPrefix,
     applied: (u64, u64),
     progress: Arc<Progress>,
     phase: Phase,
@@ -165,7 +165,7 @@ impl NodeHandle {
         let borrowed = Vec::from_iter(copies.iter().map(GroupCopy::group));
         for copy in self.capture(move |driver| driver.begin_copy(&borrowed)).await? {
             copies.push(GroupCopy {
-                group: copy.space.group,
+                group: copy.prefix.group,
                 applied: copy.applied,
                 source: Source::Own(copy),
             });
@@ -192,9 +192,9 @@ impl NodeHandle {
             }
         };
         let after_batch = captured.iter().map(|captured| captured.after_batch).max();
-        let copy = |Captured { space, applied, rows, progress, .. }| OwnCopy {
+        let copy = |Captured { prefix, applied, rows, progress, .. }| OwnCopy {
             node: self.clone(),
-            space,
+            prefix,
             applied,
             progress,
             phase: Phase::State(rows),
@@ -212,7 +212,7 @@ impl NodeHandle {
 
 impl Drop for OwnCopy {
     fn drop(&mut self) {
-        let (group, progress) = (self.space.group, self.progress.clone());
+        let (group, progress) = (self.prefix.group, self.progress.clone());
         self.node.leave_order(move |driver| driver.end_copy(group, &progress));
     }
 }
@@ -228,24 +228,24 @@ impl OwnCopy {
                 Phase::State(rows) => {
                     let page = take_page(rows);
                     if page.is_empty() {
-                        let is_catalogue = self.space.group == GroupId::CATALOGUE;
+                        let is_catalogue = self.prefix.group == GroupId::CATALOGUE;
                         self.phase =
-                            if is_catalogue { Phase::Done } else { Phase::Chunks(self.space.chunks()) };
+                            if is_catalogue { Phase::Done } else { Phase::Chunks(self.prefix.chunks()) };
                     }
                     page
                 }
                 Phase::Chunks(from) => {
                     let from = std::mem::take(from);
-                    let rows = self.scan(Tree::State, from, self.space.end()).await?;
+                    let rows = self.scan(Tree::State, from, self.prefix.end()).await?;
                     self.phase = match rows.last() {
                         Some((last, _)) => Phase::Chunks(after(last)),
-                        None => Phase::Bodies(self.space.header(1)),
+                        None => Phase::Bodies(self.prefix.header(1)),
                     };
                     rows.into_iter().map(|(key, row)| (Tree::State, stripped(&key), row)).collect()
                 }
                 Phase::Bodies(from) => {
                     let from = std::mem::take(from);
-                    let rows = self.scan(Tree::Log, from, self.space.header(self.applied.0 + 1)).await?;
+                    let rows = self.scan(Tree::Log, from, self.prefix.header(self.applied.0 + 1)).await?;
                     let place = |key: &Bytes| KeyPrefix::log_position(key).unwrap_or_default();
                     self.phase = match rows.last() {
                         Some((last, _)) => {

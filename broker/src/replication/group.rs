@@ -195,15 +195,15 @@ impl<T: Token> Group<T> {
             shared.config.body_bytes,
             shared.read_bytes.clone(),
         )?;
-        let space = log.space();
+        let prefix = log.prefix();
         let progress = log.progress.clone();
         let mut machine = Machine::new(id);
-        let mut from = space.first();
+        let mut from = prefix.first();
         loop {
             let rows = shared.store.scan(
                 Tree::State,
                 &from,
-                &space.chunks(),
+                &prefix.chunks(),
                 ScanLimit { rows: 4_096, bytes: 4 << 20 },
             )?;
             let Some((last, _)) = rows.last() else { break };
@@ -282,7 +282,7 @@ impl<T: Token> Group<T> {
             hold: None,
             released: Vec::new(),
             remains: VecDeque::new(),
-            next_incarnation: space.incarnation + 1,
+            next_incarnation: prefix.incarnation + 1,
             persisted_ready: 0,
             vote_durable_at: 0,
             former_voters: Vec::new(),
@@ -408,8 +408,8 @@ impl<T: Token> Group<T> {
         self.pages.shrink(shared.page_bytes());
     }
 
-    pub(crate) fn space(&self) -> KeyPrefix {
-        self.raw.store().space()
+    pub(crate) fn prefix(&self) -> KeyPrefix {
+        self.raw.store().prefix()
     }
 
     pub(crate) fn tick(&mut self, shared: &mut Shared<T>) {

@@ -100,12 +100,12 @@ impl KeyPrefix {
         bytes.into()
     }
 
-    /// The first key of this space in either tree.
+    /// The first key with this prefix in either tree.
     pub fn first(self) -> Bytes {
         self.start(0).freeze()
     }
 
-    /// The first key behind this space in either tree.
+    /// The first key behind those with this prefix, in either tree.
     pub fn end(self) -> Bytes {
         Self { incarnation: self.incarnation + 1, ..self }.first()
     }
@@ -117,7 +117,7 @@ impl KeyPrefix {
         key.freeze()
     }
 
-    /// What a key of this space means behind its prefix.
+    /// What a key means behind its prefix.
     pub fn strip(key: &[u8]) -> &[u8] {
         &key[6.min(key.len())..]
     }

@@ -222,7 +222,7 @@ impl GroupLog {
     /// Reads every entry behind the checkpoint.
     fn load_tail(&mut self, window_bytes: usize) -> Result<(), StoreError> {
         let store = self.store.clone();
-        let mut tail = Stored::new(&*store, self.space(), self.applied.0 + 1..u64::MAX);
+        let mut tail = Stored::new(&*store, self.prefix(), self.applied.0 + 1..u64::MAX);
         while let Some((entry, header_bytes)) = tail.next_entry()? {
             self.unmeasured += ROW_BYTES + header_bytes;
             self.push(entry);
@@ -245,7 +245,7 @@ impl GroupLog {
     }
 
     /// The copy of the data that is valid.
-    pub(crate) fn space(&self) -> KeyPrefix {
+    pub(crate) fn prefix(&self) -> KeyPrefix {
         KeyPrefix { group: self.group, incarnation: self.progress.incarnation }
     }
 
@@ -256,7 +256,7 @@ impl GroupLog {
     /// # Errors
     /// When an entry is damaged.
     pub(crate) fn append(&mut self, entries: Vec<Entry>, rows: &mut Vec<Write>) -> Result<(), StoreError> {
-        let space = self.space();
+        let prefix = self.prefix();
         for entry in entries {
             while self.window.back().is_some_and(|last| last.index >= entry.index) {
                 let Some(old) = self.window.pop_back() else { break };
@@ -265,19 +265,19 @@ impl GroupLog {
                     continue;
                 }
                 let (_, bodies) = entry::rows(&old, self.group)?;
-                rows.push(Write::Delete(Tree::Log, space.header(old.index)));
+                rows.push(Write::Delete(Tree::Log, prefix.header(old.index)));
                 rows.extend((0..bodies.len() as u16).map(|position| {
                     let body = BodyRef { index: old.index, position };
-                    Write::Delete(Tree::Log, space.body(body))
+                    Write::Delete(Tree::Log, prefix.body(body))
                 }));
             }
             let (header, bodies) = entry::rows(&entry, self.group)?;
             self.unmeasured += ROW_BYTES + header.len();
-            rows.push(Write::Put(Tree::Log, space.header(entry.index), header));
+            rows.push(Write::Put(Tree::Log, prefix.header(entry.index), header));
             // Empty ones too: they tell a message that is finished from a row that is lost.
             for (position, body) in (0_u16..).zip(bodies) {
                 let at = BodyRef { index: entry.index, position };
-                rows.push(Write::Put(Tree::Log, space.body(at), body));
+                rows.push(Write::Put(Tree::Log, prefix.body(at), body));
             }
             self.push(entry);
         }
@@ -361,9 +361,9 @@ impl GroupLog {
             return Ok(());
         }
         let term = self.read_term(target)?;
-        let space = self.space();
+        let prefix = self.prefix();
         let gone = truncated + 1..=target;
-        rows.extend(gone.map(|index| Write::Delete(Tree::Log, space.header(index))));
+        rows.extend(gone.map(|index| Write::Delete(Tree::Log, prefix.header(index))));
         self.progress.truncated = (target, term);
         self.progress.spans.truncate(target);
         Ok(())
@@ -383,7 +383,7 @@ impl GroupLog {
         if let Some(entry) = self.in_window(index) {
             return Ok(entry.term);
         }
-        match self.store.get(Tree::Log, &self.space().header(index))? {
+        match self.store.get(Tree::Log, &self.prefix().header(index))? {
             Some(row) => entry::term_of(&row, self.group, index),
             None => Err(self.missing(index)),
         }
@@ -391,7 +391,7 @@ impl GroupLog {
 
     /// Reads entries that are on disk only. Bodies that are not needed any more come out empty.
     fn read_entries(&self, low: u64, high: u64, max_bytes: u64) -> Result<Vec<Entry>, StoreError> {
-        let mut stored = Stored::new(&*self.store, self.space(), low..high);
+        let mut stored = Stored::new(&*self.store, self.prefix(), low..high);
         let mut entries = Vec::new();
         let mut bytes = 0;
         for index in low..high {
@@ -409,7 +409,7 @@ impl GroupLog {
     /// Entries without their data, of which those from `in_memory` on are in the window. Raft reads without a bound only around an
     /// election, to look for changes of the members. It takes a part for the whole, and the whole may be larger than the memory.
     fn read_kinds(&self, low: u64, high: u64, in_memory: u64) -> Result<Vec<Entry>, StoreError> {
-        let mut stored = Stored::new(&*self.store, self.space(), low..high.min(in_memory));
+        let mut stored = Stored::new(&*self.store, self.prefix(), low..high.min(in_memory));
         let kind = |index| {
             let entry = match self.in_window(index) {
                 Some(entry) => entry.clone(),

@@ -63,7 +63,7 @@ pub struct GroupImage {
     /// Bytes of header rows and bodies behind the checkpoint.
     pub tail_bytes: u64,
     /// What cannot be used.
-    pub faults: Vec<Damage>,
+    pub damage_found: Vec<Damage>,
     pub(crate) machine: Machine,
     closed: HashMap<ChunkKey, Bytes>,
 }
@@ -80,11 +80,11 @@ pub fn shards(image: &Image) -> (u16, Option<Damage>) {
         return (u16::from_be_bytes(bytes), None);
     }
     let has_rows = |group: &u16| {
-        let space = KeyPrefix { group: GroupId(*group), incarnation: 0 };
+        let prefix = KeyPrefix { group: GroupId(*group), incarnation: 0 };
         let end = KeyPrefix { group: GroupId(group + 1), incarnation: 0 }.first();
         // What cannot be read is there.
         let has_rows =
-            |tree| image.scan(tree, &space.first(), &end, BEYOND).map_or(true, |rows| !rows.is_empty());
+            |tree| image.scan(tree, &prefix.first(), &end, BEYOND).map_or(true, |rows| !rows.is_empty());
         has_rows(Tree::State) || has_rows(Tree::Log)
     };
     let newest = (1..=SHARDS_MAX).rev().find(has_rows).unwrap_or(0);
@@ -96,13 +96,13 @@ impl GroupImage {
     /// Reads a group. `attributes` knows those of a queue whose row is lost.
     ///
     /// # Errors
-    /// When it takes another program to read it. What is damaged is in `faults`.
+    /// When it takes another program to read it. What is damaged is in `damage_found`.
     pub fn read(
         image: &Image,
         id: GroupId,
         attributes: &BTreeMap<QueueId, QueueAttributes>,
     ) -> Result<Self, StoreError> {
-        let mut faults = Vec::new();
+        let mut damage_found = Vec::new();
         let progress = match image.get(Tree::Meta, &keys::progress(id)) {
             Ok(Some(row)) => Progress::decode(&row).map_err(|error| error.to_string()).map(Some),
             Ok(None) => Ok(None),
@@ -110,10 +110,10 @@ impl GroupImage {
         };
         let place = |what: &str| format!("{what} of group {}", id.0);
         let progress = progress.unwrap_or_else(|detail| {
-            faults.push(Damage { place: place("progress"), detail });
+            damage_found.push(Damage { place: place("progress"), detail });
             None
         });
-        let is_new = progress.is_none() && faults.is_empty();
+        let is_new = progress.is_none() && damage_found.is_empty();
         let progress = progress.unwrap_or_else(|| Progress {
             incarnation: if is_new { 0 } else { newest_incarnation(image, id) },
             ..Progress::default()
@@ -124,7 +124,7 @@ impl GroupImage {
             Err(error) => Err(error.to_string()),
         };
         let hard_state = hard_state.unwrap_or_else(|detail| {
-            faults.push(Damage { place: place("hard state"), detail });
+            damage_found.push(Damage { place: place("hard state"), detail });
             None
         });
         let mut group = Self {
@@ -136,22 +136,22 @@ impl GroupImage {
             checkpoint: progress.applied,
             last: progress.applied,
             tail_bytes: 0,
-            faults,
+            damage_found,
             machine: Machine::new(id),
             closed: HashMap::new(),
         };
-        if let Ok(Some(row)) = image.get(Tree::State, &group.space().row(&RowKey::Machine))
+        if let Ok(Some(row)) = image.get(Tree::State, &group.prefix().row(&RowKey::Machine))
             && let Ok(ruling) = EngineVersion::of_row(&row)
         {
             check_engine(id, &ruling, &ENGINE_VERSIONS)?;
         }
         group.restore(image, attributes);
-        let is_certain = is_new || group.faults.is_empty();
+        let is_certain = is_new || group.damage_found.is_empty();
         if is_certain && let Err(error) = group.replay(image) {
             if matches!(error, StoreError::NewerEngine { .. }) {
                 return Err(error);
             }
-            group.faults.push(Damage {
+            group.damage_found.push(Damage {
                 place: format!("log of group {}, entry {}", id.0, group.last.0 + 1),
                 detail: error.to_string(),
             });
@@ -162,28 +162,28 @@ impl GroupImage {
         {
             let detail =
                 format!("entry {commit} was committed, entry {} is the last that can be used", group.last.0);
-            group.faults.push(Damage { place: place("log"), detail });
+            group.damage_found.push(Damage { place: place("log"), detail });
         }
         Ok(group)
     }
 
     /// The prefix of all its keys.
-    pub fn space(&self) -> KeyPrefix {
+    pub fn prefix(&self) -> KeyPrefix {
         KeyPrefix { group: self.id, incarnation: self.incarnation }
     }
 
     fn restore(&mut self, image: &Image, attributes: &BTreeMap<QueueId, QueueAttributes>) {
-        let space = self.space();
-        let (machine, faults) = (&mut self.machine, &mut self.faults);
-        let gaps = image.salvage(Tree::State, &space.first(), &space.chunks(), |key, row| {
+        let prefix = self.prefix();
+        let (machine, damage_found) = (&mut self.machine, &mut self.damage_found);
+        let gaps = image.salvage(Tree::State, &prefix.first(), &prefix.chunks(), |key, row| {
             let decoded = RowKey::decode(KeyPrefix::strip(&key));
             let restored = decoded.clone().and_then(|key| machine.restore(&key, &row));
             let Err(error) = restored else { return };
             let place = match &decoded {
-                Ok(key) => format!("state of group {}, {}", space.group.0, row_name(key)),
-                Err(_) => format!("state of group {}, a row without a proper key", space.group.0),
+                Ok(key) => format!("state of group {}, {}", prefix.group.0, row_name(key)),
+                Err(_) => format!("state of group {}, a row without a proper key", prefix.group.0),
             };
-            faults.push(Damage { place, detail: error.to_string() });
+            damage_found.push(Damage { place, detail: error.to_string() });
             if let Ok(RowKey::Queue(epoch)) = decoded
                 && let Machine::Shard(shard) = &mut *machine
                 && let Some(attributes) = attributes.get(&epoch.queue)
@@ -191,10 +191,10 @@ impl GroupImage {
                 shard.restore_without_row(epoch, attributes.clone());
             }
         });
-        self.faults.extend(gaps.iter().map(|gap| gap_fault(gap, self.id)));
+        self.damage_found.extend(gaps.iter().map(|gap| gap_damage(gap, self.id)));
         if let Machine::Shard(shard) = &mut self.machine {
             for queue in shard.ensure_default_lanes() {
-                self.faults.push(Damage {
+                self.damage_found.push(Damage {
                     place: format!("state of group {}, lane 0 of queue {}", self.id.0, queue.0),
                     detail: "the row is missing: its messages without a group are lost".to_owned(),
                 });
@@ -205,14 +205,15 @@ impl GroupImage {
 
     /// Replays the entries behind the checkpoint, up to the first that cannot be.
     fn replay(&mut self, image: &Image) -> Result<(), StoreError> {
-        let space = self.space();
+        let prefix = self.prefix();
         loop {
             let index = self.last.0 + 1;
-            let Some(row) = image.get(Tree::Log, &space.header(index))? else { break };
+            let Some(row) = image.get(Tree::Log, &prefix.header(index))? else { break };
             let mut bytes = row.len() as u64;
             let read = entry::from_rows(&row, self.id, index, |position| {
                 // The bodies are looked at by themselves: one that is lost is no reason to lose the entry.
-                let body = image.get(Tree::Log, &space.body(BodyRef { index, position })).unwrap_or_default();
+                let body =
+                    image.get(Tree::Log, &prefix.body(BodyRef { index, position })).unwrap_or_default();
                 bytes += body.as_ref().map_or(0, |body| body.len() as u64);
                 Ok(body)
             })?;
@@ -229,7 +230,7 @@ impl GroupImage {
             self.last = (index, read.term);
             self.tail_bytes += bytes;
         }
-        let next = image.scan(Tree::Log, &space.header(self.last.0 + 1), &space.end(), BEYOND)?;
+        let next = image.scan(Tree::Log, &prefix.header(self.last.0 + 1), &prefix.end(), BEYOND)?;
         match next.first().and_then(|(key, _)| KeyPrefix::log_position(key)) {
             Some((index, _)) => Err(StoreError::Damaged {
                 place: format!("log of group {}", self.id.0),
@@ -240,7 +241,7 @@ impl GroupImage {
     }
 
     fn apply(&mut self, entry: &entry::Entry, index: u64, image: &Image) -> Result<(), StoreError> {
-        let space = self.space();
+        let prefix = self.prefix();
         let mut first = BodyRef { index, position: 0 };
         match (&entry.commands, &mut self.machine) {
             (Commands::Catalogue(commands), Machine::Catalogue(catalogue)) => {
@@ -252,7 +253,7 @@ impl GroupImage {
                 for command in commands {
                     let mut pages = Pages::default();
                     for key in shard.prefetch(command, entry.stamp_ms) {
-                        let Some(chunk) = read_chunk(image, &self.closed, space, &key) else {
+                        let Some(chunk) = read_chunk(image, &self.closed, prefix, &key) else {
                             // Ends what the first phase has begun; what comes behind is lost.
                             let nothing =
                                 Command::Delete { deliveries: Vec::new(), stale: StaleHandle::Refuse };
@@ -277,11 +278,11 @@ impl GroupImage {
 
     /// A closed chunk; None when it cannot be read.
     pub fn chunk(&self, image: &Image, key: &ChunkKey) -> Option<Chunk> {
-        read_chunk(image, &self.closed, self.space(), key)
+        read_chunk(image, &self.closed, self.prefix(), key)
     }
 
     fn chunk_row(&self, image: &Image, key: &ChunkKey) -> Option<Bytes> {
-        chunk_row(image, &self.closed, self.space(), key)
+        chunk_row(image, &self.closed, self.prefix(), key)
     }
 
     /// The bytes of a message.
@@ -289,9 +290,9 @@ impl GroupImage {
     /// # Errors
     /// When its row is missing or damaged.
     pub fn body(&self, image: &Image, body: BodyRef) -> Result<Bytes, StoreError> {
-        let place = || self.space().body_name(body);
+        let place = || self.prefix().body_name(body);
         let row = image
-            .get(Tree::Log, &self.space().body(body))?
+            .get(Tree::Log, &self.prefix().body(body))?
             .ok_or_else(|| StoreError::Damaged { place: place(), detail: "the row is missing".to_owned() })?;
         Ok(body::read(&row, &place)?.text)
     }
@@ -301,8 +302,8 @@ impl GroupImage {
 fn newest_incarnation(image: &Image, group: GroupId) -> u32 {
     let end = KeyPrefix { group: GroupId(group.0 + 1), incarnation: 0 }.first();
     let mut newest = KeyPrefix { group, incarnation: 0 };
-    let has_later = |space: KeyPrefix| {
-        image.scan(Tree::State, &space.end(), &end, BEYOND).is_ok_and(|rows| !rows.is_empty())
+    let has_later = |prefix: KeyPrefix| {
+        image.scan(Tree::State, &prefix.end(), &end, BEYOND).is_ok_and(|rows| !rows.is_empty())
     };
     while has_later(newest) {
         newest.incarnation += 1;
@@ -313,22 +314,22 @@ fn newest_incarnation(image: &Image, group: GroupId) -> u32 {
 fn read_chunk(
     image: &Image,
     closed: &HashMap<ChunkKey, Bytes>,
-    space: KeyPrefix,
+    prefix: KeyPrefix,
     key: &ChunkKey,
 ) -> Option<Chunk> {
-    Chunk::decode(&chunk_row(image, closed, space, key)?).ok()
+    Chunk::decode(&chunk_row(image, closed, prefix, key)?).ok()
 }
 
 fn chunk_row(
     image: &Image,
     closed: &HashMap<ChunkKey, Bytes>,
-    space: KeyPrefix,
+    prefix: KeyPrefix,
     key: &ChunkKey,
 ) -> Option<Bytes> {
     if let Some(row) = closed.get(key) {
         return Some(row.clone());
     }
-    image.get(Tree::State, &space.row(&RowKey::Chunk(*key))).ok()?
+    image.get(Tree::State, &prefix.row(&RowKey::Chunk(*key))).ok()?
 }
 
 /// What a row of a state machine is called in reports.
@@ -350,7 +351,7 @@ fn chunk_name(key: &ChunkKey) -> String {
     format!("chunk {} of lane {} of queue {}", key.number, key.lane.0, key.queue.queue.0)
 }
 
-fn gap_fault(gap: &Gap, group: GroupId) -> Damage {
+fn gap_damage(gap: &Gap, group: GroupId) -> Damage {
     let name = |key: &Bytes| match RowKey::decode(KeyPrefix::strip(key)) {
         Ok(key) => row_name(&key),
         Err(_) => "the start".to_owned(),

@@ -55,7 +55,7 @@ impl PageCache {
     pub(crate) fn load(
         &mut self,
         keys: &[ChunkKey],
-        space: KeyPrefix,
+        prefix: KeyPrefix,
         store: &dyn Store,
         budget: usize,
         pages: &mut Pages,
@@ -63,7 +63,7 @@ impl PageCache {
         for key in keys {
             let chunk = match self.pages.get(key) {
                 Some(chunk) => chunk.clone(),
-                None => self.read(key, space, store)?,
+                None => self.read(key, prefix, store)?,
             };
             pages.insert(*key, chunk);
         }
@@ -96,12 +96,12 @@ impl PageCache {
     fn read(
         &mut self,
         key: &ChunkKey,
-        space: KeyPrefix,
+        prefix: KeyPrefix,
         store: &dyn Store,
     ) -> Result<Arc<Chunk>, StoreError> {
-        let row_key = space.row(&RowKey::Chunk(*key));
+        let row_key = prefix.row(&RowKey::Chunk(*key));
         let damaged = |detail: &str| StoreError::Damaged {
-            place: format!("group {}, {}", space.group.0, row_name(&RowKey::Chunk(*key))),
+            place: format!("group {}, {}", prefix.group.0, row_name(&RowKey::Chunk(*key))),
             detail: detail.into(),
         };
         let row = match self.writing.get(key) {

@@ -102,7 +102,7 @@ enum Phase {
 
 /// What a snapshot is made of.
 pub(crate) struct Source<'a> {
-    pub(crate) space: KeyPrefix,
+    pub(crate) prefix: KeyPrefix,
     pub(crate) machine: &'a Machine,
     /// Bodies of finished messages that are still on disk, for a backup: the receiver would never delete them. None: it is a witness,
     /// and gets no bodies at all.
@@ -113,7 +113,7 @@ pub(crate) struct Source<'a> {
 #[derive(Debug)]
 pub(crate) struct Sending {
     pub(crate) id: SnapshotId,
-    space: KeyPrefix,
+    prefix: KeyPrefix,
     message: Message,
     rows: Capture,
     finished: Option<BTreeSet<BodyRef>>,
@@ -144,14 +144,14 @@ impl Sending {
     pub(crate) fn new(
         message: Message,
         id: SnapshotId,
-        Source { space, machine, finished }: Source<'_>,
+        Source { prefix, machine, finished }: Source<'_>,
         now_ms: u64,
         after_batch: u64,
         page_bytes: usize,
     ) -> Self {
         Self {
             id,
-            space,
+            prefix,
             message,
             rows: machine.capture(),
             finished,
@@ -241,13 +241,13 @@ impl Sending {
                         bytes += suffix.len() + row.len();
                         rows.push((Tree::State, suffix.into(), row.into()));
                     }
-                    None => self.phase = Phase::Chunks(self.space.chunks()),
+                    None => self.phase = Phase::Chunks(self.prefix.chunks()),
                 },
                 Phase::Chunks(from) => {
-                    let found = store.scan(Tree::State, from, &self.space.end(), limit)?;
+                    let found = store.scan(Tree::State, from, &self.prefix.end(), limit)?;
                     self.phase = match found.last() {
                         Some((key, _)) => Phase::Chunks(after(key)),
-                        None => Phase::Bodies(self.space.header(1)),
+                        None => Phase::Bodies(self.prefix.header(1)),
                     };
                     for (key, row) in found {
                         bytes += key.len() + row.len();
@@ -255,7 +255,7 @@ impl Sending {
                     }
                 }
                 Phase::Bodies(from) => {
-                    let end = self.space.header(self.id.index + 1);
+                    let end = self.prefix.header(self.id.index + 1);
                     let found = match self.finished {
                         Some(_) => store.scan(Tree::Log, from, &end, limit)?,
                         None => Vec::new(),
@@ -294,7 +294,7 @@ impl Sending {
 pub(crate) struct Receiving {
     pub(crate) id: SnapshotId,
     pub(crate) from: NodeId,
-    pub(crate) space: KeyPrefix,
+    pub(crate) prefix: KeyPrefix,
     pub(crate) machine: Machine,
     next_number: u64,
     /// Pages that overtook the next one.
@@ -304,11 +304,11 @@ pub(crate) struct Receiving {
 
 impl Receiving {
     pub(crate) fn new(group: GroupId, incarnation: u32, from: NodeId, id: SnapshotId) -> Self {
-        let space = KeyPrefix { group, incarnation };
+        let prefix = KeyPrefix { group, incarnation };
         Self {
             id,
             from,
-            space,
+            prefix,
             machine: Machine::new(group),
             next_number: 0,
             early: BTreeMap::new(),
@@ -364,14 +364,14 @@ impl Receiving {
                 let key = RowKey::decode(&suffix).map_err(damaged)?;
                 if key == RowKey::Machine {
                     let ruling = EngineVersion::of_row(&value).map_err(damaged)?;
-                    check_engine(self.space.group, &ruling, engines)?;
+                    check_engine(self.prefix.group, &ruling, engines)?;
                 }
                 if !self.machine.needs(&key) {
                     continue;
                 }
                 self.machine.restore(&key, &value).map_err(damaged)?;
             }
-            let key = [&self.space.first()[..], &suffix[..]].concat();
+            let key = [&self.prefix.first()[..], &suffix[..]].concat();
             writes.push(Write::Put(tree, key.into(), value));
         }
         Ok(())

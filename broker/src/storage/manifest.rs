@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::StoreError;
 use super::files::{io_error, write_whole};
-use super::offline::TreeFault;
+use super::offline::TreeDamage;
 
 /// Numbers of the trees: fjall's own list of trees, then ours in the order in which they were made.
 const TREES: [&str; 4] = ["0", "1", "2", "3"];
@@ -21,14 +21,14 @@ const CHECKSUM_XXH3: u8 = 0;
 
 /// Checks those that are there; all of them must be when `is_complete`, that is when batches were stored.
 pub(super) fn check(db_dir: &Path, is_complete: bool) -> Result<(), StoreError> {
-    match faults(db_dir, is_complete)?.into_iter().next() {
-        Some(fault) => Err(fault.into()),
+    match damaged_trees(db_dir, is_complete)?.into_iter().next() {
+        Some(damage) => Err(damage.into()),
         None => Ok(()),
     }
 }
 
 /// What is wrong with each tree, and whether [`mend`] can help.
-pub(super) fn faults(db_dir: &Path, is_complete: bool) -> Result<Vec<TreeFault>, StoreError> {
+pub(super) fn damaged_trees(db_dir: &Path, is_complete: bool) -> Result<Vec<TreeDamage>, StoreError> {
     let check = |tree| check_tree(&db_dir.join("keyspaces").join(tree), is_complete).transpose();
     TREES.into_iter().filter_map(check).collect()
 }
@@ -57,9 +57,9 @@ fn newest_manifest(dir: &Path) -> Option<(u64, Vec<u8>)> {
     Some((number, std::fs::read(path).ok()?))
 }
 
-fn check_tree(dir: &Path, is_complete: bool) -> Result<Option<TreeFault>, StoreError> {
-    let fault = |what: String, is_mendable| {
-        Ok(Some(TreeFault {
+fn check_tree(dir: &Path, is_complete: bool) -> Result<Option<TreeDamage>, StoreError> {
+    let damage = |what: String, is_mendable| {
+        Ok(Some(TreeDamage {
             path: dir.to_owned(),
             what,
             is_mendable: is_mendable && newest_manifest(dir).is_some(),
@@ -69,29 +69,29 @@ fn check_tree(dir: &Path, is_complete: bool) -> Result<Option<TreeFault>, StoreE
         Ok(current) => current,
         Err(error) if error.kind() == io::ErrorKind::NotFound && !is_complete => return Ok(None),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            return fault("the file \"current\" is missing".to_owned(), true);
+            return damage("the file \"current\" is missing".to_owned(), true);
         }
         Err(error) => return Err(io_error("read a manifest", dir, &error)),
     };
     let Ok(current) = <&[u8; CURRENT_BYTES]>::try_from(&current[..]) else {
-        return fault("the file \"current\" has not the right length".to_owned(), true);
+        return damage("the file \"current\" has not the right length".to_owned(), true);
     };
     let (number, rest) = current.split_first_chunk::<8>().expect("8 of 25 bytes");
     let (checksum, kind) = rest.split_first_chunk::<16>().expect("16 of 17 bytes");
     if kind != [CHECKSUM_XXH3] {
-        return fault("the file \"current\" is not what it was".to_owned(), true);
+        return damage("the file \"current\" is not what it was".to_owned(), true);
     }
     let name = format!("v{}", u64::from_le_bytes(*number));
     let bytes = match std::fs::read(dir.join(&name)) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            return fault(format!("the manifest {name} that the file \"current\" names is missing"), true);
+            return damage(format!("the manifest {name} that the file \"current\" names is missing"), true);
         }
         Err(error) => return Err(io_error("read a manifest", dir, &error)),
     };
     if xxh3_128(&bytes) != u128::from_le_bytes(*checksum) {
         // Either of the two files may be the damaged one.
-        return fault(format!("the manifest {name} does not fit its checksum"), false);
+        return damage(format!("the manifest {name} does not fit its checksum"), false);
     }
     Ok(None)
 }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 pub use fresh::FreshVolume;
 pub use image::{Gap, Image};
-pub use survey::{LogBreak, SideFileState, Survey, TreeFault};
+pub use survey::{LogBreak, SideFileState, Survey, TreeDamage};
 
 use super::disk::log_dir;
 use super::files::{io_error, sync_dir};
@@ -89,6 +89,6 @@ pub fn sync_names(dir: &Path) -> Result<(), StoreError> {
 ///
 /// # Errors
 /// When there is no list, or the file cannot be written.
-pub fn mend_tree(fault: &TreeFault) -> Result<(), StoreError> {
-    manifest::mend(&fault.path)
+pub fn mend_tree(damage: &TreeDamage) -> Result<(), StoreError> {
+    manifest::mend(&damage.path)
 }

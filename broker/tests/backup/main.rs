@@ -25,7 +25,7 @@ const HIDDEN_S: &str = "2";
 
 /// What clients did. Messages are told by their bodies.
 #[derive(Clone, Default)]
-struct Ledger {
+struct Calls {
     /// Sends that were begun, and those that were acknowledged.
     sent: (BTreeSet<String>, BTreeSet<String>),
     /// The same for deletes.
@@ -51,18 +51,18 @@ async fn start(dir: &Path, flags: &[&str]) -> Server {
     Program::new(BROKER).with(flags).start(dir, &dir.with_extension("log")).await.unwrap()
 }
 
-async fn produce(address: SocketAddr, name: usize, ledger: Rc<RefCell<Ledger>>) {
+async fn produce(address: SocketAddr, name: usize, calls: Rc<RefCell<Calls>>) {
     let mut client = Client::new(address);
     for number in 0.. {
         let body = format!("{name}-{number}-{}", "x".repeat(number % 3_000));
-        ledger.borrow_mut().sent.0.insert(body.clone());
+        calls.borrow_mut().sent.0.insert(body.clone());
         let Ok(reply) = client.call("SendMessage", "orders", [("msgBody", &body)]).await else { return };
         assert_eq!(reply.code, 0, "{}", reply.message);
-        ledger.borrow_mut().sent.1.insert(body);
+        calls.borrow_mut().sent.1.insert(body);
     }
 }
 
-async fn consume(address: SocketAddr, ledger: Rc<RefCell<Ledger>>) {
+async fn consume(address: SocketAddr, calls: Rc<RefCell<Calls>>) {
     let mut client = Client::new(address);
     loop {
         let Ok(reply) = client.call("ReceiveMessage", "orders", [("pollingWaitSeconds", "1")]).await else {
@@ -70,11 +70,11 @@ async fn consume(address: SocketAddr, ledger: Rc<RefCell<Ledger>>) {
         };
         for message in reply.messages() {
             let body = message.msg_body;
-            ledger.borrow_mut().deleted.0.insert(body.clone());
+            calls.borrow_mut().deleted.0.insert(body.clone());
             let handle = [("receiptHandle", &message.receipt_handle)];
             let Ok(reply) = client.call("DeleteMessage", "orders", handle).await else { return };
             if reply.code == 0 {
-                ledger.borrow_mut().deleted.1.insert(body);
+                calls.borrow_mut().deleted.1.insert(body);
             }
         }
     }
@@ -162,19 +162,19 @@ async fn back_up_under_load(broker: Server, others: &[SocketAddr], place: &Path)
     let created = Client::new(address).call("CreateQueue", "orders", [("visibilityTimeout", HIDDEN_S)]).await;
     assert_eq!(created.unwrap().code, 0);
 
-    let ledger = Rc::<RefCell<Ledger>>::default();
+    let calls = Rc::<RefCell<Calls>>::default();
     let addresses = (0..12).zip(others.iter().chain([&address]).cycle());
     let mut callers =
-        Vec::from_iter(addresses.map(|(name, to)| spawn_local(produce(*to, name, ledger.clone()))));
+        Vec::from_iter(addresses.map(|(name, to)| spawn_local(produce(*to, name, calls.clone()))));
     tokio::time::sleep(Duration::from_secs(2)).await;
-    callers.extend((0..8).map(|_| spawn_local(consume(address, ledger.clone()))));
+    callers.extend((0..8).map(|_| spawn_local(consume(address, calls.clone()))));
     tokio::time::sleep(Duration::from_secs(1)).await;
 
-    let before = ledger.borrow().clone();
+    let before = calls.borrow().clone();
     let (from, to) = (format!("http://{admin}"), file.clone());
     let making = tokio::task::spawn_blocking(move || tool(&["backup", "--from", &from, "--to", text(&to)]));
     let made = making.await.unwrap();
-    let after = ledger.borrow().clone();
+    let after = calls.borrow().clone();
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
     assert!(after.sent.1.len() > before.sent.1.len(), "it served meanwhile");
     // A handle of the old broker, for later.

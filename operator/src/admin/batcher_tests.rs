@@ -229,7 +229,7 @@ async fn whoever_comes_while_a_call_fails_does_not_wait_for_the_next() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_whose_asker_is_gone_is_not_made() {
+async fn a_request_whose_caller_is_gone_is_not_made() {
     let broker = Arc::new(Broker::default());
     let (batcher, pods) = (Batcher::new(broker.clone()), pods("orders", 1));
     let gone = tokio::time::timeout(Duration::from_millis(50), batcher.declare(&pods, queue("gone"))).await;

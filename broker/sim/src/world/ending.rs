@@ -341,8 +341,8 @@ impl World {
             for group in (0..=self.shards).map(GroupId) {
                 let Some(process) = self.node(id).process() else { continue };
                 let Some((_, _, rows)) = process.driver.state(group) else { continue };
-                let prefix = group.0.to_be_bytes();
-                let on_disk = state.iter().filter(|(key, _)| key.starts_with(&prefix));
+                let of_group = group.0.to_be_bytes();
+                let on_disk = state.iter().filter(|(key, _)| key.starts_with(&of_group));
                 let found: Result<Vec<(RowKey, Vec<u8>)>, _> = on_disk
                     .map(|(key, row)| RowKey::decode(KeyPrefix::strip(key)).map(|key| (key, row.to_vec())))
                     .collect();

@@ -103,7 +103,7 @@ impl World {
             return self.find("spinning", format!("node {id} turns again and again without anything to do"));
         }
         if requests > 1 {
-            self.tally.sight(Sight::Folding);
+            self.tally.sight(Sight::Batching);
         }
         self.note_shards(id);
         self.compare_hashes(id);

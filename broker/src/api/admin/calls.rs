@@ -125,9 +125,9 @@ impl Console {
             let peer = head.extensions.get().unwrap_or(&nobody);
             let is_backup = route::is_backup(&head.method, head.uri.path());
             let checked = if is_backup { tls.check_backup(peer) } else { tls.check_operator(peer) };
-            checked.map_err(|stranger| {
+            checked.map_err(|refusal| {
                 let or_broker = if is_backup { format!(" or {BACKUP_NAME}, or with all DNS names of this broker") } else { String::new() };
-                ApiError::new(StatusCode::FORBIDDEN, "certificate_not_allowed", stranger.to_string())
+                ApiError::new(StatusCode::FORBIDDEN, "certificate_not_allowed", refusal.to_string())
                     .allowing(format!(
                         "a client certificate of the authority in ca.crt with the DNS name {OPERATOR_NAME}{or_broker}"
                     ))

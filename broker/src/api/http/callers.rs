@@ -114,10 +114,10 @@ impl Port {
         self.free[resource as usize].fetch_add(amount as isize, Relaxed);
     }
 
-    /// Closes connections so that `asker` may take more. False: too few have to give way, and none was closed.
-    fn make_room(&self, resource: Resource, amount: usize, asker: &Account) -> bool {
+    /// Closes connections so that `requester` may take more. False: too few have to give way, and none was closed.
+    fn make_room(&self, resource: Resource, amount: usize, requester: &Account) -> bool {
         let now_ms = self.now_ms();
-        let network = network(asker.peer);
+        let network = network(requester.peer);
         let mut open = self.open();
         let pause_ms = IN_VAIN_PAUSE.as_millis() as u64;
         if open.in_vain.is_some_and(|(who, what, when_ms)| {
@@ -129,7 +129,7 @@ impl Port {
         for Caller(caller) in open.callers.values() {
             *by_network.entry(self::network(caller.peer)).or_default() += caller.held(resource);
         }
-        let own = asker.held(resource) + amount;
+        let own = requester.held(resource) + amount;
         let own_network = by_network.get(&network).copied().unwrap_or(0) + amount;
         let mut giving_way: Vec<_> = open
             .callers
@@ -141,7 +141,7 @@ impl Port {
                     || resource == Resource::Connections && caller.is_idle();
                 let gives_way = held > 0
                     && is_slow
-                    && !std::ptr::eq(Arc::as_ptr(caller), asker)
+                    && !std::ptr::eq(Arc::as_ptr(caller), requester)
                     && (waits_for_client || held > own || all > 2 * own_network);
                 let rank = Reverse((all, held, caller.still_ms(resource, now_ms)));
                 gives_way.then_some((rank, waits_for_client, *number))

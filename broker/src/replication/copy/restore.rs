@@ -78,7 +78,7 @@ struct Restored {
 }
 
 impl Restored {
-    fn space(&self) -> KeyPrefix {
+    fn prefix(&self) -> KeyPrefix {
         KeyPrefix { group: self.id, incarnation: 0 }
     }
 
@@ -106,7 +106,7 @@ impl Restored {
                 return Ok(());
             }
         }
-        let key: Bytes = [&self.space().first()[..], &suffix[..]].concat().into();
+        let key: Bytes = [&self.prefix().first()[..], &suffix[..]].concat().into();
         put(Write::Put(tree, key, value))
     }
 
@@ -115,18 +115,18 @@ impl Restored {
         (cluster_id, handle_key): (u128, [u8; 32]),
         put: &mut dyn FnMut(Write) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
-        let space = self.space();
+        let prefix = self.prefix();
         if let Machine::Catalogue(catalogue) = &mut self.machine {
             catalogue.begin_elsewhere(cluster_id, handle_key);
             for (key, row) in catalogue.export() {
-                put(Write::Put(Tree::State, space.row(&key), row.into()))?;
+                put(Write::Put(Tree::State, prefix.row(&key), row.into()))?;
             }
         }
         let (index, term) = self.applied;
         let index = index.max((index + INDEXES_SKIPPED).min(LOG_INDEX_MAX / 2));
         let progress = Progress {
-            incarnation: space.incarnation,
-            clean_from: space.incarnation,
+            incarnation: prefix.incarnation,
+            clean_from: prefix.incarnation,
             applied: (index, term),
             truncated: (index, term),
             members: ConfState { voters: vec![1], ..ConfState::default() },

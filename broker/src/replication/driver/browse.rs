@@ -18,7 +18,7 @@ pub struct Step {
     /// The messages, and where to go on.
     pub browsed: Browsed,
     /// Where the rows of the shard are.
-    pub(crate) space: KeyPrefix,
+    pub(crate) prefix: KeyPrefix,
     /// The newest entry of the shard, if this node does not store its bodies.
     pub(crate) witnessed: Option<u64>,
     /// Of the pages that going on needs, those that are in memory.
@@ -49,6 +49,6 @@ impl<T: Token> Driver<T> {
             state.browse(*queue, *from, *visited, bounds, pages, &mut |view| filter.accepts(view))?;
         let peeked = browsed.pages.iter().filter_map(|key| Some((*key, group.peek_page(key)?))).collect();
         let witnessed = (!group.is_holder()).then(|| group.applied().0);
-        Some(Step { browsed, space: group.space(), witnessed, peeked })
+        Some(Step { browsed, prefix: group.prefix(), witnessed, peeked })
     }
 }

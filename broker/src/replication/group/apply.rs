@@ -213,21 +213,21 @@ impl<T: Token> Group<T> {
         pages: &mut Pages,
         shared: &mut Shared<T>,
     ) -> Result<(Outcome, Effects), Fatal> {
-        let space = self.space();
+        let prefix = self.prefix();
         let Machine::Shard(shard) = &mut self.machine else {
             return Ok((Outcome::Done, Effects::default()));
         };
         let keys = shard.prefetch(command, stamp_ms);
         pages.clear();
         if !keys.is_empty() {
-            self.pages.load(&keys, space, &*shared.store, shared.page_bytes(), pages)?;
+            self.pages.load(&keys, prefix, &*shared.store, shared.page_bytes(), pages)?;
         }
         Ok(shard.apply(command, first, pages))
     }
 
     /// Writes what comes of a command of the entry `index`, or of housework at that entry.
     pub(super) fn take_effects(&mut self, effects: Effects, index: u64, shared: &mut Shared<T>) {
-        let (space, is_witness) = (self.space(), self.role(shared.config.node) == Role::Witness);
+        let (prefix, is_witness) = (self.prefix(), self.role(shared.config.node) == Role::Witness);
         for body in effects.dead_bodies {
             if faults::is_active(Fault::KeptBodies) {
                 continue;
@@ -235,13 +235,13 @@ impl<T: Token> Group<T> {
             shared.bodies.remove(self.id, body);
             self.fill.finish(body, index);
             if !is_witness && !self.hold.as_mut().is_some_and(|hold| hold.keep(body)) {
-                shared.writes.push(Write::Delete(Tree::Log, space.body(body)));
+                shared.writes.push(Write::Delete(Tree::Log, prefix.body(body)));
             }
         }
         for (key, row) in effects.closed_chunks {
             let row = Bytes::from(row);
             self.pages.closed(key, row.clone(), shared.next_batch);
-            shared.put(Tree::State, space.row(&RowKey::Chunk(key)), row);
+            shared.put(Tree::State, prefix.row(&RowKey::Chunk(key)), row);
         }
         shared.woken.extend(effects.woken);
     }
@@ -327,17 +327,17 @@ impl<T: Token> Group<T> {
 
     /// The body rows of messages that are being handed out.
     fn read_bodies(&self, deliveries: &[Delivery], shared: &mut Shared<T>) -> Result<Vec<Bytes>, StoreError> {
-        let (space, applied) = (self.space(), self.applied().0);
+        let (prefix, applied) = (self.prefix(), self.applied().0);
         let read = |Delivery { body, receive_count, .. }: &Delivery| {
             let row =
-                shared.bodies.row(space, *body, (*receive_count == 1).then_some(applied), &*shared.store)?;
+                shared.bodies.row(prefix, *body, (*receive_count == 1).then_some(applied), &*shared.store)?;
             if faults::is_active(Fault::BodyDeletedEarly) {
-                shared.writes.push(Write::Delete(Tree::Log, space.body(*body)));
+                shared.writes.push(Write::Delete(Tree::Log, prefix.body(*body)));
                 shared.bodies.remove(self.id, *body);
             }
             // An empty row says that a later entry finishes the message, and a leader that serves has applied all those.
             row.filter(|row| !row.is_empty() || !self.is_serving()).ok_or_else(|| StoreError::Damaged {
-                place: space.body_name(*body),
+                place: prefix.body_name(*body),
                 detail: "the row is missing".into(),
             })
         };
@@ -354,7 +354,7 @@ impl<T: Token> Group<T> {
     ) -> Result<(), Fatal> {
         let mut received = Vec::with_capacity(deliveries.len());
         for (delivery, row) in deliveries.into_iter().zip(rows).filter(|(_, row)| !row.is_empty()) {
-            let Message { head, text } = body::read(&row, &|| self.space().body_name(delivery.body))?;
+            let Message { head, text } = body::read(&row, &|| self.prefix().body_name(delivery.body))?;
             received.push(Received { shard: self.id, delivery, head, body: text });
         }
         if received.is_empty() {

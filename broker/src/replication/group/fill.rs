@@ -88,8 +88,8 @@ impl<T: Token> Group<T> {
     pub(crate) fn sweep(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let Some((role, last, Some(Chore::Sweep))) = self.stored_role(shared) else { return Ok(()) };
         let (rows, next) = self.read_page(Range { from: self.fill.swept.unwrap_or(FIRST), last }, shared)?;
-        let space = self.space();
-        shared.writes.extend(rows.into_iter().map(|(body, _)| Write::Delete(Tree::Log, space.body(body))));
+        let prefix = self.prefix();
+        shared.writes.extend(rows.into_iter().map(|(body, _)| Write::Delete(Tree::Log, prefix.body(body))));
         self.fill.swept = next;
         if next.is_none() {
             self.store_chore((role == Role::Filling).then_some(Chore::Fetch(FIRST)), shared);
@@ -141,7 +141,7 @@ impl<T: Token> Group<T> {
     }
 
     pub(super) fn take_bodies(&mut self, page: Page, shared: &mut Shared<T>) {
-        let (Page { range, mut rows, next, deleted_to }, space) = (page, self.space());
+        let (Page { range, mut rows, next, deleted_to }, prefix) = (page, self.prefix());
         let is_awaited =
             self.stored_role(shared) == Some((Role::Filling, range.last, Some(Chore::Fetch(range.from))));
         let Some(finished) =
@@ -157,7 +157,7 @@ impl<T: Token> Group<T> {
         finished.bodies.retain(|_, index| *index > deleted_to);
         shared
             .writes
-            .extend(rows.into_iter().map(|(body, row)| Write::Put(Tree::Log, space.body(body), row)));
+            .extend(rows.into_iter().map(|(body, row)| Write::Put(Tree::Log, prefix.body(body), row)));
         let next = next.filter(|_| !faults::is_active(Fault::FilledEarly));
         if next.is_none() {
             tracing::info!(group = self.id.0, "has fetched all messages of the shard");
@@ -192,11 +192,11 @@ impl<T: Token> Group<T> {
 
     /// The first bodies of a range on this disk, and where it goes on.
     fn read_page(&self, range: Range, shared: &Shared<T>) -> Result<(BodyRows, Option<BodyRef>), StoreError> {
-        let (space, limit) =
-            (self.space(), ScanLimit { rows: PAGE_ROWS, bytes: shared.config.snapshot_page_bytes });
+        let (prefix, limit) =
+            (self.prefix(), ScanLimit { rows: PAGE_ROWS, bytes: shared.config.snapshot_page_bytes });
         let (mut rows, mut next) = (Vec::new(), None);
         for (key, row) in
-            shared.store.scan(Tree::Log, &space.body(range.from), &space.header(range.last + 1), limit)?
+            shared.store.scan(Tree::Log, &prefix.body(range.from), &prefix.header(range.last + 1), limit)?
         {
             // Header rows lie between the bodies. A key counts positions from 1, so its own is that of the next body.
             let Some((index, position)) = KeyPrefix::log_position(&key) else { continue };

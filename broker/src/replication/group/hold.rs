@@ -51,7 +51,7 @@ impl Progress {
 /// The state of a group at one moment.
 #[derive(Debug)]
 pub(crate) struct Captured {
-    pub(crate) space: KeyPrefix,
+    pub(crate) prefix: KeyPrefix,
     /// Index and term of the newest entry in it.
     pub(crate) applied: (u64, u64),
     /// Rows of the state machine but for closed chunks.
@@ -123,7 +123,7 @@ impl<T: Token> Group<T> {
             });
         }
         Captured {
-            space: self.space(),
+            prefix: self.prefix(),
             applied,
             rows: self.machine.capture(),
             after_batch: shared.building_batch(),
@@ -161,8 +161,8 @@ impl<T: Token> Group<T> {
         }
         // The last checkpoint before the end waits for all of them.
         let count = if shared.is_stopping { usize::MAX } else { RELEASED_PER_TURN };
-        let (space, left) = (self.space(), self.released.len().saturating_sub(count));
+        let (prefix, left) = (self.prefix(), self.released.len().saturating_sub(count));
         let bodies = self.released.drain(left..).map(BodyRef::unpacked);
-        shared.writes.extend(bodies.map(|body| Write::Delete(Tree::Log, space.body(body))));
+        shared.writes.extend(bodies.map(|body| Write::Delete(Tree::Log, prefix.body(body))));
     }
 }

@@ -121,7 +121,7 @@ impl<T: Token> Group<T> {
                 shared.put(Tree::Meta, keys::progress(self.id), log.progress.encode());
             }
         }
-        let space = self.space();
+        let prefix = self.prefix();
         let steps = if self.may_free() { CLEAN_UP_STEPS } else { 0 };
         for _ in 0..steps {
             let Machine::Shard(shard) = &mut self.machine else { break };
@@ -130,7 +130,7 @@ impl<T: Token> Group<T> {
             }
             let mut pages = Pages::default();
             if let Some(key) = shard.clean_up_page() {
-                self.pages.load(&[key], space, &*shared.store, shared.page_bytes(), &mut pages)?;
+                self.pages.load(&[key], prefix, &*shared.store, shared.page_bytes(), &mut pages)?;
             }
             let effects = shard.clean_up(&pages);
             self.take_effects(effects, self.applied().0, shared);
@@ -142,19 +142,19 @@ impl<T: Token> Group<T> {
 
     /// Rows of incarnations other than the valid one may have been left by a crash.
     pub(super) fn find_remains(&mut self) {
-        let space = self.raw.store().space();
-        let first = KeyPrefix { incarnation: self.raw.store().progress.clean_from, ..space };
-        let end = KeyPrefix { group: GroupId(space.group.0 + 1), incarnation: 0 };
+        let prefix = self.raw.store().prefix();
+        let first = KeyPrefix { incarnation: self.raw.store().progress.clean_from, ..prefix };
+        let end = KeyPrefix { group: GroupId(prefix.group.0 + 1), incarnation: 0 };
         for tree in [Tree::Log, Tree::State] {
-            if first < space {
+            if first < prefix {
                 self.remains.push_back(Remains {
                     tree,
                     from: first.first(),
-                    end: space.first(),
+                    end: prefix.first(),
                     after_batch: 0,
                 });
             }
-            self.remains.push_back(Remains { tree, from: space.end(), end: end.first(), after_batch: 0 });
+            self.remains.push_back(Remains { tree, from: prefix.end(), end: end.first(), after_batch: 0 });
         }
     }
 
@@ -208,15 +208,15 @@ impl<T: Token> Group<T> {
     /// Writes the state machine's changed rows and the entry that they are at, and truncates the log below it. All of it
     /// is one batch with whatever else the turn writes, so that a restart finds one consistent state.
     pub(super) fn checkpoint(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        let space = self.space();
+        let prefix = self.prefix();
         for (key, row) in self.machine.checkpoint() {
             match (row, &key) {
-                (Some(row), _) => shared.put(Tree::State, space.row(&key), row.into()),
+                (Some(row), _) => shared.put(Tree::State, prefix.row(&key), row.into()),
                 (None, RowKey::Chunk(chunk)) => {
                     self.pages.forget(chunk);
-                    self.spend_chunk(space.row(&key), shared);
+                    self.spend_chunk(prefix.row(&key), shared);
                 }
-                (None, _) => shared.writes.push(Write::Delete(Tree::State, space.row(&key))),
+                (None, _) => shared.writes.push(Write::Delete(Tree::State, prefix.row(&key))),
             }
         }
         if shared.pulses.with_disk(DiskState::Stuck, shared.world.monotonic_ms).next().is_some() {

@@ -157,7 +157,7 @@ impl<T: Token> Group<T> {
     ) -> Result<Vec<Bytes>, Fatal> {
         if self.role(shared.config.node) == Role::Witness {
             let bodies = (0..rows.len() as u16).map(|position| BodyRef { index, position });
-            shared.writes.extend(bodies.map(|body| Write::Delete(Tree::Log, self.space().body(body))));
+            shared.writes.extend(bodies.map(|body| Write::Delete(Tree::Log, self.prefix().body(body))));
             return Ok(Vec::new());
         }
         if rows.is_empty() && commands.iter().any(|command| command.bodies() > 0) {

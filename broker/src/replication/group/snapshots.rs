@@ -93,15 +93,15 @@ impl<T: Token> Group<T> {
 
     pub(super) fn abandon_receiving(&mut self, shared: &Shared<T>) {
         if let Some(receiving) = self.receiving.take() {
-            self.give_up(receiving.space, shared);
+            self.give_up(receiving.prefix, shared);
         }
     }
 
     /// Lets the rows of an incarnation be deleted, with those that are on their way to disk.
-    pub(super) fn give_up(&mut self, space: KeyPrefix, shared: &Shared<T>) {
+    pub(super) fn give_up(&mut self, prefix: KeyPrefix, shared: &Shared<T>) {
         let after_batch = shared.building_batch();
         for tree in [Tree::Log, Tree::State] {
-            self.remains.push_back(Remains { tree, from: space.first(), end: space.end(), after_batch });
+            self.remains.push_back(Remains { tree, from: prefix.first(), end: prefix.end(), after_batch });
         }
     }
 
@@ -130,9 +130,9 @@ impl<T: Token> Group<T> {
         self.released.clear();
         let roles = Roles::decode(&mut Reader::new(&snapshot.data, "the roles in a snapshot"))
             .map_err(|error| Fatal::Unreadable { group: self.id.0, detail: error.to_string() })?;
-        let old = self.space();
+        let old = self.prefix();
         let progress = Progress {
-            incarnation: receiving.space.incarnation,
+            incarnation: receiving.prefix.incarnation,
             clean_from: self.raw.store().progress.clean_from,
             applied: id,
             truncated: id,
@@ -181,7 +181,7 @@ impl<T: Token> Group<T> {
         (metadata.index, metadata.term) = (index, term);
         metadata.set_conf_state(self.members());
         let source = Source {
-            space: self.space(),
+            prefix: self.prefix(),
             machine: &self.machine,
             finished: (self.role(to) != Role::Witness).then(|| self.kept_bodies().collect()),
         };

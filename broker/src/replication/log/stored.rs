@@ -15,7 +15,7 @@ const SCAN: ScanLimit = ScanLimit { rows: 1_024, bytes: 256 << 10 };
 /// Reads consecutive entries. Bodies that are not needed any more come out empty.
 pub(super) struct Stored<'a> {
     store: &'a dyn Store,
-    space: KeyPrefix,
+    prefix: KeyPrefix,
     next_index: u64,
     /// Keys of the rows that were not read yet.
     unread: Range<Bytes>,
@@ -24,9 +24,9 @@ pub(super) struct Stored<'a> {
 }
 
 impl<'a> Stored<'a> {
-    pub(super) fn new(store: &'a dyn Store, space: KeyPrefix, indexes: Range<u64>) -> Self {
-        let unread = space.header(indexes.start)..space.header(indexes.end);
-        Self { store, space, next_index: indexes.start, unread, rows: VecDeque::new() }
+    pub(super) fn new(store: &'a dyn Store, prefix: KeyPrefix, indexes: Range<u64>) -> Self {
+        let unread = prefix.header(indexes.start)..prefix.header(indexes.end);
+        Self { store, prefix, next_index: indexes.start, unread, rows: VecDeque::new() }
     }
 
     /// The next entry, and the bytes of its header row; None: there is no row any more.
@@ -43,7 +43,7 @@ impl<'a> Stored<'a> {
         if found != index {
             return Err(self.damaged(format!("entry {index} is missing, {found} is there")));
         }
-        let read = entry::from_rows(&header, self.space.group, index, |position| {
+        let read = entry::from_rows(&header, self.prefix.group, index, |position| {
             let row = self.rows.pop_front_if(|(of, at, _)| (*of, *at) == (index, position + 1));
             Ok(row.map(|(.., body)| body))
         })?;
@@ -65,6 +65,6 @@ impl<'a> Stored<'a> {
     }
 
     fn damaged(&self, detail: String) -> StoreError {
-        StoreError::Damaged { place: format!("log of group {}", self.space.group.0), detail }
+        StoreError::Damaged { place: format!("log of group {}", self.prefix.group.0), detail }
     }
 }

@@ -58,7 +58,7 @@ impl GroupImage {
         let mut whole = Shard::default();
         for (key, row) in shard.export() {
             if let Err(error) = whole.restore(&key, &row) {
-                self.faults.push(Damage { place: row_name(&key), detail: error.to_string() });
+                self.damage_found.push(Damage { place: row_name(&key), detail: error.to_string() });
             }
         }
         whole.finish_restore();
@@ -80,17 +80,17 @@ impl GroupImage {
         is_lossy: bool,
         put: &mut dyn FnMut(Write),
     ) {
-        let space = self.space();
+        let prefix = self.prefix();
         if is_lossy && let Machine::Shard(shard) = &mut self.machine {
             shard.forget_catalogue();
         }
         for (key, row) in self.machine.capture() {
-            put(Write::Put(Tree::State, space.row(&key), row.into()));
+            put(Write::Put(Tree::State, prefix.row(&key), row.into()));
         }
         self.put_chunks(image, substitutes, put);
         self.put_messages(image, put);
         let mut newest = self.last.0;
-        image.salvage(Tree::Log, &space.first(), &space.end(), |key, _| {
+        image.salvage(Tree::Log, &prefix.first(), &prefix.end(), |key, _| {
             newest = newest.max(KeyPrefix::log_position(&key).map_or(0, |(index, _)| index));
         });
         let (term, vote, commit) = self.hard_state.unwrap_or((self.last.1, 0, 0));
@@ -111,14 +111,14 @@ impl GroupImage {
     }
 
     fn put_chunks(&self, image: &Image, substitutes: &[ChunkKey], put: &mut dyn FnMut(Write)) {
-        let space = self.space();
+        let prefix = self.prefix();
         let mut put_chunk = |key: ChunkKey, row: Bytes| {
             if self.machine.needs(&RowKey::Chunk(key)) {
-                put(Write::Put(Tree::State, space.row(&RowKey::Chunk(key)), row));
+                put(Write::Put(Tree::State, prefix.row(&RowKey::Chunk(key)), row));
             }
         };
         // Of queues that are gone, too: their messages have yet to be freed.
-        image.salvage(Tree::State, &space.chunks(), &space.end(), |key, row| {
+        image.salvage(Tree::State, &prefix.chunks(), &prefix.end(), |key, row| {
             if let Ok(RowKey::Chunk(key)) = RowKey::decode(KeyPrefix::strip(&key))
                 && Chunk::decode(&row).is_ok()
             {
@@ -136,20 +136,20 @@ impl GroupImage {
     /// Every message is read by itself, and so are the chunks: a scan loses what lies beside a block that cannot be read.
     fn put_messages(&self, image: &Image, put: &mut dyn FnMut(Write)) {
         let Machine::Shard(shard) = &self.machine else { return };
-        let space = self.space();
+        let prefix = self.prefix();
         let put = RefCell::new(put);
         shard.survey(
             |key| {
                 let row = self.chunk_row(image, key)?;
                 let chunk = Chunk::decode(&row).ok()?;
-                (put.borrow_mut())(Write::Put(Tree::State, space.row(&RowKey::Chunk(*key)), row));
+                (put.borrow_mut())(Write::Put(Tree::State, prefix.row(&RowKey::Chunk(*key)), row));
                 Some(chunk)
             },
             |seen| {
                 if let Seen::Message(message) = seen
-                    && let Ok(Some(row)) = image.get(Tree::Log, &space.body(message.slot.body))
+                    && let Ok(Some(row)) = image.get(Tree::Log, &prefix.body(message.slot.body))
                 {
-                    (put.borrow_mut())(Write::Put(Tree::Log, space.body(message.slot.body), row));
+                    (put.borrow_mut())(Write::Put(Tree::Log, prefix.body(message.slot.body), row));
                 }
             },
         );

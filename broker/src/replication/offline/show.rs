@@ -46,9 +46,9 @@ impl GroupImage {
     /// Entries from an index on, as far as header rows are there: term and content, which Raft's own entries do not
     /// have.
     pub fn entries(&self, image: &Image, from: u64, limit: usize) -> Vec<(u64, EntryRead)> {
-        let space = self.space();
+        let prefix = self.prefix();
         let mut found = Vec::new();
-        image.salvage(Tree::Log, &space.header(from), &space.end(), |key, row| {
+        image.salvage(Tree::Log, &prefix.header(from), &prefix.end(), |key, row| {
             let Some((index, 0)) = KeyPrefix::log_position(&key) else { return };
             if found.len() >= limit {
                 return;

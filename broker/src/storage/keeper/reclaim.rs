@@ -23,7 +23,7 @@ pub(super) struct Reclaimer {
     deletes: u64,
     /// Deletes happened that no look has covered, or the last look could not win back what it found.
     is_due: bool,
-    running: Option<JoinHandle<Looked>>,
+    running: Option<JoinHandle<Outcome>>,
 }
 
 impl Reclaimer {
@@ -35,7 +35,7 @@ impl Reclaimer {
     pub(super) fn tick(&mut self) {
         if let Some(run) = self.running.take_if(|run| run.is_finished()) {
             // A look that panicked won nothing back.
-            self.is_due |= run.join().unwrap_or(Looked::TryAgain) == Looked::TryAgain;
+            self.is_due |= run.join().unwrap_or(Outcome::TryAgain) == Outcome::TryAgain;
         }
         let policy = *self.store.reclaim_policy();
         let is_short = self.store.room() == Room::BelowReserve;
@@ -55,24 +55,24 @@ impl Reclaimer {
         let run = std::thread::Builder::new().name("reclaim".to_owned()).spawn(move || {
             let is_small = |tree| store.tree_figures(tree).bytes < policy.tree_bytes_min;
             if [Tree::Log, Tree::State].into_iter().all(is_small) {
-                return Looked::Settled;
+                return Outcome::Settled;
             }
             // Marks that are still in the log hide rows of the tables from nobody who compacts them.
             if let Err(error) = store.move_all() {
                 // It writes to the log, which cannot be used after a failure.
                 queue.fail(error);
-                return Looked::TryAgain;
+                return Outcome::TryAgain;
             }
-            let mut looked = Looked::Settled;
+            let mut outcome = Outcome::Settled;
             for tree in [Tree::Log, Tree::State] {
                 match look(&store, tree, &policy) {
-                    Ok(Looked::Settled) => {}
-                    Ok(Looked::TryAgain) => looked = Looked::TryAgain,
+                    Ok(Outcome::Settled) => {}
+                    Ok(Outcome::TryAgain) => outcome = Outcome::TryAgain,
                     // A compaction that fails has lost nothing. Damage it met is reported by whoever reads the row.
                     Err(error) => tracing::error!(%error, "could not win space back"),
                 }
             }
-            looked
+            outcome
         });
         match run {
             Ok(run) => {
@@ -86,20 +86,20 @@ impl Reclaimer {
 
 /// What a look at a tree came to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Looked {
+enum Outcome {
     /// There is nothing more to win back, until there are more deletes.
     Settled,
     /// There was no room for it, or no time: look again, whether or not there are more deletes.
     TryAgain,
 }
 
-fn look(store: &DiskStore, tree: Tree, policy: &ReclaimPolicy) -> Result<Looked, StoreError> {
+fn look(store: &DiskStore, tree: Tree, policy: &ReclaimPolicy) -> Result<Outcome, StoreError> {
     if store.tree_figures(tree).bytes < policy.tree_bytes_min {
-        return Ok(Looked::Settled);
+        return Ok(Outcome::Settled);
     }
     let before = store.tree_figures(tree);
     if !is_worth_it(&before, policy) {
-        return Ok(Looked::Settled);
+        return Ok(Outcome::Settled);
     }
     let needed = live_bytes(&before) + COMPACTION_BYTES_MAX;
     if store.free_bytes() < needed {
@@ -109,7 +109,7 @@ fn look(store: &DiskStore, tree: Tree, policy: &ReclaimPolicy) -> Result<Looked,
             needed_bytes = needed,
             "no room to win space back"
         );
-        return Ok(Looked::TryAgain);
+        return Ok(Outcome::TryAgain);
     }
     let started = Instant::now();
     store.tables().compact(tree)?;
@@ -121,7 +121,7 @@ fn look(store: &DiskStore, tree: Tree, policy: &ReclaimPolicy) -> Result<Looked,
         seconds = started.elapsed().as_secs_f64(),
         "won space back"
     );
-    Ok(Looked::Settled)
+    Ok(Outcome::Settled)
 }
 
 fn is_worth_it(figures: &TreeFigures, policy: &ReclaimPolicy) -> bool {

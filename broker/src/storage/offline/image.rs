@@ -50,7 +50,7 @@ impl std::fmt::Debug for Image {
 }
 
 impl Image {
-    /// Opens the volume in `dir` by a copy of its tables under `scratch`, with the faults of trees mended that can be. The log is
+    /// Opens the volume in `dir` by a copy of its tables under `scratch`, with the damage of trees mended that can be. The log is
     /// read up to its first break.
     ///
     /// # Errors
@@ -60,12 +60,12 @@ impl Image {
         let copy = tempfile::Builder::new().prefix("cmq-look-").tempdir_in(scratch).map_err(fail)?;
         let (from, to) = (tables_dir(dir), copy.path().join("trees"));
         copy_folder(&from, &to)?;
-        if let Some(fault) = survey.tree_faults.iter().find(|fault| !fault.is_mendable) {
-            return Err(fault.clone().into());
+        if let Some(damage) = survey.damaged_trees.iter().find(|damage| !damage.is_mendable) {
+            return Err(damage.clone().into());
         }
-        for fault in &survey.tree_faults {
+        for damage in &survey.damaged_trees {
             let tree =
-                fault.path.strip_prefix(&from).map_or_else(|_| fault.path.clone(), |tree| to.join(tree));
+                damage.path.strip_prefix(&from).map_or_else(|_| damage.path.clone(), |tree| to.join(tree));
             manifest::mend(&tree)?;
         }
         let tables = Tables::open(&to, CACHE_BYTES).map_err(|error| renamed(error, &to, &from))?;

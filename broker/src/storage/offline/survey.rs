@@ -24,7 +24,7 @@ pub struct Survey {
     /// Where the log stops being whole.
     pub log_break: Option<LogBreak>,
     /// Trees whose list of tables cannot be trusted.
-    pub tree_faults: Vec<TreeFault>,
+    pub damaged_trees: Vec<TreeDamage>,
     /// The oldest segment that is needed, as far as it is known.
     pub(super) start: Option<u32>,
 }
@@ -55,7 +55,7 @@ pub struct LogBreak {
 
 /// A tree whose list of tables is missing or damaged.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TreeFault {
+pub struct TreeDamage {
     /// The folder of the tree.
     pub path: PathBuf,
     /// What is wrong.
@@ -64,9 +64,9 @@ pub struct TreeFault {
     pub is_mendable: bool,
 }
 
-impl From<TreeFault> for StoreError {
-    fn from(fault: TreeFault) -> Self {
-        Self::Damaged { place: fault.path.display().to_string(), detail: fault.what }
+impl From<TreeDamage> for StoreError {
+    fn from(damage: TreeDamage) -> Self {
+        Self::Damaged { place: damage.path.display().to_string(), detail: damage.what }
     }
 }
 
@@ -97,7 +97,11 @@ impl Survey {
             ballast_bytes,
             log_batch: end.next.batch,
             log_break: end.broken.map(broken),
-            tree_faults: if has_database { manifest::faults(&tables, newest > 0)? } else { Vec::new() },
+            damaged_trees: if has_database {
+                manifest::damaged_trees(&tables, newest > 0)?
+            } else {
+                Vec::new()
+            },
             start,
         })
     }

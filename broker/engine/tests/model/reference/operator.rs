@@ -26,7 +26,7 @@ impl Model {
             assert_eq!(*known, view.slot.body, "another message stands at {:?}", view.id);
             self.stands.insert(view.slot.body, (view.id.queue, place(&view.id)));
             let message = queue.messages.iter().find(|message| message.body == view.slot.body);
-            message.expect("what is seen is there").check_glimpse(view, now);
+            message.expect("what is seen is there").check_view(view, now);
         }
     }
 
@@ -106,7 +106,7 @@ impl Model {
 }
 
 impl Message {
-    fn check_glimpse(&self, view: &MessageView, now: u64) {
+    fn check_view(&self, view: &MessageView, now: u64) {
         let state = match self.state {
             State::Ready => MessageState::Ready,
             State::Delayed(due_ms) => MessageState::Delayed { due_ms },

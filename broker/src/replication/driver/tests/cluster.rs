@@ -247,23 +247,23 @@ fn four_members_outlive_the_zone_that_has_two() {
 fn late_messages_do_not_confirm_a_leader_that_was_replaced() {
     let mut cluster = Cluster::new(3, &[1; 3]);
     let leader = cluster.node(1).driver.leaders()[0].unwrap();
-    let (asker, slow) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    let (reader, slow) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     let look = || vec![Input::Request(0, Request::Refresh)];
     let to = |node: NodeId, from: NodeId, output: &Output<u64>| {
         let sent = output.messages.iter().filter(|(to, _)| *to == node);
         Vec::from_iter(sent.map(|(_, message)| Input::Peer(from, message.clone())))
     };
     // One follower confirms a round. The word of the other is late, and so is a repetition of the question.
-    let question = cluster.node(asker).turn(look());
-    let heartbeats = cluster.node(leader).turn(to(leader, asker, &question));
-    let [timely, late] = [asker, slow].map(|node| cluster.node(node).turn(to(node, leader, &heartbeats)));
-    to(leader, asker, &timely).into_iter().for_each(|input| cluster.settle(leader, Some(input)));
+    let question = cluster.node(reader).turn(look());
+    let heartbeats = cluster.node(leader).turn(to(leader, reader, &question));
+    let [timely, late] = [reader, slow].map(|node| cluster.node(node).turn(to(node, leader, &heartbeats)));
+    to(leader, reader, &timely).into_iter().for_each(|input| cluster.settle(leader, Some(input)));
     assert_eq!(cluster.replies.pop(), Some(Reply::Refreshed));
 
     let mut paused = cluster.nodes.remove(&leader).unwrap();
     cluster.pass(5_000);
     assert!(cluster.takes(creation("q")));
-    for inputs in [look(), to(leader, asker, &question), to(leader, slow, &late)] {
+    for inputs in [look(), to(leader, reader, &question), to(leader, slow, &late)] {
         assert_eq!(paused.settle(inputs), [], "it does not know of the queue");
     }
 }
@@ -329,7 +329,7 @@ fn a_node_without_room_for_a_snapshot_waits_until_it_has_some() {
     let counts = cluster.node(3).driver.counts(QueueId(0));
     assert_eq!((counts.in_flight, counts.active), (1, 0));
 
-    cluster.set_free(3, Free::Plenty);
+    cluster.set_free(3, Free::AboveReserve);
     cluster.pass(5_000);
     assert!(cluster.node(3).driver.is_ready());
     assert_eq!(cluster.node(3).driver.counts(QueueId(0)).active, 121);

@@ -9,7 +9,7 @@ const RECEIVE: Request = Request::Receive {
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Free {
-    Plenty,
+    AboveReserve,
     Reserve,
     LastReserve,
 }
@@ -17,7 +17,7 @@ pub(super) enum Free {
 impl Cluster {
     pub(super) fn set_free(&mut self, node: NodeId, free: Free) {
         let world = &mut self.node(node).world;
-        (world.has_room, world.is_on_last_reserve) = (free == Free::Plenty, free == Free::LastReserve);
+        (world.has_room, world.is_on_last_reserve) = (free == Free::AboveReserve, free == Free::LastReserve);
     }
 
     /// Receives and deletes so many messages.
@@ -46,7 +46,7 @@ fn a_full_leader_hands_over_and_follows_down_to_its_last_reserve() {
     assert!(cluster.node(full).driver.is_held_up());
     assert_eq!(cluster.ask_at(full, RECEIVE), Some(Reply::DiskFull), "it could not hand the message out");
 
-    cluster.set_free(full, Free::Plenty);
+    cluster.set_free(full, Free::AboveReserve);
     cluster.pass(200);
     cluster.drain_at(full, 2);
 }
@@ -110,7 +110,7 @@ fn one_that_is_behind_has_no_room_to_count_on() {
     cluster.pass(1_000);
     assert_eq!(cluster.send_at(leader), Some(Reply::DiskFull));
     cluster.drain_at(leader, 1);
-    cluster.set_free(full, Free::Plenty);
+    cluster.set_free(full, Free::AboveReserve);
     cluster.pass(200);
     assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
 }

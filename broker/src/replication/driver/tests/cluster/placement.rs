@@ -120,7 +120,7 @@ fn a_member_without_room_serves_and_gets_no_vote_until_it_has_fetched_all() {
     cluster.finish_at(4);
 
     cluster.restart(4);
-    cluster.set_free(4, Free::Plenty);
+    cluster.set_free(4, Free::AboveReserve);
     cluster.pass(20_000);
     assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Holder, MESSAGES - 1));
     assert!(cluster.node(4).driver.figures().groups[1].copied_bytes >= MESSAGES - 1, "its progress shows");
@@ -177,7 +177,7 @@ fn a_snapshot_leaves_out_what_is_only_kept_for_a_backup() {
     (0..MESSAGES).for_each(|_| cluster.finish_at(leader));
     cluster.nodes.insert(follower, away);
     cluster.pass(10_000);
-    assert_eq!(cluster.node(follower).driver.groups[1].space().incarnation, 1);
+    assert_eq!(cluster.node(follower).driver.groups[1].prefix().incarnation, 1);
     assert_eq!(cluster.stored()[follower as usize - 1], 100);
 }
 
@@ -258,7 +258,7 @@ fn a_witness_stands_in_for_a_new_volume_that_is_too_small() {
     let voters = cluster.voters();
     assert!(!voters.contains(&3) && !voters.contains(&small) && voters.len() == 3, "{voters:?}");
 
-    cluster.set_free(small, Free::Plenty);
+    cluster.set_free(small, Free::AboveReserve);
     cluster.pass(30_000);
     assert_eq!(cluster.voters(), [1, second, small].into());
 }
