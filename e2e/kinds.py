@@ -3,7 +3,7 @@
 
     e2e/kinds.py --broker target/release/cmq-broker      # the cluster of KUBECONFIG; needs kubectl
 
-Applies crds/manifests. Objects are only tried (`--dry-run=server`), but for the first half of each change, which lives in a
+Applies crds/manifests. Objects are only tried (`--dry-run=server`), except for the first half of each change, which lives in a
 namespace of its own until the end. What a Queue or Broker looks like once the server has filled in its defaults must pass the check
 as well.
 """

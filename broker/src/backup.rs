@@ -38,7 +38,7 @@ pub struct BackupArgs {
     /// when the new one is complete. `-` is standard output.
     #[arg(long, value_name = "PLACE")]
     pub to: String,
-    /// Afterwards delete all but the newest N backups of this cluster in the folder. Nothing else is deleted. Default: keep all.
+    /// Keep the newest N backups of this cluster in the folder, and delete its older ones. Nothing else is deleted. Default: keep all.
     #[arg(long, value_name = "N")]
     pub keep: Option<NonZeroUsize>,
     /// Directory with tls.crt, tls.key and ca.crt, for an admin port that speaks TLS: those of a broker will do.

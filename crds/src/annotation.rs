@@ -36,7 +36,7 @@ pub const ALL: [Annotation; 8] = [
         name: PAUSED,
         kinds: &["Broker", "Queue"],
         value: "\"true\"",
-        effect: "the operator changes nothing but the status; deleting still works",
+        effect: "the operator changes only the status; deleting still works",
     },
     Annotation {
         name: RECONCILE_AT,

@@ -75,7 +75,7 @@ pub struct Plan {
     pub absence: Option<Blow>,
     /// Whether a node starts on an older copy of its volume.
     pub has_rollback: bool,
-    /// What the driver is told, but for the node.
+    /// What the driver is told, except for the node.
     pub config: Config,
 }
 

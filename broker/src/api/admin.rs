@@ -45,7 +45,7 @@ pub use calls::{Console, Settings, VolumeRoom};
 pub const CONNECTIONS_MAX: usize = 256;
 /// Calls at once at most.
 pub const CALLS_MAX: usize = 64;
-/// Bytes of a request's body at most, but for a declare call.
+/// Bytes of a request's body at most, except for a declare call.
 pub const BODY_BYTES_MAX: usize = 4 << 10;
 /// Bytes of answers of the admin API that clients have not read yet; the largest page has room in it.
 pub const ANSWERS_BYTES_MAX: usize = 32 << 20;

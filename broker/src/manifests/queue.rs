@@ -125,7 +125,7 @@ impl Queue {
         self.spec.fifo.is_some()
     }
 
-    /// The attributes, all but the dead-letter queue.
+    /// The attributes, except the dead-letter queue.
     pub(super) fn attributes(&self) -> QueueAttributes {
         let spec = &self.spec;
         QueueAttributes {

@@ -1,8 +1,8 @@
 //! Rows of message bodies, which are also the bodies inside of a log entry.
 //!
 //! ```text
-//! 1 | crc32c of all but itself u32 | text
-//! 2 | crc32c of all but itself u32 | bytes of the head u32 | head | text
+//! 1 | crc32c of all the rest u32 | text
+//! 2 | crc32c of all the rest u32 | bytes of the head u32 | head | text
 //! ```
 //! Most messages are nothing but text: for them the first byte is all that the second form costs.
 

@@ -69,7 +69,7 @@ impl Queue {
         Ok(record)
     }
 
-    /// Takes a message with a record out of the queue, but for what becomes of its body.
+    /// Takes a message with a record out of the queue. What becomes of its body is up to the caller.
     pub(super) fn finish(&mut self, id: LaneId, sequence: u64, context: &mut Context<'_>) {
         let Some(lane) = self.lanes.get_mut(&id) else { return };
         let (before, role) = (lane.records.len(), lane.role);

@@ -8,7 +8,7 @@ use crate::message::{DEFAULT_LANE, LaneId, QueueEpoch};
 const COUNTERS_RESTART: u64 = 1 << 32;
 
 impl Queue {
-    /// A queue whose own row is lost: all that hangs on it is known from elsewhere, but for counters that must not be
+    /// A queue whose own row is lost: all that hangs on it is known from elsewhere, except for counters that must not be
     /// used twice.
     pub(crate) fn without_row(epoch: QueueEpoch, attributes: QueueAttributes) -> Self {
         let mut queue = Self::new(epoch, attributes);

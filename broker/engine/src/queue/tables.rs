@@ -92,7 +92,7 @@ impl Queue {
         }
     }
 
-    /// Takes new attributes. They hold for every message from now on, but for the delays and leases that run. What hangs
+    /// Takes new attributes. They hold for every message from now on, except for the delays and leases that run. What hangs
     /// on how old messages may grow is set anew, which walks the records and lanes.
     pub(crate) fn set_attributes(&mut self, attributes: QueueAttributes, context: &mut Context<'_>) {
         let before = self.ages();

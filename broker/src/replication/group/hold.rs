@@ -54,7 +54,7 @@ pub(crate) struct Captured {
     pub(crate) prefix: KeyPrefix,
     /// Index and term of the newest entry in it.
     pub(crate) applied: (u64, u64),
-    /// Rows of the state machine but for closed chunks.
+    /// Rows of the state machine, except closed chunks.
     pub(crate) rows: Capture,
     /// Everything else is on disk when this batch is.
     pub(crate) after_batch: u64,

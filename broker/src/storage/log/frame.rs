@@ -4,7 +4,7 @@
 //! frame   crc32c u32 | bytes of heads u32 | bytes of values u32 | ends a batch u32 | number u64 | batch u64
 //!         | heads | values | zeros up to the next page
 //! head    tree u8, plus 128 for a delete | length of the key u8 | key
-//!         | but for a delete: length of the value u32, crc32c of the value u32
+//!         | unless it is a delete: length of the value u32, crc32c of the value u32
 //! ```
 //! Integers are little-endian. The first checksum covers what follows it up to the values, and starts from the seed of the
 //! life: equal bytes with another seed never have the same one, so what an earlier life left in a file is no frame of this

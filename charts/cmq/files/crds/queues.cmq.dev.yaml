@@ -75,7 +75,7 @@ spec:
 
           Annotations that the operator follows; those about pods and volumes are for a Queue with a Broker of its own:
 
-          cmq.dev/paused ("true"): the operator changes nothing but the status; deleting still works.
+          cmq.dev/paused ("true"): the operator changes only the status; deleting still works.
 
           cmq.dev/reconcile-at (any new text): the operator looks at this object at once.
 
@@ -221,7 +221,7 @@ spec:
                         pattern: ^[0-9A-Z_a-z][-.0-9A-Z_a-z]*(/[0-9A-Z_a-z][-.0-9A-Z_a-z]*)*$
                         type: string
                       keep:
-                        description: "After each backup, all but so many of the newest are deleted. Those of other and of former Brokers stay. Default: none is deleted."
+                        description: "So many of the newest backups are kept; older ones are deleted after each backup. Those of other and of former Brokers stay. Default: none is deleted."
                         format: int32
                         maximum: 10000
                         minimum: 1

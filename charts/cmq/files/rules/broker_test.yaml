@@ -97,7 +97,7 @@ tests:
               description: Two replicas of shard 1 of cmq had different states after the same entry.
               runbook_url: docs/metrics.md#cmqreplicasdiverged
 
-  - name: old messages, but for those that are kept aside
+  - name: old messages, except for those that are kept aside
     interval: 1m
     input_series:
       - series: cmq_queue_oldest_message_age_seconds{namespace="n", job="cmq", instance="a", queue="orders"}

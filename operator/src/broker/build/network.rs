@@ -35,7 +35,7 @@ pub fn disruption_budget(model: &Model<'_>) -> PodDisruptionBudget {
     }
 }
 
-/// Closes the pods' ports to all but clients, each other, the operator, backups and monitoring. Probes come from the node, which no policy
+/// Closes the pods' ports to all except clients, each other, the operator, backups and monitoring. Probes come from the node, which no policy
 /// keeps out.
 pub fn policy(model: &Model<'_>) -> Option<NetworkPolicy> {
     let wanted = model.spec.network_policy.as_ref()?;
