@@ -232,5 +232,4 @@ fn wanted(queues: Vec<DeclaredQueue>) -> Vec<WantedQueue> {
 }
 
 #[cfg(test)]
-#[path = "declare_tests.rs"]
 mod tests;

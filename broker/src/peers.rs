@@ -251,5 +251,4 @@ impl Drop for AbortOnDrop {
 }
 
 #[cfg(test)]
-#[path = "peers_tests.rs"]
 mod tests;

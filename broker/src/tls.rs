@@ -203,5 +203,4 @@ pub(crate) fn dns_names(certificate: &[u8]) -> BTreeSet<String> {
 }
 
 #[cfg(test)]
-#[path = "tls_tests.rs"]
 mod tests;

@@ -236,5 +236,4 @@ fn jittered(wait: Duration) -> Duration {
 }
 
 #[cfg(test)]
-#[path = "lease_tests.rs"]
 mod tests;

@@ -227,5 +227,4 @@ fn register<C: Collector + Clone + 'static>(registry: &Registry, collector: prom
 }
 
 #[cfg(test)]
-#[path = "metrics_tests.rs"]
 mod tests;

@@ -266,9 +266,7 @@ mod tests {
 }
 
 #[cfg(test)]
-#[path = "admin_tests.rs"]
 mod api_tests;
 
 #[cfg(test)]
-#[path = "admin_tls_tests.rs"]
 mod tls_tests;

@@ -317,5 +317,4 @@ impl RequestIds {
 }
 
 #[cfg(test)]
-#[path = "client_tests.rs"]
 mod tests;

@@ -148,8 +148,6 @@ fn client_request_id(parameters: &Parameters<'_>) -> Result<u64, Error> {
 }
 
 #[cfg(test)]
-#[path = "cmq/conformance_tests.rs"]
 mod conformance_tests;
 #[cfg(test)]
-#[path = "cmq/rows_tests.rs"]
 mod rows_tests;

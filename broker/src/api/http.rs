@@ -158,9 +158,7 @@ fn concerns_the_peer(error: &io::Error) -> bool {
 }
 
 #[cfg(test)]
-#[path = "http_tests.rs"]
 mod tests;
 
 #[cfg(test)]
-#[path = "http_tls_tests.rs"]
 mod tls_tests;

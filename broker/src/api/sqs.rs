@@ -308,13 +308,10 @@ fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
 }
 
 #[cfg(test)]
-#[path = "sqs/conformance_tests.rs"]
 mod conformance_tests;
 
 #[cfg(test)]
-#[path = "sqs/delay_tests.rs"]
 mod delay_tests;
 
 #[cfg(test)]
-#[path = "sqs/follow_tests.rs"]
 mod follow_tests;

@@ -131,5 +131,4 @@ fn path(broken: &ValidationError) -> FieldPath {
 }
 
 #[cfg(test)]
-#[path = "definition_tests.rs"]
 mod tests;

@@ -247,5 +247,4 @@ impl SeenCalls {
 }
 
 #[cfg(test)]
-#[path = "calls_tests.rs"]
 mod tests;

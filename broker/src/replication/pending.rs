@@ -237,5 +237,4 @@ impl<T> Pending<T> {
 }
 
 #[cfg(test)]
-#[path = "pending_tests.rs"]
 mod tests;

@@ -279,5 +279,4 @@ fn mixed_up(pods: &[PodAddress]) -> CallError {
 }
 
 #[cfg(test)]
-#[path = "batcher_tests.rs"]
 mod tests;

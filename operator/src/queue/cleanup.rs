@@ -291,5 +291,4 @@ fn live(keys: &[Key]) -> String {
 }
 
 #[cfg(test)]
-#[path = "cleanup_tests.rs"]
 mod tests;

@@ -160,5 +160,4 @@ fn outcome(queue: &Queue, may_adopt: bool, missing: Option<String>, declared: &D
 }
 
 #[cfg(test)]
-#[path = "declare_tests.rs"]
 mod tests;

@@ -339,5 +339,4 @@ impl Index {
 }
 
 #[cfg(test)]
-#[path = "neighbours_tests.rs"]
 mod tests;

@@ -312,5 +312,4 @@ fn with_remedy(detail: &str, remedy: &str) -> String {
 }
 
 #[cfg(test)]
-#[path = "status_tests.rs"]
 mod tests;

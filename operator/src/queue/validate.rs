@@ -120,5 +120,4 @@ fn dead_letters(queue: &Queue, world: &World) -> Result<DeadLetters, Verdict> {
 }
 
 #[cfg(test)]
-#[path = "validate_tests.rs"]
 mod tests;

@@ -180,5 +180,4 @@ fn check_name(list: &str, field: &str, name: &str, max: usize) -> Result<(), Api
 }
 
 #[cfg(test)]
-#[path = "declare_tests.rs"]
 mod tests;

@@ -158,5 +158,4 @@ fn object(ids: Ids, error: Option<&Error>, extra_bytes: usize, fields: impl Seri
 }
 
 #[cfg(test)]
-#[path = "answer_tests.rs"]
 mod tests;

@@ -232,5 +232,4 @@ fn handles(parameters: &Parameters<'_>) -> Result<Vec<String>, Error> {
 }
 
 #[cfg(test)]
-#[path = "call_tests.rs"]
 mod tests;

@@ -229,5 +229,4 @@ fn echo(text: &str) -> Cow<'_, str> {
 }
 
 #[cfg(test)]
-#[path = "error_tests.rs"]
 mod tests;

@@ -224,5 +224,4 @@ fn number(digits: &[u8]) -> Option<u32> {
 }
 
 #[cfg(test)]
-#[path = "parameters_tests.rs"]
 mod tests;

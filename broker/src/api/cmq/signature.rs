@@ -281,5 +281,4 @@ fn is_doubled(path: &str) -> bool {
 }
 
 #[cfg(test)]
-#[path = "signature_tests.rs"]
 mod tests;

@@ -129,5 +129,4 @@ where
 }
 
 #[cfg(test)]
-#[path = "body_tests.rs"]
 mod tests;

@@ -453,5 +453,4 @@ impl AsRef<[u8]> for Held {
 }
 
 #[cfg(test)]
-#[path = "callers_tests.rs"]
 mod tests;

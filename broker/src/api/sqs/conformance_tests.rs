@@ -8,28 +8,20 @@ use tokio::time::sleep;
 
 use crate::api::testing::{Bounds, Broker, ONE_KEY, Setup};
 
-#[path = "conformance_tests/batches.rs"]
 mod batches;
 
-#[path = "conformance_tests/fifo.rs"]
 mod fifo;
 
-#[path = "conformance_tests/queues.rs"]
 mod queues;
 
-#[path = "conformance_tests/sends.rs"]
 mod sends;
 
-#[path = "conformance_tests/receives.rs"]
 mod receives;
 
-#[path = "conformance_tests/move_tasks.rs"]
 mod move_tasks;
 
-#[path = "conformance_tests/query.rs"]
 mod query;
 
-#[path = "conformance_tests/texts.rs"]
 mod texts;
 
 /// A queue as a test uses it.

@@ -166,5 +166,4 @@ fn sign(secret: &Secret, credential: &Credential<'_>, stamp: &str, request: &[u8
 }
 
 #[cfg(test)]
-#[path = "signature_tests.rs"]
 mod tests;

@@ -195,5 +195,4 @@ fn is_as_wanted(entry: &QueueEntry, queue: &WantedQueue, had: &Option<Bound>, bo
 }
 
 #[cfg(test)]
-#[path = "plan_tests.rs"]
 mod tests;

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use super::*;
 
 const VALID: [&str; 2] = [
-    include_str!("../../../crds/tests/cases/valid.yaml"),
-    include_str!("../../../crds/tests/cases/broker-valid.yaml"),
+    include_str!("../../../../crds/tests/cases/valid.yaml"),
+    include_str!("../../../../crds/tests/cases/broker-valid.yaml"),
 ];
 const INVALID: [&str; 2] = [
-    include_str!("../../../crds/tests/cases/invalid.yaml"),
-    include_str!("../../../crds/tests/cases/broker-invalid.yaml"),
+    include_str!("../../../../crds/tests/cases/invalid.yaml"),
+    include_str!("../../../../crds/tests/cases/broker-invalid.yaml"),
 ];
-const CHANGES: &str = include_str!("../../../crds/tests/cases/changes.yaml");
+const CHANGES: &str = include_str!("../../../../crds/tests/cases/changes.yaml");
 
 /// Each document with its text and kind.
 fn documents(cases: &str) -> Vec<(&str, Kind, Value)> {
