@@ -114,8 +114,8 @@ impl Contacts {
 
     /// Where a node may be: up to three addresses.
     fn addresses(&self, contact: &Contact) -> Vec<PeerAddress> {
-        // The lowest byte of a node's number is its slot, with whatever volume.
-        let listed = usize::from(contact.node as u8).checked_sub(1).and_then(|at| self.listed.get(at));
+        let listed =
+            usize::from(Seat::slot_of(contact.node)).checked_sub(1).and_then(|at| self.listed.get(at));
         let listed = listed.filter(|listed| **listed != contact.address);
         std::iter::once(&contact.address).chain(listed).chain(&contact.claimed).cloned().collect()
     }

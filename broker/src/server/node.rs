@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use cmq_engine::catalogue::{CatalogueEvent, MEMBERS_MAX, Member};
+use cmq_engine::catalogue::{CatalogueEvent, MEMBERS_MAX, Member, Seat};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -88,7 +88,7 @@ impl Peers {
     fn members(&self) -> Vec<Member> {
         let member = |(node, volume): &(NodeId, u128)| {
             let address = self.contacts.address(*node).unwrap_or_default();
-            Member { slot: *node as u8, volume: *volume, address: address.into(), zone: "".into() }
+            Member { slot: Seat::slot_of(*node), volume: *volume, address: address.into(), zone: "".into() }
         };
         self.identity.founders.iter().map(member).collect()
     }

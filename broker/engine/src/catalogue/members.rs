@@ -70,6 +70,11 @@ impl Seat {
         u64::from(self.member.slot) | self.life << 8
     }
 
+    /// The slot of the node with this number, whatever its volume is.
+    pub fn slot_of(node: u64) -> u8 {
+        node as u8
+    }
+
     /// Number of the node that was replaced last.
     pub fn former_node(&self) -> Option<u64> {
         self.former.map(|(_, life)| u64::from(self.member.slot) | life << 8)

@@ -32,7 +32,7 @@ impl World {
         if let Some((batch, is_synced)) = batch
             && (doom != Some(Doom::MidTurn) || self.rng.bool())
         {
-            self.submit(id, number, batch, is_synced, doom.is_some());
+            self.submit(id, number, batch, is_synced, doom);
             is_submitted = true;
         }
         for (to, message) in messages {
@@ -61,7 +61,7 @@ impl World {
         process: u64,
         batch: Batch,
         is_synced: bool,
-        is_doomed: bool,
+        doom: Option<Doom>,
     ) {
         let number = batch.number;
         self.note_batch(id, number);
@@ -79,7 +79,7 @@ impl World {
         }
         let node = self.node(id);
         node.disk.submit(batch);
-        if is_doomed {
+        if doom.is_some() {
             return;
         }
         let slow_us = if is_synced { node.sync_delay_us } else { 0 };

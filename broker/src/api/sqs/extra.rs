@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cmq_engine::attributes::QueueKind;
 use cmq_engine::head::{Attribute, AttributeValue};
 use cmq_engine::limits::PRIORITY_MAX;
 
@@ -26,14 +27,15 @@ impl Extra {
     /// A value that is no number in the range, or that a FIFO queue or a message of a group does not take.
     pub(super) fn take(
         attributes: &mut Vec<Attribute>,
-        is_fifo: bool,
-        has_group: bool,
+        kind: QueueKind,
+        group: Option<&str>,
     ) -> Result<Self, Error> {
+        let is_fifo = kind != QueueKind::Standard;
         let delay = take_number(attributes, DELAY, is_fifo, u32::MAX, "a whole number of seconds")?;
         let whole = format!("a whole number from 0 to {PRIORITY_MAX}");
         let priority = take_number(attributes, PRIORITY, is_fifo, PRIORITY_MAX.into(), &whole)?;
         if let Some(priority) = priority
-            && has_group
+            && group.is_some()
         {
             return Err(Error::invalid(
                 priority,

@@ -123,7 +123,7 @@ impl SendMessage {
             attributes: digest::of_attributes(&attributes),
             system_attributes: digest::of_attributes(&system_attributes),
         };
-        let extra = Extra::take(&mut attributes, is_fifo, self.message_group_id.is_some())?;
+        let extra = Extra::take(&mut attributes, queue.attributes.kind, self.message_group_id.as_deref())?;
         let finished = follow::take_handle(&mut attributes)?;
         let trace = system_attributes.into_iter().find_map(|attribute| match attribute.value {
             AttributeValue::Text(text) => Some(text),
