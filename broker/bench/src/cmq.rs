@@ -44,8 +44,8 @@ pub fn batch_send(queue: &str, count: usize, bytes: usize, seed: u64) -> Vec<u8>
 #[must_use]
 pub fn body(bytes: usize, seed: u64) -> String {
     const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    let mut random = crate::load::Random::new(seed);
-    (0..bytes).map(|_| char::from(LETTERS[(random.next() >> 58) as usize])).collect()
+    let mut random = fastrand::Rng::with_seed(seed);
+    (0..bytes).map(|_| char::from(LETTERS[random.usize(..LETTERS.len())])).collect()
 }
 
 /// Makes a call that must succeed and gives its answer.

@@ -212,8 +212,8 @@ impl<N: Iterator<Item = String>> Work for Create<N> {
 
 /// A send, and then a receive and a delete.
 pub struct Cycle<S, C> {
-    send: S,
-    consume: C,
+    pub(crate) send: S,
+    pub(crate) consume: C,
 }
 
 impl Cycle<FloorSend, FloorConsume> {

@@ -314,11 +314,6 @@ impl History {
         &self.operations[id as usize]
     }
 
-    /// The queue of a number in the broker.
-    pub fn queue_of(&self, id: QueueId) -> Option<QueueNumber> {
-        self.queues.iter().position(|queue| queue.id == Some(id))
-    }
-
     /// The message that has this body.
     pub fn sent(&self, origin: Origin) -> Option<&SentMessage> {
         match &self.operations.get(origin.operation as usize)?.action {

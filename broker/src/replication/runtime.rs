@@ -8,7 +8,6 @@ mod counters;
 mod handle;
 mod inbox;
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -217,13 +216,7 @@ impl Turning {
                 }
             }
             let queries = self.wait(&mut inputs, stops_at)?;
-            for query in queries {
-                let started = Instant::now();
-                query(&mut self.driver);
-                self.inbox
-                    .longest_query_us
-                    .fetch_max(started.elapsed().as_micros() as u64, Ordering::Relaxed);
-            }
+            queries.into_iter().for_each(|query| query(&mut self.driver));
             if stops_at.is_none() && inputs.iter().any(|input| matches!(input, Input::Stop)) {
                 stops_at = Some(Instant::now() + STOP_WITHIN);
                 self.ready.send_replace(false);

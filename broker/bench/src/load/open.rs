@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use cmq_harness::error::{Error, Result};
 use cmq_harness::http::Connection;
+use fastrand::Rng;
 use rustix::time::{
     Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
 };
@@ -20,7 +21,7 @@ use tokio::net::unix::pipe::Receiver;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use super::{Random, connect, drain, flatten};
+use super::{connect, drain, flatten};
 use crate::stats::Latencies;
 use crate::work::Work;
 
@@ -52,18 +53,18 @@ pub struct OpenRound {
 /// Times of calls as offsets from the start: exponentially distributed gaps, as independent callers make
 /// them.
 pub(crate) struct Schedule {
-    random: Random,
+    random: Rng,
     mean_gap_seconds: f64,
     at_seconds: f64,
 }
 
 impl Schedule {
     pub(crate) fn new(rate: f64, seed: u64) -> Schedule {
-        Schedule { random: Random::new(seed), mean_gap_seconds: 1.0 / rate, at_seconds: 0.0 }
+        Schedule { random: Rng::with_seed(seed), mean_gap_seconds: 1.0 / rate, at_seconds: 0.0 }
     }
 
     pub(crate) fn next(&mut self) -> Duration {
-        self.at_seconds += -self.random.unit().ln() * self.mean_gap_seconds;
+        self.at_seconds += -(1.0 - self.random.f64()).ln() * self.mean_gap_seconds;
         Duration::from_secs_f64(self.at_seconds)
     }
 }

@@ -13,7 +13,7 @@ use crate::load::{Round, closed_loop, fixed_load};
 use crate::report::{Bound, Section, grouped, megabytes, spread};
 use crate::sqs::{self, Form};
 use crate::stats::Series;
-use crate::work::{Consume, Protocol, Work};
+use crate::work::{Consume, Cycle, Protocol, Work};
 
 const BODY_BYTES: usize = 100;
 /// Most messages that a call takes.
@@ -135,18 +135,5 @@ impl Work for Send {
         let send = format!(r#"{{"QueueUrl":"{QUEUE}","Entries":[{}]}}"#, entries.join(","));
         sqs::call(connection, "SendMessageBatch", &sqs::json_request("SendMessageBatch", &send)).await?;
         Ok(self.messages)
-    }
-}
-
-/// A send, and then a receive and a delete.
-struct Cycle {
-    send: Send,
-    consume: Consume,
-}
-
-impl Work for Cycle {
-    async fn run(&mut self, connection: &mut Connection) -> Result<u64> {
-        self.send.run(connection).await?;
-        self.consume.run(connection).await
     }
 }

@@ -41,16 +41,6 @@ impl Report {
         Report { seed, ..Report::default() }
     }
 
-    /// How often a kind of fault was done, to its end.
-    pub fn faults(&self, fault: Harm) -> usize {
-        self.gaps.get(&Some(fault)).map_or(0, Vec::len)
-    }
-
-    /// Sums over the run.
-    pub fn totals(&self) -> &Tally<Event> {
-        &self.totals
-    }
-
     pub(super) fn gap(&mut self, fault: Option<Harm>, gap: Gap) {
         self.gaps.entry(fault).or_default().push(gap);
     }

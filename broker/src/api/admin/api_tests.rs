@@ -400,11 +400,7 @@ async fn a_deep_backlog_is_walked_while_it_moves() {
     }
     assert_eq!(missed, 0, "of {left} messages that stayed");
     assert!(deleted > 0 && left + deleted >= DEPTH, "{left} stayed, {deleted} were deleted");
-    let longest = broker.node.longest_query();
-    println!(
-        "{} messages in {pages} pages and {took:?}; {deleted} deleted; longest look {longest:?}",
-        seen.len()
-    );
+    println!("{} messages in {pages} pages and {took:?}; {deleted} deleted", seen.len());
 
     // A filter that fits nothing still answers, page by page.
     let mut cursor = String::new();

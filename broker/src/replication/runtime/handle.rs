@@ -249,11 +249,6 @@ impl NodeHandle {
         RuntimeFigures { inbox_requests, inbox_bytes, ..self.inbox.counters.figures() }
     }
 
-    /// The longest time for which a query held the driver up.
-    pub fn longest_query(&self) -> Duration {
-        Duration::from_micros(self.inbox.longest_query_us.load(Ordering::Relaxed))
-    }
-
     /// The rows on disk, for reading some that never change beside the driver.
     pub(in super::super) fn store(&self) -> &DiskStore {
         &self.store

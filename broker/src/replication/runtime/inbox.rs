@@ -61,7 +61,6 @@ pub(super) struct Inbox {
     pub(super) arrived: Condvar,
     pub(super) max: Share,
     pub(super) counters: Counters,
-    pub(super) longest_query_us: AtomicU64,
     pub(super) next_ticket: AtomicU64,
     /// The driver took what was there.
     pub(super) emptied: Notify,
@@ -85,7 +84,6 @@ impl Inbox {
             arrived: Condvar::new(),
             max,
             counters: Counters::new(),
-            longest_query_us: AtomicU64::new(0),
             next_ticket: AtomicU64::new(0),
             emptied: Notify::new(),
         }
