@@ -52,6 +52,8 @@ pub enum Fault {
     LeaseEndsEarly,
     /// A message that moves to the dead-letter queue gets lost on the way.
     LostDeadLetter,
+    /// A dead letter names the queue that it is in as its source.
+    SourceForgotten,
     /// A message that moved to the dead-letter queue comes back by a rewind, too.
     RewindMoved,
     /// Deleted messages are out of reach after a restart.
@@ -169,6 +171,7 @@ impl Fault {
         Self::ForgottenWaiter,
         Self::LeaseEndsEarly,
         Self::LostDeadLetter,
+        Self::SourceForgotten,
         Self::RewindMoved,
         Self::RewindForgets,
         Self::RewindAgain,

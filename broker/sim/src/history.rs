@@ -352,10 +352,10 @@ pub fn head(origin: Origin) -> Option<MessageHead> {
     number.is_multiple_of(6).then(|| MessageHead {
         attributes: (0..number % 4).map(attribute).collect(),
         group: text("group"),
-        deduplication_id: None,
+        deduplication_id: text("id"),
         sender: text("sender"),
         tags: text("tag").into_iter().collect(),
-        trace: None,
+        trace: text("trace"),
     })
 }
 

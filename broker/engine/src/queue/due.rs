@@ -212,7 +212,8 @@ impl Queue {
             self.let_go(slot, context);
         }
         let source = self.epoch.queue;
-        let dead_letter = Some(DeadLetter { source, reason, moved_ms: context.stamp_ms });
+        let told = if faults::is_active(Fault::SourceForgotten) { policy.queue } else { source };
+        let dead_letter = Some(DeadLetter { source: told, reason, moved_ms: context.stamp_ms });
         let sent_ms = if self.is_fifo() { context.stamp_ms } else { slot.sent_ms };
         let slot = Slot { dead_letter, sent_ms, ..slot };
         context.moves.push(Move {

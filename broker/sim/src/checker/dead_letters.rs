@@ -2,6 +2,7 @@
 
 use cmq_broker::replication::Reply;
 use cmq_engine::attributes::DeadLetterRule;
+use cmq_engine::message::{DeadLetter, DeadLetterReason};
 
 use super::index::{Handed, Index};
 use crate::finding::{Finding, Verdict};
@@ -48,6 +49,17 @@ fn check_move(index: &Index<'_>, source: QueueNumber, before: &[&Handed<'_>], fi
         ));
     }
     let Some(policy) = index.queue(source).attributes.dead_letter else { return Ok(()) };
+    let reason = match policy.rule {
+        DeadLetterRule::MaxTimeToLiveSeconds(_) => DeadLetterReason::TimeToLive,
+        DeadLetterRule::MaxReceiveCount(_) => DeadLetterReason::ReceiveCount,
+    };
+    let is_true = |told: DeadLetter| {
+        (Some(told.source), told.reason) == (index.queue(source).id, reason)
+            && (first.delivery.sent_ms..=first.stamp_ms).contains(&told.moved_ms)
+    };
+    if !first.delivery.dead_letter.is_some_and(is_true) {
+        return Err(Finding::new(RULE, format!("it does not tell from where, why and when: {first:?}")));
+    }
     match policy.rule {
         DeadLetterRule::MaxTimeToLiveSeconds(seconds) => {
             if first.stamp_ms < first.delivery.sent_ms + u64::from(seconds) * 1_000 {

@@ -269,6 +269,24 @@ fn late_messages_do_not_confirm_a_leader_that_was_replaced() {
 }
 
 #[test]
+fn a_call_waits_until_the_leader_has_the_catalogue_that_it_rests_on() {
+    let (mut cluster, [leader, follower, _]) = Cluster::of_three();
+    cluster.deaf = Some((leader, GroupId::CATALOGUE));
+    cluster.pass(5_000);
+    cluster.ask_at(follower, Request::Catalogue(creation("new")));
+    assert_eq!(cluster.leader(), leader, "of the shard, which knows nothing of the queue");
+
+    let (messages, bodies) = (vec![MESSAGE], vec![Bytes::from_static(b"x")]);
+    assert_eq!(
+        cluster.ask_at(follower, Request::Send { queue: QueueId(1), messages, bodies, home: None }),
+        None
+    );
+    cluster.deaf = None;
+    cluster.pass(1_000);
+    assert!(matches!(cluster.replies.last(), Some(Reply::Sent(..))), "{:?}", cluster.replies);
+}
+
+#[test]
 fn a_shard_that_is_far_behind_the_catalogue_refuses_no_queue() {
     const QUEUES: u32 = 5_000;
     let mut bench = Bench::new(1);
