@@ -10,7 +10,7 @@ step_cluster() {
     .venv/bin/pip install --quiet --requirement e2e/clients/python/requirements.txt
     PYTHONDONTWRITEBYTECODE=1 .venv/bin/python -m unittest discover e2e/clients/python
     # The operator that the tests were built with: to build it optimized takes longer than all areas.
-    cargo test --locked --workspace --no-run --quiet
+    build_tests
     "$cluster" up
     TAKE_DOWN=("$cluster" down)
     (

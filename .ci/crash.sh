@@ -10,7 +10,7 @@ step_crash() {
     local loop=target/debug/kill-loop
     local harm=(--kills 2 --pauses 1 --stops 1 --outages 2 --acks 300 --fifo-groups 1000)
     # The tests were built with planted faults, so this builds nothing after `test`.
-    cargo test --locked --workspace --no-run --quiet
+    build_tests
     cargo build --locked --release -p cmq-broker
 
     echo "--- killed under load"

@@ -9,8 +9,9 @@ SCRATCH="$(mktemp -d)"
 LEFT_RUNNING=()
 # A command that takes down what a step has set up, for when it fails.
 TAKE_DOWN=()
-# The process group of `work_ahead`.
+# The process group of `work_ahead`, and the functions that it calls.
 AHEAD=""
+CALLED_AHEAD=()
 
 # run_steps ALL... -- [WANTED...]
 run_steps() {
@@ -31,23 +32,37 @@ run_steps() {
         OUTCOME="ok"
         started=$SECONDS
         echo "::: $name"
-        "step_$name"
+        if [[ " ${CALLED_AHEAD[*]} " == *" step_$name "* ]]; then collect "step_$name"; else "step_$name"; fi
         SUMMARY+=("$(printf '%-14s %-8s%5d s' "$name" "$OUTCOME" $((SECONDS - started)))")
         CURRENT=""
     done
 }
 
-# work_ahead FUNCTION...: calls them in the background, with the CPU time that nothing else wants. This only fills caches: a step must
-# call each of them again, and decides.
+# work_ahead FUNCTION...: calls them one after the other in the background, with the CPU time that nothing else wants. A step among them
+# is not called again: in its turn, its output is shown and its exit code decides. Such a step cannot `leave_out` or `skip`. Other functions
+# only fill caches.
 work_ahead() {
     local work
+    CALLED_AHEAD=("$@")
     set -m
     (
         renice -n 19 -p "$BASHPID"
-        for work in "$@"; do "$work"; done
+        set +e
+        for work in "$@"; do
+            (set -e; "$work") &>"$SCRATCH/$work.log"
+            echo $? >"$SCRATCH/$work.code"
+        done
     ) </dev/null &>/dev/null &
     AHEAD=$!
     set +m
+}
+
+# collect FUNCTION: waits until `work_ahead` has called it, and does as if it had been called here.
+collect() {
+    while [[ ! -s $SCRATCH/$1.code ]] && kill -0 "$AHEAD" 2>/dev/null; do sleep 0.2; done
+    [[ -s $SCRATCH/$1.code ]] || fail "the work in the background ended before $1 did"
+    cat "$SCRATCH/$1.log"
+    return "$(<"$SCRATCH/$1.code")"
 }
 
 # What a step leaves out on this machine, and why.
