@@ -38,6 +38,10 @@ pub fn of(volume: &Volume) -> Vec<Finding> {
         SideFileState::Missing => add("the file \"durable\" is missing".to_owned(), rewritten(), false),
         SideFileState::Unreadable => add("the file \"durable\" is damaged".to_owned(), rewritten(), false),
     }
+    for path in &survey.headless_segments {
+        let what = format!("{}: its first page is damaged", path.display());
+        add(what, "what this file and older ones of the log hold may be gone".to_owned(), true);
+    }
     if let Some(broken) = &survey.log_break {
         let what = format!(
             "{}: at byte {} {}; batches {} to at least {} cannot be read",

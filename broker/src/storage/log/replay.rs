@@ -17,6 +17,8 @@ pub(in super::super) struct Lives {
     /// A life behind those that had been begun and is not there.
     missing: Option<Break>,
     free: Vec<SegmentFile>,
+    /// Files that were in use and whose first page is damaged, where no start tells whether they are needed.
+    pub(in super::super) headless: Vec<PathBuf>,
     next_name: u32,
     /// Seed of the first life, should there be none.
     new_seed: u32,
@@ -51,13 +53,15 @@ impl Lives {
     /// # Errors
     /// When the operating system refuses.
     pub(in super::super) fn find(dir: &Path, start: Option<u32>, newest: u32) -> Result<Self, StoreError> {
-        let (mut lives, mut free) = (Vec::new(), Vec::new());
+        let (mut lives, mut free, mut headless) = (Vec::new(), Vec::new(), Vec::new());
         let found = files::list(dir)?;
         let next_name = found.last().map_or(0, |(number, _)| number + 1);
         for (_, path) in found {
             let file = SegmentFile::open(path)?;
-            match Header::decode(&read(&file, PAGE)?) {
+            let pages = read(&file, 2 * PAGE)?;
+            match Header::decode(&pages) {
                 Some(header) if header.life >= start.unwrap_or(1) => lives.push(Segment { file, header }),
+                None if start.is_none() && pages.iter().any(|byte| *byte != 0) => headless.push(file.path),
                 _ => free.push(file),
             }
         }
@@ -83,7 +87,7 @@ impl Lives {
         let segments = lives.into_iter().map(Arc::new).collect();
         let new_seed =
             getrandom::u32().map_err(|error| StoreError::Io("get random bytes", error.to_string()))?;
-        Ok(Self { dir: dir.to_owned(), segments, missing, free, next_name, new_seed })
+        Ok(Self { dir: dir.to_owned(), segments, missing, free, headless, next_name, new_seed })
     }
 
     /// The lives that are needed, oldest first.

@@ -23,6 +23,8 @@ pub struct Survey {
     pub log_batch: u64,
     /// Where the log stops being whole.
     pub log_break: Option<LogBreak>,
+    /// Segments whose first page is damaged, where no side file tells whether they are needed.
+    pub headless_segments: Vec<PathBuf>,
     /// Trees whose list of tables cannot be trusted.
     pub damaged_trees: Vec<TreeDamage>,
     /// The oldest segment that is needed, as far as it is known.
@@ -87,7 +89,8 @@ impl Survey {
         let (durable, writer): (Option<Durable>, Option<Writer>) = known.unzip();
         let start = durable.map(|durable| durable.start);
         let newest = durable.map_or(0, |durable| durable.newest);
-        let end = Lives::find(&log_dir(dir), start, newest)?.replay(|_, _| ())?;
+        let lives = Lives::find(&log_dir(dir), start, newest)?;
+        let end = lives.replay(|_, _| ())?;
         let broken = |Break { path, offset, beyond, why }| LogBreak { path, offset, beyond, why };
         let ballast_bytes = std::fs::metadata(dir.join("ballast")).ok().map(|file| file.len());
         Ok(Self {
@@ -97,6 +100,7 @@ impl Survey {
             ballast_bytes,
             log_batch: end.next.batch,
             log_break: end.broken.map(broken),
+            headless_segments: lives.headless,
             damaged_trees: if has_database {
                 manifest::damaged_trees(&tables, newest > 0)?
             } else {
