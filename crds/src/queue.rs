@@ -103,6 +103,8 @@ pub use status::QueueStatus;
     rules::queue_name_kept(),
     rules::fifo_queue_name(),
     rules::fifo_kept(),
+    rules::delay_within_retention(),
+    rules::delay_within_time_to_live(),
     rules::rewind_within_retention(),
     rules::no_rewind_of_fifo(),
     rules::no_groups_of_fifo(),

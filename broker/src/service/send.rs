@@ -103,7 +103,8 @@ pub(super) fn check(entry: &QueueEntry, message: &Outgoing) -> Result<(), Servic
     if size > limit as usize || beside > BESIDE_BYTES_MAX {
         return Err(ServiceError::MessageTooLarge { size: size + beside, limit });
     }
-    let ends_after = |seconds: u32| message.delay.is_some_and(|delay| delay.as_secs() >= u64::from(seconds));
+    let delay_seconds = message.delay.map_or(attributes.delay_seconds.into(), |delay| delay.as_secs());
+    let ends_after = |seconds: u32| delay_seconds >= u64::from(seconds);
     match attributes.dead_letter.map(|policy| policy.rule) {
         Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) if ends_after(seconds) => {
             Err(ServiceError::DelayNotBelowTimeToLive(seconds))

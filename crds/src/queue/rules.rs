@@ -93,6 +93,21 @@ pub(super) fn fifo_kept() -> Rule {
     .field_path(".fifo")
 }
 
+/// Else every send without a delay of its own would be refused.
+pub(super) fn delay_within_retention() -> Rule {
+    rule("self.delaySeconds < self.retentionSeconds", "delaySeconds is less than retentionSeconds")
+        .field_path(".delaySeconds")
+}
+
+pub(super) fn delay_within_time_to_live() -> Rule {
+    rule(
+        "!has(self.deadLetter) || !has(self.deadLetter.maxTimeToLiveSeconds) || \
+         self.delaySeconds < self.deadLetter.maxTimeToLiveSeconds",
+        "delaySeconds is less than deadLetter.maxTimeToLiveSeconds",
+    )
+    .field_path(".delaySeconds")
+}
+
 pub(super) fn rewind_within_retention() -> Rule {
     rule("self.rewindSeconds <= self.retentionSeconds", "rewindSeconds is at most retentionSeconds")
         .field_path(".rewindSeconds")

@@ -215,6 +215,18 @@ kind: Queue
 metadata: {name: retention-high}
 spec: {brokerRef: {name: other}, retentionSeconds: 1296001}
 ---
+# spec.delaySeconds: less than retentionSeconds
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: delay-as-long-as-retention}
+spec: {brokerRef: {name: other}, retentionSeconds: 60, delaySeconds: 60}
+---
+# spec.delaySeconds: less than deadLetter.maxTimeToLiveSeconds
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: delay-as-long-as-time-to-live}
+spec: {brokerRef: {name: other}, delaySeconds: 300, deadLetter: {queueRef: {name: letters}, maxTimeToLiveSeconds: 300}}
+---
 # spec.rewindSeconds: from 0 to 1296000
 apiVersion: cmq.dev/v1alpha1
 kind: Queue

@@ -69,3 +69,21 @@ async fn a_message_of_next_week_does_not_draw_receives_to_its_shard() {
     }
     assert_eq!(received, bodies);
 }
+
+#[tokio::test]
+async fn the_delay_of_the_queue_must_end_before_the_time_to_live_too() {
+    let broker = Broker::open().await;
+    let queue = broker
+        .service
+        .create_queue("dead", QueueAttributes::default(), Labels::default(), None)
+        .await
+        .unwrap();
+    let dead_letter = Some(DeadLetterPolicy { queue, rule: DeadLetterRule::MaxTimeToLiveSeconds(300) });
+    let aging = QueueAttributes { dead_letter, delay_seconds: 300, ..QueueAttributes::default() };
+    broker.service.create_queue("aging", aging, Labels::default(), Some("dead")).await.unwrap();
+
+    let mut send = json!({"QueueUrl": "aging", "MessageBody": "x"});
+    assert!(broker.sqs("SendMessage", send.clone()).await.is_err());
+    send["DelaySeconds"] = json!(299);
+    broker.sqs("SendMessage", send).await.unwrap();
+}

@@ -2225,6 +2225,14 @@ spec:
               rule: >-
                 has(self.fifo) == has(oldSelf.fifo) && (!has(self.fifo) ||
                 self.fifo.deduplicationScope == oldSelf.fifo.deduplicationScope)
+            - fieldPath: .delaySeconds
+              message: delaySeconds is less than retentionSeconds
+              reason: FieldValueInvalid
+              rule: self.delaySeconds < self.retentionSeconds
+            - fieldPath: .delaySeconds
+              message: delaySeconds is less than deadLetter.maxTimeToLiveSeconds
+              reason: FieldValueInvalid
+              rule: "!has(self.deadLetter) || !has(self.deadLetter.maxTimeToLiveSeconds) || self.delaySeconds < self.deadLetter.maxTimeToLiveSeconds"
             - fieldPath: .rewindSeconds
               message: rewindSeconds is at most retentionSeconds
               reason: FieldValueInvalid
