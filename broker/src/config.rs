@@ -122,7 +122,7 @@ pub struct Config {
     /// without a restart.
     #[arg(long, env = "CMQ_MANIFESTS", value_name = "PATH")]
     pub manifests: Option<PathBuf>,
-    /// Number of shards, over which the messages of a queue are spread. Never shrinks. A cluster begins with so many, and grows by an order.
+    /// Number of shards, over which the messages of a queue are spread. Never shrinks. A cluster begins with this number; the admin API adds more.
     #[arg(long, env = "CMQ_SHARDS", value_name = "N", default_value_t = 1, value_parser = whole(1..=SHARDS_MAX))]
     pub shards: u16,
     /// Memory for buffers and caches, such as 512MiB; at least 64MiB. Default: half of the cgroup's limit, at most 512MiB.
@@ -172,7 +172,7 @@ pub struct Config {
     /// Whether the admin API shows the bodies of messages.
     #[arg(long, env = "CMQ_ADMIN_BODIES", value_enum, value_name = "on|off", default_value = "on")]
     pub admin_bodies: Switch,
-    /// Which time holds for delays, timeouts and retention. manual: for tests, one that stands still until the admin API
+    /// The clock for delays, timeouts and retention. manual: for tests, one that stands still until the admin API
     /// turns it (POST /api/v1/clock). Only for a broker that runs alone, on data of the same clock.
     #[arg(long, env = "CMQ_CLOCK", value_enum, default_value = "system")]
     pub clock: QueueClock,

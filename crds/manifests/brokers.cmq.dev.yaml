@@ -196,7 +196,7 @@ spec:
                     pattern: ^[0-9A-Z_a-z][-.0-9A-Z_a-z]*(/[0-9A-Z_a-z][-.0-9A-Z_a-z]*)*$
                     type: string
                   keep:
-                    description: "So many of the newest backups are kept; older ones are deleted after each backup. Those of other and of former Brokers stay. Default: none is deleted."
+                    description: "How many backups to keep. Older ones are deleted after each backup. Those of other and of former Brokers stay. Default: none is deleted."
                     format: int32
                     maximum: 10000
                     minimum: 1
@@ -1939,7 +1939,7 @@ spec:
                       reason: FieldValueInvalid
                       rule: "!(has(self.secretRef) && has(self.dnsNames))"
                   internalIssuerRef:
-                    description: "Issuer of cert-manager for the certificates between pods and operator. Use one that issues nothing else: who has a certificate of it can read and change all messages. Default: the operator makes them."
+                    description: "Issuer of cert-manager for the certificates between pods and operator. Use one that issues nothing else: anyone with a certificate from it can read and change all messages. Default: the operator makes them."
                     properties:
                       kind:
                         default: Issuer

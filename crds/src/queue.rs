@@ -184,7 +184,7 @@ pub struct QueueSpec {
     /// `FifoQueue`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fifo: Option<Fifo>,
-    /// Moves messages to another queue that no consumer can process. Default: they are delivered again until they are
+    /// Moves messages that no consumer can process to another queue. Default: they are delivered again until they are
     /// deleted or expire. CMQ: `deadLetterPolicy`. SQS: `RedrivePolicy`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dead_letter: Option<DeadLetter>,

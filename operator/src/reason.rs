@@ -232,7 +232,7 @@ mod tests {
             .map(|reason| format!("| `{reason}` | {} | {} |\n", reason.meaning(), reason.remedy()));
         format!(
             "# Reasons\n\n\
-             The status of a Broker or a Queue says why it is as it is. `kubectl get cmq` shows the reason of `Ready`, and \
+             The status of a Broker or a Queue gives the reasons for its state. `kubectl get cmq` shows the reason of `Ready`, and \
              `kubectl describe` every\ncondition with a message. Events have the same reasons. Names of reasons do not change within \
              an API version.\n\n\
              | Reason | What it means | What to do |\n|---|---|---|\n{}\n\

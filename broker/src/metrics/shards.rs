@@ -46,7 +46,7 @@ const FIGURES: [Figure; 14] = [
     ("cmq_shard_lanes", "Message groups that hold messages, and one a queue; at most 250,000.", |group| {
         group.sizes.lanes as u64
     }),
-    ("cmq_shard_deduplication_ids", "Deduplication ids in memory; at most 1,000,000.", |group| {
+    ("cmq_shard_deduplication_ids", "Deduplication ids in memory; at most 2,000,000.", |group| {
         group.sizes.deduplication_ids as u64
     }),
     ("cmq_shard_removed_queues", "Deleted queues that are not freed yet.", |group| {

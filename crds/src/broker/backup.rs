@@ -22,7 +22,7 @@ pub struct Backup {
     /// Where they go.
     #[serde(flatten)]
     pub place: Place,
-    /// So many of the newest backups are kept; older ones are deleted after each backup. Those of other and of former Brokers stay.
+    /// How many backups to keep. Older ones are deleted after each backup. Those of other and of former Brokers stay.
     /// Default: none is deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = BACKUPS_KEPT.min, max = BACKUPS_KEPT.max))]

@@ -16,8 +16,8 @@ pub struct Tls {
     /// makes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientCertificate>,
-    /// Issuer of cert-manager for the certificates between pods and operator. Use one that issues nothing else: who has
-    /// a certificate of it can read and change all messages. Default: the operator makes them.
+    /// Issuer of cert-manager for the certificates between pods and operator. Use one that issues nothing else: anyone with
+    /// a certificate from it can read and change all messages. Default: the operator makes them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub internal_issuer_ref: Option<IssuerRef>,
 }
