@@ -4,10 +4,20 @@ import time
 
 from support import END_OF_STREAM_AND_HEADERS, HEADERS, frame, get, http2
 
-RESET, CANCEL = 3, b"\0\0\0\x08"
+RESET, PING, CANCEL = 3, 6, b"\0\0\0\x08"
 CONNECTIONS, ROUNDS = 10, 20
 # Fewer than the broker lets a client take back before it has seen them.
 POLLS_A_ROUND = 60
+
+
+def ping(attacker):
+    """Waits until the broker has read all that was sent."""
+    attacker.sendall(frame(PING, 0, 0, b"are you?"))
+    answers = b""
+    while b"are you?" not in answers:
+        more = attacker.recv(4096)
+        assert more, "the broker closed the connection"
+        answers += more
 
 
 def attack(broker):
@@ -19,6 +29,9 @@ def attack(broker):
         streams = range(2 * number * POLLS_A_ROUND + 1, 2 * (number + 1) * POLLS_A_ROUND, 2)
         for attacker in attackers:
             attacker.sendall(b"".join(frame(HEADERS, END_OF_STREAM_AND_HEADERS, stream, poll) for stream in streams))
+        for attacker in attackers:
+            ping(attacker)
+        # Until they wait in the driver.
         time.sleep(0.1)
         for attacker in attackers:
             attacker.sendall(b"".join(frame(RESET, 0, stream, CANCEL) for stream in streams))
