@@ -104,14 +104,21 @@ pub(super) fn check(entry: &QueueEntry, message: &Outgoing) -> Result<(), Servic
         return Err(ServiceError::MessageTooLarge { size: size + beside, limit });
     }
     let delay_seconds = message.delay.map_or(attributes.delay_seconds.into(), |delay| delay.as_secs());
+    check_delay(delay_seconds, attributes.retention_seconds, attributes.dead_letter.map(|policy| policy.rule))
+}
+
+/// Refuses a delay that does not end before a message expires, or moves to the dead-letter queue.
+pub(super) fn check_delay(
+    delay_seconds: u64,
+    retention_seconds: u32,
+    rule: Option<DeadLetterRule>,
+) -> Result<(), ServiceError> {
     let ends_after = |seconds: u32| delay_seconds >= u64::from(seconds);
-    match attributes.dead_letter.map(|policy| policy.rule) {
+    match rule {
         Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) if ends_after(seconds) => {
             Err(ServiceError::DelayNotBelowTimeToLive(seconds))
         }
-        _ if ends_after(attributes.retention_seconds) => {
-            Err(ServiceError::DelayNotBelowRetention(attributes.retention_seconds))
-        }
+        _ if ends_after(retention_seconds) => Err(ServiceError::DelayNotBelowRetention(retention_seconds)),
         _ => Ok(()),
     }
 }

@@ -87,3 +87,23 @@ async fn the_delay_of_the_queue_must_end_before_the_time_to_live_too() {
     send["DelaySeconds"] = json!(299);
     broker.sqs("SendMessage", send).await.unwrap();
 }
+
+#[tokio::test]
+async fn no_change_lets_messages_end_within_the_delay_of_their_queue() {
+    let broker = Broker::open().await;
+    broker.sqs("CreateQueue", json!({"QueueName": "dead"})).await.unwrap();
+    broker
+        .sqs("CreateQueue", json!({"QueueName": "q", "Attributes": {"DelaySeconds": "300"}}))
+        .await
+        .unwrap();
+    let aging = |seconds| {
+        format!(r#"deadLetterPolicy={{"deadLetterQueue":"dead","policy":1,"maxTimeToLive":{seconds}}}"#)
+    };
+    for (change, code) in [("msgRetentionSeconds=300".to_owned(), 4000), (aging(300), 4000), (aging(301), 0)]
+    {
+        let answer = broker.post(&format!("Action=SetQueueAttributes&queueName=q&{change}")).await;
+        assert_eq!(answer["code"], code, "{change}: {answer}");
+    }
+    let longer = json!({"QueueUrl": "q", "Attributes": {"DelaySeconds": "301"}});
+    assert!(broker.sqs("SetQueueAttributes", longer).await.is_err());
+}
