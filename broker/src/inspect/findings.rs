@@ -40,7 +40,12 @@ pub fn of(volume: &Volume) -> Vec<Finding> {
     }
     for path in &survey.headless_segments {
         let what = format!("{}: its first page is damaged", path.display());
-        add(what, "what this file and older ones of the log hold may be gone".to_owned(), true);
+        add(
+            what,
+            "what this file and older ones of the log hold may be gone, also queues that were created there"
+                .to_owned(),
+            true,
+        );
     }
     if let Some(broken) = &survey.log_break {
         let what = format!(

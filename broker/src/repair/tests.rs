@@ -374,19 +374,21 @@ fn a_lost_row_of_progress_costs_no_vote_and_no_snapshot() {
 
 #[test]
 fn a_damaged_first_page_is_a_loss_also_without_the_side_file() {
-    let dir = tempfile::tempdir().unwrap();
-    let dir = dir.path();
-    fill(dir);
-    // Each open begins a life.
-    edit(dir, Write::Put(Tree::Meta, Bytes::from_static(b"~"), Bytes::from_static(b"x")));
-    std::fs::remove_file(dir.join("durable")).unwrap();
-    let files = std::fs::read_dir(database(dir).join("log")).unwrap().map(|entry| entry.unwrap().path());
-    let (path, mut bytes) = files
-        .map(|path| (path.clone(), std::fs::read(path).unwrap()))
-        .max_by_key(|(_, bytes)| bytes[8])
-        .unwrap();
-    bytes[20] ^= 1;
-    std::fs::write(path, bytes).unwrap();
-    assert!(!repair(&arguments(dir, true, false)).unwrap());
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    // The oldest life, with a wrong checksum; the newest, with its first frame gone too.
+    for (life, zeros) in [(1, 8..40), (2, 0..8_192)] {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        fill(dir);
+        // Each open begins a life.
+        edit(dir, Write::Put(Tree::Meta, Bytes::from_static(b"~"), vec![1; 10_000].into()));
+        std::fs::remove_file(dir.join("durable")).unwrap();
+        let files = std::fs::read_dir(database(dir).join("log")).unwrap().map(|entry| entry.unwrap().path());
+        let mut files = files.map(|path| (std::fs::read(&path).unwrap(), path));
+        let (mut bytes, path) = files.find(|(bytes, _)| bytes[8] == life).unwrap();
+        bytes[zeros].fill(0);
+        std::fs::write(path, bytes).unwrap();
+        assert!(!repair(&arguments(dir, true, false)).unwrap(), "life {life}");
+        assert!(repair(&arguments(dir, true, true)).unwrap(), "life {life}");
+        stop(start(dir).unwrap());
+    }
 }

@@ -58,10 +58,9 @@ impl Lives {
         let next_name = found.last().map_or(0, |(number, _)| number + 1);
         for (_, path) in found {
             let file = SegmentFile::open(path)?;
-            let pages = read(&file, 2 * PAGE)?;
-            match Header::decode(&pages) {
+            match Header::decode(&read(&file, PAGE)?) {
                 Some(header) if header.life >= start.unwrap_or(1) => lives.push(Segment { file, header }),
-                None if start.is_none() && pages.iter().any(|byte| *byte != 0) => headless.push(file.path),
+                None if start.is_none() && was_used(&file)? => headless.push(file.path),
                 _ => free.push(file),
             }
         }
@@ -172,6 +171,10 @@ fn newest_beyond(bytes: &[u8], from: usize, seed: u32, missing: u64) -> u64 {
     };
     let later = offsets.filter(is_near).filter_map(|offset| frame::decode(bytes, offset, seed));
     later.map(|frame| frame.numbers.batch).max().unwrap_or(0)
+}
+
+fn was_used(file: &SegmentFile) -> Result<bool, StoreError> {
+    Ok(read(file, usize::MAX)?.iter().any(|byte| *byte != 0))
 }
 
 fn read(file: &SegmentFile, bytes_max: usize) -> Result<Vec<u8>, StoreError> {
