@@ -94,7 +94,7 @@ pub enum Input<T> {
 }
 
 /// Where an answer goes: what the caller of the driver hands in with a request.
-pub trait Token {
+pub trait Token: Sized {
     /// Whether nobody waits for the answer any more. A message is not handed out to somebody who left.
     fn is_gone(&self) -> bool;
 
@@ -104,6 +104,11 @@ pub trait Token {
 
     /// Gives back what was set aside.
     fn release(&mut self);
+
+    /// Answers during a turn, where that is possible. Otherwise it gives both back, for [`Output::replies`].
+    fn answer_early(self, reply: Reply) -> Option<(Self, Reply)> {
+        Some((self, reply))
+    }
 }
 
 /// For callers who only number their requests.

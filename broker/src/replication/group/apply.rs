@@ -362,7 +362,8 @@ impl<T: Token> Group<T> {
             return Ok(());
         }
         shared.woken.insert(waiter.queue);
-        shared.out.replies.push((waiter.token, Reply::Received(received)));
+        // A turn that reads many bodies takes milliseconds. Meanwhile other cores can write the first answers.
+        shared.out.replies.extend(waiter.token.answer_early(Reply::Received(received)));
         Ok(())
     }
 }

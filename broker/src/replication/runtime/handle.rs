@@ -63,6 +63,11 @@ impl crate::replication::Token for Token {
             share.release();
         }
     }
+
+    fn answer_early(self, reply: Reply) -> Option<(Self, Reply)> {
+        self.answer(reply);
+        None
+    }
 }
 
 /// Why the driver could not be looked at.
