@@ -29,10 +29,16 @@ pub fn of(volume: &Volume) -> Vec<Finding> {
             "it is written anew for batch {batch}. Whether later batches had been durable, nobody can tell any more"
         )
     };
+    let older = if volume.image.has_moved_rows() {
+        ". Rows in the tables may be of another time, so older messages and changes of queues may be gone too, and not all of them \
+         can be named. A backup may have more"
+    } else {
+        ""
+    };
     match survey.side_file {
         SideFileState::Number(number) if batch < number && survey.log_break.is_none() => {
             let what = format!("batches {} to {number} had been durable and are gone", batch + 1);
-            add(what, format!("the broker goes on from batch {batch}"), true);
+            add(what, format!("the broker goes on from batch {batch}{older}"), true);
         }
         SideFileState::Number(_) => {}
         SideFileState::Missing => add("the file \"durable\" is missing".to_owned(), rewritten(), false),
@@ -56,7 +62,7 @@ pub fn of(volume: &Volume) -> Vec<Finding> {
             batch + 1,
             broken.beyond.max(batch + 1),
         );
-        add(what, "messages sent in them are gone, deletes in them undone".to_owned(), true);
+        add(what, format!("messages sent in them are gone, deletes in them undone{older}"), true);
     }
     for damage in volume.damage_found.iter().chain(volume.groups.iter().flat_map(|group| &group.damage_found))
     {

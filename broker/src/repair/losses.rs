@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::browse::{MessageState, Seen};
 use cmq_engine::chunk::ChunkKey;
-use cmq_engine::message::LaneId;
+use cmq_engine::message::{BodyRef, LaneId};
 
 use crate::inspect::volume::Volume;
 use crate::storage::Tree;
@@ -38,7 +38,18 @@ pub(super) fn find(volume: &mut Volume) -> Losses {
     for (at, group) in groups.iter_mut().enumerate().skip(1) {
         let mut gone: BTreeMap<(QueueId, LaneId), BTreeSet<u64>> = BTreeMap::new();
         if let Some(shard) = group.shard() {
+            // After a crash during a move, rows of the state may be newer than the checkpoint, and have sends that are replayed.
+            // Two messages with one body would stop the broker when the first is deleted.
+            let mut replayed = BTreeSet::new();
+            let mut is_repeated = |body: BodyRef| body.index > group.checkpoint.0 && !replayed.insert(body);
             let mut visit = |seen: Seen| match seen {
+                // A deleted one would take its whole segment with it.
+                Seen::Message(message)
+                    if is_repeated(message.slot.body) && message.state != MessageState::Deleted =>
+                {
+                    let id = message.id;
+                    gone.entry((id.queue.queue, id.lane)).or_default().insert(id.sequence);
+                }
                 Seen::Message(_) if !group.is_held_by(*node) => {}
                 Seen::Message(message) => {
                     let Err(error) = group.body(image, message.slot.body) else { return };

@@ -1,6 +1,7 @@
 //! Rows of our own damaged inside a database that is whole: what the broker says, and what a repair saves.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -28,6 +29,8 @@ use crate::storage::offline::database;
 use crate::storage::options::Options;
 use crate::storage::{Batch, ScanLimit, Store, Tree, Write};
 use crate::testing::share;
+
+mod moved;
 
 const MESSAGES: usize = 600;
 const BATCH: usize = 100;
@@ -68,6 +71,14 @@ fn stop(node: Node) {
 /// A volume with one queue, a closed chunk and an open one, and messages in flight; answers where the bodies are.
 fn fill(dir: &Path) -> Vec<BodyRef> {
     let node = start(dir).unwrap();
+    create_queue(&node);
+    let bodies = send(&node, 0..MESSAGES);
+    assert_eq!(receive(&node.handle(), IN_FLIGHT).len(), usize::from(IN_FLIGHT));
+    stop(node);
+    bodies
+}
+
+fn create_queue(node: &Node) {
     let put = CatalogueCommand::Put {
         name: "orders".into(),
         mode: PutMode::Create,
@@ -80,8 +91,11 @@ fn fill(dir: &Path) -> Vec<BodyRef> {
     };
     let reply = ask(node.handle().request(Request::Catalogue(put)));
     assert!(matches!(reply, Reply::Catalogue(Ok(Some(QUEUE)))), "{reply:?}");
+}
+
+fn send(node: &Node, numbers: Range<usize>) -> Vec<BodyRef> {
     let mut bodies = Vec::new();
-    for first in (0..MESSAGES).step_by(BATCH) {
+    for first in numbers.step_by(BATCH) {
         let texts: Vec<Bytes> = (first..first + BATCH).map(|number| number.to_string().into()).collect();
         let message = NewMessage {
             bytes: 3,
@@ -98,8 +112,6 @@ fn fill(dir: &Path) -> Vec<BodyRef> {
             other => panic!("{other:?}"),
         }
     }
-    assert_eq!(receive(&node.handle(), IN_FLIGHT).len(), usize::from(IN_FLIGHT));
-    stop(node);
     bodies
 }
 

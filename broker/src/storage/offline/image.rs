@@ -13,7 +13,7 @@ use super::super::files::io_error;
 use super::super::key::Key;
 use super::super::log::replay::Lives;
 use super::super::recent::{Found, Recent};
-use super::super::tables::{TABLES_DIR, Tables};
+use super::super::tables::{ALL_TREES, TABLES_DIR, Tables};
 use super::super::{ScanLimit, Store, StoreError, Tree, manifest};
 use super::Survey;
 
@@ -39,6 +39,8 @@ pub struct Gap {
 pub struct Image {
     tables: Tables,
     recent: Recent,
+    /// Whether the log has all that was ever written, up to its end or break.
+    has_first_life: bool,
     origin: PathBuf,
     _copy: tempfile::TempDir,
 }
@@ -73,7 +75,14 @@ impl Image {
         let mut recent = Recent::for_looking();
         lives.segments().iter().for_each(|segment| recent.begin_life(segment.clone()));
         lives.replay(|segment, rows| recent.apply(segment.life(), &rows))?;
-        Ok(Self { tables, recent, origin: from, _copy: copy })
+        let has_first_life = lives.segments().first().is_some_and(|segment| segment.life() == 1);
+        Ok(Self { tables, recent, has_first_life, origin: from, _copy: copy })
+    }
+
+    /// Whether rows may have gone to the tables. Without the whole log, what is left is then not the state of one moment: a move
+    /// leaves out rows that were written again later, and one that a crash ended has rows in the tables that are newer than a break.
+    pub fn has_moved_rows(&self) -> bool {
+        !self.has_first_life || ALL_TREES.iter().any(|tree| self.size(*tree).0 > 0)
     }
 
     /// Rows of a tree in tables, delete marks included, and bytes of them.
