@@ -15,6 +15,8 @@ pub mod members;
 mod messages;
 pub mod operator;
 mod place;
+#[cfg(test)]
+mod queue_tests;
 mod queues;
 mod rates;
 #[cfg(test)]

@@ -57,10 +57,11 @@ impl Service {
         patch: AttributesPatch,
         labels: Vec<LabelChange>,
     ) -> Result<QueueId, ServiceError> {
-        if let Ok(entry) = self.find(name).await
-            && entry.owner.is_none()
-        {
-            check_delay_after(&patch, &entry.attributes)?;
+        match self.find_latest(name).await {
+            Ok(entry) if entry.owner.is_none() => check_delay_after(&patch, &entry.attributes)?,
+            // It is refused where the change is made.
+            Ok(_) | Err(ServiceError::QueueMissing(_)) => {}
+            Err(error) => return Err(error),
         }
         let dead_letter_queue = match &patch.dead_letter {
             DeadLetterChange::Bind { queue, .. } => queue.clone(),
