@@ -108,7 +108,7 @@ pub(super) fn check(entry: &QueueEntry, message: &Outgoing) -> Result<(), Servic
 }
 
 /// Refuses a delay that does not end before a message expires, or moves to the dead-letter queue.
-pub(super) fn check_delay(
+pub(crate) fn check_delay(
     delay_seconds: u64,
     retention_seconds: u32,
     rule: Option<DeadLetterRule>,

@@ -107,3 +107,20 @@ async fn no_change_lets_messages_end_within_the_delay_of_their_queue() {
     let longer = json!({"QueueUrl": "q", "Attributes": {"DelaySeconds": "301"}});
     assert!(broker.sqs("SetQueueAttributes", longer).await.is_err());
 }
+
+#[tokio::test]
+async fn a_delay_beyond_the_retention_is_an_invalid_attribute() {
+    let broker = Broker::open().await;
+    broker.sqs("CreateQueue", json!({"QueueName": "q"})).await.unwrap();
+    let attributes = json!({"DelaySeconds": "60", "MessageRetentionPeriod": "60"});
+    for (action, call) in [
+        ("CreateQueue", json!({"QueueName": "new", "Attributes": attributes})),
+        ("SetQueueAttributes", json!({"QueueUrl": "q", "Attributes": attributes})),
+    ] {
+        assert_eq!(
+            broker.sqs(action, call).await.unwrap_err(),
+            "InvalidAttributeValue: Invalid value for the parameter DelaySeconds. Reason: it must be less than \
+             MessageRetentionPeriod."
+        );
+    }
+}

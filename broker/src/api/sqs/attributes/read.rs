@@ -13,6 +13,7 @@ use super::super::Context;
 use super::super::error::{Error, Kind};
 use super::super::redrive::{AllowPolicy, RedrivePolicy};
 use super::{ALLOW_POLICY, POLICY_BYTES_MAX, SSE, THROUGHPUT, Texts, unknown_attribute};
+use crate::service::send::check_delay;
 use crate::service::types::{QueueDescription, ServiceError};
 
 const KMS_KEY: &str = "KmsMasterKeyId";
@@ -81,7 +82,7 @@ impl Changes {
     ) -> Result<QueueAttributes, Error> {
         let mut attributes = present.clone();
         self.patch.apply(&mut attributes);
-        if attributes.delay_seconds >= attributes.retention_seconds {
+        if check_delay(attributes.delay_seconds.into(), attributes.retention_seconds, None).is_err() {
             return Err(invalid_value("DelaySeconds", "it must be less than MessageRetentionPeriod."));
         }
         let QueueKind::Fifo { deduplication: scope } = present.kind else { return Ok(attributes) };
