@@ -55,16 +55,11 @@ impl DiskStore {
             && (self.files().available() < wanted || recent.rows() > self.rows_max())
     }
 
-    /// How to go on after a piece of a file, while there are commits.
-    pub(super) fn next_step(&self) -> Step {
+    /// The part of the log that is free, by its files or by its index.
+    pub(super) fn free_part(&self) -> f64 {
         let free_files = self.files().available() as f64 / self.files().max() as f64;
         let free_rows = 1.0 - self.recent().rows() as f64 / self.rows_max() as f64;
-        let share = (free_files.min(free_rows) - HURRY_FROM_FREE) / (0.5 - HURRY_FROM_FREE);
-        // The reserves of a full volume count on a log that is half empty.
-        if share <= 0.0 || self.room() == Room::BelowReserve {
-            return Step::Hurry;
-        }
-        Step::Pause(PAUSE_FACTOR_MAX * share.min(1.0))
+        free_files.min(free_rows)
     }
 
     /// Makes a file ahead once the log is in use.
@@ -167,6 +162,16 @@ fn runs(tree: Tree, rows: &[(Key, Newest)]) -> Vec<Vec<(Key, Newest)>> {
     runs
 }
 
+/// How to go on after a piece of a file. `has_commits`: there were some since the piece before.
+pub(super) fn next_step(free_part: f64, room: Room, has_commits: bool, is_stopping: bool) -> Step {
+    let share = (free_part - HURRY_FROM_FREE) / (0.5 - HURRY_FROM_FREE);
+    // The reserves of a full volume count on a log that is half empty.
+    if share <= 0.0 || room == Room::BelowReserve || is_stopping {
+        return Step::Hurry;
+    }
+    Step::Pause(if has_commits { PAUSE_FACTOR_MAX * share.min(1.0) } else { 0.0 })
+}
+
 /// Handle of the thread.
 pub(super) struct Mover {
     thread: JoinHandle<()>,
@@ -181,11 +186,7 @@ impl Mover {
             let mut seen = store.durable_batch();
             let mut step = || {
                 let has_commits = std::mem::replace(&mut seen, store.durable_batch()) < seen;
-                match store.next_step() {
-                    _ if is_over.load(Ordering::Acquire) => Step::Hurry,
-                    Step::Pause(_) if !has_commits => Step::Pause(0.0),
-                    step => step,
-                }
+                next_step(store.free_part(), store.room(), has_commits, is_over.load(Ordering::Acquire))
             };
             while !is_over.load(Ordering::Acquire) {
                 if !store.wants_move() || !store.move_oldest(&mut Pace::new(&mut step))? {
@@ -221,5 +222,37 @@ impl Mover {
         self.thread.thread().unpark();
         // A panic was reported when it happened.
         let _ = self.thread.join();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pauses_get_shorter_as_the_log_fills() {
+        let steps =
+            [1.0, 0.5, 0.375, 0.25, -0.1].map(|free| next_step(free, Room::AboveReserve, true, false));
+        assert_eq!(steps, [Step::Pause(8.0), Step::Pause(8.0), Step::Pause(4.0), Step::Hurry, Step::Hurry]);
+    }
+
+    #[test]
+    fn without_commits_pieces_are_synced_without_a_pause() {
+        let steps = [0.5, 0.25].map(|free| next_step(free, Room::AboveReserve, false, false));
+        assert_eq!(steps, [Step::Pause(0.0), Step::Hurry]);
+    }
+
+    #[test]
+    fn a_stop_does_not_wait_for_pauses() {
+        for has_commits in [true, false] {
+            assert_eq!(next_step(0.5, Room::AboveReserve, has_commits, true), Step::Hurry);
+        }
+    }
+
+    #[test]
+    fn it_hurries_below_the_reserve_of_the_volume() {
+        for has_commits in [true, false] {
+            assert_eq!(next_step(0.5, Room::BelowReserve, has_commits, false), Step::Hurry);
+        }
     }
 }
