@@ -12,6 +12,8 @@ mod rows;
 mod salvage;
 mod untouched;
 
+use std::cmp::Ordering;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -227,7 +229,17 @@ impl Lane {
 
     /// Whether the first message that was never handed out is hidden.
     pub(crate) fn is_held_up(&self) -> bool {
-        self.records.get(&self.fresh).is_some_and(|record| matches!(record.state, State::Delayed { .. }))
+        matches!(self.state_at_fresh(), Some(State::Delayed { .. }))
+    }
+
+    /// Most lanes have no record from `fresh` on, and their last record says so without a search.
+    fn state_at_fresh(&self) -> Option<State> {
+        let (last, record) = self.records.last_key_value()?;
+        match last.cmp(&self.fresh) {
+            Ordering::Less => None,
+            Ordering::Equal => Some(record.state),
+            Ordering::Greater => self.records.get(&self.fresh).map(|record| record.state),
+        }
     }
 
     /// Closes the open chunk if it is full; answers its number and row.
@@ -378,8 +390,7 @@ impl Lane {
     }
 
     fn is_head_finished(&self) -> bool {
-        self.has_fresh()
-            && self.records.get(&self.fresh).is_some_and(|record| record.state == State::Finished)
+        self.has_fresh() && self.state_at_fresh() == Some(State::Finished)
     }
 
     fn forget_finished_head(&mut self) -> bool {
@@ -395,8 +406,8 @@ impl Lane {
 
     /// Finishes a message that has a record; answers the record. [`Lane::pass_fresh`] must follow where it is at `fresh`.
     pub(crate) fn finish(&mut self, sequence: u64) -> Option<Record> {
-        let record = self.records.get_mut(&sequence)?;
-        let finished = *record;
+        let Entry::Occupied(mut record) = self.records.entry(sequence) else { return None };
+        let finished = *record.get();
         self.waiting -= u32::from(finished.is_waiting());
         match finished.state {
             State::Leased { .. } | State::Waiting { .. } => self.in_flight -= 1,
@@ -405,9 +416,9 @@ impl Lane {
             State::Finished => return None,
         }
         if sequence < self.fresh {
-            self.records.remove(&sequence);
+            record.remove();
         } else {
-            record.state = State::Finished;
+            record.get_mut().state = State::Finished;
         }
         Some(finished)
     }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use crate::attributes::QueueId;
 use crate::chunk::{Chunk, ChunkKey, NamedPages, Pages};
-use crate::command::{Command, NewMessage};
+use crate::command::{Command, NewMessage, StaleHandle};
 use crate::faults::{self, Fault};
 use crate::limits::{
     DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, LANES_MAX, LANES_TOUCHED_MAX, RECORDS_CROWDED, STEPS_MAX,
@@ -165,11 +165,7 @@ impl Shard {
                 }
             }
             Command::Delete { deliveries, stale } => {
-                let delete = |id: &DeliveryId| {
-                    self.on_queue(id.queue.queue, pages, |queue, context| queue.delete(id, *stale, context))
-                        .unwrap_or(Deleted::Unknown)
-                };
-                Outcome::Deleted(deliveries.iter().map(delete).collect())
+                Outcome::Deleted(self.delete_messages(deliveries, *stale, pages))
             }
             Command::Follow { finished, stale, queue, message, content } => {
                 self.follow((finished, *stale), *queue, (message, *content), first_body)
@@ -230,6 +226,23 @@ impl Shard {
             }
         };
         sent.unwrap_or(Outcome::Refused(Refusal::QueueMissing))
+    }
+
+    fn delete_messages(
+        &mut self,
+        deliveries: &[DeliveryId],
+        stale: StaleHandle,
+        pages: &Pages,
+    ) -> Vec<Deleted> {
+        let mut verdicts = Vec::with_capacity(deliveries.len());
+        for of_queue in deliveries.chunk_by(|one, next| one.queue.queue == next.queue.queue) {
+            let end = verdicts.len() + of_queue.len();
+            self.on_queue(of_queue[0].queue.queue, pages, |queue, context| {
+                verdicts.extend(of_queue.iter().map(|id| queue.delete(id, stale, context)));
+            });
+            verdicts.resize(end, Deleted::Unknown);
+        }
+        verdicts
     }
 
     /// Why a send would be refused now; the leader asks before it writes bodies for nothing.
