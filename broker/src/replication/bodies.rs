@@ -56,11 +56,11 @@ impl BodyCache {
         }
     }
 
-    /// Lets go of a body that nobody needs any more.
-    pub fn remove(&mut self, group: GroupId, body: BodyRef) {
-        if let Some(row) = self.rows.remove(&(group, body.packed())) {
-            self.bytes -= ROW_BYTES + row.len();
-        }
+    /// Lets go of a body, and gives its row if it was in memory.
+    pub fn remove(&mut self, group: GroupId, body: BodyRef) -> Option<Bytes> {
+        let row = self.rows.remove(&(group, body.packed()))?;
+        self.bytes -= ROW_BYTES + row.len();
+        Some(row)
     }
 
     /// Bytes that all rows cost.
@@ -73,21 +73,23 @@ impl BodyCache {
         self.rows.get(&(group, body.packed())).cloned()
     }
 
-    /// The row at an address, from memory or disk. An empty one: this replica replays what happened to the message, and others know
-    /// that it is finished. With `applied`, the rows behind it are read too, as is of use when a backlog is handed out, and is not
+    /// The row at an address, from memory or disk. It does not stay in memory: few messages are handed out twice.
+    ///
+    /// An empty one: this replica replays what happened to the message, and others know that it is finished.
+    /// With `applied`, the rows behind it are read too, as is of use when a backlog is handed out, and is not
     /// when a message comes back. Only what is applied is read ahead: the entries behind it may yet be overwritten, and the cache
     /// would hold what they had.
     ///
     /// # Errors
     /// When the disk cannot be read.
-    pub fn row(
+    pub fn take(
         &mut self,
         prefix: KeyPrefix,
         body: BodyRef,
         applied: Option<u64>,
         store: &dyn Store,
     ) -> Result<Option<Bytes>, StoreError> {
-        if let Some(row) = self.cached(prefix.group, body) {
+        if let Some(row) = self.remove(prefix.group, body) {
             return Ok(Some(row));
         }
         let Some(applied) = applied else { return store.get(Tree::Log, &prefix.body(body)) };
@@ -97,9 +99,10 @@ impl BodyCache {
         for (key, row) in rows {
             let Some(at) = KeyPrefix::body_of(&key) else { continue };
             if at == body {
-                found = Some(row.clone());
+                found = Some(row);
+            } else {
+                self.insert(prefix.group, at, row);
             }
-            self.insert(prefix.group, at, row);
         }
         Ok(found)
     }
@@ -115,7 +118,7 @@ mod tests {
         let address = |index| BodyRef { index, position: 0 };
         (0..100_000).for_each(|index| cache.insert(GroupId(1), address(index), Bytes::from_static(b"x")));
         assert!((4_000..10_000).contains(&cache.rows.len()), "{}", cache.rows.len());
-        (0..100_000).for_each(|index| cache.remove(GroupId(1), address(index)));
+        (0..100_000).for_each(|index| _ = cache.remove(GroupId(1), address(index)));
         assert_eq!(cache.bytes(), 0);
     }
 }

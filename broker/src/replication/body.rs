@@ -57,17 +57,18 @@ pub(super) fn has_head(row: &Bytes) -> bool {
 ///
 /// # Errors
 /// When the row is damaged or of a newer format.
-pub fn read(row: &Bytes, place: &dyn Fn() -> String) -> Result<Message, StoreError> {
+pub fn read(row: Bytes, place: &dyn Fn() -> String) -> Result<Message, StoreError> {
     let damaged = |detail: &str| StoreError::Damaged { place: place(), detail: detail.into() };
     if row.len() < PREFIX || !matches!(row[0], PLAIN | WITH_HEAD) {
         return Err(damaged("unknown body format"));
     }
-    let mut text = row.slice(1..);
-    let crc = text.get_u32();
-    if checksum::append(checksum::of(&row[..1]), &text) != crc {
+    // A slice of the row would allocate a count of its owners.
+    let mut text = row;
+    let (format, crc) = (text.get_u8(), text.get_u32());
+    if checksum::append(checksum::of(&[format]), &text) != crc {
         return Err(damaged("checksum mismatch in a message body"));
     }
-    if row[0] == PLAIN {
+    if format == PLAIN {
         return Ok(Message { head: Bytes::new(), text });
     }
     let head_bytes = text.try_get_u32().map_or(usize::MAX, |bytes| bytes as usize);
@@ -88,7 +89,7 @@ mod tests {
         for text in [&b""[..], b"text"] {
             let mut row = Vec::new();
             put(&mut row, true, &Message::with_head(&head, text));
-            let message = read(&row.into(), &String::new).unwrap();
+            let message = read(row.into(), &String::new).unwrap();
             assert_eq!(
                 (MessageHead::decode(&message.head).unwrap(), &message.text[..]),
                 (head.clone(), text)
@@ -96,14 +97,14 @@ mod tests {
             let mut row = Vec::new();
             put(&mut row, false, text);
             assert_eq!(row.len(), PREFIX + text.len());
-            let message = read(&row.into(), &String::new).unwrap();
+            let message = read(row.into(), &String::new).unwrap();
             assert_eq!((&message.head[..], &message.text[..]), (&b""[..], text));
         }
         // Whole rows whose head would be longer than they are.
         for body in [&[0_u8, 0][..], &[0, 0, 0, 9, 1]] {
             let mut row = Vec::new();
             put(&mut row, true, body);
-            assert!(matches!(read(&row.into(), &String::new), Err(StoreError::Damaged { .. })));
+            assert!(matches!(read(row.into(), &String::new), Err(StoreError::Damaged { .. })));
         }
     }
 }

@@ -211,7 +211,7 @@ fn looked_up(
     prefix: KeyPrefix,
     body: BodyRef,
 ) -> Result<LookedUp, BrowseError> {
-    let text = |row| Ok(body::read(&row, &|| prefix.body_name(body))?.text);
+    let text = |row| Ok(body::read(row, &|| prefix.body_name(body))?.text);
     match row.and_then(|row| row.filter(|row| !row.is_empty()).map(text).transpose()) {
         Ok(Some(body)) => Ok(LookedUp::Found(body)),
         Ok(None) => Ok(LookedUp::Gone),

@@ -384,7 +384,7 @@ mod tests {
         let (decoded, rows) = decode(&again.data, SHARD, 5).unwrap();
         assert_eq!(decoded, Entry { stamp_ms: 42, engine_version: 1, commands, calls: CALLS.to_vec() });
         for (row, body) in rows.iter().zip(&bodies) {
-            assert_eq!(body::read(row, &String::new).unwrap().text, body);
+            assert_eq!(body::read(row.clone(), &String::new).unwrap().text, body);
         }
     }
 
@@ -400,7 +400,7 @@ mod tests {
         let again = from_rows(&header, SHARD, 5, |at| Ok((at == 1).then(|| body_rows[1].clone()))).unwrap();
         let (_, rows) = decode(&again.data, SHARD, 5).unwrap();
         assert!(rows[0].is_empty());
-        assert_eq!(body::read(&rows[1], &String::new).unwrap().text, bodies[1]);
+        assert_eq!(body::read(rows[1].clone(), &String::new).unwrap().text, bodies[1]);
     }
 
     #[test]
@@ -439,7 +439,7 @@ mod tests {
             let intact = decode(&flipped.into(), SHARD, 1)
                 .and_then(|(entry, rows)| {
                     rows.iter()
-                        .map(|row| body::read(row, &String::new).map(|message| message.text))
+                        .map(|row| body::read(row.clone(), &String::new).map(|message| message.text))
                         .collect::<Result<Vec<_>, _>>()
                         .map(|b| (entry, b))
                 })

@@ -111,12 +111,12 @@ fn check_entry(data: &Bytes, group: GroupId) {
 
 /// What the sender gave, where a row is whole and of the format that its command says.
 fn whole_body(row: &Bytes) -> Result<Bytes, StoreError> {
-    body::read(row, &|| "a body".into()).map(|_| row.slice(body::PREFIX..))
+    body::read(row.clone(), &|| "a body".into()).map(|_| row.slice(body::PREFIX..))
 }
 
 fn message_body(input: &[u8]) {
     let row = Bytes::copy_from_slice(input);
-    if let Ok(message) = body::read(&row, &|| "a body".into()) {
+    if let Ok(message) = body::read(row.clone(), &|| "a body".into()) {
         assert!(message.head.len() + message.text.len() < row.len());
     }
     // The checksum would keep all that is bent away from the head.

@@ -294,7 +294,7 @@ impl GroupImage {
         let row = image
             .get(Tree::Log, &self.prefix().body(body))?
             .ok_or_else(|| StoreError::Damaged { place: place(), detail: "the row is missing".to_owned() })?;
-        Ok(body::read(&row, &place)?.text)
+        Ok(body::read(row, &place)?.text)
     }
 }
 

@@ -329,11 +329,14 @@ impl<T: Token> Group<T> {
     fn read_bodies(&self, deliveries: &[Delivery], shared: &mut Shared<T>) -> Result<Vec<Bytes>, StoreError> {
         let (prefix, applied) = (self.prefix(), self.applied().0);
         let read = |Delivery { body, receive_count, .. }: &Delivery| {
-            let row =
-                shared.bodies.row(prefix, *body, (*receive_count == 1).then_some(applied), &*shared.store)?;
+            let row = shared.bodies.take(
+                prefix,
+                *body,
+                (*receive_count == 1).then_some(applied),
+                &*shared.store,
+            )?;
             if faults::is_active(Fault::BodyDeletedEarly) {
                 shared.writes.push(Write::Delete(Tree::Log, prefix.body(*body)));
-                shared.bodies.remove(self.id, *body);
             }
             // An empty row says that a later entry finishes the message, and a leader that serves has applied all those.
             row.filter(|row| !row.is_empty() || !self.is_serving()).ok_or_else(|| StoreError::Damaged {
@@ -354,7 +357,7 @@ impl<T: Token> Group<T> {
     ) -> Result<(), Fatal> {
         let mut received = Vec::with_capacity(deliveries.len());
         for (delivery, row) in deliveries.into_iter().zip(rows).filter(|(_, row)| !row.is_empty()) {
-            let Message { head, text } = body::read(&row, &|| self.prefix().body_name(delivery.body))?;
+            let Message { head, text } = body::read(row, &|| self.prefix().body_name(delivery.body))?;
             received.push(Received { shard: self.id, delivery, head, body: text });
         }
         if received.is_empty() {

@@ -144,7 +144,7 @@ impl<T: Token> Group<T> {
         if !self.may_lend(newest, shared) {
             return Ok(());
         }
-        let read = |body: &BodyRef| shared.bodies.row(self.prefix(), *body, None, &*shared.store);
+        let read = |body: &BodyRef| shared.bodies.take(self.prefix(), *body, None, &*shared.store);
         let rows = bodies
             .iter()
             .map(read)
@@ -169,7 +169,7 @@ impl<T: Token> Group<T> {
     /// Damage must be found by the node that has it, or a sound one would begin anew.
     pub(super) fn check_rows(&self, rows: &BodyRows) -> Result<(), Fatal> {
         for (address, row) in rows.iter().filter(|(_, row)| !row.is_empty()) {
-            body::read(row, &|| self.prefix().body_name(*address))?;
+            body::read(row.clone(), &|| self.prefix().body_name(*address))?;
         }
         Ok(())
     }
