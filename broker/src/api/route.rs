@@ -46,7 +46,7 @@ impl Route {
 
 /// Looks at headers, then at the path.
 pub(super) fn by_head(headers: &HeaderMap, uri: &Uri) -> Route {
-    if headers.contains_key("x-amz-target") {
+    if headers.contains_key(sqs::TARGET) {
         return Route::SQS_JSON;
     }
     let begins = |name, prefix: &str| {

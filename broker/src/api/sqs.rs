@@ -53,7 +53,7 @@ use names::Names;
 
 /// What the header `X-Amz-Target` says before the name of the action.
 const TARGET_PREFIX: &str = "AmazonSQS.";
-const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
+pub(super) const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 const TRACE: HeaderName = HeaderName::from_static("x-amzn-trace-id");
 /// Bytes of a trace header that a message takes with it.
 const TRACE_BYTES_MAX: usize = 1_024;

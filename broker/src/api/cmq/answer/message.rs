@@ -39,15 +39,16 @@ pub(super) fn write(message: &ReceivedMessage, out: &mut Vec<u8>) {
 /// Appends UTF-8 as it stands between the quotes of a JSON string.
 fn escape(text: &[u8], out: &mut Vec<u8>) {
     let is_special = |byte: u8| byte < b' ' || byte == b'"' || byte == b'\\';
-    let (blocks, rest) = text.as_chunks::<BLOCK_BYTES>();
-    for block in blocks {
-        // With a known length, and no way out before the end, compilers make test and copy a few vector instructions.
-        if block.iter().fold(false, |found, &byte| found | is_special(byte)) {
-            escape_block(block, out);
-        } else {
-            out.extend_from_slice(block);
-        }
+    // With a known length, and no way out before the end, compilers make this a few vector instructions.
+    let has_special =
+        |block: &[u8; BLOCK_BYTES]| block.iter().fold(false, |found, &byte| found | is_special(byte));
+    let (mut blocks, rest) = text.as_chunks();
+    while let Some(at) = blocks.iter().position(has_special) {
+        out.extend_from_slice(blocks[..at].as_flattened());
+        escape_block(&blocks[at], out);
+        blocks = &blocks[at + 1..];
     }
+    out.extend_from_slice(blocks.as_flattened());
     escape_block(rest, out);
 }
 
