@@ -26,7 +26,7 @@ const ROOM_ONE_IN: usize = 64;
 const IN_VAIN_PAUSE: Duration = Duration::from_millis(50);
 
 /// Something that a port has a bounded amount of.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Resource {
     Connections,
     Calls,
@@ -62,8 +62,8 @@ struct Port {
 struct Open {
     callers: HashMap<u64, Caller>,
     next: u64,
-    /// Who last searched without finding room, and when, in milliseconds.
-    in_vain: Option<(IpAddr, Resource, u64)>,
+    /// Networks that searched without finding room, and until when they pause, in milliseconds.
+    paused: HashMap<(IpAddr, Resource), u64>,
 }
 
 impl Callers {
@@ -115,15 +115,16 @@ impl Port {
     }
 
     /// Closes connections so that `requester` may take more. False: too few have to give way, and none was closed.
-    fn make_room(&self, resource: Resource, amount: usize, requester: &Account) -> bool {
-        let now_ms = self.now_ms();
+    fn make_room(&self, resource: Resource, amount: usize, requester: &Account, now_ms: u64) -> bool {
         let network = network(requester.peer);
         let mut open = self.open();
-        let pause_ms = IN_VAIN_PAUSE.as_millis() as u64;
-        if open.in_vain.is_some_and(|(who, what, when_ms)| {
-            (who, what) == (network, resource) && now_ms < when_ms + pause_ms
-        }) {
+        if open.paused.get(&(network, resource)).is_some_and(|until_ms| now_ms < *until_ms) {
             return false;
+        }
+        let free = self.free[resource as usize].load(Relaxed);
+        let lacking = amount.saturating_add_signed(-free);
+        if lacking == 0 {
+            return true;
         }
         let mut by_network: HashMap<IpAddr, usize> = HashMap::new();
         for Caller(caller) in open.callers.values() {
@@ -139,24 +140,27 @@ impl Port {
                 let waits_for_client = caller.waits_for_client();
                 let is_slow = caller.still_ms(resource, now_ms) >= MOVES_WITHIN.as_millis() as u64
                     || resource == Resource::Connections && caller.is_idle();
+                // On HTTP/2, a call that waits for the broker says nothing about the answers beside it.
+                let is_up_to_client = waits_for_client || resource == Resource::AnswerBytes;
                 let gives_way = held > 0
                     && is_slow
                     && !std::ptr::eq(Arc::as_ptr(caller), requester)
-                    && (waits_for_client || held > own || all > 2 * own_network);
+                    && (is_up_to_client || held > own || all > 2 * own_network);
                 let rank = Reverse((all, held, caller.still_ms(resource, now_ms)));
                 gives_way.then_some((rank, waits_for_client, *number))
             })
             .collect();
         let found: usize = giving_way.iter().map(|(Reverse((_, held, _)), ..)| held).sum();
-        if found < amount {
-            open.in_vain = Some((network, resource, now_ms));
+        if found < lacking {
+            open.paused.retain(|_, until_ms| now_ms < *until_ms);
+            open.paused.insert((network, resource), now_ms + IN_VAIN_PAUSE.as_millis() as u64);
             return false;
         }
         giving_way.sort_unstable();
-        let enough = amount.max(self.all[resource as usize] / ROOM_ONE_IN);
+        let enough = lacking.max(self.all[resource as usize] / ROOM_ONE_IN);
         let (mut made, mut closing) = (0, Vec::new());
         for (Reverse((_, held, _)), waits_for_client, number) in giving_way {
-            if made >= amount && (made >= enough || !waits_for_client) {
+            if made >= lacking && (made >= enough || !waits_for_client) {
                 break;
             }
             made += held;
@@ -338,7 +342,8 @@ impl Account {
 
     fn take_of_port(&self, resource: Resource, amount: usize) -> bool {
         let port = &self.port;
-        port.take(resource, amount) || port.make_room(resource, amount, self) && port.take(resource, amount)
+        port.take(resource, amount)
+            || port.make_room(resource, amount, self, port.now_ms()) && port.take(resource, amount)
     }
 
     fn hold(&self, resource: Resource, amount: usize) {

@@ -122,3 +122,41 @@ fn a_network_with_few_connections_gets_one_from_a_network_with_many() {
     assert_eq!(network("2001:db8::1".parse().unwrap()), network("2001:db8::2:0:0:1".parse().unwrap()));
     assert_ne!(network("2001:db8::1".parse().unwrap()), network("2001:db8:0:1::1".parse().unwrap()));
 }
+
+#[test]
+fn a_small_unread_answer_gives_way_where_that_is_enough() {
+    let callers = callers([10, 10, 0, 1_000]);
+    let open = enter(&callers, &[A, B]);
+    let _unread = open[0].caller().take(Resource::AnswerBytes, 200).unwrap();
+    later();
+    let _large = open[1].caller().take(Resource::AnswerBytes, 900).unwrap();
+    assert_eq!(closed(&callers), 1);
+}
+
+#[test]
+fn a_long_poll_does_not_protect_the_unread_answers_of_its_connection() {
+    let callers = callers([20, 20, 0, 1_000]);
+    let open = enter(&callers, &[A; 11]);
+    let hold = |one: &Entered| {
+        [(Resource::Calls, 1), (Resource::AnswerBytes, 100)]
+            .map(|(resource, amount)| one.caller().take(resource, amount).unwrap())
+    };
+    let _held: Vec<_> = open[..10].iter().map(hold).collect();
+    later();
+    let _answer = open[10].caller().take(Resource::AnswerBytes, 150).unwrap();
+    assert_eq!(closed(&callers), 2);
+}
+
+#[test]
+fn networks_do_not_end_each_others_pause() {
+    let callers = callers([10, 10, 0, 1_000]);
+    let open = enter(&callers, &[A, A, B]);
+    let _unread = open[0].caller().take(Resource::AnswerBytes, 1_000).unwrap();
+    let now_ms = callers.0.now_ms() + MOVES_WITHIN.as_millis() as u64;
+    let search = |by: usize, bytes, at_ms| {
+        callers.0.make_room(Resource::AnswerBytes, bytes, &open[by].caller().0, at_ms)
+    };
+    assert!(!search(1, 2_000, now_ms) && !search(2, 2_000, now_ms), "nobody has so much");
+    assert!(!search(1, 1, now_ms + 1), "it does not look again so soon");
+    assert!(search(1, 1, now_ms + IN_VAIN_PAUSE.as_millis() as u64));
+}
