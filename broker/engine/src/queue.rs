@@ -55,7 +55,7 @@ fn priority_of(id: LaneId) -> u8 {
     u8::try_from(AGAIN_LANE.0 - id.0).ok().filter(|priority| *priority <= PRIORITY_MAX).unwrap_or(0)
 }
 
-/// A message on its way to a dead-letter queue of the same shard.
+/// A message on its way to another queue of the same shard.
 #[derive(Clone, Debug)]
 pub(crate) struct Move {
     pub(crate) source: QueueId,
@@ -63,10 +63,18 @@ pub(crate) struct Move {
     pub(crate) group: Option<Box<str>>,
     pub(crate) priority: u8,
     pub(crate) slot: Slot,
-    /// Whether it is the way back, which begins a new life.
-    pub(crate) is_redrive: bool,
-    /// Whether it goes back only if the dead letters of the target still come to this queue.
-    pub(crate) to_sources_only: bool,
+    pub(crate) cause: Cause,
+}
+
+/// Why a message goes to another queue. On the way back it begins a new life.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// Its queue gave it up.
+    DeadLetter,
+    /// An operator sends this one back.
+    RedriveOne,
+    /// A redrive of the whole queue sends it back, perhaps only if the dead letters of the target still come to this queue.
+    RedriveAll { to_sources_only: bool },
 }
 
 /// What a receive would get first, for the choice between shards.

@@ -24,7 +24,7 @@ use crate::limits::{
 };
 use crate::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
 use crate::outcome::{Deleted, Digest, Effects, Handled, Moved, Outcome, Refusal, Totals, VisibilityChange};
-use crate::queue::{Context, Load, Move, Queue};
+use crate::queue::{Cause, Context, Load, Move, Queue};
 use crate::row::{Dirty, RowKey};
 use crate::version::EngineVersion;
 
@@ -335,12 +335,13 @@ impl Shard {
     fn finish_moves(&mut self) {
         for message in std::mem::take(&mut self.prepared.moves) {
             let (from, to, body) = (message.source, message.target, message.slot.body);
-            if message.is_redrive {
+            // A single one was checked before it was taken out.
+            if let Cause::RedriveAll { to_sources_only } = message.cause {
                 if !self.queues.contains_key(&to) {
                     self.on_queue(from, &Pages::default(), |queue, _| queue.miss_target(to));
                 }
                 let is_source = self.queues.get(&to).and_then(Queue::dead_letter_queue) == Some(from);
-                let is_taken = self.takes_redriven(from, to) && (is_source || !message.to_sources_only);
+                let is_taken = self.takes_redriven(from, to) && (is_source || !to_sources_only);
                 self.on_queue(from, &Pages::default(), |queue, context| match is_taken {
                     true => queue.count_redriven(context),
                     false => queue.keep_dead_letter(

@@ -1,6 +1,6 @@
 //! What happens by itself: delays and leases end, messages grow too old, deduplication ids are forgotten.
 
-use super::{AGAIN_LANE, Context, DELAYED_LANE, Move, Queue, priority_of};
+use super::{AGAIN_LANE, Cause, Context, DELAYED_LANE, Move, Queue, priority_of};
 use crate::attributes::DeadLetterRule;
 use crate::faults::{self, Fault};
 use crate::lane::{Record, Role, State};
@@ -222,8 +222,7 @@ impl Queue {
             group,
             priority: priority_of(id),
             slot,
-            is_redrive: false,
-            to_sources_only: false,
+            cause: Cause::DeadLetter,
         });
         self.totals.dead_lettered += 1;
     }

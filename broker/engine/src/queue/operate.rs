@@ -1,8 +1,7 @@
 //! What an operator does to single messages: removes them whatever their state, makes them ready before their time, or sends
 //! them back to where they came from.
 
-use super::redrive::Way;
-use super::{Context, Queue};
+use super::{Cause, Context, Queue};
 use crate::attributes::QueueId;
 use crate::chunk::{ChunkKey, NamedPages};
 use crate::faults::{self, Fault};
@@ -77,7 +76,7 @@ impl Queue {
     ) -> Outcome {
         match self.take_out(message, has_room, context) {
             Ok(slot) => {
-                self.give_away(message.lane, slot, Way { target, to_sources_only: false }, context);
+                self.give_away(message.lane, slot, target, Cause::RedriveOne, context);
                 self.settle_after(message, context);
                 Outcome::Handled(Handled::Done)
             }

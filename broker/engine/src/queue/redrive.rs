@@ -3,7 +3,7 @@
 //! Each lane remembers up to which place its messages have to go. They go from its head, as those that grow too old do. What
 //! cannot go, for nobody knows its source or that takes no messages, is put behind all others, and so is not met again.
 
-use super::{Context, Move, Queue, priority_of};
+use super::{Cause, Context, Move, Queue, priority_of};
 use crate::attributes::QueueId;
 use crate::catalogue::Redrive;
 use crate::codec::{DecodeError, Reader, Writer};
@@ -61,11 +61,11 @@ impl RedriveProgress {
 
 /// Where dead letters go.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Way {
+struct Way {
     /// None: each message goes to the queue that gave it up.
-    pub(super) target: Option<QueueId>,
+    target: Option<QueueId>,
     /// As [`Redrive::to_sources_only`].
-    pub(super) to_sources_only: bool,
+    to_sources_only: bool,
 }
 
 /// The latest redrive as a queue knows it.
@@ -217,7 +217,8 @@ impl Queue {
             if self.ages().is_too_old(&slot, role, context.stamp_ms) {
                 self.age_out(id, slot, context);
             } else {
-                self.give_away(id, slot, self.redrive.way, context);
+                let Way { target, to_sources_only } = self.redrive.way;
+                self.give_away(id, slot, target, Cause::RedriveAll { to_sources_only }, context);
             }
         }
     }
@@ -227,23 +228,14 @@ impl Queue {
         &mut self,
         id: LaneId,
         slot: Slot,
-        Way { target, to_sources_only }: Way,
+        target: Option<QueueId>,
+        cause: Cause,
         context: &mut Context<'_>,
     ) {
         let group = self.lanes.get(&id).and_then(|lane| lane.group.clone());
         let (source, priority) = (self.epoch.queue, priority_of(id));
         match self.redrive_target(&slot, target) {
-            Some(target) => {
-                context.moves.push(Move {
-                    source,
-                    target,
-                    group,
-                    priority,
-                    slot,
-                    is_redrive: true,
-                    to_sources_only,
-                });
-            }
+            Some(target) => context.moves.push(Move { source, target, group, priority, slot, cause }),
             None => self.keep_dead_letter(group.as_deref(), priority, slot, context),
         }
     }

@@ -1,6 +1,6 @@
 //! The beginning of a message's life in a queue: it is sent, or given up by another queue.
 
-use super::{Context, DELAYED_LANE, Move, Queue, priority_lane};
+use super::{Cause, Context, DELAYED_LANE, Move, Queue, priority_lane};
 use crate::chunk::ChunkKey;
 use crate::command::NewMessage;
 use crate::faults::{self, Fault};
@@ -102,7 +102,11 @@ impl Queue {
     /// Stores a message that another queue gave up.
     pub(crate) fn adopt(&mut self, message: &Move, context: &mut Context<'_>) {
         let Slot { body, bytes, .. } = message.slot;
-        let slot = if message.is_redrive { Slot::new(body, bytes, context.stamp_ms) } else { message.slot };
+        let slot = if message.cause == Cause::DeadLetter {
+            message.slot
+        } else {
+            Slot::new(body, bytes, context.stamp_ms)
+        };
         let id = self.store(slot, (message.group.as_deref(), message.priority), 0, context);
         self.settle(id, false, context);
         context.effects.wake(self.epoch.queue);

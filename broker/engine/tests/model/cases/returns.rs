@@ -198,6 +198,21 @@ fn a_redrive_keeps_its_rate() {
 }
 
 #[test]
+fn a_single_message_that_goes_back_counts_for_no_redrive() {
+    let mut world = World::new();
+    world.put_with_dead_letters(SOURCE, DeadLetterRule::MaxReceiveCount(1));
+    let target = dead_letter_slot(SOURCE).expect("a place with one");
+    world.send(SOURCE, plain(1));
+    world.run(&Op::Receive { slot: SOURCE, max: 1, max_bytes: u32::MAX, visibility_ms: Some(0) });
+    assert!(world.drain(SOURCE, 16).is_empty());
+    let message = world.walk_at_rest(target)[0].id;
+    let (outcome, _) = world.apply(Command::Redrive { message, target: None });
+    assert_eq!(outcome, Outcome::Handled(Handled::Done));
+    let progress = world.replica.shard.redrive_progress(world.queue(target)).expect("it is there");
+    assert_eq!((progress.total, progress.moved), (0, 0));
+}
+
+#[test]
 fn a_redrive_leaves_what_is_deleted() {
     let mut world = World::new();
     world.put_with_dead_letters(SOURCE, DeadLetterRule::MaxReceiveCount(1));
