@@ -347,7 +347,7 @@ impl<T: Token> Group<T> {
         deliveries.iter().map(read).collect()
     }
 
-    /// Answers a receive with its messages, except for those that are finished by now: their rows are empty.
+    /// Answers a receive with its messages. Those that others have finished by now have empty rows.
     pub(super) fn hand_out(
         &self,
         waiter: Waiter<T>,
@@ -355,14 +355,19 @@ impl<T: Token> Group<T> {
         rows: Vec<Bytes>,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
-        let mut received = Vec::with_capacity(deliveries.len());
-        for (delivery, row) in deliveries.into_iter().zip(rows).filter(|(_, row)| !row.is_empty()) {
-            let Message { head, text } = body::read(row, &|| self.prefix().body_name(delivery.body))?;
-            received.push(Received { shard: self.id, delivery, head, body: text });
-        }
-        if received.is_empty() {
+        if rows.iter().all(Bytes::is_empty) {
             shared.wait_on(waiter, true);
             return Ok(());
+        }
+        if rows.iter().any(Bytes::is_empty) {
+            // Without the finished ones, the rest might be out of order.
+            shared.out.replies.push((waiter.token, Reply::Unknown));
+            return Ok(());
+        }
+        let mut received = Vec::with_capacity(deliveries.len());
+        for (delivery, row) in deliveries.into_iter().zip(rows) {
+            let Message { head, text } = body::read(row, &|| self.prefix().body_name(delivery.body))?;
+            received.push(Received { shard: self.id, delivery, head, body: text });
         }
         shared.woken.insert(waiter.queue);
         // A turn that reads many bodies takes milliseconds. Meanwhile other cores can write the first answers.

@@ -123,13 +123,8 @@ impl<T: Token> Group<T> {
             unfinished.for_each(|(body, row)| shared.bodies.insert(self.id, body, row));
             return Ok(());
         };
-        let has_gaps = rows.iter().any(Bytes::is_empty) && !rows.iter().all(Bytes::is_empty);
         for borrower in awaited.borrowers {
             match borrower {
-                // Others have finished a message meanwhile. Without it, the rest might be out of order.
-                Borrower::Receive(waiter, _) if has_gaps => {
-                    shared.out.replies.push((waiter.token, Reply::Unknown))
-                }
                 Borrower::Receive(waiter, deliveries) => {
                     self.hand_out(waiter, deliveries, rows.clone(), shared)?
                 }
