@@ -73,7 +73,7 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     if args.apply {
         swap::clear(dir)?;
     }
-    let losses = losses::find(&mut volume);
+    let losses = losses::find(&mut volume)?;
     let plan = plan(&volume, &losses);
     if plan.lines.is_empty() {
         println!("{}: nothing is wrong", dir.display());
@@ -150,10 +150,16 @@ fn plan(volume: &Volume, losses: &losses::Losses) -> Plan {
     let findings = findings::of(volume);
     let is_lossy = findings.iter().any(|finding| finding.is_lossy);
     let line = |finding: &Finding| format!("{}; {}", finding.what, finding.remedy);
-    let mut plan = Plan { lines: findings.iter().map(line).collect(), rebuilds: is_lossy, is_lossy };
+    let rebuilds = is_lossy || !volume.survey.log_damage.is_empty();
+    let mut plan = Plan { lines: findings.iter().map(line).collect(), rebuilds, is_lossy };
     for block in &losses.blocks {
         plan.rebuilds = true;
         plan.lines.push(format!("{block}, cannot be read; what is left is written anew"));
+    }
+    if !losses.saved.is_empty() {
+        plan.rebuilds = true;
+        plan.is_lossy = true;
+        plan.lines.extend_from_slice(&losses.saved);
     }
     if !losses.lines.is_empty() {
         plan.rebuilds = true;

@@ -64,7 +64,8 @@ def flip_in_log(age):
 def zero_in_log(data):
     with open(segment(data, 0), "r+b") as file:
         file.seek(DAMAGED_FROM)
-        file.write(bytes(4096))
+        # More than a message, so that the head of a frame is among them.
+        file.write(bytes(2 * BODY_BYTES))
 
 
 def cut_log(data):
@@ -108,8 +109,8 @@ CASES = [
     Case("current missing", remove(f"{LOG}/current"), "current", ["current"]),
     Case("current zeroed", zero(f"{LOG}/current"), "current", ["current"]),
     Case("list of tables missing", remove(f"{LOG}/v*"), "names is missing", ["manifest"], repairs=False),
-    Case("log flipped, early", flip_in_log(4), r"\.log", [r"\.log", "batches"], loses=True),
-    Case("log flipped, late", flip_in_log(0), r"\.log", [r"\.log", "batches"], loses=True),
+    Case("log flipped, early", flip_in_log(4), r"\.log", [r"\.log"], loses=True),
+    Case("log flipped, late", flip_in_log(0), r"\.log", [r"\.log"], loses=True),
     Case("log zeroed", zero_in_log, r"\.log", [r"\.log", "batches"], loses=True),
     Case("log cut", cut_log, r"\.log", [r"\.log", "batches"], loses=True),
     Case("log missing", remove("db/log/*.log"), "is missing", ["batches"], loses=True),
@@ -125,9 +126,9 @@ class Ledger:
         return f"{number:08}:" + chr(97 + number % 26) * BODY_BYTES
 
 
-def delete(client, received, asked_at):
+def delete(client, received, asked_at, queue="orders"):
     """Whether the message is deleted. On a slow disk its lease of a second may end first: it comes again then."""
-    answer = client.call("DeleteMessage", queueName="orders", receiptHandle=received["receiptHandle"])
+    answer = client.call("DeleteMessage", queueName=queue, receiptHandle=received["receiptHandle"])
     is_late = answer["code"] == 4430 and time.monotonic() - asked_at > 0.9
     assert answer["code"] == 0 or is_late, f"DeleteMessage: {answer}"
     return not is_late
@@ -214,17 +215,19 @@ def check(program, case, data, ledger):
     broker = Broker(program, data).wait_ready()
     client = broker.client()
     found = set()
-    while True:
+    queues = ["orders", *set(re.findall(r"recovered-\d+", reported))]
+    while queues:
         asked_at = time.monotonic()
-        answer = client.call("ReceiveMessage", queueName="orders", pollingWaitSeconds=2)
+        answer = client.call("ReceiveMessage", queueName=queues[-1], pollingWaitSeconds=2)
         if answer["code"] == 7000 or case.empties and answer["code"] == 4440:
-            break
+            queues.pop()
+            continue
         assert answer["code"] == 0, f"{answer}\n{broker.log()}"
         number = int(answer["msgBody"][:8])
         assert answer["msgBody"] == ledger.body(number) and answer["msgId"] == ledger.sent[number]
         assert number not in found, f"message {number} twice"
         assert answer["msgId"] not in lost, f"message {number} was reported lost and is there"
-        if delete(client, answer, asked_at):
+        if delete(client, answer, asked_at, queues[-1]):
             found.add(number)
     if case.empties:
         client.must("CreateQueue", queueName="orders")

@@ -21,7 +21,7 @@ pub struct ChunkKey {
 
 /// A closed chunk: the slots of `first..first + slots.len()`. It may begin after its first sequence, for what was handed
 /// out before it closed is not in it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Chunk {
     first: u64,
     slots: Box<[Slot]>,

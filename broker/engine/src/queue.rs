@@ -51,7 +51,7 @@ const fn priority_lane(priority: u8) -> LaneId {
 }
 
 /// The priority of the messages of a lane.
-fn priority_of(id: LaneId) -> u8 {
+pub(crate) fn priority_of(id: LaneId) -> u8 {
     u8::try_from(AGAIN_LANE.0 - id.0).ok().filter(|priority| *priority <= PRIORITY_MAX).unwrap_or(0)
 }
 

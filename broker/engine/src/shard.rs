@@ -10,6 +10,7 @@ mod headroom;
 mod queues;
 mod rows;
 mod salvage;
+mod stray;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +31,7 @@ use crate::version::EngineVersion;
 
 pub use crate::queue::{Next, RedriveProgress};
 pub use headroom::Headroom;
+pub use stray::Stray;
 pub use view::{Counts, Sizes};
 
 /// The state machine of one shard.

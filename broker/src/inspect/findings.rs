@@ -3,6 +3,10 @@
 use super::volume::Volume;
 use crate::storage::offline::SideFileState;
 
+/// What a gap in the log costs.
+const GAP: &str = "Messages that were sent in missing batches are gone, and not all of them can be named. Deletes and changes of \
+                   queues may be undone, of these batches and of the last second";
+
 /// Something that is wrong, and what a repair does about it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
@@ -29,40 +33,22 @@ pub fn of(volume: &Volume) -> Vec<Finding> {
             "it is written anew for batch {batch}. Whether later batches had been durable, nobody can tell any more"
         )
     };
-    let older = if volume.image.has_moved_rows() {
-        ". Rows in the tables may be of another time, so older messages and changes of queues may be gone too, and not all of them \
-         can be named. A backup may have more"
-    } else {
-        ""
-    };
     match survey.side_file {
-        SideFileState::Number(number) if batch < number && survey.log_break.is_none() => {
+        SideFileState::Number(number) if batch < number => {
             let what = format!("batches {} to {number} had been durable and are gone", batch + 1);
-            add(what, format!("the broker goes on from batch {batch}{older}"), true);
+            add(what, format!("the broker goes on from batch {batch}. {GAP}"), true);
         }
         SideFileState::Number(_) => {}
         SideFileState::Missing => add("the file \"durable\" is missing".to_owned(), rewritten(), false),
         SideFileState::Unreadable => add("the file \"durable\" is damaged".to_owned(), rewritten(), false),
     }
-    for path in &survey.headless_segments {
-        let what = format!("{}: its first page is damaged", path.display());
-        add(
-            what,
-            "what this file and older ones of the log hold may be gone, also queues that were created there"
-                .to_owned(),
-            true,
-        );
-    }
-    if let Some(broken) = &survey.log_break {
-        let what = format!(
-            "{}: at byte {} {}; batches {} to at least {} cannot be read",
-            broken.path.display(),
-            broken.offset,
-            broken.why,
-            batch + 1,
-            broken.beyond.max(batch + 1),
-        );
-        add(what, format!("messages sent in them are gone, deletes in them undone{older}"), true);
+    for damage in &survey.log_damage {
+        let remedy = if damage.is_gap {
+            format!("the rest of the log is kept. {GAP}")
+        } else {
+            "all other rows are written anew".to_owned()
+        };
+        add(format!("{}: {}", damage.path.display(), damage.what), remedy, damage.is_gap);
     }
     for damage in volume.damage_found.iter().chain(volume.groups.iter().flat_map(|group| &group.damage_found))
     {

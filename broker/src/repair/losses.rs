@@ -1,14 +1,18 @@
-//! Messages that a shard knows and whose bytes, or whose place, cannot be read.
+//! Brings the messages that a shard knows in line with the bodies that can be read, and says what that costs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{SystemTime, UNIX_EPOCH};
 
-use cmq_engine::attributes::QueueId;
+use cmq_engine::attributes::{MAX_MESSAGE_BYTES, QueueAttributes, QueueId, RETENTION_SECONDS};
 use cmq_engine::browse::{MessageState, Seen};
+use cmq_engine::catalogue::Catalogue;
 use cmq_engine::chunk::ChunkKey;
-use cmq_engine::message::{BodyRef, LaneId};
+use cmq_engine::message::{BodyRef, LaneId, QueueEpoch};
 
 use crate::inspect::volume::Volume;
-use crate::storage::Tree;
+use crate::replication::offline::{GroupImage, QUEUE_IDS_SKIPPED};
+use crate::storage::offline::Image;
+use crate::storage::{StoreError, Tree};
 
 /// Lost messages that are named one by one; beyond, they are only counted.
 const NAMED_MAX: usize = 1_000;
@@ -16,93 +20,200 @@ const NAMED_MAX: usize = 1_000;
 /// What is lost.
 #[derive(Debug, Default)]
 pub(super) struct Losses {
-    /// One line a message or chunk.
+    /// One line a message.
     pub(super) lines: Vec<String>,
     /// How many messages.
     pub(super) messages: u64,
+    /// Messages and queues that are kept, but not as they were.
+    pub(super) saved: Vec<String>,
     /// Blocks of tables that cannot be read, whether or not anything that is needed lies in them.
     pub(super) blocks: Vec<String>,
     /// Chunks that need a substitute, by the position of their shard among the groups.
     pub(super) chunks: Vec<(usize, ChunkKey)>,
 }
 
-/// Looks at every message, and takes the lost ones out of the state machines.
-pub(super) fn find(volume: &mut Volume) -> Losses {
-    let mut losses = Losses::default();
-    let names: BTreeMap<QueueId, String> =
-        volume.catalogue().queues().map(|entry| (entry.id, entry.name.to_string())).collect();
-    let name = |id: QueueId| {
-        names.get(&id).cloned().unwrap_or_else(|| format!("number {}, which has lost its name", id.0))
-    };
+/// Looks at every message, takes the lost ones out of the state machines, and puts those back that have lost only their place.
+pub(super) fn find(volume: &mut Volume) -> Result<Losses, StoreError> {
     let Volume { node, image, groups, .. } = volume;
-    for (at, group) in groups.iter_mut().enumerate().skip(1) {
-        let mut gone: BTreeMap<(QueueId, LaneId), BTreeSet<u64>> = BTreeMap::new();
-        if let Some(shard) = group.shard() {
-            // After a crash during a move, rows of the state may be newer than the checkpoint, and have sends that are replayed.
-            // Two messages with one body would stop the broker when the first is deleted.
-            let mut replayed = BTreeSet::new();
-            let mut is_repeated = |body: BodyRef| body.index > group.checkpoint.0 && !replayed.insert(body);
-            let mut visit = |seen: Seen| match seen {
-                // A deleted one would take its whole segment with it.
-                Seen::Message(message)
-                    if is_repeated(message.slot.body) && message.state != MessageState::Deleted =>
-                {
-                    let id = message.id;
-                    gone.entry((id.queue.queue, id.lane)).or_default().insert(id.sequence);
-                }
-                Seen::Message(_) if !group.is_held_by(*node) => {}
-                Seen::Message(message) => {
-                    let Err(error) = group.body(image, message.slot.body) else { return };
-                    let is_deleted = message.state == MessageState::Deleted;
-                    losses.messages += u64::from(!is_deleted);
-                    let queue = message.id.queue.queue;
-                    gone.entry((queue, message.id.lane)).or_default().insert(message.id.sequence);
-                    if losses.lines.len() < NAMED_MAX {
-                        let id = group.message_id(message.slot.body);
-                        let what = if is_deleted {
-                            "what a rewind could bring back with message"
-                        } else {
-                            "message"
-                        };
-                        losses.lines.push(format!("{what} {id} of queue {}: {error}", name(queue)));
-                    }
-                }
-                Seen::Unknown { chunk, sequences } => {
-                    losses.messages += sequences.len() as u64;
-                    losses.lines.push(format!(
-                        "{} messages of queue {}, group {}: chunk {} of lane {} cannot be read",
-                        sequences.len(),
-                        name(chunk.queue.queue),
-                        group.id.0,
-                        chunk.number,
-                        chunk.lane.0
-                    ));
-                    gone.entry((chunk.queue.queue, chunk.lane)).or_default().extend(sequences);
-                    losses.chunks.push((at, chunk));
-                }
-            };
-            shard.survey(|key| group.chunk(image, key), &mut visit);
-            // A shard that has forgotten the catalogue drops such queues at its next start: they were reported before.
-            for id in shard.queues().filter(|id| shard.revision() > 0 && !names.contains_key(id)) {
-                let counts = shard.counts(id).unwrap_or_default();
-                let all = counts.active + counts.in_flight + counts.delayed;
-                losses.messages += all;
-                losses.lines.push(format!("queue {}, with {all} messages in group {}", name(id), group.id.0));
-            }
-        }
-        group.give_up(&gone);
+    let (first, shards) = groups.split_first_mut().expect("a volume has a catalogue");
+    let catalogue = first.machine.catalogue_mut().expect("the first group is the catalogue");
+    let mut search =
+        Search { image, catalogue, shards: shards.len() as u16, shelter: None, losses: Losses::default() };
+    for shard in shards.iter().filter_map(GroupImage::shard) {
+        shard.queue_attributes().for_each(|(epoch, attributes)| search.keep_queue(epoch, attributes));
     }
+    for (at, group) in (1..).zip(shards) {
+        group.look_for_chunks(image);
+        let is_held = group.is_held_by(*node);
+        if is_held && (image.has_gaps() || !group.damage_found.is_empty()) {
+            group.give_up(&BTreeMap::new());
+            group.follow(image, search.catalogue);
+            let known = Known::of(group, image);
+            search.take_out_lost(at, group, Some(&known));
+            search.put_back_strays(group, &known)?;
+        } else if is_held {
+            search.take_out_lost(at, group, None);
+        }
+    }
+    let mut losses = search.losses;
     for group in groups.iter() {
         let prefix = group.prefix();
         for (tree, from) in [(Tree::Log, prefix.first()), (Tree::State, prefix.chunks())] {
             let gaps = image.salvage(tree, &from, &prefix.end(), |_, _| ());
+            let blocks = gaps.iter().filter(|gap| gap.row().is_none());
             losses
                 .blocks
-                .extend(gaps.iter().map(|_| format!("a block of a table of {tree:?}, group {}", group.id.0)));
+                .extend(blocks.map(|_| format!("a block of a table of {tree:?}, group {}", group.id.0)));
         }
     }
     if losses.lines.len() >= NAMED_MAX {
         losses.lines.push(format!("… {} messages in all", losses.messages));
     }
-    losses
+    Ok(losses)
+}
+
+/// The bodies that a shard names, packed and in order. Rows of different times may name one twice.
+#[derive(Default)]
+struct Known {
+    stored: Vec<u64>,
+    /// Those that a rewind could bring back.
+    deleted: Vec<u64>,
+}
+
+impl Known {
+    fn of(group: &GroupImage, image: &Image) -> Self {
+        let mut known = Self::default();
+        group.survey(image, |seen| {
+            let Seen::Message(message) = seen else { return };
+            let is_deleted = message.state == MessageState::Deleted;
+            if is_deleted { &mut known.deleted } else { &mut known.stored }.push(message.slot.body.packed());
+        });
+        known.stored.sort_unstable();
+        known.deleted.sort_unstable();
+        known
+    }
+
+    fn is_deleted(&self, body: BodyRef) -> bool {
+        self.deleted.binary_search(&body.packed()).is_ok()
+    }
+
+    fn times_stored(&self, body: BodyRef) -> usize {
+        let first = self.stored.partition_point(|other| *other < body.packed());
+        self.stored[first..].iter().take_while(|other| **other == body.packed()).count()
+    }
+}
+
+struct Search<'a> {
+    image: &'a Image,
+    catalogue: &'a mut Catalogue,
+    shards: u16,
+    /// The queue for messages of which nothing tells where they were.
+    shelter: Option<QueueId>,
+    losses: Losses,
+}
+
+impl Search<'_> {
+    fn name(&self, id: QueueId) -> String {
+        self.catalogue.name_of(id).map_or_else(|| format!("number {}", id.0), str::to_owned)
+    }
+
+    fn keep_queue(&mut self, epoch: QueueEpoch, attributes: &QueueAttributes) {
+        if self.catalogue.keep_queue(epoch, attributes, self.shards) {
+            let (id, name) = (epoch.queue.0, self.name(epoch.queue));
+            self.losses.saved.push(format!("queue number {id} has lost its name; it is called {name}"));
+        }
+    }
+
+    fn lose(&mut self, line: impl FnOnce(&Self) -> String) {
+        if self.losses.lines.len() < NAMED_MAX {
+            let line = line(self);
+            self.losses.lines.push(line);
+        }
+    }
+
+    /// `known` is given where rows of the state may be older than the bodies, or than each other.
+    fn take_out_lost(&mut self, at: usize, group: &mut GroupImage, known: Option<&Known>) {
+        let image = self.image;
+        let mut gone: BTreeMap<(QueueId, LaneId), BTreeSet<u64>> = BTreeMap::new();
+        let mut repeated = BTreeSet::new();
+        // Two messages with one body would stop the broker when the first is deleted.
+        let mut is_outdated = |known: &Known, body| {
+            image.is_deleted(Tree::Log, &group.prefix().body(body))
+                || known.is_deleted(body)
+                || known.times_stored(body) > 1 && !repeated.insert(body)
+        };
+        group.survey(image, |seen| match seen {
+            Seen::Message(message) => {
+                let (id, body) = (message.id, message.slot.body);
+                let is_deleted = message.state == MessageState::Deleted;
+                if is_deleted || !known.is_some_and(|known| is_outdated(known, body)) {
+                    let Err(error) = group.body(image, body) else { return };
+                    self.losses.messages += u64::from(!is_deleted);
+                    let what =
+                        if is_deleted { "what a rewind could bring back with message" } else { "message" };
+                    self.lose(|search| {
+                        let queue = search.name(id.queue.queue);
+                        format!("{what} {} of queue {queue}: {error}", group.message_id(body))
+                    });
+                }
+                gone.entry((id.queue.queue, id.lane)).or_default().insert(id.sequence);
+            }
+            // Their bodies are strays now.
+            Seen::Unknown { chunk, sequences } => {
+                gone.entry((chunk.queue.queue, chunk.lane)).or_default().extend(sequences);
+                self.losses.chunks.push((at, chunk));
+            }
+        });
+        if !gone.is_empty() {
+            group.give_up(&gone);
+        }
+    }
+
+    fn put_back_strays(&mut self, group: &mut GroupImage, known: &Known) -> Result<(), StoreError> {
+        let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_millis() as u64);
+        let is_known = |body| known.times_stored(body) > 0 || known.is_deleted(body);
+        let (mut strays, unreadable) = group.strays(self.image, is_known, now_ms)?;
+        for body in unreadable {
+            self.losses.messages += 1;
+            self.lose(|_| {
+                format!("message {}: its body and its place cannot be read", group.message_id(body))
+            });
+        }
+        let roomy = QueueAttributes {
+            retention_seconds: *RETENTION_SECONDS.end(),
+            max_message_bytes: *MAX_MESSAGE_BYTES.end(),
+            ..QueueAttributes::default()
+        };
+        let mut counts: BTreeMap<QueueId, u64> = BTreeMap::new();
+        for stray in &mut strays {
+            stray.queue.inspect(|queue| self.keep_queue(QueueEpoch { queue: *queue, epoch: 0 }, &roomy));
+            // If that queue is deleted, the message may have left it before.
+            let queue = stray.queue.filter(|queue| self.catalogue.name_of(*queue).is_some());
+            let queue = queue.unwrap_or_else(|| self.shelter(&roomy));
+            stray.queue = Some(queue);
+            *counts.entry(queue).or_default() += 1;
+        }
+        group.follow(self.image, self.catalogue);
+        group.adopt(&strays);
+        for (queue, count) in counts {
+            let (group, name) = (group.id.0, self.name(queue));
+            let what = if self.shelter == Some(queue) {
+                "queue; they go to the new queue"
+            } else {
+                "place; they go to the end of queue"
+            };
+            self.losses
+                .saved
+                .push(format!("{count} messages of group {group} have lost their {what} {name}"));
+        }
+        Ok(())
+    }
+
+    fn shelter(&mut self, attributes: &QueueAttributes) -> QueueId {
+        *self.shelter.get_or_insert_with(|| {
+            let queue = QueueId(self.catalogue.next_id().0.saturating_add(QUEUE_IDS_SKIPPED));
+            self.catalogue.keep_queue(QueueEpoch { queue, epoch: 0 }, attributes, self.shards);
+            queue
+        })
+    }
 }

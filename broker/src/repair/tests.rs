@@ -30,8 +30,10 @@ use crate::storage::options::Options;
 use crate::storage::{Batch, ScanLimit, Store, Tree, Write};
 use crate::testing::share;
 
+mod anywhere;
 mod moved;
 
+const PAGE: usize = 4096;
 const MESSAGES: usize = 600;
 const BATCH: usize = 100;
 const IN_FLIGHT: u16 = 10;
@@ -52,8 +54,12 @@ fn start(dir: &Path) -> Result<Node, String> {
 
 fn start_as(node: NodeId, dir: &Path) -> Result<Node, String> {
     let config = driver::Config { node, ..driver::Config::standalone(1, (7, [7; 32])) };
+    start_with(config, store(dir))
+}
+
+fn start_with(config: driver::Config, store: DiskStore) -> Result<Node, String> {
     let (ready, mut is_ready) = watch::channel(false);
-    let node = Node::start(config, store(dir), 64 << 20, Outlets::alone(|_| ()), ready)
+    let node = Node::start(config, store, 64 << 20, Outlets::alone(|_| ()), ready)
         .map_err(|error| error.to_string())?;
     ask(async { is_ready.wait_for(|ready| *ready).await.map(|_| ()) }).unwrap();
     Ok(node)
@@ -73,7 +79,7 @@ fn fill(dir: &Path) -> Vec<BodyRef> {
     let node = start(dir).unwrap();
     create_queue(&node);
     let bodies = send(&node, 0..MESSAGES);
-    assert_eq!(receive(&node.handle(), IN_FLIGHT).len(), usize::from(IN_FLIGHT));
+    assert_eq!(receive(&node.handle(), QUEUE, IN_FLIGHT).len(), usize::from(IN_FLIGHT));
     stop(node);
     bodies
 }
@@ -115,8 +121,8 @@ fn send(node: &Node, numbers: Range<usize>) -> Vec<BodyRef> {
     bodies
 }
 
-fn receive(node: &NodeHandle, max: u16) -> Vec<usize> {
-    let receive = Receive { queue: QUEUE, max, wait_ms: 0, visibility_ms: Some(LEASE_MS), attempt: None };
+fn receive(node: &NodeHandle, queue: QueueId, max: u16) -> Vec<usize> {
+    let receive = Receive { queue, max, wait_ms: 0, visibility_ms: Some(LEASE_MS), attempt: None };
     match ask(node.receive(receive, &mut share())) {
         Reply::Received(messages) => {
             let number = |body: &Bytes| std::str::from_utf8(body).unwrap().parse().unwrap();
@@ -128,9 +134,13 @@ fn receive(node: &NodeHandle, max: u16) -> Vec<usize> {
 }
 
 fn drain(node: &NodeHandle) -> BTreeSet<usize> {
+    drain_queue(node, QUEUE)
+}
+
+fn drain_queue(node: &NodeHandle, queue: QueueId) -> BTreeSet<usize> {
     let mut all = BTreeSet::new();
     loop {
-        let received = receive(node, 16);
+        let received = receive(node, queue, 16);
         if received.is_empty() {
             return all;
         }
@@ -171,23 +181,22 @@ fn cases(bodies: &[BodyRef]) -> Vec<Case> {
     let state = |key: RowKey| bad(Tree::State, SHARD.row(&key));
     let case = |what, write, names, starts, lost| Case { what, write, names, starts, lost };
     let chunk = ChunkKey { queue: EPOCH, lane: DEFAULT_LANE, number: 0 };
-    let in_flight = usize::from(IN_FLIGHT);
     let last = bodies[MESSAGES - 1];
     vec![
         case("a body row", bad(Tree::Log, SHARD.body(bodies[300])), "body", true, 1),
         case("a missing body", Write::Delete(Tree::Log, SHARD.body(last)), "body", true, 1),
         case("a header row", bad(Tree::Log, SHARD.header(9_999)), "log of group 1", false, 0),
-        case("a chunk row", state(RowKey::Chunk(chunk)), "chunk 0", true, 512 - in_flight),
+        case("a chunk row", state(RowKey::Chunk(chunk)), "chunk 0", true, 0),
         case(
             "a missing chunk",
             Write::Delete(Tree::State, SHARD.row(&RowKey::Chunk(chunk))),
             "chunk 0",
             true,
-            512 - in_flight,
+            0,
         ),
         case("the row of the machine", state(RowKey::Machine), "machine", false, 0),
         case("the row of a queue", state(RowKey::Queue(EPOCH)), "row of queue 0", false, 0),
-        case("a lane", state(RowKey::Lane(EPOCH, DEFAULT_LANE)), "lane 0", false, MESSAGES - in_flight),
+        case("a lane", state(RowKey::Lane(EPOCH, DEFAULT_LANE)), "lane 0", false, 0),
         case("records", state(RowKey::Records(EPOCH, DEFAULT_LANE, 0)), "records", false, 0),
         case("the catalogue", bad(Tree::State, CATALOGUE.row(&RowKey::Machine)), "group 0", false, 0),
         case(
@@ -195,7 +204,7 @@ fn cases(bodies: &[BodyRef]) -> Vec<Case> {
             bad(Tree::State, CATALOGUE.row(&RowKey::Queue(EPOCH))),
             "group 0",
             false,
-            MESSAGES - in_flight,
+            0,
         ),
         case("progress", bad(Tree::Meta, keys::progress(GroupId(1))), "group 1", false, 0),
         case("a hard state", bad(Tree::Meta, keys::hard_state(GroupId(1))), "group 1", false, 0),
@@ -204,6 +213,36 @@ fn cases(bodies: &[BodyRef]) -> Vec<Case> {
 
 fn arguments(dir: &Path, apply: bool, accept_loss: bool) -> RepairArgs {
     RepairArgs { data_dir: dir.to_owned(), apply, accept_loss, scratch: None }
+}
+
+/// What a repair would say is lost.
+fn lost_lines(dir: &Path) -> Vec<String> {
+    losses::find(&mut Volume::open(dir, &std::env::temp_dir()).unwrap()).unwrap().lines
+}
+
+/// The names and numbers of the queues.
+fn queues(dir: &Path) -> Vec<(String, QueueId)> {
+    let volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
+    volume.catalogue().queues().map(|entry| (entry.name.to_string(), entry.id)).collect()
+}
+
+/// The files of the log, with their bytes.
+fn segments(dir: &Path) -> impl Iterator<Item = (PathBuf, Vec<u8>)> {
+    let files = std::fs::read_dir(database(dir).join("log")).unwrap();
+    files.map(|file| file.unwrap().path()).map(|path| (path.clone(), std::fs::read(path).unwrap()))
+}
+
+/// Where the frames of a whole segment lie, from their start to the end of their values, and where their heads end.
+fn frames(segment: &[u8]) -> Vec<(Range<usize>, usize)> {
+    let int = |at: usize| u32::from_le_bytes(*segment[at..].first_chunk().unwrap()) as usize;
+    let (mut found, mut at) = (Vec::new(), PAGE);
+    while at < segment.len() && int(16) > 0 && int(at + 16) == int(16) + found.len() {
+        let heads_end = at + 32 + int(at + 4);
+        let end = heads_end + int(at + 8);
+        found.push((at..end, heads_end));
+        at = end.next_multiple_of(PAGE);
+    }
+    found
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -249,7 +288,10 @@ fn every_damaged_row_is_named_and_what_is_left_is_saved() {
         assert!(repair(&arguments(dir, true, false)).unwrap(), "{what}: something is still wrong");
         let node = start(dir).unwrap_or_else(|error| panic!("{what}: {error}"));
         let there = drain(&node.handle());
-        assert_eq!(there.len(), MESSAGES - usize::from(IN_FLIGHT) - lost, "{what}");
+        let waiting = there.range(usize::from(IN_FLIGHT)..).count();
+        assert_eq!(waiting, MESSAGES - usize::from(IN_FLIGHT) - lost, "{what}");
+        let loses_leases = ["a lane", "records"].contains(&what);
+        assert_eq!(there.len() - waiting, if loses_leases { usize::from(IN_FLIGHT) } else { 0 }, "{what}");
         stop(node);
     }
 }
@@ -264,7 +306,7 @@ const STEPS: [Step; 6] = [
     },
     |dir| {
         let mut volume = Volume::open(dir, &std::env::temp_dir())?;
-        let losses = losses::find(&mut volume);
+        let losses = losses::find(&mut volume)?;
         rebuild::write(&mut volume, &losses, true, &swap::fresh(dir))
     },
     swap::name_complete,
@@ -385,7 +427,7 @@ fn a_lost_row_of_progress_costs_no_vote_and_no_snapshot() {
 }
 
 #[test]
-fn a_damaged_first_page_is_a_loss_also_without_the_side_file() {
+fn a_damaged_first_page_is_told_and_read_past_also_without_the_side_file() {
     // The oldest life, with a wrong checksum; the newest, with its first frame gone too.
     for (life, zeros) in [(1, 8..40), (2, 0..8_192)] {
         let dir = tempfile::tempdir().unwrap();
@@ -394,13 +436,13 @@ fn a_damaged_first_page_is_a_loss_also_without_the_side_file() {
         // Each open begins a life.
         edit(dir, Write::Put(Tree::Meta, Bytes::from_static(b"~"), vec![1; 10_000].into()));
         std::fs::remove_file(dir.join("durable")).unwrap();
-        let files = std::fs::read_dir(database(dir).join("log")).unwrap().map(|entry| entry.unwrap().path());
-        let mut files = files.map(|path| (std::fs::read(&path).unwrap(), path));
-        let (mut bytes, path) = files.find(|(bytes, _)| bytes[8] == life).unwrap();
+        let (path, mut bytes) = segments(dir).find(|(_, bytes)| bytes[8] == life).unwrap();
         bytes[zeros].fill(0);
         std::fs::write(path, bytes).unwrap();
         assert!(!repair(&arguments(dir, true, false)).unwrap(), "life {life}");
         assert!(repair(&arguments(dir, true, true)).unwrap(), "life {life}");
-        stop(start(dir).unwrap());
+        let node = start(dir).unwrap();
+        assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT), "life {life}");
+        stop(node);
     }
 }

@@ -109,4 +109,11 @@ impl Machine {
             Self::Shard(_) => None,
         }
     }
+
+    pub(crate) fn catalogue_mut(&mut self) -> Option<&mut Catalogue> {
+        match self {
+            Self::Catalogue(catalogue) => Some(catalogue),
+            Self::Shard(_) => None,
+        }
+    }
 }

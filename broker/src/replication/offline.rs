@@ -4,12 +4,14 @@
 mod anew;
 mod members;
 mod show;
+mod strays;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cmq_engine::attributes::{QueueAttributes, QueueId};
+use cmq_engine::browse::Seen;
 use cmq_engine::chunk::{Chunk, ChunkKey, Pages};
 use cmq_engine::command::{Command, StaleHandle};
 use cmq_engine::limits::SHARDS_MAX;
@@ -28,7 +30,7 @@ use super::{GroupId, body};
 use crate::storage::offline::{Gap, Image};
 use crate::storage::{ScanLimit, Store, StoreError, Tree};
 
-pub use anew::{clock_row, clock_row_at, shards_row};
+pub use anew::{QUEUE_IDS_SKIPPED, clock_row, clock_row_at, shards_row};
 pub use show::EntryRead;
 
 /// Rows that are looked at for an entry behind the end of the log.
@@ -66,18 +68,19 @@ pub struct GroupImage {
     pub damage_found: Vec<Damage>,
     pub(crate) machine: Machine,
     closed: HashMap<ChunkKey, Bytes>,
+    /// Bodies of finished messages, which may still be there.
+    finished: Vec<BodyRef>,
 }
 
-/// The number of shards; if its row cannot be read, the newest that has rows.
+/// The number of shards; if its row cannot be read or may be old, the newest that has rows.
 ///
 /// # Errors
 /// When the storage fails.
 pub fn shards(image: &Image) -> (u16, Option<Damage>) {
     let row = image.get(Tree::Meta, keys::SHARDS);
-    if let Ok(Some(row)) = &row
-        && let Ok(bytes) = row[..].try_into()
-    {
-        return (u16::from_be_bytes(bytes), None);
+    let stored = row.iter().flatten().find_map(|row| row[..].try_into().ok()).map(u16::from_be_bytes);
+    if let Some(stored) = stored.filter(|_| !image.has_gaps()) {
+        return (stored, None);
     }
     let has_rows = |group: &u16| {
         let prefix = KeyPrefix { group: GroupId(*group), incarnation: 0 };
@@ -88,6 +91,9 @@ pub fn shards(image: &Image) -> (u16, Option<Damage>) {
         has_rows(Tree::State) || has_rows(Tree::Log)
     };
     let newest = (1..=SHARDS_MAX).rev().find(has_rows).unwrap_or(0);
+    if let Some(stored) = stored {
+        return (stored.max(newest), None);
+    }
     let detail = row.map_or_else(|error| error.to_string(), |_| "the row is missing".to_owned());
     (newest, Some(Damage { place: "the number of shards".to_owned(), detail }))
 }
@@ -115,7 +121,7 @@ impl GroupImage {
         });
         let is_new = progress.is_none() && damage_found.is_empty();
         let progress = progress.unwrap_or_else(|| Progress {
-            incarnation: if is_new { 0 } else { newest_incarnation(image, id) },
+            incarnation: if is_new && !image.has_gaps() { 0 } else { newest_incarnation(image, id) },
             ..Progress::default()
         });
         let hard_state = match image.get(Tree::Meta, &keys::hard_state(id)) {
@@ -139,6 +145,7 @@ impl GroupImage {
             damage_found,
             machine: Machine::new(id),
             closed: HashMap::new(),
+            finished: Vec::new(),
         };
         if let Ok(Some(row)) = image.get(Tree::State, &group.prefix().row(&RowKey::Machine))
             && let Ok(ruling) = EngineVersion::of_row(&row)
@@ -147,7 +154,15 @@ impl GroupImage {
         }
         group.restore(image, attributes);
         let is_certain = is_new || group.damage_found.is_empty();
-        if is_certain && let Err(error) = group.replay(image) {
+        // Commands name messages by their places, and queues get the next number: on rows of another time they would hit the wrong
+        // ones. A shard needs no commands, for its bodies tell which messages there are. The catalogue does, and a header row that its
+        // checkpoint would have deleted tells that this is lost.
+        let lacks_checkpoint = || {
+            let truncated = group.prefix().header(progress.truncated.0);
+            !matches!(image.get(Tree::Log, &truncated), Ok(None))
+        };
+        let applies = !image.has_gaps() || id == GroupId::CATALOGUE && !lacks_checkpoint();
+        if is_certain && let Err(error) = group.replay(image, applies) {
             if matches!(error, StoreError::NewerEngine { .. }) {
                 return Err(error);
             }
@@ -196,15 +211,19 @@ impl GroupImage {
             for queue in shard.ensure_default_lanes() {
                 self.damage_found.push(Damage {
                     place: format!("state of group {}, lane 0 of queue {}", self.id.0, queue.0),
-                    detail: "the row is missing: its messages without a group are lost".to_owned(),
+                    detail: "the row is missing: its messages without a group have lost their places"
+                        .to_owned(),
                 });
             }
+        }
+        if let Machine::Catalogue(catalogue) = &mut self.machine {
+            catalogue.mend();
         }
         self.machine.finish_restore();
     }
 
-    /// Replays the entries behind the checkpoint, up to the first that cannot be.
-    fn replay(&mut self, image: &Image) -> Result<(), StoreError> {
+    /// Replays the entries behind the checkpoint, up to the first that cannot be. Unless it `applies` commands, only members change.
+    fn replay(&mut self, image: &Image, applies: bool) -> Result<(), StoreError> {
         let prefix = self.prefix();
         loop {
             let index = self.last.0 + 1;
@@ -221,7 +240,9 @@ impl GroupImage {
                 let (decoded, _) = entry::decode(&read.data, self.id, index)?;
                 // An entry that ends half-way has bodies too.
                 self.last = (index, read.term);
-                self.apply(&decoded, index, image)?;
+                if applies {
+                    self.apply(&decoded, index, image)?;
+                }
             } else if read.get_entry_type() != EntryType::EntryNormal {
                 let change = entry::change_of_members(&read, self.id)?;
                 self.change_members(&change);
@@ -254,7 +275,7 @@ impl GroupImage {
                     let mut pages = Pages::default();
                     for key in shard.prefetch(command, entry.stamp_ms) {
                         let Some(chunk) = read_chunk(image, &self.closed, prefix, &key) else {
-                            // Ends what the first phase has begun; what comes behind is lost.
+                            // Ends what the first phase has begun.
                             let nothing =
                                 Command::Delete { deliveries: Vec::new(), stale: StaleHandle::Refuse };
                             shard.apply(&nothing, first, &Pages::default());
@@ -268,6 +289,7 @@ impl GroupImage {
                     let (_, effects) = shard.apply(command, first, &pages);
                     let closed = effects.closed_chunks.into_iter();
                     self.closed.extend(closed.map(|(key, row)| (key, Bytes::from(row))));
+                    self.finished.extend(effects.dead_bodies);
                     first.position += command.bodies() as u16;
                 }
             }
@@ -279,6 +301,27 @@ impl GroupImage {
     /// A closed chunk; None when it cannot be read.
     pub fn chunk(&self, image: &Image, key: &ChunkKey) -> Option<Chunk> {
         read_chunk(image, &self.closed, self.prefix(), key)
+    }
+
+    /// Visits every message of a shard; see [`cmq_engine::shard::Shard::survey`].
+    pub fn survey(&self, image: &Image, visit: impl FnMut(Seen)) {
+        if let Some(shard) = self.shard() {
+            shard.survey(|key| self.chunk(image, key), visit);
+        }
+    }
+
+    /// Adds the chunks that cannot be read to `damage_found`.
+    pub fn look_for_chunks(&mut self, image: &Image) {
+        let mut found = Vec::new();
+        self.survey(image, |seen| {
+            if let Seen::Unknown { chunk, sequences } = seen {
+                found.push(Damage {
+                    place: format!("state of group {}, {}", self.id.0, chunk_name(&chunk)),
+                    detail: format!("the places of up to {} messages cannot be read", sequences.len()),
+                });
+            }
+        });
+        self.damage_found.extend(found);
     }
 
     fn chunk_row(&self, image: &Image, key: &ChunkKey) -> Option<Bytes> {
@@ -356,6 +399,10 @@ fn gap_damage(gap: &Gap, group: GroupId) -> Damage {
         Ok(key) => row_name(&key),
         Err(_) => "the start".to_owned(),
     };
+    if let Some(key) = gap.row() {
+        let place = format!("state of group {}, {}", group.0, name(key));
+        return Damage { place, detail: "its value in the log is damaged".to_owned() };
+    }
     let before = gap.before.as_ref().map_or_else(|| "the end".to_owned(), name);
     Damage {
         place: format!("state of group {}, between {} and {before}", group.0, name(&gap.after)),

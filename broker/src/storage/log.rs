@@ -14,6 +14,7 @@
 mod files;
 pub(super) mod frame;
 pub(super) mod replay;
+pub(super) mod salvage;
 pub(super) mod segment;
 
 use std::sync::Arc;

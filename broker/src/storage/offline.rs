@@ -10,13 +10,14 @@ mod survey;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
+pub use super::log::salvage::LogDamage;
 pub use fresh::FreshVolume;
 pub use image::{Gap, Image};
-pub use survey::{LogBreak, SideFileState, Survey, TreeDamage};
+pub use survey::{SideFileState, Survey, TreeDamage};
 
 use super::disk::log_dir;
 use super::files::{io_error, sync_dir};
-use super::log::replay::Lives;
+use super::log::salvage::Remains;
 use super::side_file::{Durable, SideFile};
 use super::{StoreError, manifest};
 
@@ -58,12 +59,9 @@ impl Guard {
 /// # Errors
 /// When it cannot be written.
 pub fn write_side_file(dir: &Path, batch: u64) -> Result<(), StoreError> {
-    let lives = Lives::find(&log_dir(dir), None, 0)?;
-    let life = |segment: Option<&std::sync::Arc<super::log::segment::Segment>>| {
-        segment.map(|segment| segment.life())
-    };
-    let start = life(lives.segments().first()).unwrap_or(1);
-    let newest = life(lives.segments().last()).unwrap_or(0);
+    let lives = Remains::find(&log_dir(dir), None)?.segments;
+    let start = lives.first().map_or(1, |segment| segment.life());
+    let newest = lives.last().map_or(0, |segment| segment.life());
     SideFile::create(&dir.join("durable"), Durable { batch, start, newest })
 }
 

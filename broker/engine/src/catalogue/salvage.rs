@@ -1,18 +1,79 @@
 //! The catalogue after a loss, or in another cluster: what must never be used twice moves on.
 
-use super::Catalogue;
-use crate::attributes::QueueId;
+use std::sync::Arc;
+
+use super::{Catalogue, Labels, QueueEntry};
+use crate::attributes::{QueueAttributes, QueueId};
+use crate::message::QueueEpoch;
 use crate::row::RowKey;
 
 impl Catalogue {
+    /// Makes rows fit together that may be of different times. Those of one time stay as they are.
+    pub fn mend(&mut self) {
+        // Where the end of a queue is lost, a newer one may have its name.
+        let entries = std::mem::take(&mut self.queues);
+        (self.names, self.folded, self.changed, self.sources, self.label_bytes) = Default::default();
+        for entry in entries.into_values() {
+            self.list(entry);
+        }
+        let newest = self.names.keys().chain(self.removals.keys()).max();
+        self.next_id = self.next_id.max(newest.map_or(0, |id| id.0.saturating_add(1)));
+        let revisions = self.changed.keys().chain(self.removed.keys());
+        self.revision = revisions.copied().fold(self.revision, u64::max);
+    }
+
+    /// Learns of a queue from one of `shards` shards, unless it is known to be deleted. One that was unknown is called `recovered-` and
+    /// its number; answers whether it was.
+    pub fn keep_queue(&mut self, epoch: QueueEpoch, attributes: &QueueAttributes, shards: u16) -> bool {
+        let id = epoch.queue;
+        let old = self.names.get(&id).map(|name| self.queues[name].clone());
+        if self.removals.contains_key(&id) || old.as_ref().is_some_and(|old| old.epoch >= epoch.epoch) {
+            return false;
+        }
+        let mut name = format!("recovered-{}", id.0);
+        while self.folded.contains_key(name.as_str()) {
+            name.push('_');
+        }
+        let entry = old.as_deref().cloned().unwrap_or_else(|| QueueEntry {
+            id,
+            name: name.into(),
+            attributes: QueueAttributes { closed: false, ..attributes.clone() },
+            labels: Labels::default(),
+            owner: None,
+            shards,
+            created_ms: self.stamp_ms,
+            modified_ms: self.stamp_ms,
+            epoch: 0,
+            purged_ms: None,
+            rewinds: Vec::new(),
+            redrive: None,
+            past_redrives: Vec::new(),
+            rewind_floor_ms: 0,
+            revision: 0,
+        });
+        old.iter().for_each(|old| self.unlist(old));
+        self.revision += 1;
+        self.next_id = self.next_id.max(id.0.saturating_add(1));
+        self.list(Arc::new(QueueEntry { epoch: epoch.epoch, revision: self.revision, ..entry }));
+        old.is_none()
+    }
+
+    /// The name of a queue; None: there is no such queue.
+    pub fn name_of(&self, id: QueueId) -> Option<&str> {
+        self.names.get(&id).map(|name| &**name)
+    }
+
+    /// The number that the next queue gets.
+    pub fn next_id(&self) -> QueueId {
+        QueueId(self.next_id)
+    }
+
     /// Goes on after rows, or the newest changes, may have been lost: queue ids are counted on behind `known`, every shard
     /// gets the whole catalogue, and receipt handles of before are no longer valid.
     pub fn go_on_after_loss(&mut self, known: QueueId, lost_ids_max: u32, handle_key: [u8; 32]) {
         let newest = self.names.keys().chain(self.removals.keys()).copied().max().unwrap_or(known).max(known);
         self.next_id = self.next_id.max(newest.0.saturating_add(lost_ids_max));
-        let changed = self.changed.last_key_value().map_or(0, |(revision, _)| *revision);
-        let removed = self.removed.last_key_value().map_or(0, |(revision, _)| *revision);
-        self.revision = self.revision.max(changed).max(removed) + 1;
+        self.revision += 1;
         self.complete_below = self.revision;
         self.handle_key = handle_key;
         self.dirty.mark(RowKey::Machine);

@@ -13,8 +13,24 @@ impl Lane {
             let slot = Slot::new(body, 0, self.fresh_sent_ms);
             self.records.insert(sequence, Record::new(slot, State::Finished));
         }
+        self.mend_head(is_fifo);
+    }
+
+    /// Moves `fresh` over messages that may not stand there.
+    pub(crate) fn mend_head(&mut self, is_fifo: bool) {
         while self.forget_finished_head() || !is_fifo && self.is_held_up() {
             self.step_fresh();
         }
+    }
+
+    /// The slots in a row of records, each with the milliseconds of its delay, up to the first that is finished or damaged.
+    pub(crate) fn slots_of_records(number: u64, row: &[u8]) -> Vec<(Slot, u64)> {
+        let mut lane = Self { fresh: u64::MAX, tail: u64::MAX, ..Self::default() };
+        _ = lane.restore_records(number, row);
+        let slot = |Record { slot, state, .. }| match state {
+            State::Delayed { due_ms } => (slot, due_ms.saturating_sub(slot.sent_ms)),
+            _ => (slot, 0),
+        };
+        lane.records.into_values().map(slot).collect()
     }
 }

@@ -1,8 +1,10 @@
 //! A queue as a tool sees it that works on a volume nobody serves.
 
-use super::Queue;
+use super::{Context, Queue};
 use crate::attributes::QueueAttributes;
+use crate::lane::Role;
 use crate::message::{DEFAULT_LANE, LaneId, QueueEpoch};
+use crate::shard::Stray;
 
 /// Where lanes and turns are counted on when the row that had the counters is lost.
 const COUNTERS_RESTART: u64 = 1 << 32;
@@ -35,12 +37,29 @@ impl Queue {
                 return;
             }
             sequences.iter().for_each(|sequence| lane.give_up(*sequence, is_fifo));
-            if let Some(group) = &lane.group
-                && lane.is_drained()
-            {
-                self.groups.remove(group);
-                self.lanes.remove(&id);
-            }
         }
+    }
+
+    /// Puts the head of each lane right, and ends lanes without messages. Tables over the lanes stay as they were.
+    pub(crate) fn mend_lanes(&mut self) {
+        let is_fifo = self.is_fifo();
+        self.lanes.retain(|_, lane| {
+            lane.mend_head(is_fifo);
+            !lane.is_drained() || lane.group.is_none() && lane.role == Role::Live
+        });
+    }
+
+    /// Takes out the lanes that only wait to be freed, as the remains of a queue. Tables over the lanes stay as they were.
+    pub(crate) fn take_dropped(&mut self) -> Self {
+        let lanes = self.lanes.extract_if(.., |_, lane| lane.role == Role::Dropped).collect();
+        Self { lanes, ..Self::new(self.epoch, self.attributes.clone()) }
+    }
+
+    /// Stores a message that had lost its place, whatever the limits say.
+    pub(crate) fn take_stray(&mut self, stray: &Stray, context: &mut Context<'_>) {
+        let delay_ms = stray.delay_ms.unwrap_or(u64::from(self.attributes.delay_seconds) * 1_000);
+        let left_ms = stray.slot.sent_ms.saturating_add(delay_ms).saturating_sub(context.stamp_ms);
+        let id = self.store(stray.slot, (stray.group.as_deref(), stray.priority), left_ms, context);
+        self.settle(id, false, context);
     }
 }

@@ -113,7 +113,7 @@ impl Queue {
     }
 
     /// Appends a message to the lane of its group or priority, which has to be settled afterwards.
-    fn store(
+    pub(super) fn store(
         &mut self,
         slot: Slot,
         (group, priority): (Option<&str>, u8),

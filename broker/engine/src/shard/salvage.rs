@@ -1,13 +1,15 @@
-//! A shard as a tool sees it that works on a volume nobody serves: every message, and giving up those that are lost.
+//! A shard as a tool sees it that works on a volume nobody serves: every message, giving up those that are lost, and taking strays.
 
 use std::sync::Arc;
 
-use super::Shard;
+use super::{Prepared, Shard, Stray};
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::browse::{BrowseBounds, MessageView, Place, Seen, Visited};
+use crate::catalogue::Catalogue;
 use crate::chunk::{Chunk, ChunkKey, Pages};
-use crate::limits::CHUNK_MESSAGES;
-use crate::message::{LaneId, QueueEpoch};
+use crate::limits::{CHUNK_MESSAGES, STEPS_MAX};
+use crate::message::{BodyRef, LaneId, QueueEpoch};
+use crate::outcome::Effects;
 use crate::queue::Queue;
 
 impl Shard {
@@ -47,6 +49,51 @@ impl Shard {
         if let Some(queue) = self.queues.get_mut(&queue) {
             queue.give_up(lane, sequences);
         }
+    }
+
+    /// Makes lanes fit their records, which may be of another time. Only the rows of the shard are right afterwards.
+    pub fn mend_lanes(&mut self) {
+        self.queues.values_mut().for_each(Queue::mend_lanes);
+    }
+
+    /// Its queues, with their attributes.
+    pub fn queue_attributes(&self) -> impl Iterator<Item = (QueueEpoch, &QueueAttributes)> {
+        self.queues.values().map(|queue| (queue.epoch, &queue.attributes))
+    }
+
+    /// Takes all queues of a catalogue, whichever revision the shard had.
+    pub fn take_whole_catalogue(&mut self, catalogue: &Catalogue) -> Effects {
+        let (revision, is_complete, changes) = catalogue.changes_since(0, usize::MAX);
+        self.forget_catalogue();
+        self.prepared = Prepared { steps_left: STEPS_MAX, ..Prepared::default() };
+        self.take_catalogue(revision, is_complete, &changes);
+        std::mem::take(&mut self.prepared.effects)
+    }
+
+    /// Frees at once all that waits to be freed, and answers its bodies. `chunk` reads a closed chunk; None: it cannot be read.
+    pub fn free_remains(&mut self, mut chunk: impl FnMut(&ChunkKey) -> Option<Chunk>) -> Vec<BodyRef> {
+        self.removed.extend(self.queues.values_mut().map(|queue| (queue.epoch, queue.take_dropped())));
+        let mut bodies = Vec::new();
+        while self.has_remains() {
+            let mut pages = Pages::default();
+            if let Some(key) = self.clean_up_page() {
+                pages.insert(key, Arc::new(chunk(&key).unwrap_or_default()));
+            }
+            bodies.extend(self.clean_up(&pages).dead_bodies);
+        }
+        bodies
+    }
+
+    /// Puts a stray behind the other messages of its queue.
+    ///
+    /// # Panics
+    /// When the shard does not have that queue.
+    pub fn adopt(&mut self, stray: &Stray) -> Effects {
+        self.stamp_ms = self.stamp_ms.max(stray.slot.sent_ms);
+        let take =
+            |id| self.on_queue(id, &Pages::default(), |queue, context| queue.take_stray(stray, context));
+        stray.queue.and_then(take).expect("the shard was given the queue of the stray");
+        std::mem::take(&mut self.prepared.effects)
     }
 
     /// Takes a queue whose own row is lost. Its lanes are restored after it.

@@ -10,17 +10,19 @@ fn write_mark(dir: &Path) {
     edit(dir, Write::Put(Tree::Meta, Bytes::from_static(b"~"), Bytes::from_static(MARK)));
 }
 
-/// Changes a bit of a value in the log.
-fn damage(dir: &Path, value: &[u8]) {
-    for file in std::fs::read_dir(database(dir).join("log")).unwrap() {
-        let path = file.unwrap().path();
-        let mut bytes = std::fs::read(&path).unwrap();
-        if let Some(at) = memchr::memmem::find(&bytes, value) {
-            bytes[at] ^= 1;
-            return std::fs::write(path, bytes).unwrap();
-        }
-    }
-    panic!("the log does not have it");
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Part {
+    Head,
+    Value,
+}
+
+/// Changes a bit of a value in the log, or of the head of the first frame that has it.
+fn damage(dir: &Path, value: &[u8], part: Part) {
+    let find = |(path, bytes): (PathBuf, Vec<u8>)| Some((memchr::memmem::find(&bytes, value)?, path, bytes));
+    let (at, path, mut bytes) = segments(dir).find_map(find).unwrap();
+    let (frame, _) = frames(&bytes).into_iter().find(|(frame, _)| frame.contains(&at)).unwrap();
+    bytes[if part == Part::Head { frame.start } else { at }] ^= 1;
+    std::fs::write(path, bytes).unwrap();
 }
 
 /// Moves the two oldest lives: each open begins one, and moves when there are many.
@@ -32,11 +34,6 @@ fn run(dir: &Path, work: impl FnOnce(&Node)) {
     let node = start(dir).unwrap();
     work(&node);
     stop(node);
-}
-
-fn warns_of_older_losses(dir: &Path) -> bool {
-    let volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
-    findings::of(&volume).iter().any(|finding| finding.remedy.contains("older messages"))
 }
 
 #[test]
@@ -54,38 +51,79 @@ fn a_crash_during_a_move_leaves_no_message_twice() {
     (0..LOG_BYTES_MAX / SEGMENT_BYTES / 2).for_each(|_| drop(store(later)));
     std::fs::remove_dir_all(database(dir).join("trees")).unwrap();
     copy(&database(later).join("trees"), &database(dir).join("trees"));
-    damage(dir, b"333");
+    damage(dir, b"333", Part::Head);
 
-    assert!(warns_of_older_losses(dir));
     assert!(repair(&arguments(dir, true, true)).unwrap());
     run(dir, |node| assert_eq!(drain(&node.handle()).len(), 5 * BATCH));
 }
 
 #[test]
-fn a_break_behind_a_move_warns_of_older_losses() {
-    let dir = tempfile::tempdir().unwrap();
-    let dir = dir.path();
-    fill(dir);
-    drop(store(dir));
-    write_mark(dir);
-    // The rows of the queue are written again, so the move leaves them out.
-    run(dir, |node| _ = send(node, MESSAGES..MESSAGES + BATCH));
-    move_oldest(dir);
-    damage(dir, MARK);
-    assert!(warns_of_older_losses(dir));
-    assert!(repair(&arguments(dir, true, true)).unwrap());
-    run(dir, |node| _ = drain(&node.handle()));
+fn damage_behind_a_move_costs_no_other_message() {
+    for part in [Part::Value, Part::Head] {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        fill(dir);
+        drop(store(dir));
+        write_mark(dir);
+        // The rows of the queue are written again, so the move leaves them out.
+        run(dir, |node| _ = send(node, MESSAGES..MESSAGES + BATCH));
+        move_oldest(dir);
+        damage(dir, MARK, part);
+        // Of a value it is known that nobody needs it.
+        assert_eq!(repair(&arguments(dir, true, false)).unwrap(), part == Part::Value, "{part:?}");
+        assert!(repair(&arguments(dir, true, true)).unwrap());
+        let all = BTreeSet::from_iter(usize::from(IN_FLIGHT)..MESSAGES + BATCH);
+        run(dir, |node| assert_eq!(drain(&node.handle()), all, "{part:?}"));
+    }
 }
 
 #[test]
-fn before_the_first_move_all_before_a_break_is_kept() {
+fn a_flipped_bit_in_a_body_costs_that_message() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let id = keys::message_number(SHARD.group, fill(dir)[333]);
+    damage(dir, b"333", Part::Value);
+    let lost = lost_lines(dir);
+    assert!(
+        matches!(&lost[..], [line] if line.starts_with(&format!("message {id} of queue orders"))),
+        "{lost:?}"
+    );
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+    let others = BTreeSet::from_iter((usize::from(IN_FLIGHT)..MESSAGES).filter(|number| *number != 333));
+    run(dir, |node| assert_eq!(drain(&node.handle()), others));
+}
+
+#[test]
+fn a_torn_last_frame_is_no_damage() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     fill(dir);
+    let durable = std::fs::read(dir.join("durable")).unwrap();
     write_mark(dir);
-    run(dir, |node| _ = send(node, MESSAGES..MESSAGES + BATCH));
-    damage(dir, MARK);
-    assert!(!warns_of_older_losses(dir));
+    damage(dir, MARK, Part::Value);
+    assert!(!repair(&arguments(dir, false, false)).unwrap(), "it is known to have been synced");
+    std::fs::write(dir.join("durable"), durable).unwrap();
+    assert!(repair(&arguments(dir, false, false)).unwrap());
+    drop(store(dir));
+    assert!(repair(&arguments(dir, false, false)).unwrap(), "the next life begins with its number");
+}
+
+#[test]
+fn messages_of_which_no_row_tells_go_to_a_new_queue() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    let lane = SHARD.row(&RowKey::Lane(EPOCH, DEFAULT_LANE));
+    drop(store(dir));
+    // The move leaves out the lane with its open chunk, and the entries that sent the messages.
+    edit(dir, Write::Put(Tree::State, lane, Bytes::from_static(MARK)));
+    move_oldest(dir);
+    damage(dir, MARK, Part::Head);
     assert!(repair(&arguments(dir, true, true)).unwrap());
-    run(dir, |node| assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT)));
+    let [_, (name, new)] = &queues(dir)[..] else { panic!("{:?}", queues(dir)) };
+    assert_eq!(*name, format!("recovered-{}", new.0));
+    run(dir, |node| {
+        assert_eq!(drain(&node.handle()), BTreeSet::from_iter(0..512));
+        assert_eq!(drain_queue(&node.handle(), *new), BTreeSet::from_iter(512..MESSAGES));
+    });
 }

@@ -24,7 +24,7 @@ use crate::storage::{Store, Tree, Write};
 /// can lose, for the log is bounded.
 const INDEXES_SKIPPED: u64 = 1 << 24;
 /// Queue ids that are left out after a loss.
-const QUEUE_IDS_SKIPPED: u32 = 1 << 16;
+pub const QUEUE_IDS_SKIPPED: u32 = 1 << 16;
 
 /// The row that says how many shards there are.
 pub fn shards_row(shards: u16) -> Write {
@@ -45,16 +45,14 @@ pub fn clock_row_at(shown_ms: u64) -> Write {
 }
 
 impl GroupImage {
-    /// Takes messages out of a shard.
+    /// Takes messages out of a shard, and makes the rest of it fit together.
     pub fn give_up(&mut self, gone: &BTreeMap<(QueueId, LaneId), BTreeSet<u64>>) {
         let Machine::Shard(shard) = &mut self.machine else { return };
-        if gone.is_empty() {
-            return;
-        }
         for ((queue, lane), sequences) in gone {
             let sequences: Vec<u64> = sequences.iter().copied().collect();
             shard.give_up(*queue, *lane, &sequences);
         }
+        shard.mend_lanes();
         let mut whole = Shard::default();
         for (key, row) in shard.export() {
             if let Err(error) = whole.restore(&key, &row) {

@@ -99,7 +99,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
     sync_dir(&database(dir))?;
     sync_dir(dir)?;
 
-    let lives = Lives::find(&log_dir, Some(durable.start), durable.newest)?;
+    let lives = Lives::find(&log_dir, durable.start, durable.newest)?;
     let mut recent = Recent::behind(&tables.last_keys(Tree::Log)?);
     lives.segments().iter().for_each(|segment| recent.begin_life(segment.clone()));
     let end = lives.replay(|segment, rows| recent.apply(segment.life(), &rows))?;

@@ -111,7 +111,7 @@ pub(super) fn frame_bytes(writes: usize) -> usize {
     (HEADER_BYTES + writes).next_multiple_of(PAGE)
 }
 
-/// A whole frame.
+/// A frame whose head is right.
 #[derive(Debug, PartialEq, Eq)]
 pub(in super::super) struct Frame {
     pub(in super::super) numbers: Numbers,
@@ -120,14 +120,29 @@ pub(in super::super) struct Frame {
     pub(in super::super) length: usize,
 }
 
+impl Frame {
+    /// Whether all its values are right, in the bytes of its segment.
+    pub(super) fn is_whole(&self, segment: &[u8]) -> bool {
+        self.rows.iter().filter_map(|row| row.value).all(|value| {
+            let bytes = segment.get(value.offset as usize..(value.offset + value.length) as usize);
+            bytes.is_some_and(|bytes| checksum::of(bytes) == value.crc)
+        })
+    }
+}
+
 /// Reads the frame that starts at `offset` in the bytes of a segment; None when there is no whole one.
 pub(in super::super) fn decode(segment: &[u8], offset: usize, seed: u32) -> Option<Frame> {
+    decode_head(segment, offset, seed).filter(|frame| frame.is_whole(segment))
+}
+
+/// The same for a frame whose values may be damaged, or cut off.
+pub(super) fn decode_head(segment: &[u8], offset: usize, seed: u32) -> Option<Frame> {
     let bytes = segment.get(offset..)?;
     let int = |at: usize| Some(u32::from_le_bytes(*bytes.get(at..)?.first_chunk()?));
     let long = |at: usize| Some(u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?));
     let heads_end = HEADER_BYTES.checked_add(int(4)? as usize)?;
     let end = heads_end.checked_add(int(8)? as usize)?;
-    if end > bytes.len() || checksum::append(seed, &bytes[4..heads_end]) != int(0)? {
+    if u32::try_from(offset + end).is_err() || checksum::append(seed, bytes.get(4..heads_end)?) != int(0)? {
         return None;
     }
     let numbers = Numbers { frame: long(16)?, batch: long(24)?, ends_batch: int(12)? == 1 };
@@ -149,9 +164,6 @@ pub(in super::super) fn decode(segment: &[u8], offset: usize, seed: u32) -> Opti
         heads = rest;
         let (length, crc) = (u32::from_le_bytes(*length), u32::from_le_bytes(*crc));
         let value_end = at.checked_add(length as usize).filter(|value_end| *value_end <= end)?;
-        if checksum::of(&bytes[at..value_end]) != crc {
-            return None;
-        }
         rows.push(Row { tree, key, value: Some(Value { offset: (offset + at) as u32, length, crc }) });
         at = value_end;
     }

@@ -17,8 +17,6 @@ pub(in super::super) struct Lives {
     /// A life behind those that had been begun and is not there.
     missing: Option<Break>,
     free: Vec<SegmentFile>,
-    /// Files that were in use and whose first page is damaged, where no start tells whether they are needed.
-    pub(in super::super) headless: Vec<PathBuf>,
     next_name: u32,
     /// Seed of the first life, should there be none.
     new_seed: u32,
@@ -47,35 +45,24 @@ pub(in super::super) struct End {
 }
 
 impl Lives {
-    /// Finds the lives from `start` on; `newest` had been begun. Without a start, those that follow each other up to the newest: older
-    /// ones than needed do no harm.
+    /// Finds the lives from `start` on; `newest` had been begun.
     ///
     /// # Errors
     /// When the operating system refuses.
-    pub(in super::super) fn find(dir: &Path, start: Option<u32>, newest: u32) -> Result<Self, StoreError> {
-        let (mut lives, mut free, mut headless) = (Vec::new(), Vec::new(), Vec::new());
+    pub(in super::super) fn find(dir: &Path, start: u32, newest: u32) -> Result<Self, StoreError> {
+        let (mut lives, mut free) = (Vec::new(), Vec::new());
         let found = files::list(dir)?;
         let next_name = found.last().map_or(0, |(number, _)| number + 1);
         for (_, path) in found {
             let file = SegmentFile::open(path)?;
-            match Header::decode(&read(&file, PAGE)?) {
-                Some(header) if header.life >= start.unwrap_or(1) => lives.push(Segment { file, header }),
-                None if start.is_none() && was_used(&file)? => headless.push(file.path),
+            match Header::decode(&file.read(PAGE)?) {
+                Some(header) if header.life >= start => lives.push(Segment { file, header }),
                 _ => free.push(file),
             }
         }
         lives.sort_by_key(|life| life.header.life);
-        let follows = |pair: &[Segment]| pair[0].header.life + 1 == pair[1].header.life;
-        if start.is_none() {
-            let first = lives.windows(2).rposition(|pair| !follows(pair)).map_or(0, |at| at + 1);
-            free.extend(lives.drain(..first).map(|life| life.file));
-        }
-        let first = lives.first().map_or(newest + 1, |life| life.header.life);
-        let whole = match start {
-            Some(start) if start != first => 0,
-            _ => lives.windows(2).position(|pair| !follows(pair)).map_or(lives.len(), |at| at + 1),
-        };
-        let expected = start.unwrap_or(first) + whole as u32;
+        let whole = lives.iter().zip(start..).take_while(|(found, life)| found.life() == *life).count();
+        let expected = start + whole as u32;
         let later = lives.split_off(whole);
         let missing = (expected <= newest || !later.is_empty()).then(|| Break {
             path: dir.to_owned(),
@@ -86,7 +73,7 @@ impl Lives {
         let segments = lives.into_iter().map(Arc::new).collect();
         let new_seed =
             getrandom::u32().map_err(|error| StoreError::Io("get random bytes", error.to_string()))?;
-        Ok(Self { dir: dir.to_owned(), segments, missing, free, headless, next_name, new_seed })
+        Ok(Self { dir: dir.to_owned(), segments, missing, free, next_name, new_seed })
     }
 
     /// The lives that are needed, oldest first.
@@ -115,7 +102,7 @@ impl Lives {
             if !header.goes_on {
                 parts.clear();
             }
-            let bytes = read(&segment.file, usize::MAX)?;
+            let bytes = segment.file.read(usize::MAX)?;
             let mut offset = PAGE;
             while follower.is_none_or(|follower| frame < follower.first_frame) {
                 let whole = frame::decode(&bytes, offset, header.seed);
@@ -171,17 +158,4 @@ fn newest_beyond(bytes: &[u8], from: usize, seed: u32, missing: u64) -> u64 {
     };
     let later = offsets.filter(is_near).filter_map(|offset| frame::decode(bytes, offset, seed));
     later.map(|frame| frame.numbers.batch).max().unwrap_or(0)
-}
-
-fn was_used(file: &SegmentFile) -> Result<bool, StoreError> {
-    Ok(read(file, usize::MAX)?.iter().any(|byte| *byte != 0))
-}
-
-fn read(file: &SegmentFile, bytes_max: usize) -> Result<Vec<u8>, StoreError> {
-    use std::os::unix::fs::FileExt;
-    let fail = |error: std::io::Error| io_error("read the log", &file.path, &error);
-    let length = file.file.metadata().map_err(fail)?.len();
-    let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX).min(bytes_max)];
-    file.file.read_exact_at(&mut bytes, 0).map_err(fail)?;
-    Ok(bytes)
 }

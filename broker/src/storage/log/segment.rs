@@ -48,7 +48,17 @@ impl Header {
     /// The header of the life that follows this one. No two lives of a volume have the same seed.
     pub(super) fn next(self, first_frame: u64, batch: u64, goes_on: bool) -> Self {
         let life = self.life + 1;
-        Self { life, seed: self.seed ^ self.life ^ life, first_frame, batch, goes_on }
+        Self { life, seed: self.seed_of(life), first_frame, batch, goes_on }
+    }
+
+    /// The seed of another life of the same volume.
+    pub(super) fn seed_of(self, life: u32) -> u32 {
+        self.seed ^ self.life ^ life
+    }
+
+    /// The seed that page 0 shows, whole or not.
+    pub(super) fn seed_in(page: &[u8]) -> Option<u32> {
+        Some(u32::from_le_bytes(*page.get(12..)?.first_chunk()?))
     }
 
     pub(in super::super) fn encode(self) -> [u8; HEADER_BYTES] {
@@ -115,6 +125,15 @@ impl SegmentFile {
     pub(super) fn open(path: PathBuf) -> Result<Self, StoreError> {
         let file = File::options().read(true).write(true).open(&path);
         Ok(Self { file: file.map_err(|error| io_error("open a segment of the log", &path, &error))?, path })
+    }
+
+    /// Its first bytes.
+    pub(super) fn read(&self, bytes_max: usize) -> Result<Vec<u8>, StoreError> {
+        let fail = |error: io::Error| io_error("read the log", &self.path, &error);
+        let length = self.file.metadata().map_err(fail)?.len();
+        let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX).min(bytes_max)];
+        self.file.read_exact_at(&mut bytes, 0).map_err(fail)?;
+        Ok(bytes)
     }
 
     /// Begins a life in it.

@@ -31,7 +31,7 @@ fn replay(lives: &Lives) -> (Vec<u64>, Header) {
 }
 
 fn open(dir: &Path) -> (Vec<u64>, Log) {
-    let lives = Lives::find(dir, Some(1), 0).unwrap();
+    let lives = Lives::find(dir, 1, 0).unwrap();
     let (rows, next) = replay(&lives);
     (rows, Log::begin(Arc::new(lives.into_files(SEGMENT, 100)), next).unwrap())
 }
@@ -100,7 +100,7 @@ fn files_get_new_lives() {
     assert!(oldest > 20);
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 3);
     drop((log, segments));
-    let (rows, next) = replay(&Lives::find(dir.path(), Some(oldest), oldest + 1).unwrap());
+    let (rows, next) = replay(&Lives::find(dir.path(), oldest, oldest + 1).unwrap());
     assert_eq!((rows.last(), next.batch), (Some(&200), 200));
     assert!(rows.is_sorted() && rows.len() < 40, "{rows:?}");
 }

@@ -5,15 +5,16 @@ use std::ops::Bound;
 use std::os::unix::fs::symlink;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::super::disk::{bounds, get, log_dir, scan, tables_dir};
+use super::super::disk::{bounds, get, scan, tables_dir};
 use super::super::files::io_error;
 use super::super::key::Key;
-use super::super::log::replay::Lives;
+use super::super::log::salvage::Remains;
 use super::super::recent::{Found, Recent};
-use super::super::tables::{ALL_TREES, TABLES_DIR, Tables};
+use super::super::tables::{TABLES_DIR, Tables};
 use super::super::{ScanLimit, Store, StoreError, Tree, manifest};
 use super::Survey;
 
@@ -35,12 +36,19 @@ pub struct Gap {
     pub before: Option<Bytes>,
 }
 
+impl Gap {
+    /// The key, where this is one row of the log whose value is damaged.
+    pub fn row(&self) -> Option<&Bytes> {
+        self.before.as_ref().filter(|before| **before == self.after)
+    }
+}
+
 /// An open volume. The copy of its tables is removed when this goes.
 pub struct Image {
     tables: Tables,
     recent: Recent,
-    /// Whether the log has all that was ever written, up to its end or break.
-    has_first_life: bool,
+    log: Arc<Remains>,
+    has_gaps: bool,
     origin: PathBuf,
     _copy: tempfile::TempDir,
 }
@@ -53,7 +61,7 @@ impl std::fmt::Debug for Image {
 
 impl Image {
     /// Opens the volume in `dir` by a copy of its tables under `scratch`, with the damage of trees mended that can be. The log is
-    /// read up to its first break.
+    /// read past its damage.
     ///
     /// # Errors
     /// When the copy cannot be made, or the tables cannot be opened even so.
@@ -71,18 +79,44 @@ impl Image {
             manifest::mend(&tree)?;
         }
         let tables = Tables::open(&to, CACHE_BYTES).map_err(|error| renamed(error, &to, &from))?;
-        let lives = Lives::find(&log_dir(dir), survey.start, 0)?;
-        let mut recent = Recent::for_looking();
-        lives.segments().iter().for_each(|segment| recent.begin_life(segment.clone()));
-        lives.replay(|segment, rows| recent.apply(segment.life(), &rows))?;
-        let has_first_life = lives.segments().first().is_some_and(|segment| segment.life() == 1);
-        Ok(Self { tables, recent, has_first_life, origin: from, _copy: copy })
+        let (log, mut recent) = (survey.log.clone(), Recent::for_looking());
+        log.segments.iter().for_each(|segment| recent.begin_life(segment.clone()));
+        log.read(|segment, rows| recent.apply(segment.life(), &rows))?;
+        let has_gaps =
+            survey.log_batch < survey.synced() || survey.log_damage.iter().any(|damage| damage.is_gap);
+        Ok(Self { tables, recent, log, has_gaps, origin: from, _copy: copy })
     }
 
-    /// Whether rows may have gone to the tables. Without the whole log, what is left is then not the state of one moment: a move
-    /// leaves out rows that were written again later, and one that a crash ended has rows in the tables that are newer than a break.
-    pub fn has_moved_rows(&self) -> bool {
-        !self.has_first_life || ALL_TREES.iter().any(|tree| self.size(*tree).0 > 0)
+    /// Whether writes are missing without a trace. The rows are then not those of one moment: any may be old, or missing.
+    pub fn has_gaps(&self) -> bool {
+        self.has_gaps
+    }
+
+    /// Whether the log says that a row was deleted.
+    pub fn is_deleted(&self, tree: Tree, key: &[u8]) -> bool {
+        Key::new(key).is_some_and(|key| matches!(self.recent.get(tree, &key), Some(None)))
+    }
+
+    /// Visits every version of the rows with `from <= key < to` that can still be read, also of deleted ones.
+    ///
+    /// # Errors
+    /// When the operating system refuses.
+    pub fn history(
+        &self,
+        tree: Tree,
+        from: &[u8],
+        to: &[u8],
+        mut visit: impl FnMut(&[u8], &Bytes),
+    ) -> Result<(), StoreError> {
+        self.salvage_tables(tree, from, to, |key, value| visit(&key, &value));
+        self.log.read(|segment, rows| {
+            for row in rows.iter().filter(|row| row.tree == tree && (from..to).contains(&row.key.as_slice()))
+            {
+                let values = segment.read(row.value.as_slice()).unwrap_or_default();
+                values.iter().for_each(|value| visit(row.key.as_slice(), value));
+            }
+        })?;
+        Ok(())
     }
 
     /// Rows of a tree in tables, delete marks included, and bytes of them.

@@ -1,9 +1,10 @@
 //! What the files of a volume say by themselves.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::super::disk::{log_dir, tables_dir};
-use super::super::log::replay::{Break, Lives};
+use super::super::log::salvage::{LogDamage, Remains};
 use super::super::side_file::{Durable, SideFile, Writer};
 use super::super::tables::FJALL_MARKER;
 use super::super::{StoreError, manifest};
@@ -19,16 +20,13 @@ pub struct Survey {
     pub format: Option<(u32, String)>,
     /// Bytes of the ballast; None: there is none.
     pub ballast_bytes: Option<u64>,
-    /// The newest batch in the log, before the first break.
+    /// The newest batch in the log.
     pub log_batch: u64,
-    /// Where the log stops being whole.
-    pub log_break: Option<LogBreak>,
-    /// Segments whose first page is damaged, where no side file tells whether they are needed.
-    pub headless_segments: Vec<PathBuf>,
+    /// What is wrong with the log.
+    pub log_damage: Vec<LogDamage>,
     /// Trees whose list of tables cannot be trusted.
     pub damaged_trees: Vec<TreeDamage>,
-    /// The oldest segment that is needed, as far as it is known.
-    pub(super) start: Option<u32>,
+    pub(super) log: Arc<Remains>,
 }
 
 /// What the file of what had been durable says.
@@ -40,19 +38,6 @@ pub enum SideFileState {
     Missing,
     /// Neither slot is whole.
     Unreadable,
-}
-
-/// A place where the log stops being whole although something that had been synced lies behind it.
-#[derive(Clone, Debug)]
-pub struct LogBreak {
-    /// The segment, or the folder where one is missing.
-    pub path: PathBuf,
-    /// Bytes before the break.
-    pub offset: u64,
-    /// What is wrong.
-    pub why: String,
-    /// The newest batch that is known to lie behind the break.
-    pub beyond: u64,
 }
 
 /// A tree whose list of tables is missing or damaged.
@@ -87,26 +72,23 @@ impl Survey {
             Err(error) => return Err(error),
         };
         let (durable, writer): (Option<Durable>, Option<Writer>) = known.unzip();
-        let start = durable.map(|durable| durable.start);
         let newest = durable.map_or(0, |durable| durable.newest);
-        let lives = Lives::find(&log_dir(dir), start, newest)?;
-        let end = lives.replay(|_, _| ())?;
-        let broken = |Break { path, offset, beyond, why }| LogBreak { path, offset, beyond, why };
+        let log = Arc::new(Remains::find(&log_dir(dir), durable)?);
+        let (log_batch, log_damage) = log.read(|_, _| ())?;
         let ballast_bytes = std::fs::metadata(dir.join("ballast")).ok().map(|file| file.len());
         Ok(Self {
             has_database,
             side_file,
             format: writer.map(|writer| (writer.format, writer.version)),
             ballast_bytes,
-            log_batch: end.next.batch,
-            log_break: end.broken.map(broken),
-            headless_segments: lives.headless,
+            log_batch,
+            log_damage,
             damaged_trees: if has_database {
                 manifest::damaged_trees(&tables, newest > 0)?
             } else {
                 Vec::new()
             },
-            start,
+            log,
         })
     }
 
