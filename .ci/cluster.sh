@@ -11,11 +11,13 @@ step_cluster() {
     PYTHONDONTWRITEBYTECODE=1 .venv/bin/python -m unittest discover e2e/clients/python
     # The operator that the tests were built with: to build it optimized takes longer than all areas.
     build_tests
+    # With the features of the tests, so that its dependencies are not built again.
+    cargo build --locked --quiet --workspace --tests --bin cmq-e2e
     "$cluster" up
     TAKE_DOWN=("$cluster" down)
     (
         use_cluster "$cluster"
-        on_cluster "$cluster" --core --operator target/debug/cmq-operator
+        on_cluster "$cluster" --core --operator target/debug/cmq-operator --suite target/debug/cmq-e2e
         e2e/kinds.py --broker target/release/cmq-broker
     )
     "$cluster" down
