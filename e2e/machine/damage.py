@@ -30,9 +30,9 @@ DAMAGED_FROM = 60_000
 
 
 class Case:
-    def __init__(self, name, harm, says, names, loses=False, repairs=True, starts=False, empties=False):
+    def __init__(self, name, harm, says, names, loses=False, repairs=True, starts=False, lost_max=None):
         self.name, self.harm, self.says, self.names = name, harm, says, names
-        self.loses, self.repairs, self.starts, self.empties = loses, repairs, starts, empties
+        self.loses, self.repairs, self.starts, self.lost_max = loses, repairs, starts, lost_max
 
 
 def segment(data, age):
@@ -111,8 +111,8 @@ CASES = [
     Case("list of tables missing", remove(f"{LOG}/v*"), "names is missing", ["manifest"], repairs=False),
     Case("log flipped, early", flip_in_log(4), r"\.log", [r"\.log"], loses=True),
     Case("log flipped, late", flip_in_log(0), r"\.log", [r"\.log"], loses=True),
-    Case("log zeroed", zero_in_log, r"\.log", [r"\.log", "batches"], loses=True),
-    Case("log cut", cut_log, r"\.log", [r"\.log", "batches"], loses=True),
+    Case("log zeroed", zero_in_log, r"\.log", [r"\.log", "batches"], loses=True, lost_max=4),
+    Case("log cut", cut_log, r"\.log", [r"\.log", "batches"], loses=True, lost_max=40),
     Case("log missing", remove("db/log/*.log"), "is missing", ["batches"], loses=True),
     Case("block of a table flipped", flip_in_table, "cannot be read", ["message|entr"], loses=True, starts=None),
 ]
@@ -219,7 +219,7 @@ def check(program, case, data, ledger):
     while queues:
         asked_at = time.monotonic()
         answer = client.call("ReceiveMessage", queueName=queues[-1], pollingWaitSeconds=2)
-        if answer["code"] == 7000 or case.empties and answer["code"] == 4440:
+        if answer["code"] == 7000:
             queues.pop()
             continue
         assert answer["code"] == 0, f"{answer}\n{broker.log()}"
@@ -229,8 +229,6 @@ def check(program, case, data, ledger):
         assert answer["msgId"] not in lost, f"message {number} was reported lost and is there"
         if delete(client, answer, asked_at, queues[-1]):
             found.add(number)
-    if case.empties:
-        client.must("CreateQueue", queueName="orders")
     sent = client.must("SendMessage", queueName="orders", msgBody="new")
     assert sent["msgId"] not in ledger.sent.values(), "the id of a lost message is used again"
     broker.stop()
@@ -238,6 +236,7 @@ def check(program, case, data, ledger):
     missing = {number for number in ledger.sent if number not in found and number not in ledger.deleted}
     unreported = {number for number in missing if ledger.sent[number] not in lost}
     back = found & ledger.deleted
+    assert case.lost_max is None or len(missing) <= case.lost_max, f"more is lost than was damaged: {sorted(missing)}"
     if not batches:
         assert not unreported, f"lost and not reported: {sorted(unreported)}"
         assert not back, f"deleted messages came back: {sorted(back)}"

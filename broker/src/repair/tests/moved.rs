@@ -94,6 +94,36 @@ fn a_flipped_bit_in_a_body_costs_that_message() {
 }
 
 #[test]
+fn a_damaged_chunk_of_purged_messages_does_not_stop_the_repaired_broker() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    // The rows of a checkpoint that came before anything was freed.
+    let mut volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
+    let [catalogue, shard] = &mut volume.groups[..] else { panic!("one shard") };
+    let queues = catalogue.machine.catalogue_mut().unwrap();
+    queues.apply(&CatalogueCommand::Purge { name: "orders".into(), wait_ms: 0 }, 0).0.unwrap();
+    shard.machine.shard_mut().unwrap().take_whole_catalogue(queues);
+    let mut writes = Vec::new();
+    for group in [catalogue, shard] {
+        let (prefix, rows) = (group.prefix(), group.machine.capture());
+        writes
+            .extend(rows.into_iter().map(|(key, row)| Write::Put(Tree::State, prefix.row(&key), row.into())));
+    }
+    drop(volume);
+    let chunk = RowKey::Chunk(ChunkKey { queue: EPOCH, lane: DEFAULT_LANE, number: 0 });
+    writes.push(Write::Put(Tree::State, SHARD.row(&chunk), Bytes::from_static(MARK)));
+    edit_all(dir, writes);
+    damage(dir, MARK, Part::Value);
+
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+    run(dir, |node| {
+        send(node, 0..BATCH);
+        assert_eq!(drain(&node.handle()).len(), BATCH);
+    });
+}
+
+#[test]
 fn a_torn_last_frame_is_no_damage() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();

@@ -20,8 +20,7 @@ use super::{Damage, GroupImage, row_name};
 use crate::storage::offline::Image;
 use crate::storage::{Store, Tree, Write};
 
-/// Indexes that are left out after a loss, so that no address of a lost message is ever used again: more than any volume
-/// can lose, for the log is bounded.
+/// Indexes that are left out after a loss, so that no address of a lost message is used again: more entries than the log holds.
 const INDEXES_SKIPPED: u64 = 1 << 24;
 /// Queue ids that are left out after a loss.
 pub const QUEUE_IDS_SKIPPED: u32 = 1 << 16;
@@ -79,6 +78,8 @@ impl GroupImage {
         put: &mut dyn FnMut(Write),
     ) {
         let prefix = self.prefix();
+        // A broker would stop at a chunk of them that cannot be read.
+        self.free_remains(image);
         if is_lossy && let Machine::Shard(shard) = &mut self.machine {
             shard.forget_catalogue();
         }
@@ -115,7 +116,6 @@ impl GroupImage {
                 put(Write::Put(Tree::State, prefix.row(&RowKey::Chunk(key)), row));
             }
         };
-        // Of queues that are gone, too: their messages have yet to be freed.
         image.salvage(Tree::State, &prefix.chunks(), &prefix.end(), |key, row| {
             if let Ok(RowKey::Chunk(key)) = RowKey::decode(KeyPrefix::strip(&key))
                 && Chunk::decode(&row).is_ok()

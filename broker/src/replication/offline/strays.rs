@@ -20,14 +20,21 @@ use crate::storage::{StoreError, Tree};
 impl GroupImage {
     /// Gives a shard the queues of the catalogue, and frees what deleted and purged ones left behind.
     pub fn follow(&mut self, image: &Image, catalogue: &Catalogue) {
-        let prefix = self.prefix();
+        let finished = self.free_remains(image);
+        self.finished.extend(finished);
         let Some(shard) = self.machine.shard_mut() else { return };
-        self.finished.extend(shard.free_remains(|key| read_chunk(image, &self.closed, prefix, key)));
         let effects = shard.take_whole_catalogue(catalogue);
         self.closed.extend(effects.closed_chunks.into_iter().map(|(key, row)| (key, Bytes::from(row))));
         self.finished.extend(effects.dead_bodies);
         // Where the rows did not know of the end of a queue, they may not know of messages that left it before. So these are strays.
-        shard.free_remains(|key| read_chunk(image, &self.closed, prefix, key));
+        self.free_remains(image);
+    }
+
+    /// Frees what deleted and purged queues left behind, and answers its bodies.
+    pub(super) fn free_remains(&mut self, image: &Image) -> Vec<BodyRef> {
+        let prefix = self.prefix();
+        let Some(shard) = self.machine.shard_mut() else { return Vec::new() };
+        shard.free_remains(|key| read_chunk(image, &self.closed, prefix, key))
     }
 
     /// The strays in the order of their sends, and the bodies of those that cannot be read. One of which no row tells counts as
