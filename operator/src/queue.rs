@@ -180,6 +180,8 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
         context.queue_failures.forget(&key.namespace, &key.name);
         return Ok(Action::await_change());
     }
+    // Once the Queue is gone, only its Broker says what becomes of the volumes.
+    own_broker::pass_on_retain(context, queue).await?;
     match cleanup::clean_up(context, queue).await? {
         Cleanup::Done(reason, note) => {
             finalizer::take(&api(queue, context), queue).await?;

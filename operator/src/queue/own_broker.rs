@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::queue::Queue;
 use kube::api::{Patch, PatchParams};
@@ -15,6 +16,7 @@ use crate::labels::{
     ADOPT, FIELD_MANAGER, MAY_ADOPT, PAUSE_MANAGER, PAUSED, RECONCILE_AT, REPLACE_VOLUME, RESTART_AT,
     ROTATE_CERTIFICATES, is_paused,
 };
+use crate::namespaces;
 use crate::reason::Reason;
 
 /// Orders to the Broker that may be given on its Queue, where users and their tools keep what they want.
@@ -70,9 +72,9 @@ pub(super) async fn pass_on_pause(
     queue: &Queue,
     broker: Option<&Broker>,
 ) -> kube::Result<()> {
-    let is_own =
-        |broker: &&Broker| apply::owned(&broker.metadata, "Broker", &apply::owner_reference(queue)).is_ok();
-    let Some(broker) = broker.filter(|broker| is_paused(*broker) != is_paused(queue)).filter(is_own) else {
+    let Some(broker) =
+        broker.filter(|broker| is_paused(*broker) != is_paused(queue) && is_own(queue, broker))
+    else {
         return Ok(());
     };
     let mut pause = json!({
@@ -87,6 +89,37 @@ pub(super) async fn pass_on_pause(
         Api::namespaced(context.client.clone(), &queue.namespace().unwrap_or_default());
     let parameters = PatchParams::apply(PAUSE_MANAGER).force();
     brokers.patch(&broker.name_any(), &parameters, &Patch::Apply(pause)).await.map(drop)
+}
+
+/// Tells its own Broker that the volumes stay, if the Queue says so. Only this field, so that it gets there even if the Queue is paused,
+/// or the rest of its spec is refused.
+///
+/// # Errors
+/// As the API server says, unless the volumes go with the namespace anyway.
+pub(super) async fn pass_on_retain(context: &Context, queue: &Queue) -> kube::Result<()> {
+    let retains = |spec: &BrokerSpec| spec.storage.deletion_policy == VolumeDeletionPolicy::Retain;
+    if !queue.spec.broker.as_ref().is_some_and(retains) {
+        return Ok(());
+    }
+    let (namespace, name) = (queue.namespace().unwrap_or_default(), queue.name_any());
+    let brokers: Api<Broker> = Api::namespaced(context.client.clone(), &namespace);
+    let present = brokers.get_opt(&name).await?;
+    let Some(broker) = present.filter(|broker| is_own(queue, broker) && !retains(&broker.spec)) else {
+        return Ok(());
+    };
+    let retain = json!({
+        "metadata": { "uid": broker.uid() },
+        "spec": { "storage": { "deletionPolicy": VolumeDeletionPolicy::Retain } },
+    });
+    let parameters = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
+    match brokers.patch(&name, &parameters, &Patch::Merge(retain)).await {
+        Err(error) if !namespaces::ends(&context.client, &namespace).await? => Err(error),
+        _ => Ok(()),
+    }
+}
+
+fn is_own(queue: &Queue, broker: &Broker) -> bool {
+    apply::owned(&broker.metadata, "Broker", &apply::owner_reference(queue)).is_ok()
 }
 
 /// Becomes a second owner of a map under `spec.broker`, and of no value in it. A user who changes from plain to server-side apply

@@ -72,6 +72,18 @@ fn bus_serves_on(world: &World) {
     assert!(claim["labels"]["cmq.dev/volume"].is_null(), "it is not listed as unused");
 }
 
+fn retain_all(world: &World) {
+    super::set(world, "Queue", "orders", "/spec/broker/storage/deletionPolicy", json!("Retain"));
+    super::set(world, "Queue", "orders", "/spec/deletionPolicy", json!("Retain"));
+}
+
+fn only_the_volume_stays(world: &World) {
+    gone(world, "Queue", "orders");
+    gone(world, "Broker", "orders");
+    assert!(get(world, "PersistentVolumeClaim", "data-orders-cmq-0").is_object(), "the volume stays");
+    assert_eq!(messages(world, "orders"), Some(7));
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new("delete an empty queue with own pods", &[delete_orders], |world| {
         gone(world, "Queue", "orders");
@@ -372,6 +384,26 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| assert_eq!(get(world, "Broker", "orders")["spec"]["replicas"], 1, "it is applied no more"),
     )
     .after(&[orders, orders_are_placed]),
+    Scenario::new(
+        "change to Retain while the deletion waits",
+        &[delete_orders, retain_all],
+        only_the_volume_stays,
+    )
+    .after(&[|world| own(world, "DeleteIfEmpty", "Delete"), orders_are_placed]),
+    Scenario::new(
+        "change to Retain while paused, and delete by force",
+        &[|world| {
+            retain_all(world);
+            annotate(world, "Queue", "orders", "cmq.dev/force-delete", json!("true"));
+            delete_orders(world);
+        }],
+        only_the_volume_stays,
+    )
+    .after(&[
+        |world| own(world, "DeleteIfEmpty", "Delete"),
+        orders_are_placed,
+        |world| annotate(world, "Queue", "orders", "cmq.dev/paused", json!("true")),
+    ]),
 ];
 
 fn orphan_children(world: &World) {
