@@ -154,6 +154,10 @@ fn plan(facts: &Facts) -> Step {
     let blocked = |verdict| Step::Finish(Cleanup::Blocked(verdict));
     let broker = &facts.broker;
     match facts.state {
+        _ if facts.forced && facts.own_broker => {
+            let goes = "a Queue's own Broker goes with it, and so do the volumes if storage.deletionPolicy is Delete";
+            return done(Reason::ForceDeleted, format!("Broker {broker} was not asked; {goes}"));
+        }
         _ if facts.forced => {
             return done(Reason::ForceDeleted, format!("whatever is on Broker {broker} was left as it is"));
         }

@@ -23,6 +23,9 @@ pub(super) const GRACE: Duration = Duration::from_secs(60);
 
 /// What helps when a broker never answers again.
 const FORCE: &str = "To delete only the object, set the annotation cmq.dev/force-delete to \"true\".";
+/// The same for a Queue whose Broker goes with it.
+const FORCE_OWN: &str = "To delete the Queue and its Broker anyway, set the annotation cmq.dev/force-delete to \"true\". The volumes \
+                         and all messages go too, unless spec.broker.storage.deletionPolicy is Retain.";
 
 /// What was found.
 #[derive(Clone, Debug)]
@@ -152,7 +155,10 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Findi
     let message = match kind {
         Kind::Down => of_broker(queue, *reason, detail),
         // The broker may be gone for good.
-        Kind::Failing if found.deleting => with_remedy(detail, &format!("{} {FORCE}", reason.remedy())),
+        Kind::Failing if found.deleting => {
+            let force = if queue.spec.broker.is_some() { FORCE_OWN } else { FORCE };
+            with_remedy(detail, &format!("{} {force}", reason.remedy()))
+        }
         _ => told(*reason, detail),
     };
     let finding = |condition, state| Finding::new(condition, state, *reason, message.clone());

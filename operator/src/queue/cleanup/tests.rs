@@ -71,6 +71,13 @@ fn what_lets_the_object_go_for_certain_comes_first() {
 }
 
 #[test]
+fn force_does_not_say_that_an_own_broker_stays() {
+    let said = |own_broker| format!("{:?}", plan(&Facts { forced: true, own_broker, ..facts() }));
+    assert!(said(false).contains("left as it is"), "{}", said(false));
+    assert!(!said(true).contains("left as it is") && said(true).contains("volumes"), "{}", said(true));
+}
+
+#[test]
 fn a_stopped_broker_whose_volumes_go_with_it_is_waited_for() {
     for own_broker in [true, false] {
         let stopped = || Facts { state: BrokerState::Stopped, volumes_stay: false, own_broker, ..facts() };

@@ -109,6 +109,15 @@ fn a_blocked_deletion_says_why() {
 }
 
 #[test]
+fn the_hint_to_force_says_what_goes_with_the_queue() {
+    let spec = json!({ "broker": { "storage": { "deletionPolicy": "Delete" } } });
+    let (orders, own, silent) = (queue("orders", 0, spec), broker("orders"), unreachable());
+    let blocked = status(&orders, &Found { deleting: true, ..found(&silent, &own) }, at(10));
+    let ready = &blocked.conditions[0].message;
+    assert!(!ready.contains("only the object") && ready.contains("volumes"), "{ready}");
+}
+
+#[test]
 fn what_no_watch_shows_is_looked_at_again_soon() {
     let exists = Verdict { reachable: Some(true), ..Verdict::user_error(Reason::QueueExists, "") };
     for (verdict, unseen) in [
