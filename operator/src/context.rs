@@ -93,6 +93,8 @@ pub struct Context {
     pub(crate) contested: Failures,
     /// Queues that fail.
     pub queue_failures: Failures,
+    /// Queues that are being deleted, and whose broker does not answer.
+    pub(crate) silences: Failures,
     /// Tells users about changes.
     pub events: Events,
     /// What is counted.
@@ -132,6 +134,7 @@ impl Context {
             absences: Failures::default(),
             contested: Failures::default(),
             queue_failures: Failures::default(),
+            silences: Failures::default(),
             client,
             settings,
             clock,

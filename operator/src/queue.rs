@@ -131,6 +131,8 @@ async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
     if queue.metadata.deletion_timestamp.is_some() {
         return delete(queue, context).await;
     }
+    // A former object of this name may have lost its finalizer by hand.
+    context.silences.forget(&queue.namespace().unwrap_or_default(), &queue.name_any());
     let broker = seen_broker(queue, context);
     own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
     if labels::is_paused(queue) {

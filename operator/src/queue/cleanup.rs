@@ -9,7 +9,7 @@ use kube::{Api, ResourceExt};
 
 use super::declare;
 use super::neighbours::{broker_of, key_of};
-use super::verdict::Verdict;
+use super::verdict::{Kind, Verdict};
 use crate::admin::{CallError, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
 use crate::context::Context;
 use crate::reason::Reason;
@@ -48,6 +48,7 @@ struct Facts {
     leaving: Vec<Key>,
     /// Whether the volumes with the messages outlive the Broker.
     volumes_stay: bool,
+    /// For how long the calls to withdraw it have failed in a row.
     waited: Duration,
 }
 
@@ -74,10 +75,16 @@ enum Step {
 /// When the API server fails or refuses.
 pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<Cleanup> {
     let facts = facts(context, queue).await?;
-    match plan(&facts) {
-        Step::Finish(cleanup) => Ok(cleanup),
-        Step::Withdraw => Ok(withdraw(context, &facts, queue).await),
+    let cleanup = match plan(&facts) {
+        Step::Finish(cleanup) => cleanup,
+        Step::Withdraw => withdraw(context, &facts, queue).await,
+    };
+    if matches!(cleanup, Cleanup::Blocked(Verdict { kind: Kind::Failing, .. })) {
+        context.silences.note(&facts.key.namespace, &facts.key.name);
+    } else {
+        context.silences.forget(&facts.key.namespace, &facts.key.name);
     }
+    Ok(cleanup)
 }
 
 /// Reads what decides; the Broker and the namespace from the API server, for a view may be behind.
@@ -106,8 +113,6 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         .filter(|(other, facts)| own_broker && *other != key && facts.bound)
         .partition(|(_, facts)| facts.deleting);
     let sources = context.neighbours.sources(&key).into_iter().filter(|(_, facts)| !facts.deleting);
-    let deleted_at =
-        queue.metadata.deletion_timestamp.as_ref().map_or_else(|| context.clock.now(), |time| time.0);
     let volumes_stay = match &broker {
         Some(broker)
             if !namespace_goes && broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Retain =>
@@ -126,7 +131,11 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         guests: guests.into_iter().map(|(key, _)| key).collect(),
         leaving: leaving.into_iter().map(|(key, _)| key).collect(),
         volumes_stay,
-        waited: context.clock.now().duration_since(deleted_at).try_into().unwrap_or_default(),
+        waited: context
+            .silences
+            .since(&key.namespace, &key.name)
+            .map(|since| since.elapsed())
+            .unwrap_or_default(),
         key,
         broker: broker_key,
     })

@@ -1,7 +1,6 @@
 use serde_json::json;
 
 use super::super::fixtures::{broker, queue};
-use super::super::verdict::Kind;
 use super::*;
 
 fn facts() -> Facts {

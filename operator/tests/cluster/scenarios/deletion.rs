@@ -84,6 +84,12 @@ fn only_the_volume_stays(world: &World) {
     assert_eq!(messages(world, "orders"), Some(7));
 }
 
+/// The operator cannot reach the pod of `orders`, and tries it now.
+fn cut_off_orders(world: &World, order: &str) {
+    world.brokers().unreachable.insert("shop/orders-cmq-0".into());
+    annotate(world, "Queue", "orders", "cmq.dev/reconcile-at", json!(order));
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new("delete an empty queue with own pods", &[delete_orders], |world| {
         gone(world, "Queue", "orders");
@@ -404,6 +410,25 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         orders_are_placed,
         |world| annotate(world, "Queue", "orders", "cmq.dev/paused", json!("true")),
     ]),
+    Scenario::new(
+        "calls fail for a moment while a queue drains, and then for good",
+        &[
+            |world| {
+                cut_off_orders(world, "first");
+                let world = world.clone();
+                tokio::spawn(async move {
+                    tokio::time::sleep(Duration::from_secs(5)).await;
+                    world.brokers().unreachable.clear();
+                });
+            },
+            |world| {
+                assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True NotEmpty");
+                cut_off_orders(world, "second");
+            },
+        ],
+        only_the_volume_stays,
+    )
+    .after(&[orders, orders_are_placed, delete_orders]),
 ];
 
 fn orphan_children(world: &World) {
