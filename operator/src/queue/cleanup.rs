@@ -42,6 +42,10 @@ struct Facts {
     namespace_goes: bool,
     /// Queues that stay and whose dead letters come here.
     sources: Vec<Key>,
+    /// The same, being deleted.
+    leaving_sources: Vec<Key>,
+    /// Whether all of these are kept on the broker, and one of them made it: that one waits for this queue, and never ceases to use it.
+    kept_in_use: bool,
     /// Queues that stay and live on the Broker that goes with this one.
     guests: Vec<Key>,
     /// The same, being deleted.
@@ -112,7 +116,14 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         .into_iter()
         .filter(|(other, facts)| own_broker && *other != key && facts.bound)
         .partition(|(_, facts)| facts.deleting);
-    let sources = context.neighbours.sources(&key).into_iter().filter(|(_, facts)| !facts.deleting);
+    let (leaving_sources, sources): (Vec<_>, Vec<_>) =
+        context.neighbours.sources(&key).into_iter().partition(|(_, facts)| facts.deleting);
+    let is_kept = |source: &Key| {
+        let source = context.queues.get(&source.namespace, &source.name);
+        source.is_some_and(|source| source.spec.deletion_policy == DeletionPolicy::Retain)
+    };
+    let kept_in_use = leaving_sources.iter().all(|(source, _)| is_kept(source))
+        && leaving_sources.iter().any(|(_, facts)| facts.own_broker && facts.broker == broker_key);
     let volumes_stay = match &broker {
         Some(broker)
             if !namespace_goes && broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Retain =>
@@ -127,7 +138,9 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         own_broker,
         state: state(broker.as_ref(), own_broker.then(|| queue.uid().unwrap_or_default())),
         namespace_goes,
-        sources: sources.map(|(key, _)| key).collect(),
+        sources: sources.into_iter().map(|(key, _)| key).collect(),
+        leaving_sources: leaving_sources.into_iter().map(|(key, _)| key).collect(),
+        kept_in_use,
         guests: guests.into_iter().map(|(key, _)| key).collect(),
         leaving: leaving.into_iter().map(|(key, _)| key).collect(),
         volumes_stay,
@@ -223,9 +236,8 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
         deletion_policy: Some(policy),
     };
     let answer = context.batcher.withdraw(&pods, ask(facts.policy)).await;
-    // The namespace goes whether or not the queue is empty: it stays, and is not closed to sends for ever.
     let answer = match answer {
-        Ok(Withdrawn { state: WithdrawnState::Waiting, .. }) if facts.namespace_goes => {
+        Ok(withdrawn) if waits_in_vain(facts, &withdrawn) => {
             context.batcher.withdraw(&pods, ask(DeletionPolicy::Retain)).await
         }
         answer => answer,
@@ -237,6 +249,14 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
             unanswered(facts, &error)
         }
     }
+}
+
+/// Whether a queue that the broker does not delete yet is better kept, and not closed to sends for ever.
+fn waits_in_vain(facts: &Facts, withdrawn: &Withdrawn) -> bool {
+    // DeleteIfEmpty still waits for the consumers.
+    let may_go = withdrawn.messages == 0 || facts.policy == DeletionPolicy::Delete;
+    let stays_in_use = facts.kept_in_use && withdrawn.reason == Some(WaitReason::InUse);
+    withdrawn.state == WithdrawnState::Waiting && (facts.namespace_goes || (stays_in_use && may_go))
 }
 
 /// What the broker's word means.
@@ -263,13 +283,16 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
             format!("{wire_name} is not empty and stays on Broker {}", facts.broker),
         ),
         WithdrawnState::Waiting => match withdrawn.reason {
-            Some(WaitReason::InUse) => blocked(
-                Reason::InUse,
-                format!("{wire_name} is still the dead-letter queue of another queue on the broker"),
-            ),
-            Some(WaitReason::NotEmpty) | Some(WaitReason::Other) | None => {
-                blocked(Reason::NotEmpty, format!("{wire_name} holds messages"))
+            Some(WaitReason::InUse) if facts.leaving_sources.is_empty() => {
+                let source = "a queue on the broker that was kept, or that a client made";
+                let keep = "with spec.deletionPolicy: Retain both stay there";
+                blocked(Reason::InUse, format!("{wire_name} is the dead-letter queue of {source}; {keep}"))
             }
+            Some(WaitReason::InUse) if !facts.kept_in_use => blocked(
+                Reason::InUse,
+                format!("the dead letters of {} come here", named(&facts.leaving_sources)),
+            ),
+            _ => blocked(Reason::NotEmpty, format!("{wire_name} holds messages")),
         },
     }
 }

@@ -305,10 +305,12 @@ impl Brokers {
         Ok(QueuePage { queues: page, cursor })
     }
 
-    /// Ends the queues that waited for their last message.
+    /// Ends the queues that waited for their last message, except the dead-letter queues of others.
     fn close_up(&mut self) {
         for cluster in self.clusters.values_mut() {
-            cluster.queues.retain(|_, queue| !queue.closed || queue.messages > 0);
+            let used: Vec<_> =
+                cluster.queues.values().filter_map(|queue| queue.dead_letter.clone()).collect();
+            cluster.queues.retain(|name, queue| !queue.closed || queue.messages > 0 || used.contains(name));
         }
     }
 }

@@ -13,6 +13,8 @@ fn facts() -> Facts {
         state: BrokerState::There,
         namespace_goes: false,
         sources: Vec::new(),
+        leaving_sources: Vec::new(),
+        kept_in_use: false,
         guests: Vec::new(),
         leaving: Vec::new(),
         volumes_stay: true,

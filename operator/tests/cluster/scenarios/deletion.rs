@@ -90,6 +90,18 @@ fn cut_off_orders(world: &World, order: &str) {
     annotate(world, "Queue", "orders", "cmq.dev/reconcile-at", json!(order));
 }
 
+/// `orders` with a Broker of its own, and its dead-letter queue on that.
+fn with_dead_letters(world: &World, deletion: &str) {
+    let rule = json!({ "queueRef": { "name": "dead" }, "maxReceiveCount": 3 });
+    queue(world, "orders", json!({ "deletionPolicy": deletion, "broker": {}, "deadLetter": rule }));
+    queue(world, "dead", json!({ "brokerRef": { "name": "orders" } }));
+}
+
+fn delete_orders_and_dead(world: &World) {
+    delete_orders(world);
+    delete(world, "Queue", "dead");
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new("delete an empty queue with own pods", &[delete_orders], |world| {
         gone(world, "Queue", "orders");
@@ -429,6 +441,34 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         only_the_volume_stays,
     )
     .after(&[orders, orders_are_placed, delete_orders]),
+    Scenario::new(
+        "delete the dead-letter queue of a queue that is kept",
+        &[delete_orders_and_dead, |world| {
+            assert!(get(world, "Queue", "dead").is_object(), "it holds messages");
+            world.brokers().put_messages("dead", 0);
+        }],
+        |world| {
+            gone(world, "Queue", "dead");
+            only_the_volume_stays(world);
+        },
+    )
+    .after(&[
+        |world| with_dead_letters(world, "Retain"),
+        orders_are_placed,
+        |world| world.brokers().put_messages("dead", 2),
+    ]),
+    Scenario::new(
+        "delete the dead-letter queue of a queue that drains",
+        &[delete_orders_and_dead, |world| {
+            assert_eq!(condition(world, "Queue", "dead", "DeletionBlocked"), "True InUse");
+            world.brokers().put_messages("orders", 0);
+        }],
+        |world| {
+            gone(world, "Broker", "orders");
+            assert_eq!(messages(world, "dead"), None);
+        },
+    )
+    .after(&[|world| with_dead_letters(world, "DeleteIfEmpty"), orders_are_placed]),
 ];
 
 fn orphan_children(world: &World) {
