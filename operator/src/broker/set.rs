@@ -215,11 +215,18 @@ pub(super) async fn ensure(
     // Without pods nothing is known of the new version, and nobody has to wait for it.
     memory.upgrade &= pods > 0;
     form.annotations = memory.annotations();
-    apply::child(&context.client, broker, stateful_set::stateful_set(model, form)).await?;
+    let applied = apply::child(&context.client, broker, stateful_set::stateful_set(model, form)).await;
+    let took_turn = turn.is_some() && waits.is_none();
     drop(turn);
-    if !memory.upgrade && (waits.is_none() || is_broken) {
+    let is_over = match applied {
+        Ok(_) => !memory.upgrade && (waits.is_none() || is_broken),
+        // No pod tries the new version. If only the answer was lost, the StatefulSet tells the next Broker to wait.
+        Err(_) => took_turn,
+    };
+    if is_over {
         end_turn(context, &Key::new(model.namespace, model.name)).await;
     }
+    applied?;
     Ok(Done { step, given_up: memory.refused.map(|(_, why)| why), waits, absence })
 }
 

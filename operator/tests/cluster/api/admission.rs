@@ -17,6 +17,11 @@ pub(super) fn admit(store: &Store, kind: &Kind, old: Option<&Value>, new: &Value
     let problems = match kind.name {
         "Certificate" if has(NO_WEBHOOK) => return Err(Refusal::internal()),
         "PodMonitor" if has(NO_MONITORS) => Some("a policy denies it".into()),
+        "StatefulSet"
+            if has(FROZEN) && name == "a-cmq" && old.is_some_and(|old| old["spec"] != new["spec"]) =>
+        {
+            Some("a policy denies it".into())
+        }
         "Broker" => ours(definition::Kind::Broker, old, new),
         "Queue" => ours(definition::Kind::Queue, old, new),
         "CronJob" if new["spec"]["schedule"].as_str().is_none_or(|text| text.split(' ').count() != 5) => {
@@ -62,6 +67,8 @@ pub(crate) const QUOTA: &str = "quota";
 pub(crate) const NO_WEBHOOK: &str = "no-webhook";
 /// One of this name stands for a policy against PodMonitors.
 pub(crate) const NO_MONITORS: &str = "no-monitors";
+/// One of this name stands for a policy against changes of the StatefulSet of the Broker `a`.
+pub(crate) const FROZEN: &str = "frozen";
 
 /// A pod is refused for what the server accepts in a StatefulSet: a quota, or a priority class, of which there is one.
 fn pod(store: &Store, kind: &Kind, new: &Value) -> Result<(), Refusal> {

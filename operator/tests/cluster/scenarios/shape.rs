@@ -6,6 +6,7 @@ use super::{
     annotate, broker, condition, get, messages, orders, orders_are_placed, pod, queue, ready, remember_pods,
     same_pod, set, shared, three,
 };
+use crate::api::admission::FROZEN;
 use crate::operator::IMAGE;
 use crate::scenario::{Act, Scenario};
 use crate::world::World;
@@ -23,6 +24,12 @@ fn single(world: &World) {
 fn stuck(world: &World) -> Vec<&'static str> {
     let is_stuck = |name: &&str| condition(world, "Broker", name, "Ready") == "True RolloutStuck";
     SINGLE.into_iter().filter(is_stuck).collect()
+}
+
+/// Pauses all but the first of them, or ends that.
+fn pause_others(world: &World, paused: bool) {
+    let value = json!(paused.then_some("true"));
+    SINGLE[1..].iter().for_each(|name| annotate(world, "Broker", name, "cmq.dev/paused", value.clone()));
 }
 
 fn all_new(world: &World) {
@@ -243,6 +250,21 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[single, remember_pods]),
+    Scenario::new(
+        "a Broker whose StatefulSet is refused holds up no upgrade",
+        &[|world| world.upgrade("registry.test/cmq-broker:2"), |world| pause_others(world, false)],
+        |world| {
+            assert_eq!(condition(world, "Broker", "a", "Stalled"), "True Refused");
+            ready(world, "Broker", &SINGLE[1..]);
+            assert!(same_pod(world, "a-cmq-0") && !same_pod(world, "b-cmq-0") && !same_pod(world, "c-cmq-0"));
+        },
+    )
+    .after(&[single, remember_pods, |world| {
+        let metadata = json!({ "name": FROZEN, "namespace": super::SHOP });
+        let sign = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
+        world.server.write(|store| crate::api::created(store, sign));
+        pause_others(world, true);
+    }]),
     Scenario::new(
         "a new Broker that the operator cannot reach",
         &[
