@@ -258,7 +258,9 @@ async fn changing(context: &Context) -> kube::Result<Vec<Key>> {
             Err(kube::Error::Api(status)) if status.is_forbidden() && part.is_some() => continue,
             sets => sets?,
         };
-        let changing = sets.iter().filter(|set| set.annotations().contains_key(roll::UPGRADE));
+        // Nobody would end the turn of one that a deleted Broker left behind.
+        let owned = sets.iter().filter(|set| !set.owner_references().is_empty());
+        let changing = owned.filter(|set| set.annotations().contains_key(roll::UPGRADE));
         let changing = changing
             .filter_map(|set| Some(Key::new(set.namespace()?, set.labels().get(labels::INSTANCE)?.as_str())));
         let is_paused = |broker: &Key| {

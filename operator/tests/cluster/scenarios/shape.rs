@@ -7,6 +7,8 @@ use super::{
     same_pod, set, shared, three,
 };
 use crate::api::admission::FROZEN;
+use crate::api::kinds::named;
+use crate::api::store::Deletion;
 use crate::operator::IMAGE;
 use crate::scenario::{Act, Scenario};
 use crate::world::World;
@@ -265,6 +267,30 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         world.server.write(|store| crate::api::created(store, sign));
         pause_others(world, true);
     }]),
+    Scenario::new(
+        "a StatefulSet without its Broker holds up no upgrade",
+        &[
+            |world| {
+                assert_eq!(stuck(world), ["a"]);
+                let how = Deletion { orphan: true, ..Deletion::default() };
+                world.server.write(|store| store.delete(named("Broker"), super::SHOP, "a", &how)).unwrap();
+            },
+            |world| {
+                world.upgrade("registry.test/cmq-broker:3");
+                pause_others(world, false);
+            },
+        ],
+        |world| {
+            ready(world, "Broker", &SINGLE[1..]);
+            assert!(!same_pod(world, "b-cmq-0") && !same_pod(world, "c-cmq-0"));
+        },
+    )
+    .after(&[
+        single,
+        remember_pods,
+        |world| pause_others(world, true),
+        |world| world.upgrade("registry.test/cmq-broker:bad"),
+    ]),
     Scenario::new(
         "a new Broker that the operator cannot reach",
         &[
