@@ -150,6 +150,11 @@ async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
 /// Does what can be done now, and says how far the queue is.
 async fn advance(queue: &Queue, context: &Context) -> kube::Result<(Verdict, Option<Arc<Broker>>)> {
     let world = dereference::dereference(context, queue).await?;
+    // Without the finalizer, a deletion would take the volumes and ask nobody.
+    let has_data = own_broker::may_have_data(queue, world.broker.as_deref());
+    if has_data {
+        finalizer::put(&api(queue, context), queue).await?;
+    }
     let dead_letters = match validate::validate(queue, &world) {
         Ok(dead_letters) => dead_letters,
         Err(verdict) => return Ok((verdict, world.broker)),
@@ -166,7 +171,9 @@ async fn advance(queue: &Queue, context: &Context) -> kube::Result<(Verdict, Opt
     if let Err(verdict) = declare::gate(queue, &broker) {
         return Ok((verdict, Some(broker)));
     }
-    finalizer::put(&api(queue, context), queue).await?;
+    if !has_data {
+        finalizer::put(&api(queue, context), queue).await?;
+    }
     let outcome = declare::declare(context, queue, &broker, &dead_letters).await;
     if let Some((reason, note)) = outcome.news {
         tracing::info!(queue = %key_of(queue), %reason, "{note}");

@@ -118,6 +118,18 @@ pub(super) async fn pass_on_retain(context: &Context, queue: &Queue) -> kube::Re
     }
 }
 
+/// Whether volumes that go with a Queue may hold messages, also while no pod serves. Pure.
+pub(super) fn may_have_data(queue: &Queue, broker: Option<&Broker>) -> bool {
+    let adopts = |value: Option<&String>| value.is_some_and(|value| value == "true");
+    let has_data = |broker: &Broker| {
+        adopts(broker.annotations().get(ADOPT))
+            || broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some())
+    };
+    queue.spec.broker.is_some()
+        && (adopts(queue.annotations().get(ADOPT))
+            || broker.is_some_and(|broker| is_own(queue, broker) && has_data(broker)))
+}
+
 fn is_own(queue: &Queue, broker: &Broker) -> bool {
     apply::owned(&broker.metadata, "Broker", &apply::owner_reference(queue)).is_ok()
 }

@@ -102,6 +102,16 @@ fn delete_orders_and_dead(world: &World) {
     delete(world, "Queue", "dead");
 }
 
+fn stopped_with_volumes_to_delete(world: &World) {
+    let broker = json!({ "stopped": true, "storage": { "deletionPolicy": "Delete" } });
+    queue(world, "orders", json!({ "broker": broker }));
+}
+
+fn orders_wait_for_a_start(world: &World) {
+    assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True BrokerStopped");
+    assert_eq!(messages(world, "orders"), Some(7));
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new("delete an empty queue with own pods", &[delete_orders], |world| {
         gone(world, "Queue", "orders");
@@ -469,6 +479,24 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[|world| with_dead_letters(world, "DeleteIfEmpty"), orders_are_placed]),
+    Scenario::new(
+        "delete a stopped queue that took over kept volumes",
+        &[
+            |world| {
+                stopped_with_volumes_to_delete(world);
+                annotate(world, "Queue", "orders", "cmq.dev/adopt", json!("true"));
+            },
+            delete_orders,
+        ],
+        orders_wait_for_a_start,
+    )
+    .after(&[|world| own(world, "Retain", "Retain"), orders_are_placed, delete_orders]),
+    Scenario::new(
+        "delete a stopped queue that took over from an uninstalled operator",
+        &[|world| super::set(world, "Queue", "orders", "/metadata/finalizers", Value::Null), delete_orders],
+        orders_wait_for_a_start,
+    )
+    .after(&[orders, orders_are_placed, stopped_with_volumes_to_delete]),
 ];
 
 fn orphan_children(world: &World) {
