@@ -86,16 +86,6 @@ impl Failures {
             failing.remove(&(namespace.to_owned(), name.to_owned()));
         }
     }
-
-    /// How many objects fail.
-    pub fn len(&self) -> usize {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).len()
-    }
-
-    /// Whether none fails.
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
 }
 
 #[cfg(test)]
@@ -114,13 +104,13 @@ mod tests {
             assert!(wait >= whole / 2 && wait <= whole, "{attempt}: {wait:?} of {whole:?}");
             last = whole;
         }
-        assert_eq!((last, failures.len()), (MOST, 1));
+        assert_eq!(last, MOST);
         let since = failures.note("shop", "orders").since;
         let waiting = failures.waits("shop", "orders");
         assert_eq!((waiting.attempts, waiting.since), (0, since));
         assert_eq!(failures.note("shop", "orders").attempts, 1);
         failures.forget("shop", "orders");
-        assert!(failures.is_empty() && failures.attempts("shop", "orders") == 0);
+        assert!(failures.since("shop", "orders").is_none() && failures.attempts("shop", "orders") == 0);
         assert_eq!(failures.note("shop", "orders").attempts, 1);
     }
 

@@ -154,7 +154,7 @@ impl Keeper<'_> {
                 let step = rotation::step(&authorities, order, leaf.as_deref(), pods, self.now)?;
                 let fresh =
                     (step == Step::Announce).then(|| certificate::authority(title, self.now)).transpose()?;
-                self.turned = !matches!(step, Step::Keep { .. });
+                self.turned = step != Step::Keep;
                 if self.turned {
                     tracing::info!(namespace, broker = name, ?step, "rotating the authority");
                 }

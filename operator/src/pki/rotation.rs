@@ -35,11 +35,8 @@ pub struct Authorities {
 /// The next step of a rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Nothing to do now; whether pods are waited for.
-    Keep {
-        /// Whether a rotation is under way.
-        waiting: bool,
-    },
+    /// Nothing to do now.
+    Keep,
     /// Make the next authority and have it trusted.
     Announce,
     /// Sign with the next one.
@@ -132,17 +129,17 @@ pub fn step(
     if authorities.next.is_some() {
         // Nobody trusts an authority that ended: waiting would only go on for ever.
         let over = current.not_after <= now;
-        return Ok(if over || trusted() { Step::Promote } else { Step::Keep { waiting: true } });
+        return Ok(if over || trusted() { Step::Promote } else { Step::Keep });
     }
     if let Some(previous) = &authorities.previous {
         let over = certificate::read(previous).map_or(true, |previous| previous.not_after <= now);
         let leaf = leaf.filter(|leaf| certificate::signed_by(leaf, &authorities.current.certificate));
         let leaf = leaf.and_then(|leaf| certificate::read(leaf).ok()).map(|facts| facts.sha256);
         let shown = || leaf.is_some_and(|leaf| all(pods, |loaded| loaded.leaf_sha256 == leaf));
-        return Ok(if over || (trusted() && shown()) { Step::Retire } else { Step::Keep { waiting: true } });
+        return Ok(if over || (trusted() && shown()) { Step::Retire } else { Step::Keep });
     }
     let ordered = order.is_some() && order != authorities.order.as_deref();
-    Ok(if ordered || current.renewable(now) { Step::Announce } else { Step::Keep { waiting: false } })
+    Ok(if ordered || current.renewable(now) { Step::Announce } else { Step::Keep })
 }
 
 fn all(pods: &[Option<LoadedCertificate>], holds: impl Fn(&LoadedCertificate) -> bool) -> bool {
@@ -164,8 +161,6 @@ mod tests {
 
     use super::*;
     use crate::pki::certificate::{AUTHORITY_LIFE, LEAF_LIFE, sha256};
-
-    const WAIT: Step = Step::Keep { waiting: true };
 
     fn now() -> Timestamp {
         "2030-01-01T00:00:00Z".parse().unwrap()
@@ -196,27 +191,27 @@ mod tests {
         let next =
             |a: &Authorities, leaf: &str, pods: &[_]| step(a, Some("1"), Some(leaf), pods, now()).unwrap();
 
-        assert_eq!(step(&old, None, Some(&old_leaf), &steady, now()).unwrap(), Step::Keep { waiting: false });
+        assert_eq!(step(&old, None, Some(&old_leaf), &steady, now()).unwrap(), Step::Keep);
         assert_eq!(next(&old, &old_leaf, &steady), Step::Announce);
 
         let announced = old.clone().after(Step::Announce, Some(authority()), Some("1"));
         let one = [pod(&announced.bundle(), &old_leaf), pod(&old.bundle(), &old_leaf)];
-        assert_eq!(next(&announced, &old_leaf, &one), WAIT, "one pod does not trust it yet");
-        assert_eq!(next(&announced, &old_leaf, &[one[0].clone(), None]), WAIT, "one pod does not say");
+        assert_eq!(next(&announced, &old_leaf, &one), Step::Keep, "one pod does not trust it yet");
+        assert_eq!(next(&announced, &old_leaf, &[one[0].clone(), None]), Step::Keep, "one pod does not say");
         let both = [one[0].clone(), one[0].clone()];
         assert_eq!(next(&announced, &old_leaf, &both), Step::Promote);
 
         let switched = announced.clone().after(Step::Promote, None, None);
         assert_eq!(switched.bundle(), announced.bundle(), "the bundle stays the same text");
-        assert_eq!(next(&switched, &old_leaf, &both), WAIT, "the leaf is not made yet");
+        assert_eq!(next(&switched, &old_leaf, &both), Step::Keep, "the leaf is not made yet");
         let new_leaf = leaf_of(&switched);
-        assert_eq!(next(&switched, &new_leaf, &both), WAIT, "no pod shows it yet");
+        assert_eq!(next(&switched, &new_leaf, &both), Step::Keep, "no pod shows it yet");
         let shown = [pod(&switched.bundle(), &new_leaf), pod(&switched.bundle(), &new_leaf)];
         assert_eq!(next(&switched, &new_leaf, &shown), Step::Retire);
 
         let done = switched.after(Step::Retire, None, None);
         assert_eq!(done.bundle(), announced.next.unwrap().certificate);
-        assert_eq!(next(&done, &new_leaf, &shown), Step::Keep { waiting: false }, "the order was followed");
+        assert_eq!(next(&done, &new_leaf, &shown), Step::Keep, "the order was followed");
         assert_eq!(step(&done, Some("2"), Some(&new_leaf), &shown, now()).unwrap(), Step::Announce);
     }
 
@@ -226,7 +221,7 @@ mod tests {
         let later = now() + AUTHORITY_LIFE * 2 / 3 + Duration::from_secs(3_600);
         assert_eq!(step(&old, None, None, &[None], later).unwrap(), Step::Announce);
         let announced = old.after(Step::Announce, Some(authority()), None);
-        assert_eq!(step(&announced, None, None, &[None], later).unwrap(), WAIT);
+        assert_eq!(step(&announced, None, None, &[None], later).unwrap(), Step::Keep);
         let ended = now() + AUTHORITY_LIFE;
         assert_eq!(step(&announced, None, None, &[None], ended).unwrap(), Step::Promote);
         let switched = announced.after(Step::Promote, None, None);

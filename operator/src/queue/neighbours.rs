@@ -262,16 +262,6 @@ impl Neighbours {
     pub fn brokers(&self) -> HashSet<Key> {
         self.read().by_broker.keys().cloned().collect()
     }
-
-    /// How many Queues there are.
-    pub fn len(&self) -> usize {
-        self.read().queues.len()
-    }
-
-    /// Whether there is none.
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
 }
 
 impl Index {
