@@ -46,6 +46,10 @@ pub(super) fn verify<'a>(
     if bytes > SIGNED_BYTES_MAX {
         return Err(Error::unreadable("parameters"));
     }
+    // The first question mark of the signed text must be the one before its parameters, or a message could supply them.
+    if head.host.contains('?') {
+        return Err(Error::unreadable("host"));
+    }
     if let Some(ambiguous) = parameters.iter().find(|parameter| is_ambiguous(parameter)) {
         return Err(Error::ambiguous(&ambiguous.shown_key()));
     }

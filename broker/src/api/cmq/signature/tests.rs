@@ -237,6 +237,19 @@ fn a_signed_text_cannot_be_cut_into_a_call_of_another_queue() {
     }
 }
 
+#[test]
+fn a_host_cannot_turn_a_message_into_a_call() {
+    let access = access();
+    let common = "Nonce=1&SecretId=AKIDexample&Timestamp=1700000000";
+    let host = format!("mq.example{PATH}?Action=SendMessage&{common}&msgBody=");
+    let message = format!("{PATH}? queueName=victim&Action=DeleteQueue&{common}&msgBody=x");
+    let signature = sign(sha1(&access), &format!("POST{host}{message}&queueName=orders"));
+    let forged = format!(
+        "+queueName=victim&Action=DeleteQueue&{common}&msgBody=x%26queueName%3Dorders&Signature={signature}"
+    );
+    assert_eq!(verdict(&access, "POST", &host, PATH, &forged), Err(Error::unreadable("host")));
+}
+
 /// A temporary key's token is not looked at, and is signed like every other parameter.
 #[test]
 fn a_token_is_signed_and_ignored() {
