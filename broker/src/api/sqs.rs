@@ -109,15 +109,23 @@ impl Context<'_> {
     /// # Errors
     /// It names none, there is none of this name, or the broker cannot take the call now.
     async fn queue(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
-        let url = url.ok_or_else(|| Error::lacking("QueueUrl"))?;
-        Ok(self.service.find(names::of_url(url)).await?)
+        Ok(self.service.find(queue_name(url)?).await?)
     }
 
     /// As [`Context::queue`], with every change that was answered before, by whichever broker.
     async fn latest_queue(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
-        let url = url.ok_or_else(|| Error::lacking("QueueUrl"))?;
-        Ok(self.service.find_latest(names::of_url(url)).await?)
+        Ok(self.service.find_latest(queue_name(url)?).await?)
     }
+}
+
+fn queue_name(url: Option<&str>) -> Result<&str, Error> {
+    /// A long poll keeps its URL.
+    const URL_BYTES_MAX: usize = 2_048;
+    let url = url.ok_or_else(|| Error::lacking("QueueUrl"))?;
+    if url.len() > URL_BYTES_MAX {
+        return Err(Error::invalid_parameter(format!("QueueUrl has more than {URL_BYTES_MAX} bytes.")));
+    }
+    Ok(names::of_url(url))
 }
 
 /// The answer to a request, with what the metrics say of it.

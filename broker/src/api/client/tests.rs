@@ -127,6 +127,15 @@ async fn batches() {
 }
 
 #[tokio::test]
+async fn a_dead_letter_policy_is_short() {
+    let broker = Broker::open().await;
+    let policy = format!(r#"{{"deadLetterQueue":"{}","policy":0,"maxReceiveCount":1}}"#, "x".repeat(2_000));
+    let said =
+        broker.said(&format!("Action=CreateQueue&queueName=q&deadLetterPolicy={}", encode(&policy))).await;
+    assert_eq!(said, "4000 (10720)dead-letter policy error: at most 1024 bytes are allowed");
+}
+
+#[tokio::test]
 async fn limits_of_a_queue() {
     let broker = Broker::open().await;
     broker.post("Action=CreateQueue&queueName=q&maxMsgSize=1024").await;

@@ -9,6 +9,8 @@ use super::error::Error;
 
 /// Queues that may have the same dead-letter queue.
 pub(super) const SOURCES_MAX: u16 = 6;
+/// Bytes of a policy at most: JSON takes many times its size as a tree, and the name in it goes into the log.
+const POLICY_BYTES_MAX: usize = 1_024;
 /// What `policy` calls a rule by the number of receives.
 const BY_RECEIVES: u32 = 0;
 /// What `policy` calls a rule by age.
@@ -43,8 +45,12 @@ impl Number {
 /// Reads a policy: the name of the dead-letter queue, and when a message moves there.
 ///
 /// # Errors
-/// It is no JSON object, lacks a part, or a number is outside its range.
+/// It is too long, is no JSON object, lacks a part, or a number is outside its range.
 pub(super) fn read(text: &str) -> Result<(String, DeadLetterRule), Error> {
+    if text.len() > POLICY_BYTES_MAX {
+        let reason = format!("at most {POLICY_BYTES_MAX} bytes are allowed");
+        return Err(Error::DEAD_LETTER_POLICY.because(&reason));
+    }
     let object: serde_json::Map<String, serde_json::Value> =
         serde_json::from_str(text).map_err(|_| Error::DEAD_LETTER_NOT_JSON)?;
     let text: Text = serde_json::from_value(object.into()).map_err(|_| Error::DEAD_LETTER_POLICY)?;

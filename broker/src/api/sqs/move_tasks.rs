@@ -17,6 +17,8 @@ use crate::service::operator::{OperatorError, Redriven};
 use crate::service::types::ServiceError;
 
 const RATE_MAX: i64 = 500;
+/// Bytes of the JSON in a task handle; those of this broker are far shorter.
+const HANDLE_BYTES_MAX: usize = 1_024;
 const TARGET_GONE: &str = "AWS.SimpleQueueService.NonExistentQueue";
 const SOME_STAY: &str = "Some messages stay: their queue is unknown, deleted, full or out of reach.";
 
@@ -115,8 +117,8 @@ impl StartMessageMoveTask {
 impl CancelMessageMoveTask {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Cancelled, Error> {
         let given = self.task_handle.ok_or_else(|| Error::lacking("TaskHandle"))?;
-        let task: Option<Value> =
-            STANDARD.decode(&given).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let bytes = STANDARD.decode(&given).ok().filter(|bytes| bytes.len() <= HANDLE_BYTES_MAX);
+        let task: Option<Value> = bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let queue = task.as_ref().and_then(|task| names::of_arn(task["sourceArn"].as_str()?));
         let queue = queue.ok_or_else(|| {
             Error::new(Kind::InvalidParameterValue, "Value for parameter TaskHandle is invalid.")

@@ -61,11 +61,14 @@ pub(in crate::api) fn of_path(path: &str) -> Option<&str> {
 
 /// The queue that an ARN names, whatever its region; None: it is no ARN of a queue.
 pub(super) fn of_arn(arn: &str) -> Option<&str> {
+    /// No queue has a longer name, and what a call names may go into the log.
+    const NAME_BYTES_MAX: usize = 512;
     let mut parts = arn.splitn(6, ':');
     let is_arn = parts.next() == Some("arn");
     let (_partition, service) = (parts.next()?, parts.next()?);
     let (_region, _account, name) = (parts.next()?, parts.next()?, parts.next()?);
-    (is_arn && service == "sqs" && !name.is_empty() && !name.contains(':')).then_some(name)
+    (is_arn && service == "sqs" && (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.contains(':'))
+        .then_some(name)
 }
 
 #[cfg(test)]

@@ -20,8 +20,8 @@ use crate::service::types::ReceivedMessage;
 const MESSAGES: RangeInclusive<i64> = 1..=10;
 /// Names in one list at most: a long poll keeps them.
 const NAMES_MAX: usize = 100;
-/// Bytes of a name that an attribute can have, or of the beginning of one with `.*`.
-const NAME_BYTES_MAX: usize = 4 * 256 + 2;
+/// Their bytes together.
+const NAMES_BYTES_MAX: usize = 4 << 10;
 const ATTEMPT_ID: &str = "ReceiveRequestAttemptId";
 const WAIT_SECONDS: RangeInclusive<i64> = 0..=20;
 
@@ -133,12 +133,15 @@ impl ReceiveMessage {
     }
 }
 
-/// The names that can mean an attribute.
 fn read_names(names: Option<Names>) -> Result<Vec<String>, Error> {
     let names = names.map_or(Ok(Vec::new()), Few::all).map_err(|given| {
         Error::invalid_parameter(format!("The request has a list of {given} names; {NAMES_MAX} are allowed."))
     })?;
-    Ok(names.into_iter().filter(|name| name.len() <= NAME_BYTES_MAX).collect())
+    if names.iter().map(String::len).sum::<usize>() > NAMES_BYTES_MAX {
+        let text = format!("The names in a list of the request have more than {NAMES_BYTES_MAX} bytes.");
+        return Err(Error::invalid_parameter(text));
+    }
+    Ok(names)
 }
 
 /// What a receiver wants to see beside bodies.

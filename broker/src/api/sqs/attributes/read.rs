@@ -153,6 +153,10 @@ impl Changes {
     }
 
     fn set(&mut self, name: &str, value: &str, is_fifo: bool) -> Result<(), Error> {
+        // Before any is parsed: JSON takes many times its size as a tree.
+        if value.len() > POLICY_BYTES_MAX {
+            return Err(invalid_value(name, &format!("at most {POLICY_BYTES_MAX} bytes are allowed.")));
+        }
         let patch = &mut self.patch;
         match name {
             "DelaySeconds" => patch.delay_seconds = Some(number(name, value, 0..=900)?),
@@ -189,7 +193,7 @@ impl Changes {
                 self.keep(name, value, "perQueue");
             }
             "Policy" => {
-                if !value.is_empty() && (value.len() > POLICY_BYTES_MAX || !is_object(value)) {
+                if !value.is_empty() && !is_object(value) {
                     return Err(invalid_value(name, "a JSON object of at most 8192 bytes is allowed."));
                 }
                 self.keep(name, value, "");
@@ -200,12 +204,7 @@ impl Changes {
                 }
                 self.keep(name, value, "");
             }
-            KMS_KEY => {
-                if value.len() > POLICY_BYTES_MAX {
-                    return Err(invalid_value(name, "at most 8192 bytes are allowed."));
-                }
-                self.keep(name, value, "");
-            }
+            KMS_KEY => self.keep(name, value, ""),
             "KmsDataKeyReusePeriodSeconds" => {
                 self.keep(name, &number(name, value, 60..=86_400)?.to_string(), "300");
             }

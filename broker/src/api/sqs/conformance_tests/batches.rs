@@ -1,5 +1,8 @@
 //! Calls with several entries, and how long lists may be.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
 use super::*;
 
 #[tokio::test]
@@ -83,7 +86,23 @@ async fn lists_have_bounds() {
     let queue = Queue::create(&broker, "q", json!({})).await;
     let names: Vec<String> = (0..101).map(|number| number.to_string()).collect();
     let tags: serde_json::Map<_, _> = (0..51).map(|number| (number.to_string(), "".into())).collect();
+    let long = "x".repeat(9_000);
+    let policy = json!({"deadLetterTargetArn": "arn:aws:sqs:r:0:dead", "maxReceiveCount": 1, "more": long});
+    let task = STANDARD.encode(json!({"sourceArn": "arn:aws:sqs:r:0:q", "more": long}).to_string());
+    let refused = broker.sqs("ReceiveMessage", json!({"QueueUrl": format!("q?{long}")})).await.unwrap_err();
+    assert!(refused.starts_with("InvalidParameterValue: QueueUrl has more than"), "{refused}");
     for (action, asked, due) in [
+        (
+            "ReceiveMessage",
+            json!({"MessageAttributeNames": vec![&long[..256]; 17]}),
+            "InvalidParameterValue: The names in a list of the request have more than",
+        ),
+        (
+            "SetQueueAttributes",
+            json!({"Attributes": {"RedrivePolicy": policy.to_string()}}),
+            "InvalidAttributeValue: Invalid value for the parameter RedrivePolicy. Reason: at most 8192",
+        ),
+        ("CancelMessageMoveTask", json!({"TaskHandle": task}), "InvalidParameterValue"),
         (
             "ReceiveMessage",
             json!({"MessageAttributeNames": names}),
