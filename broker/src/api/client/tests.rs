@@ -136,6 +136,19 @@ async fn a_dead_letter_policy_is_short() {
 }
 
 #[tokio::test]
+async fn a_batch_delete_that_the_broker_cannot_take_is_to_be_repeated() {
+    let broker = Broker::start_bounded(Setup::default(), Bounds::default()).await;
+    broker.post("Action=CreateQueue&queueName=q").await;
+    broker.post("Action=SendMessage&queueName=q&msgBody=m").await;
+    let received = broker.post("Action=ReceiveMessage&queueName=q").await;
+    let handles =
+        format!("receiptHandle.0=bad&receiptHandle.1={}", received["receiptHandle"].as_str().unwrap());
+    broker.node.handle.stop();
+    let said = broker.said(&format!("Action=BatchDeleteMessage&queueName=q&{handles}")).await;
+    assert!(said.starts_with("6000 (10050)"), "{said}");
+}
+
+#[tokio::test]
 async fn limits_of_a_queue() {
     let broker = Broker::open().await;
     broker.post("Action=CreateQueue&queueName=q&maxMsgSize=1024").await;

@@ -117,7 +117,13 @@ async fn delete_batch(service: &Service, queue: &str, handles: Vec<String>) -> R
         .collect();
     Ok(match failures.len() {
         0 => Outcome::Done,
-        failed if failed == asked => Outcome::NotDeleted { error: Error::DELETE_FAILED, failures },
+        failed if failed == asked => {
+            // Clients repeat a call by its own code, and not by those in its list.
+            if let Some((_, error)) = failures.iter().find(|(_, error)| error.code == Error::INTERNAL.code) {
+                return Err(error.clone());
+            }
+            Outcome::NotDeleted { error: Error::DELETE_FAILED, failures }
+        }
         _ => Outcome::NotDeleted { error: Error::DELETE_PARTLY_FAILED, failures },
     })
 }
