@@ -208,8 +208,11 @@ fn outgoing(bodies: Vec<Bytes>, delay: Option<Duration>) -> Result<Vec<Outgoing>
     Ok(bodies.into_iter().map(|body| Outgoing { delay, ..Outgoing::text(body) }).collect())
 }
 
+/// SDKs send 0 where their caller has set no delay, so that leaves it to the queue.
 fn delay(parameters: &Parameters<'_>) -> Result<Option<Duration>, Error> {
-    let Some(seconds) = parameters.integer("delaySeconds")? else { return Ok(None) };
+    let Some(seconds) = parameters.integer("delaySeconds")?.filter(|seconds| *seconds != 0) else {
+        return Ok(None);
+    };
     let seconds = u32::try_from(seconds).ok().filter(|seconds| DELAY_SECONDS.contains(seconds));
     seconds.map(|seconds| Some(Duration::from_secs(seconds.into()))).ok_or_else(Error::delay)
 }

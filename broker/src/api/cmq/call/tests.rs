@@ -82,7 +82,7 @@ fn sends() {
     };
     let one = |form: &str, due: &str| check(&format!("Action=SendMessage&queueName=q{form}"), due);
     one("&msgBody=m", &call("SendMessage", "b\"m\"", "None"));
-    one("&msgBody=%40+%26&delaySeconds=0", &call("SendMessage", "b\"@ &\"", "Some(0ns)"));
+    one("&msgBody=%40+%26&delaySeconds=0", &call("SendMessage", "b\"@ &\"", "None"));
     one("&msgBody=m&delaySeconds=3600", &call("SendMessage", "b\"m\"", "Some(3600s)"));
     one("&msgBody=m&unknown=1&delaySeconds=", &call("SendMessage", "b\"m\"", "None"));
     one("&msgBody=m&delaySeconds=3601", "4000 (10692)delay seconds is out of range: 0 to 3600 is allowed");
