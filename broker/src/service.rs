@@ -27,6 +27,7 @@ pub mod send;
 pub mod types;
 pub mod uuid;
 
+use std::mem::discriminant;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -269,6 +270,9 @@ fn failure(reply: Reply) -> ServiceError {
         Reply::Busy(bound) => ServiceError::Busy(bound),
         Reply::NoMemory(_) => ServiceError::Busy("there is no memory for the answer"),
         Reply::Stopping => ServiceError::Stopping,
-        other => ServiceError::Internal(format!("unexpected answer {other:?}")),
+        // Not all of it is shown: it may hold messages.
+        other => {
+            ServiceError::internal(format!("unexpected answer of the driver, {:?}", discriminant(&other)))
+        }
     }
 }

@@ -183,10 +183,7 @@ impl From<BrowseError> for OperatorError {
         Self::Service(match error {
             BrowseError::Query(error) => error.into(),
             BrowseError::NoHolder => ServiceError::Busy("no broker that stores the messages answers"),
-            BrowseError::Store(error) => {
-                tracing::error!(%error, "cannot read messages for a listing");
-                ServiceError::Internal(error.to_string())
-            }
+            BrowseError::Store(error) => ServiceError::internal(format!("cannot read messages: {error}")),
         })
     }
 }

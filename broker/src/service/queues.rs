@@ -42,7 +42,7 @@ impl Service {
         };
         let id = self.change_catalogue(command, name, dead_letter_queue.unwrap_or_default()).await?;
         tracing::info!(queue = name, "queue created");
-        id.ok_or_else(|| ServiceError::Internal("a queue without a number".into()))
+        id.ok_or_else(|| ServiceError::internal("a queue without a number"))
     }
 
     /// Changes single attributes and labels of a queue, all in one step or none; what is not named stays, also what
@@ -71,7 +71,7 @@ impl Service {
             CatalogueCommand::Patch { name: name.into(), patch, labels, sources_max: self.sources_max };
         let id = self.change_catalogue(command, name, &dead_letter_queue).await?;
         tracing::info!(queue = name, "queue changed");
-        id.ok_or_else(|| ServiceError::Internal("a queue without a number".into()))
+        id.ok_or_else(|| ServiceError::internal("a queue without a number"))
     }
 
     /// Deletes a queue with everything in it. With `unbinds`, queues that send their dead letters there go on without.
@@ -191,14 +191,6 @@ impl Service {
             |entry: &QueueEntry| entry.attributes.dead_letter.is_some_and(|policy| policy.queue == queue);
         let (entries, has_more) = self.directory.page_after(after, limit, is_source);
         Ok((names(&entries), has_more))
-    }
-
-    /// Says whether there is a queue of this name.
-    ///
-    /// # Errors
-    /// Queue missing, or the broker cannot take the call now.
-    pub async fn check_queue(&self, name: &str) -> Result<(), ServiceError> {
-        self.find(name).await.map(drop)
     }
 
     /// Says everything about one queue.

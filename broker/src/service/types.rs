@@ -277,3 +277,12 @@ pub enum ServiceError {
     #[error("internal error: {0}")]
     Internal(String),
 }
+
+impl ServiceError {
+    /// An internal error, with its line in the log.
+    pub(super) fn internal(reason: impl Into<String>) -> Self {
+        let reason = reason.into();
+        tracing::error!(reason, "a call failed with an internal error");
+        Self::Internal(reason)
+    }
+}

@@ -58,7 +58,7 @@ pub(super) async fn execute(
             Outcome::Done
         }
         Call::QueryQueueRoute { queue } => {
-            service.check_queue(&queue).await?;
+            service.find(&queue).await?;
             return Err(Error::no_route());
         }
         Call::DeleteQueue { queue } => {
