@@ -15,8 +15,6 @@ pub mod members;
 mod messages;
 pub mod operator;
 mod place;
-#[cfg(test)]
-mod queue_tests;
 mod queues;
 mod rates;
 #[cfg(test)]

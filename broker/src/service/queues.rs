@@ -6,7 +6,6 @@ use cmq_engine::attributes::{AttributesPatch, DeadLetterChange, QueueAttributes,
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Labels, PutMode, QueueEntry};
 use cmq_engine::limits::LABELS_BYTES_MAX;
 
-use super::send::check_delay;
 use super::types::{QueueDescription, QueuePage, ServiceError};
 use super::{Service, Waits, failure};
 use crate::replication::{Reply, Request};
@@ -57,12 +56,6 @@ impl Service {
         patch: AttributesPatch,
         labels: Vec<LabelChange>,
     ) -> Result<QueueId, ServiceError> {
-        match self.find_latest(name).await {
-            Ok(entry) if entry.owner.is_none() => check_delay_after(&patch, &entry.attributes)?,
-            // It is refused where the change is made.
-            Ok(_) | Err(ServiceError::QueueMissing(_)) => {}
-            Err(error) => return Err(error),
-        }
         let dead_letter_queue = match &patch.dead_letter {
             DeadLetterChange::Bind { queue, .. } => queue.clone(),
             DeadLetterChange::Keep | DeadLetterChange::Unbind => Box::default(),
@@ -238,6 +231,8 @@ fn catalogue_error(
         CatalogueRefusal::KindIsFixed => ServiceError::KindIsFixed(name),
         CatalogueRefusal::RewindAboveRetention => ServiceError::RewindAboveRetention(name),
         CatalogueRefusal::TimeToLiveNotBelowRetention => ServiceError::TimeToLiveNotBelowRetention(name),
+        CatalogueRefusal::DelayNotBelowRetention(seconds) => ServiceError::DelayNotBelowRetention(seconds),
+        CatalogueRefusal::DelayNotBelowTimeToLive(seconds) => ServiceError::DelayNotBelowTimeToLive(seconds),
         CatalogueRefusal::LabelsTooLarge => ServiceError::LabelsTooLarge(name),
         CatalogueRefusal::Declared(owner) => ServiceError::Declared(name, owner.to_string()),
         CatalogueRefusal::InUseAsDeadLetterQueue => ServiceError::InUseAsDeadLetterQueue(name),
@@ -260,15 +255,4 @@ fn catalogue_error(
         CatalogueRefusal::NoMajorityStays => ServiceError::NoMajorityStays,
         CatalogueRefusal::Changed => ServiceError::QueueChanged(name),
     }
-}
-
-/// Refuses a change after which every send without a delay of its own would be refused.
-fn check_delay_after(patch: &AttributesPatch, present: &QueueAttributes) -> Result<(), ServiceError> {
-    let rule = match &patch.dead_letter {
-        DeadLetterChange::Keep => present.dead_letter.map(|policy| policy.rule),
-        DeadLetterChange::Bind { rule, .. } => Some(*rule),
-        DeadLetterChange::Unbind => None,
-    };
-    let delay_seconds = patch.delay_seconds.unwrap_or(present.delay_seconds);
-    check_delay(delay_seconds.into(), patch.retention_seconds.unwrap_or(present.retention_seconds), rule)
 }

@@ -169,6 +169,10 @@ pub enum CatalogueRefusal {
     LabelsTooLarge,
     /// Messages would expire before they are old enough for the dead-letter queue.
     TimeToLiveNotBelowRetention,
+    /// Messages would expire, after so many seconds, before their delay ends.
+    DelayNotBelowRetention(u32),
+    /// Messages would move to the dead-letter queue, after so many seconds, before their delay ends.
+    DelayNotBelowTimeToLive(u32),
     /// The queue is declared by this object.
     Declared(ObjectRef),
     /// The queue serves others as dead-letter queue.

@@ -50,11 +50,16 @@ impl Catalogue {
 
 /// What only the merged attributes can show.
 fn check_relations(attributes: &QueueAttributes) -> Result<(), CatalogueRefusal> {
-    if attributes.rewind_seconds > attributes.retention_seconds {
-        return Err(CatalogueRefusal::RewindAboveRetention);
-    }
+    let QueueAttributes { delay_seconds, retention_seconds, rewind_seconds, .. } = *attributes;
     match attributes.dead_letter.map(|policy| policy.rule) {
-        Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) if seconds >= attributes.retention_seconds => {
+        Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) if delay_seconds >= seconds => {
+            Err(CatalogueRefusal::DelayNotBelowTimeToLive(seconds))
+        }
+        _ if delay_seconds >= retention_seconds => {
+            Err(CatalogueRefusal::DelayNotBelowRetention(retention_seconds))
+        }
+        _ if rewind_seconds > retention_seconds => Err(CatalogueRefusal::RewindAboveRetention),
+        Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) if seconds >= retention_seconds => {
             Err(CatalogueRefusal::TimeToLiveNotBelowRetention)
         }
         _ => Ok(()),

@@ -53,6 +53,7 @@ fn patches() {
         (patch("a", unbind()), queue(0), true),
         (patch("a", unbind()), queue(0), false),
         (patch("a", retention(60)), queue(0), true),
+        (patch("a", delay(60)), Err(DelayNotBelowRetention(60)), false),
         (delete("dlq", None), queue(1), true),
     ];
     for (at, (command, expected, is_change)) in steps.into_iter().enumerate() {
