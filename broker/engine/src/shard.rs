@@ -255,8 +255,11 @@ impl Shard {
 
     fn refusal_of(&self, queue: &Queue, load: &Load) -> Option<Refusal> {
         let (own, all) = (queue.sizes(), &self.sizes);
+        // Dead letters are never refused, so their groups count for the queue that makes them.
+        let dead_letters = queue.dead_letter_queue().and_then(|id| self.queues.get(&id));
+        let lanes = own.lanes + dead_letters.map_or(0, |queue| queue.sizes().lanes);
         let has_room = fits(load.delayed as usize, own.hidden, all.hidden, HIDDEN_MAX)
-            && fits(load.groups, own.lanes, all.lanes, LANES_MAX)
+            && fits(load.groups, lanes, all.lanes, LANES_MAX)
             && fits(
                 load.deduplication_ids,
                 own.deduplication_ids,

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff};
+use cmq_engine::attributes::{
+    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff,
+};
 use cmq_engine::catalogue::Change;
 use cmq_engine::chunk::{Chunk, Pages};
 use cmq_engine::command::{Command, NewMessage, StaleHandle};
@@ -131,6 +133,28 @@ fn message_groups() {
     bench.now_ms = RETENTION_MS;
     bench.expire();
     bench.fill(STANDARD, (LANES_MAX - QUEUES) / 2, group);
+}
+
+#[test]
+fn groups_of_dead_letters_count_for_their_source() {
+    const DEAD: QueueId = QueueId(3);
+    let group = |number: usize| NewMessage { group: Some(format!("{number}").into()), ..PLAIN };
+    let mut bench = Bench::new();
+    let put = |queue, dead_letter| {
+        let attributes = QueueAttributes { dead_letter, ..QueueAttributes::default() };
+        Change::Put { queue, epoch: 0, attributes, rewinds: Vec::new(), redrive: None }
+    };
+    let policy = DeadLetterPolicy { queue: DEAD, rule: DeadLetterRule::MaxTimeToLiveSeconds(1) };
+    let changes = vec![put(DEAD, None), put(STANDARD, Some(policy))];
+    bench.apply(&Command::Catalogue { revision: 2, is_complete: false, changes });
+    let mut sent = 0;
+    while matches!(bench.send(STANDARD, (sent..sent + BATCH).map(group).collect()), Outcome::Sent(_)) {
+        sent += BATCH;
+        bench.now_ms += 1_000;
+        bench.expire();
+    }
+    assert!(sent <= LANES_MAX / 2, "{sent}");
+    assert!(matches!(bench.send(FIFO, (0..BATCH).map(group).collect()), Outcome::Sent(_)));
 }
 
 #[test]
