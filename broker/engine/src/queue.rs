@@ -217,16 +217,11 @@ impl Queue {
         (self.stored, self.in_flight, self.delayed)
     }
 
-    /// Messages in flight or delayed.
-    pub(crate) fn hidden(&self) -> usize {
-        (self.in_flight + self.delayed) as usize
-    }
-
     /// What it adds to the memory of its shard.
     pub(crate) fn sizes(&self) -> Sizes {
         Sizes {
             records: self.records,
-            hidden: self.hidden(),
+            hidden: (self.in_flight + self.delayed) as usize,
             delayed: self.delayed as usize,
             holes: self.holes,
             lanes: self.lanes.len(),

@@ -270,10 +270,10 @@ impl Shard {
     }
 
     /// Whether one more message of a queue may be in flight. Those that are end by themselves; what waits
-    /// after that is not counted, or nobody could make room by receiving it.
+    /// after that is not counted, or nobody could make room by receiving it. Nor do its delayed ones count as its share.
     fn may_hide(&self, queue: QueueId) -> bool {
-        let of_queue = self.queues.get(&queue).map_or(0, Queue::hidden);
-        fits(1, of_queue, self.sizes.hidden, HIDDEN_MAX)
+        let (_, in_flight, _) = self.queues.get(&queue).map(Queue::counts).unwrap_or_default();
+        fits(1, in_flight as usize, self.sizes.hidden, HIDDEN_MAX)
     }
 
     /// Runs an operation on one queue and brings the tables over all queues in line.

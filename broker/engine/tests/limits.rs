@@ -250,14 +250,14 @@ fn hidden_messages() {
     bench.fill(STANDARD, HIDDEN_MAX / 2, delayed);
     assert!(matches!(bench.send(FIFO, vec![PLAIN]), Outcome::Sent(_)));
     assert_eq!(bench.receive(FIFO, 1), 1);
-    let receive =
-        Command::Receive { queue: STANDARD, max: 1, max_bytes: u32::MAX, visibility_ms: None, attempt: None };
-    assert_eq!(bench.apply(&receive).0, Outcome::Refused(Refusal::ShardFull));
+    // So does the same queue with those that are not delayed.
+    assert!(matches!(bench.send(STANDARD, vec![PLAIN]), Outcome::Sent(_)));
+    assert_eq!(bench.receive(STANDARD, 1), 1);
     // Once their delays have ended, they cost no more than others, and make room for as many.
     bench.now_ms = 60_000;
     bench.expire();
     assert_eq!(bench.shard.sizes().hidden, 0);
-    assert_eq!(bench.shard.sizes().records, 1);
+    assert_eq!(bench.shard.sizes().records, 2);
     bench.fill(STANDARD, HIDDEN_MAX / 2, delayed);
     bench.now_ms = 120_000;
     bench.expire();
