@@ -327,20 +327,25 @@ impl Lane {
         Some(*record)
     }
 
-    /// Makes a message ready where it stands: one whose lease has ended, or one that held up others, which is then as if it
-    /// was never delayed.
-    pub(crate) fn give_back(&mut self, sequence: u64) {
-        let Some(record) = self.records.get_mut(&sequence) else { return };
+    /// Makes a message ready where it stands, and says whether it keeps its record. A delayed one that `fresh` has not passed is then as
+    /// if it was never delayed.
+    pub(crate) fn give_back(&mut self, sequence: u64) -> bool {
+        let Some(record) = self.records.get_mut(&sequence) else { return false };
         match record.state {
             State::Leased { .. } | State::Waiting { .. } => {
                 self.waiting -= u32::from(record.is_waiting());
-                record.state = State::Returned;
                 self.in_flight -= 1;
-                self.returned.insert(sequence);
             }
-            State::Delayed { .. } => _ = self.records.remove(&sequence),
-            State::Returned | State::Finished => {}
+            State::Delayed { .. } if sequence < self.fresh => {}
+            State::Delayed { .. } => {
+                self.records.remove(&sequence);
+                return false;
+            }
+            State::Returned | State::Finished => return true,
         }
+        record.state = State::Returned;
+        self.returned.insert(sequence);
+        true
     }
 
     /// Hides a message that was handed out until another time, also when its lease has ended.

@@ -70,22 +70,24 @@ impl Queue {
                 let has_place = moves_by_age || lane.returned() < RETURNED_MAX;
                 (true, is_fifo || has_place && !context.is_crowded)
             }
-            State::Delayed { .. } => (false, is_fifo || sequence >= lane.fresh),
+            State::Delayed { .. } => {
+                let is_timed = moves_by_age && id != DELAYED_LANE && !context.is_crowded;
+                (false, is_fifo || sequence >= lane.fresh || is_timed)
+            }
             State::Returned | State::Finished => return,
         };
         if !stays {
             self.finish(id, sequence, context);
             return self.put_behind(id, role, record.slot, context);
         }
-        lane.give_back(sequence);
+        let has_record = lane.give_back(sequence);
         if let Some(due_ms) = self.timer_ms(&record, role) {
             self.timers.remove(&(due_ms, id, sequence));
         }
-        if is_leased {
-            self.in_flight -= 1;
+        *if is_leased { &mut self.in_flight } else { &mut self.delayed } -= 1;
+        if has_record {
             self.timers.insert((self.ages().due_ms(record.slot.sent_ms, role), id, sequence));
         } else {
-            self.delayed -= 1;
             self.records -= 1;
         }
         context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));

@@ -367,6 +367,22 @@ fn what_came_back_has_its_time_to_the_dead_letter_queue_again() {
 }
 
 #[test]
+fn what_was_delayed_in_a_group_moves_at_its_own_age() {
+    let mut world = World::new();
+    world.put_with_dead_letters(SOURCE, DeadLetterRule::MaxTimeToLiveSeconds(30));
+    let target = dead_letter_slot(SOURCE).expect("a place with one");
+    world.send(SOURCE, delayed(in_group("g", 1), 20_000));
+    world.run(&Op::Wait { ms: 10_000 });
+    world.send(SOURCE, in_group("g", 1));
+    for counts in [(2, 0), (1, 1), (0, 2)] {
+        world.run(&Op::Wait { ms: 10_000 });
+        world.quiesce();
+        world.checkpoint_and_crash();
+        assert_eq!((world.counts(SOURCE).active, world.counts(target).active), counts);
+    }
+}
+
+#[test]
 fn what_waits_again_moves_at_its_own_age() {
     for is_delayed in [false, true] {
         let mut world = World::new();
