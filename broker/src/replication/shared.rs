@@ -78,8 +78,8 @@ pub(crate) struct Shared<T> {
     /// Queues in which something may have become ready.
     pub(crate) woken: BTreeSet<QueueId>,
     pub(super) waiters: Waiters<T>,
-    /// Messages of a queue that receives on their way through the log will take.
-    pub(super) claims: BTreeMap<QueueId, u64>,
+    /// Messages of a queue that receives on their way through the log of a shard will take.
+    pub(super) claims: BTreeMap<(QueueId, GroupId), u64>,
     /// Receives that were stopped by a bound and go on at once.
     pub(super) retries: Vec<Waiter<T>>,
     /// What clients of this node wait for from other nodes.
@@ -239,12 +239,13 @@ impl<T> Shared<T> {
     /// What was set aside for a receive may go to others that wait.
     pub(crate) fn release_claim(&mut self, waiter: &Waiter<T>) {
         self.woken.insert(waiter.queue);
-        if let Some(claimed) = self.claims.get_mut(&waiter.queue)
+        if let Some((shard, messages)) = waiter.claim
+            && let Some(claimed) = self.claims.get_mut(&(waiter.queue, shard))
             && !faults::is_active(Fault::ClaimKept)
         {
-            *claimed -= waiter.claim;
+            *claimed -= messages;
             if *claimed == 0 {
-                self.claims.remove(&waiter.queue);
+                self.claims.remove(&(waiter.queue, shard));
             }
         }
     }
@@ -254,7 +255,7 @@ impl<T> Shared<T> {
     where
         T: Token,
     {
-        waiter.claim = 0;
+        waiter.claim = None;
         waiter.token.release();
         if is_partial {
             self.retries.push(waiter);

@@ -29,8 +29,8 @@ pub(crate) struct Waiter<T> {
     pub(crate) is_short_poll: bool,
     /// Place in the order of arrival.
     pub(crate) ticket: u64,
-    /// Messages that are set aside for it while it is on its way through the log.
-    pub(crate) claim: u64,
+    /// While it is on its way through the log of a shard: that shard, and how many of its messages are set aside for it.
+    pub(crate) claim: Option<(GroupId, u64)>,
     /// Bytes of the message that it was too small for; 0: of none.
     pub(crate) needs_bytes: u32,
     /// The shards that had nothing for it after its time to wait was over, each as often as that happened.
@@ -141,7 +141,7 @@ mod tests {
             deadline_ms: ticket,
             is_short_poll: false,
             ticket,
-            claim: 0,
+            claim: None,
             needs_bytes: 0,
             misses: Vec::new(),
         }

@@ -6,7 +6,7 @@ use cmq_engine::outcome::Refusal;
 use cmq_engine::shard::Headroom;
 
 use super::Driver;
-use crate::replication::Token;
+use crate::replication::{GroupId, Token};
 
 impl<T: Token> Driver<T> {
     /// None for a single shard too: it keeps the limits by itself.
@@ -43,8 +43,29 @@ impl<T: Token> Driver<T> {
     }
 
     /// Messages of a queue that receives on their way will take.
-    pub(super) fn claimed(&self, queue: QueueId) -> u64 {
-        self.shared.claims.get(&queue).copied().unwrap_or(0)
+    fn claimed(&self, queue: QueueId) -> u64 {
+        let claims = self.shared.claims.range((queue, GroupId(0))..=(queue, GroupId(u16::MAX)));
+        claims.map(|(_, messages)| messages).sum()
+    }
+
+    /// Messages of a shard that no receive is about to take. The first receive is worth a try in any case: it may end what is due.
+    pub(super) fn unclaimed(&self, queue: QueueId, at: usize) -> u64 {
+        let group = &self.groups[at];
+        let available = group.machine.shard().map_or(0, |shard| shard.available(queue));
+        let claimed = self.shared.claims.get(&(queue, group.id));
+        claimed.map_or(available.max(1), |claimed| available.saturating_sub(*claimed))
+    }
+
+    /// What a receive of up to `max` messages may take from a shard.
+    pub(super) fn claim(&self, queue: QueueId, at: usize, max: u16) -> u64 {
+        let group = &self.groups[at];
+        // Of a FIFO queue, one message of each group counts as available, and a receive may get those behind it too.
+        let is_fifo = self.headroom(queue).is_some_and(|room| room.is_fifo);
+        let counts = group.machine.shard().filter(|_| is_fifo).and_then(|shard| shard.counts(queue));
+        let claimed = self.shared.claims.get(&(queue, group.id)).copied().unwrap_or(0);
+        let left =
+            counts.map_or_else(|| self.unclaimed(queue, at), |counts| counts.active.saturating_sub(claimed));
+        left.clamp(1, max.into())
     }
 
     /// How many messages the next receive may ask for.
@@ -55,8 +76,8 @@ impl<T: Token> Driver<T> {
     /// Whether a standard queue holds messages back because as many are out as may be.
     pub(super) fn is_at_flight_limit(&self, queue: QueueId) -> bool {
         let claimed = self.claimed(queue);
-        let is_reached =
-            |room: Headroom| !room.is_fifo && room.leases <= claimed && self.available(queue) > claimed;
+        let available = self.shard_machines().map(|shard| shard.available(queue)).sum::<u64>();
+        let is_reached = |room: Headroom| !room.is_fifo && room.leases <= claimed && available > claimed;
         self.headroom(queue).is_some_and(is_reached)
             || self.shard_machines().any(|shard| shard.is_at_flight_limit(queue))
     }

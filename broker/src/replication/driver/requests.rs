@@ -58,7 +58,7 @@ impl<T: Token> Driver<T> {
                     deadline_ms,
                     is_short_poll: wait_ms == 0,
                     ticket,
-                    claim: 0,
+                    claim: None,
                     needs_bytes: 0,
                     misses: Vec::new(),
                 };
@@ -230,12 +230,13 @@ impl<T: Token> Driver<T> {
     }
 
     /// The shard from which a receive takes next, of those that have something ready and a leader: the one with the most urgent
-    /// message. Of equals it is the one whose message is the oldest; older ones that are delayed for days do not count. Where
+    /// message, unless other receives are about to take all that it has. Of equals it is the one whose message is the oldest; older ones that are delayed for days do not count. Where
     /// there are message groups it is any of them, or a long backlog of one group would hold up groups of other shards.
     fn choose_for_receive(&mut self, waiter: &Waiter<T>) -> Option<usize> {
         let (queue, mut oldest, mut any, mut has_groups) = (waiter.queue, None, None, false);
-        let first =
-            |so_far: Option<(u8, u64, usize)>, other| Some(so_far.map_or(other, |best| best.min(other)));
+        let first = |so_far: Option<(bool, u8, u64, usize)>, other| {
+            Some(so_far.map_or(other, |best| best.min(other)))
+        };
         for at in 1..self.groups.len() {
             let group = &mut self.groups[at];
             let is_led = group.is_serving();
@@ -249,8 +250,9 @@ impl<T: Token> Driver<T> {
             };
             let sent_ms = next.sent_ms.saturating_add(if is_led { 0 } else { LEAD_OF_LOCAL_MS });
             let chance = self.shared.random() >> if is_led { LEAD_OF_LOCAL_BITS } else { 0 };
-            oldest = first(oldest, (next.rank, sent_ms, at));
-            any = first(any, (next.rank, chance, at));
+            let is_claimed = self.unclaimed(queue, at) == 0;
+            oldest = first(oldest, (is_claimed, next.rank, sent_ms, at));
+            any = first(any, (is_claimed, next.rank, chance, at));
             has_groups |= next.has_groups;
         }
         let chosen = if has_groups { any } else { oldest };
@@ -272,29 +274,21 @@ impl<T: Token> Driver<T> {
     fn receive(&mut self, waiter: Waiter<T>) {
         if let Some(at) = self.shard_of_attempt(&waiter) {
             // Its messages are out already: nobody else waits for them.
-            return self.enter(waiter, at, 1);
+            return self.enter(waiter, at);
         }
         let is_first = self.shared.waiters.of(waiter.queue) == 0;
         let waits = waiter.deadline_ms > self.shared.world.monotonic_ms;
         match self.choose_for_receive(&waiter) {
-            Some(at) if is_first || !waits => {
-                let available = self.available(waiter.queue);
-                let claimed = self.claimed(waiter.queue);
-                if waits && available <= claimed && claimed > 0 {
-                    self.shared.park(waiter);
-                } else {
-                    self.enter(waiter, at, available.saturating_sub(claimed));
-                }
-            }
+            Some(at) if !waits || is_first && self.unclaimed(waiter.queue, at) > 0 => self.enter(waiter, at),
             _ if waits => self.shared.park(waiter),
             _ => self.shared.answer_empty(waiter),
         }
     }
 
     /// Puts a receive that just came on its way through the log of a shard, if there is room.
-    fn enter(&mut self, waiter: Waiter<T>, at: usize, unclaimed: u64) {
+    fn enter(&mut self, waiter: Waiter<T>, at: usize) {
         if self.groups[at].pending.has_room(waiter.queue, 0) {
-            self.forward(waiter, at, unclaimed);
+            self.forward(waiter, at);
         } else {
             let busy = Reply::Busy("too many requests of this queue wait for the disk");
             self.shared.out.replies.push((waiter.token, busy));
@@ -326,7 +320,7 @@ impl<T: Token> Driver<T> {
                     // A shard that nobody leads just now is not empty for that: the receive waits for its next leader.
                     let queue = waiter.queue;
                     match self.choose_for(&waiter).or_else(|| self.leaderless_with_messages(queue)) {
-                        Some(at) => self.forward(waiter, at, 1),
+                        Some(at) => self.forward(waiter, at),
                         // Not before: this node may not have heard of the last receive or delete at another one.
                         None if waiter.is_short_poll && self.is_at_flight_limit(queue) => {
                             self.shared
@@ -407,15 +401,18 @@ impl<T: Token> Driver<T> {
 
     /// Puts a receive on its way through the log of a shard. One that has waited goes whatever else waits there: it has
     /// its place already.
-    fn forward(&mut self, mut waiter: Waiter<T>, at: usize, unclaimed: u64) {
+    fn forward(&mut self, mut waiter: Waiter<T>, at: usize) {
         let queue = waiter.queue;
         // The messages of a receive that is repeated are out already.
-        let left =
-            if self.shard_of_attempt(&waiter) == Some(at) { u64::MAX } else { self.leases_left(queue) };
-        let max = left.clamp(1, u64::from(waiter.max)) as u16;
+        let (max, claim) = if self.shard_of_attempt(&waiter) == Some(at) {
+            (waiter.max, 1)
+        } else {
+            let max = self.leases_left(queue).clamp(1, u64::from(waiter.max)) as u16;
+            (max, self.claim(queue, at, max))
+        };
         let group = &mut self.groups[at];
-        waiter.claim = unclaimed.clamp(1, u64::from(max));
-        *self.shared.claims.entry(queue).or_default() += waiter.claim;
+        waiter.claim = Some((group.id, claim));
+        *self.shared.claims.entry((queue, group.id)).or_default() += claim;
         let message_bytes = self.shared.sizes.of(queue);
         let max_bytes = waiter.needs_bytes.max(receive_bytes(waiter.max, message_bytes));
         let command = Command::Receive {
@@ -432,10 +429,6 @@ impl<T: Token> Driver<T> {
             let (group, until_ms) = (group.id, self.shared.patience_ms());
             self.place(Call { caller, group, work: Work::Shard(command, Vec::new()), until_ms });
         }
-    }
-
-    pub(super) fn available(&self, queue: QueueId) -> u64 {
-        self.shard_machines().map(|shard| shard.available(queue)).sum()
     }
 
     /// Answers purges and rewinds that the shards have done, so that the next call sees them.
@@ -461,7 +454,7 @@ impl<T: Token> Driver<T> {
     pub(super) fn wake(&mut self) {
         for waiter in std::mem::take(&mut self.shared.retries) {
             match self.choose_for(&waiter) {
-                Some(at) => self.forward(waiter, at, 1),
+                Some(at) => self.forward(waiter, at),
                 None => self.shared.wait_on(waiter, false),
             }
         }
@@ -471,28 +464,23 @@ impl<T: Token> Driver<T> {
         }
         for queue in std::mem::take(&mut self.shared.woken) {
             while let Some(waiter) = self.shared.waiters.pop(queue) {
-                let Some((at, unclaimed)) = self.offer(&waiter) else {
+                let Some(at) = self.offer(&waiter) else {
                     // Its place is still free.
                     _ = self.shared.waiters.push(waiter);
                     self.dismiss_if_removed(queue);
                     break;
                 };
                 if !waiter.token.is_gone() {
-                    self.forward(waiter, at, unclaimed);
+                    self.forward(waiter, at);
                 }
             }
         }
     }
 
-    /// The shard that has something for a waiter, and how many messages no other receive is about to take.
-    fn offer(&mut self, waiter: &Waiter<T>) -> Option<(usize, u64)> {
-        if let Some(at) = self.shard_of_attempt(waiter) {
-            return Some((at, 1));
-        }
-        let at = self.choose_for_receive(waiter)?;
-        let claimed = self.claimed(waiter.queue);
-        let available = self.available(waiter.queue).max(u64::from(claimed == 0));
-        (available > claimed).then(|| (at, available - claimed))
+    /// The shard that has something for a waiter which no other receive is about to take.
+    fn offer(&mut self, waiter: &Waiter<T>) -> Option<usize> {
+        self.shard_of_attempt(waiter)
+            .or_else(|| self.choose_for_receive(waiter).filter(|at| self.unclaimed(waiter.queue, *at) > 0))
     }
 
     /// Nobody waits for a queue that is gone. The catalogue says so: a shard may not know the queue yet.

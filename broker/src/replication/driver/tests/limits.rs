@@ -1,5 +1,6 @@
 //! Limits of a queue on three shards.
 
+use cmq_engine::attributes::{DeduplicationScope, QueueKind};
 use cmq_engine::outcome::Refusal;
 
 use super::*;
@@ -69,4 +70,37 @@ fn a_send_goes_to_the_shard_that_has_room() {
     assert_eq!(bench.ask(send(1_000, Some(GroupId(1)))), full, "a message with a home goes nowhere else");
     (0..2).for_each(|_| bench.send(QUEUE, 1, 1_000));
     assert_eq!(bench.ask(send(1_000, None)), full);
+}
+
+#[test]
+fn receives_of_one_turn_keep_the_limit_of_a_fifo_queue() {
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 10, ..QueueAttributes::default() });
+    for shard in 1..=3 {
+        let messages = vec![NewMessage { group: Some(shard.to_string().into()), ..MESSAGE }; 10];
+        let bodies = vec![Bytes::from_static(b"x"); 10];
+        bench.ask(Request::Send { queue: QUEUE, messages, bodies, home: Some(GroupId(shard)) });
+    }
+    bench.settle((1..=6).map(|ticket| receive(ticket, 0)).collect());
+    assert_eq!(bench.driver.counts(QUEUE).in_flight, 10);
+}
+
+#[test]
+fn receives_of_one_turn_go_to_all_shards_that_have_messages() {
+    let mut bench = with_queue(QueueAttributes::default());
+    (0..3).for_each(|_| bench.send(QUEUE, 1, 0));
+    let (batch, _) = bench.turn((1..=3).map(|ticket| receive(ticket, 10_000)).collect()).batch.unwrap();
+    let persisted = bench.write(batch);
+    let replies = bench.turn(vec![persisted]).replies;
+    assert!(replies.iter().all(|(_, reply)| matches!(reply, Reply::Received(_))), "{replies:?}");
+    assert_eq!(replies.len(), 3, "all with one commit");
+}
+
+#[test]
+fn a_receive_from_a_fifo_queue_claims_no_more_than_its_shard_has() {
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 10, ..QueueAttributes::default() });
+    (1..=3).for_each(|shard| _ = bench.ask(send(0, Some(GroupId(shard)))));
+    bench.settle((1..=3).map(|ticket| receive(ticket, 0)).collect());
+    assert_eq!(bench.driver.counts(QUEUE).in_flight, 3);
 }
