@@ -138,9 +138,9 @@ impl Service {
         has_others
     }
 
-    /// Whether clients should call other brokers.
-    pub fn is_leaving(&self) -> bool {
-        self.inner.is_leaving.load(Ordering::Relaxed)
+    /// Whether clients should call other brokers, because this one leaves or cannot serve them.
+    pub fn sends_clients_away(&self) -> bool {
+        self.inner.is_leaving.load(Ordering::Relaxed) || self.inner.node.is_of_no_use()
     }
 
     /// Shards of the broker, as far as this node has heard.

@@ -115,7 +115,7 @@ impl Handler for Port {
             let answer =
                 if brings_messages { answer } else { self.hold(answer, share, counted_from, &caller) };
             let mut response = answer.response();
-            if self.0.service.is_leaving() && !is_http2 {
+            if self.0.service.sends_clients_away() && !is_http2 {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
             response

@@ -8,6 +8,7 @@ mod counters;
 mod handle;
 mod inbox;
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -147,6 +148,7 @@ struct Over {
 
 impl Drop for Over {
     fn drop(&mut self) {
+        self.inbox.is_of_no_use.store(true, Ordering::Relaxed);
         let mut mail = self.inbox.lock();
         mail.is_over = true;
         for input in mail.inputs.drain(..) {
@@ -193,6 +195,7 @@ impl Turning {
             if let Some((batch, _)) = output.batch {
                 self.committer.submit(batch);
             }
+            self.inbox.is_of_no_use.store(self.driver.is_of_no_use(), Ordering::Relaxed);
             (self.outlets.messages)(output.messages);
             output.events.into_iter().for_each(&mut self.outlets.events);
             for (token, reply) in output.replies {

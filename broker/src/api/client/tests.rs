@@ -439,3 +439,12 @@ async fn the_stop_answers_long_polls_at_once() {
     assert!([7000, 6000].map(Value::from).contains(&answer["code"]), "{answer}");
     assert!(started.elapsed() < Duration::from_secs(20));
 }
+
+#[tokio::test]
+async fn a_broker_that_cannot_serve_sends_its_clients_away() {
+    let broker = Broker::start_bounded(Setup::default(), Bounds::default()).await;
+    broker.node.handle.stop();
+    while broker.node.handle.query(|_| ()).await.is_ok() {}
+    let answer = broker.raw(b"GET /v2/index.php?Action=ListQueue HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
+    assert!(answer.contains("connection: close"), "{answer}");
+}

@@ -125,6 +125,11 @@ impl<T: Token> Driver<T> {
             group.take(call, &mut self.shared);
         } else if call.group != GroupId::CATALOGUE && self.shared.is_left_behind() {
             self.shared.answer(call.caller, Reply::DiskFull);
+        } else if matches!(call.caller, Caller::Receive(_))
+            && (group.lags() && self.is_held_up() || self.disk_hangs())
+        {
+            // The leader would hide and count messages that this node cannot hand out in time.
+            self.shared.answer(call.caller, Reply::Busy("it is behind the others"));
         } else if self.shared.calls.has_room(call.work.body_bytes()) {
             self.shared.calls.wait(call);
         } else {

@@ -28,6 +28,11 @@ impl<T: Token> Driver<T> {
         self.disk_hangs() || self.shared.is_left_behind() || self.lags() && better.next().is_some()
     }
 
+    /// Whether clients had better go to another node. A shard without a leader is no reason: it has none for any node.
+    pub fn is_of_no_use(&self) -> bool {
+        self.is_held_up() || !self.groups.iter().any(Group::is_in_touch)
+    }
+
     /// Whether this node is far behind a leader, or a leader does not hear it.
     pub(super) fn lags(&self) -> bool {
         let is_unheard =

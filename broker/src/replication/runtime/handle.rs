@@ -219,6 +219,11 @@ impl NodeHandle {
         answer.await.map_err(|_| QueryError::Stopping)
     }
 
+    /// Whether the node is cut off from the others, does not keep up with them, or is over.
+    pub fn is_of_no_use(&self) -> bool {
+        self.inbox.is_of_no_use.load(Ordering::Relaxed)
+    }
+
     /// The time of queues, in Unix milliseconds, and whether it only moves when it is turned.
     pub fn clock(&self) -> (u64, bool) {
         (self.clock.now_ms(), self.clock.is_manual())

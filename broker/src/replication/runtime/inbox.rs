@@ -1,7 +1,7 @@
 //! What waits for the driver: requests, messages of other nodes, and queries.
 
 use std::collections::HashMap;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 use cmq_engine::attributes::QueueId;
@@ -64,6 +64,8 @@ pub(super) struct Inbox {
     pub(super) next_ticket: AtomicU64,
     /// The driver took what was there.
     pub(super) emptied: Notify,
+    /// As the driver said last, for those who ask with every call.
+    pub(super) is_of_no_use: AtomicBool,
 }
 
 impl Inbox {
@@ -86,6 +88,7 @@ impl Inbox {
             counters: Counters::new(),
             next_ticket: AtomicU64::new(0),
             emptied: Notify::new(),
+            is_of_no_use: AtomicBool::new(false),
         }
     }
 

@@ -371,3 +371,30 @@ fn nobody_sends_clients_away_when_all_lag() {
     cluster.settle(BEHIND, Some(Input::Peer(LEADER, message)));
     assert!(cluster.node(BEHIND).driver.lags() && !cluster.node(BEHIND).driver.is_held_up());
 }
+
+#[test]
+fn a_node_that_is_far_behind_hides_no_messages() {
+    let mut cluster = Cluster::with_one_behind();
+    cluster.deaf = None;
+    cluster.fill(1, 16, 1);
+    cluster.deaf = Some((BEHIND, SHARD));
+    cluster.fill(1, 1, 1);
+    cluster.pass(2_000);
+    assert!(cluster.node(BEHIND).driver.is_held_up());
+    let receive = Receive { queue: QUEUE, max: 16, wait_ms: 0, visibility_ms: None, attempt: None };
+    let reply = cluster.ask_at(BEHIND, Request::Receive { ticket: 1, receive });
+    assert_eq!(cluster.node(LEADER).driver.counts(QUEUE).in_flight, 0);
+    assert!(matches!(reply, Some(Reply::Busy(_))), "{reply:?}");
+}
+
+#[test]
+fn clients_are_sent_away_only_where_they_are_served_no_more() {
+    let (mut cluster, [_, follower, _]) = Cluster::of_three();
+    cluster.muted = Some(SHARD);
+    cluster.pass(5_000);
+    let driver = &cluster.node(follower).driver;
+    assert!(!driver.is_ready() && !driver.is_of_no_use(), "other shards might serve");
+    cluster.nodes.retain(|node, _| *node == follower);
+    cluster.pass(5_000);
+    assert!(cluster.node(follower).driver.is_of_no_use());
+}

@@ -47,7 +47,7 @@ fn a_full_leader_hands_over_and_follows_down_to_its_last_reserve() {
     assert_eq!(cluster.ask_at(full, RECEIVE), Some(Reply::DiskFull), "it could not hand the message out");
 
     cluster.set_free(full, Free::AboveReserve);
-    cluster.pass(200);
+    cluster.pass(2_000);
     cluster.drain_at(full, 2);
 }
 
