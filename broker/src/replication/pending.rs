@@ -142,7 +142,7 @@ impl<T> Pending<T> {
     pub(crate) fn has_room(&self, queue: QueueId, bytes: usize) -> bool {
         const MAX: Share = Share { requests: WAITING_OPERATIONS_MAX, bytes: WAITING_BYTES_MAX };
         let own = self.shares.get(&queue).copied().unwrap_or_default();
-        own.may_take(bytes + OPERATION_BYTES, self.total, MAX)
+        own.may_take(bytes, self.total, MAX)
     }
 
     /// Bytes that wait.

@@ -8,16 +8,17 @@ pub(crate) struct Share {
 }
 
 impl Share {
-    /// Whether one more request of so many bytes may come in, where `total` of `max` is taken.
+    /// Whether one more request with so many bytes of bodies may come in, where `total` of `max` is taken.
     ///
     /// A queue may take as much as it leaves free: one alone half of the place, the second still a quarter, and a quiet
-    /// one finds room beside however many busy ones. A first request needs no more than room.
+    /// one finds room beside however many busy ones. A first request needs no more than room. One without bodies needs only a place, for
+    /// deletes and receives must go on while sends take all bytes.
     pub(crate) fn may_take(self, bytes: usize, total: Self, max: Self) -> bool {
         let free = Self {
             requests: max.requests.saturating_sub(total.requests),
             bytes: max.bytes.saturating_sub(total.bytes),
         };
-        let is_within = self.requests < free.requests && self.bytes + bytes <= free.bytes;
+        let is_within = self.requests < free.requests && (bytes == 0 || self.bytes + bytes <= free.bytes);
         is_within || self.is_empty() && free.requests > 0 && bytes <= free.bytes
     }
 

@@ -158,6 +158,7 @@ fn what_waits_is_bounded_for_each_kind_and_one_queue_leaves_room_for_others() {
         pending.push(send(NOISY, 1 << 20));
     }
     assert_eq!(pending.total.requests, 8);
+    assert!(pending.has_room(NOISY, 0), "its deletes and receives go on");
     assert!(pending.has_room(QUIET, 1 << 20) && !pending.has_room(QUIET, WAITING_BYTES_MAX));
     assert_eq!(pending.drain().len(), 8);
     assert_eq!(pending.total, Share::default());

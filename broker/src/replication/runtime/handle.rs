@@ -171,7 +171,7 @@ impl NodeHandle {
         }
         let (queue, total) = (request.queue(), mail.taken);
         let share = mail.shares.entry(queue).or_default();
-        if !share.may_take(bytes, total, self.inbox.max) {
+        if !share.may_take(request.bytes(), total, self.inbox.max) {
             self.inbox.counters.inbox_was_full();
             return Some(Reply::Busy("too many requests of this queue wait for the driver"));
         }
