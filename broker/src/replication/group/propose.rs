@@ -65,10 +65,12 @@ impl<T: Token> Group<T> {
     pub(super) fn take_call(&mut self, from: NodeId, call: PeerCall, shared: &mut Shared<T>) {
         let raft = &self.raw.raft;
         let is_of_term = raft.term == call.term || faults::is_active(Fault::CallOfOtherTerm);
+        let is_of_kind = matches!(call.work, Work::Catalogue(_)) == (self.id == GroupId::CATALOGUE);
         // Who is told nothing learns from the log that somebody else leads.
         // One that has left would never learn it, and its receives would hide messages from everybody.
         if raft.state != StateRole::Leader
             || !is_of_term
+            || !is_of_kind
             || !self.has_member(from)
             || !self.seen.is_new(from, &call)
         {

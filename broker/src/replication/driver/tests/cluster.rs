@@ -390,3 +390,15 @@ fn requests_gather_behind_an_entry_until_it_is_committed_or_old() {
     cluster.pass(1_500);
     assert_eq!(cluster.replies.iter().filter(|reply| matches!(reply, Reply::Sent(..))).count(), 10);
 }
+
+#[test]
+fn a_call_for_another_kind_of_group_is_ignored() {
+    let (mut cluster, [leader, follower, _]) = Cluster::of_three();
+    cluster.calls = Some(Vec::new());
+    cluster.send_at(follower);
+    let (_, mut input) = cluster.calls.take().unwrap().remove(0);
+    let Input::Peer(_, PeerMessage { body: PeerBody::Call(call), .. }) = &mut input else { panic!() };
+    call.work = crate::replication::calls::Work::Catalogue(creation("other"));
+    cluster.settle(leader, Some(input));
+    assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+}
