@@ -66,6 +66,17 @@ pub enum CopyError {
     /// A body is missing.
     #[error("the backup was given up, because this broker lacked a message that others had finished; retry")]
     NotWhole,
+    /// The volume is damaged.
+    #[error(
+        "shard {shard} lacks the bodies of {missing} of its messages on this volume; run `cmq-broker repair` on it, or replace it \
+         where other brokers have the data"
+    )]
+    BodiesMissing {
+        /// The shard.
+        shard: u16,
+        /// How many at least.
+        missing: u64,
+    },
     /// The node that copies a shard for this one cannot go on.
     #[error("node {node}, which stores shard {shard}: {reason}")]
     Holder {
@@ -135,6 +146,8 @@ struct OwnCopy {
     node: NodeHandle,
     prefix: KeyPrefix,
     applied: (u64, u64),
+    /// Bodies that are still to come, at least.
+    bodies: u64,
     progress: Arc<Progress>,
     phase: Phase,
 }
@@ -192,10 +205,11 @@ impl NodeHandle {
             }
         };
         let after_batch = captured.iter().map(|captured| captured.after_batch).max();
-        let copy = |Captured { prefix, applied, rows, progress, .. }| OwnCopy {
+        let copy = |Captured { prefix, applied, rows, bodies, progress, .. }| OwnCopy {
             node: self.clone(),
             prefix,
             applied,
+            bodies,
             progress,
             phase: Phase::State(rows),
         };
@@ -253,6 +267,12 @@ impl OwnCopy {
                             self.progress.has_read(place(last).0.saturating_sub(1));
                             Phase::Bodies(after(last))
                         }
+                        None if self.bodies > 0 => {
+                            return Err(CopyError::BodiesMissing {
+                                shard: self.prefix.group.0,
+                                missing: self.bodies,
+                            });
+                        }
                         None => Phase::Done,
                     };
                     let bodies = rows.into_iter().filter(|(key, _)| place(key).1 > 0);
@@ -260,7 +280,9 @@ impl OwnCopy {
                         true => Err(CopyError::NotWhole),
                         false => Ok((Tree::Log, stripped(&key), row)),
                     };
-                    bodies.map(body).collect::<Result<_, _>>()?
+                    let page: Vec<Row> = bodies.map(body).collect::<Result<_, _>>()?;
+                    self.bodies = self.bodies.saturating_sub(page.len() as u64);
+                    page
                 }
                 Phase::Done => return Ok(None),
             };

@@ -55,6 +55,8 @@ pub struct Replica<'a> {
     pub roles: &'a Roles,
     /// The revision of the catalogue that a shard has; None: it is the catalogue.
     pub revision: Option<u64>,
+    /// Bodies that a holder has at least.
+    pub bodies: u64,
 }
 
 /// What a member does for the groups.

@@ -242,6 +242,8 @@ impl<T: Token> Group<T> {
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let raw = RawNode::new(&config, log, &logger).map_err(|error| raft_failure(id, &error))?;
+        // Entries behind the checkpoint have deleted bodies that it still needs.
+        let whole_from = raw.raft.raft_log.committed;
         let mut group = Self {
             id,
             raw,
@@ -278,7 +280,7 @@ impl<T: Token> Group<T> {
             receiving: None,
             refused: None,
             copied_bytes: 0,
-            whole_from: 0,
+            whole_from,
             hold: None,
             released: Vec::new(),
             remains: VecDeque::new(),

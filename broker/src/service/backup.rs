@@ -94,9 +94,14 @@ mod tests {
 
     use super::*;
     use crate::replication::copy::GroupCopy;
+    use crate::replication::keys::KeyPrefix;
     use crate::service::Rules;
     use crate::service::types::Outgoing;
-    use crate::storage::Tree;
+    use crate::storage::budget::MemoryBudget;
+    use crate::storage::committer::Committer;
+    use crate::storage::disk::DiskStore;
+    use crate::storage::options::Options;
+    use crate::storage::{Batch, ScanLimit, Store, Tree, Write};
     use crate::testing::{SOON, TestNode, share};
 
     /// Bodies in a copy of everything.
@@ -108,6 +113,31 @@ mod tests {
             }
         }
         bodies
+    }
+
+    #[tokio::test]
+    async fn a_body_that_is_missing_fails_the_backup() {
+        let dir = tempfile::tempdir().unwrap();
+        let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
+        node.service.create_queue("q", QueueAttributes::default(), Default::default(), None).await.unwrap();
+        node.service.send("q", vec![Outgoing::text("a"), Outgoing::text("b")]).await.unwrap();
+        node.end().await;
+        {
+            let store =
+                DiskStore::open(&Options::new(dir.path(), MemoryBudget::split(64 << 20).unwrap())).unwrap();
+            let rows =
+                store.scan(Tree::Log, &[0, 1], &[0, 2], ScanLimit { rows: 100, bytes: 1 << 20 }).unwrap();
+            let (key, _) = rows.into_iter().find(|(key, _)| KeyPrefix::body_of(key).is_some()).unwrap();
+            let committer = Committer::start(store.clone(), Box::new(drop)).unwrap();
+            committer.submit(Batch {
+                number: store.last_batch() + 1,
+                writes: vec![Write::Delete(Tree::Log, key)],
+            });
+        }
+        let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
+        let (to, _blocks) = tokio::sync::mpsc::channel(100);
+        let error = node.service.begin_backup().await.unwrap().make(&to).await.unwrap_err().to_string();
+        assert!(error.starts_with("shard 1 lacks the bodies of 1 of its messages"), "{error}");
     }
 
     #[tokio::test]

@@ -158,6 +158,11 @@ impl Shard {
         Some(Counts { active, in_flight, delayed, rewindable, oldest_ms, late_work_s })
     }
 
+    /// Bodies that its messages need, also the deleted ones that a rewind can bring back. More may wait to be freed.
+    pub fn bodies(&self) -> u64 {
+        self.queues.values().map(|queue| queue.counts().0 + queue.rewindable()).sum()
+    }
+
     /// How far the latest redrive of a queue is on this shard.
     pub fn redrive_progress(&self, queue: QueueId) -> Option<RedriveProgress> {
         self.queues.get(&queue).map(Queue::redrive_progress)

@@ -202,6 +202,12 @@ impl World {
                 } else {
                     &none
                 };
+                let needed = if role == Role::Holder { replica.bodies } else { 0 };
+                if (bodies.len() as u64) < needed {
+                    let detail =
+                        format!("node {id} has {} of {needed} bodies of group {group}", bodies.len());
+                    return Err(Finding::new("holders have all bodies, and witnesses none", detail));
+                }
                 if let Some(body) = bodies.symmetric_difference(expected).next() {
                     let detail = format!("node {id}, {role:?} of group {group}, differs in {body:?}");
                     return Err(Finding::new("holders have all bodies, and witnesses none", detail));

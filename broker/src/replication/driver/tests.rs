@@ -372,3 +372,25 @@ fn a_message_of_a_quiet_group_or_a_high_priority_does_not_wait_for_other_shards(
     bench.send_like(queue, 1, NewMessage { priority: 1, bytes: 2, ..MESSAGE });
     assert_eq!(bench.receive(queue).delivery.bytes, 2);
 }
+
+#[test]
+fn a_node_lends_no_copy_before_it_has_replayed_its_log() {
+    let mut bench = Bench::new(1);
+    let queue = bench.create("q");
+    bench.send(queue, 1, 0);
+    bench.world.monotonic_ms += 2_000;
+    bench.settle(Vec::new());
+    // The checkpoint has a message whose body is deleted after it.
+    let held = bench.receive(queue);
+    bench.ask(Request::Delete {
+        shard: held.shard,
+        deliveries: vec![held.delivery.id],
+        stale: StaleHandle::Refuse,
+    });
+    bench.send(queue, 1, 0);
+    (bench.driver, _) =
+        Driver::open(bench.driver.shared.config.clone(), bench.disk.clone(), 0, bench.world).unwrap();
+    assert_eq!(bench.driver.begin_copy_of(GroupId(1), 0).unwrap_err(), NotNow::Behind);
+    bench.settle(Vec::new());
+    assert!(bench.driver.begin_copy_of(GroupId(1), 0).is_ok());
+}

@@ -13,6 +13,7 @@ impl<T: Token> Group<T> {
             members: &self.raw.store().members,
             roles: &self.raw.store().roles,
             revision: self.machine.shard().map(|shard| shard.revision()),
+            bodies: self.machine.shard().map_or(0, |shard| shard.bodies()),
         }
     }
 
