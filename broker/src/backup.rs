@@ -1,6 +1,7 @@
 //! `cmq-broker backup`: asks a broker that serves for a backup, and puts it where it belongs once it is complete.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -93,6 +94,8 @@ fn back_up(args: &BackupArgs) -> Result<(), Error> {
     if args.keep.is_some() && place.as_ref().is_none_or(|place| place.name.is_some()) {
         return Err(Error::NoFolder);
     }
+    // What comes later is of a run beside this one. If each could delete the other's backup, none might be left.
+    let older = args.keep.and(place.as_ref()).map(|place| place.folder.backups());
     // It is checked on its way: only a whole backup may take the place of others.
     let seen = RefCell::default();
     let mut blocks = BlockReader::new(Tap { from: ask(args)?, seen: &seen });
@@ -116,14 +119,14 @@ fn back_up(args: &BackupArgs) -> Result<(), Error> {
     let bytes = copy(&mut draft)?;
     draft.finish().map_err(unwritten)?;
     eprintln!("{bytes} bytes written to {}", folder.address(&name));
-    args.keep.map_or(Ok(()), |keep| prune(&*folder, &name, keep)).map_err(Error::Prune)
+    let Some((keep, older)) = args.keep.zip(older) else { return Ok(()) };
+    older.and_then(|older| prune(&*folder, &older, &name, keep)).map_err(Error::Prune)
 }
 
 /// Deletes older backups of the cluster that `made` is of. That one stays, whatever clocks said. Those of other clusters stay too: a
 /// broker that lost its data and began anew must not delete what could bring it back.
-fn prune(folder: &dyn Folder, made: &str, keep: NonZeroUsize) -> io::Result<()> {
-    let backups = folder.backups()?;
-    let others = backups.iter().filter(|other| *other != made && name::cluster(other) == name::cluster(made));
+fn prune(folder: &dyn Folder, older: &BTreeSet<String>, made: &str, keep: NonZeroUsize) -> io::Result<()> {
+    let others = older.iter().filter(|other| *other != made && name::cluster(other) == name::cluster(made));
     for old in others.rev().skip(keep.get() - 1) {
         folder.delete(old)?;
         eprintln!("deleted {}", folder.address(old));

@@ -30,7 +30,11 @@ impl Folder for Directory {
     }
 
     fn backups(&self) -> io::Result<BTreeSet<String>> {
-        self.files(|name| name::cluster(name).is_some())
+        if self.0.try_exists()? {
+            self.files(|name| name::cluster(name).is_some())
+        } else {
+            Ok(BTreeSet::new())
+        }
     }
 
     fn create(&self, name: &str, cluster: u128) -> io::Result<Box<dyn Draft>> {

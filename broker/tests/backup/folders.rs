@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use tokio::net::{TcpListener, TcpStream};
+
 use super::{refused, start, text, tool};
 
 fn names(dir: &Path) -> BTreeSet<String> {
@@ -45,6 +47,24 @@ async fn the_newest_are_kept_and_nothing_else_is_deleted() {
     assert!(refused(&dir, &place.path().join("other")).contains("29990101"));
     let last = [back_up("1")];
     assert_eq!(names(&dir), with_foreign(&last));
+}
+
+#[tokio::test]
+async fn a_backup_of_a_run_that_overlaps_is_kept() {
+    let place = tempfile::tempdir().unwrap();
+    let dir = place.path().join("all/");
+    let admin = start(&place.path().join("old"), &[]).await;
+    let to = text(&dir).to_owned();
+    let back_up = move |from| tool(&["backup", "--from", &format!("http://{from}"), "--to", &to, "--keep=1"]);
+    let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, slow) = (relay.local_addr().unwrap(), back_up.clone());
+    let slow = tokio::task::spawn_blocking(move || slow(address));
+    let (mut asking, _) = relay.accept().await.unwrap();
+    assert!(back_up(admin.admin.unwrap()).status.success());
+    let mut broker = TcpStream::connect(admin.admin.unwrap()).await.unwrap();
+    tokio::spawn(async move { tokio::io::copy_bidirectional(&mut asking, &mut broker).await });
+    assert!(slow.await.unwrap().status.success());
+    assert_eq!(names(&dir).len(), 2);
 }
 
 #[test]

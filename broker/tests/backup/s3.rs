@@ -158,10 +158,10 @@ fn every_call_of_an_upload_is_tried_again() {
     s3.back_up(&backup(1, 0), &[]).unwrap();
     let large = backup(2, PART_BYTES >> 20);
     let faults = [
+        ("list", Fault::Cut(10)),
         ("begin", Fault::Status(503)),
         ("part", Fault::Cut(10)),
         ("complete", Fault::Status(200)),
-        ("list", Fault::Cut(10)),
         ("delete", Fault::Status(429)),
     ];
     s3.back_up(&large, &faults).unwrap();
