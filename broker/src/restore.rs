@@ -88,7 +88,7 @@ fn failure(what: &'static str, path: &Path, error: &io::Error) -> StoreError {
     StoreError::Io(what, format!("{}: {error}", path.display()))
 }
 
-/// Whether nothing is in a directory but what an interrupted restore left, or a file system puts there.
+/// Whether a directory holds nothing except what an interrupted restore or a broker that refused it left, or a file system puts there.
 fn is_free(dir: &Path) -> Result<bool, StoreError> {
     let entries = match std::fs::read_dir(dir) {
         Ok(entries) => entries,
@@ -97,7 +97,7 @@ fn is_free(dir: &Path) -> Result<bool, StoreError> {
     };
     let names: Result<Vec<_>, _> = entries.map(|entry| entry.map(|entry| entry.file_name())).collect();
     let names = names.map_err(|error| failure("look at the data directory", dir, &error))?;
-    Ok(restoring(dir).exists() || names.iter().all(|name| name == "lost+found"))
+    Ok(restoring(dir).exists() || names.iter().all(|name| name == "lost+found" || name == "lock"))
 }
 
 /// Writes the volume beside its place, and puts it there when it is complete. Answers how many bytes the backup has.

@@ -237,6 +237,7 @@ async fn a_backup_that_is_not_whole_is_refused() {
     std::fs::create_dir(new.join("restoring")).unwrap();
     let said = Program::new(BROKER).command(&new).output().unwrap().stderr;
     assert!(String::from_utf8(said).unwrap().contains("restore it again"));
+    assert!(refused(&file, &new).contains("damaged data in the backup"));
     std::fs::write(&file, &whole).unwrap();
     let restored = tool(&["restore", "--from", text(&file), "--data-dir", text(&new)]);
     assert!(restored.status.success(), "{}", String::from_utf8_lossy(&restored.stderr));
