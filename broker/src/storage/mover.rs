@@ -119,7 +119,7 @@ impl DiskStore {
         // While all of a tree is merged, runs may pile up: waiting for the end of it would stop commits.
         while self.tables().runs(tree) >= RUNS_MAX && !self.tables().is_compacting(tree) {
             self.tables().merge(tree)?;
-            // fjall may be merging them already.
+            // The compactor may be merging them already.
             std::thread::sleep(MERGE_PAUSE);
         }
         let (mut rest, mut read) = (run, Vec::new().into_iter());

@@ -109,8 +109,6 @@ pub const KEEPER_INTERVAL: Duration = Duration::from_millis(250);
 /// Free space is also looked at after this many written bytes.
 pub(super) const ROOM_CHECK_BYTES: u64 = 16 * MIB;
 
-/// Threads of fjall that compact.
-pub(super) const FJALL_WORKERS: usize = 1;
 /// Table files that fjall keeps open.
 pub(super) const OPEN_FILES_MAX: usize = 512;
 

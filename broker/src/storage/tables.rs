@@ -3,23 +3,24 @@
 //! Rows come only as sorted runs that the mover writes, so fjall's own journal and memtables stay empty: what is here is synced,
 //! and what is not here yet is still in the log.
 
+mod compactor;
 mod options;
 
 use std::fs::File;
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use fjall::{AbstractTree, Database, Keyspace, SeqNo};
+use fjall::{AbstractTree, Database, Keyspace};
 use rustix::io::Errno;
 
 use super::files::io_error;
-use super::options::{FJALL_WORKERS, KEY_BYTES_MAX, OPEN_FILES_MAX, SHARED_VALUE_BYTES_MIN};
+use super::options::{KEY_BYTES_MAX, OPEN_FILES_MAX, SHARED_VALUE_BYTES_MIN};
 use super::pace::Pace;
 use super::{PREFIX_BYTES, StoreError, Tree, manifest};
+use compactor::{Compactor, KEEP_FROM};
 
 /// The trees in the order of all arrays by tree.
 pub(super) const ALL_TREES: [Tree; 3] = [Tree::Log, Tree::State, Tree::Meta];
@@ -32,6 +33,8 @@ const COMPACTED_TABLE_BYTES: u64 = 64 << 20;
 
 /// The three trees.
 pub(super) struct Tables {
+    /// It ends before the database does.
+    compactor: Compactor,
     db: Database,
     /// In the order of [`ALL_TREES`].
     trees: [Keyspace; 3],
@@ -61,7 +64,7 @@ impl Tables {
             let db = Database::builder(dir)
                 .cache_size(cache_bytes)
                 .manual_journal_persist(true)
-                .worker_threads(FJALL_WORKERS)
+                .worker_threads_unchecked(0)
                 .max_cached_files(Some(OPEN_FILES_MAX))
                 .open()?;
             let open_tree = |tree| db.keyspace(options::name(tree), || options::options(tree));
@@ -71,7 +74,8 @@ impl Tables {
         // Damage makes fjall fail an assertion in places.
         match catch_unwind(AssertUnwindSafe(open)) {
             Ok(Ok((db, trees))) => {
-                Ok(Self { db, trees, compacting: Default::default(), dir: dir.to_owned() })
+                let compactor = Compactor::start(trees.clone())?;
+                Ok(Self { compactor, db, trees, compacting: Default::default(), dir: dir.to_owned() })
             }
             Ok(Err(error)) => Err(open_error(dir, &error)),
             Err(_) => Err(damaged(dir, "fjall failed an assertion while it read it")),
@@ -124,7 +128,9 @@ impl Tables {
                 pace.wrote(file, bytes).map_err(|error| io_error("write a table", &path, &error))?;
             }
         }
-        run.finish().map_err(refused)
+        run.finish().map_err(refused)?;
+        self.compactor.wake(tree);
+        Ok(())
     }
 
     /// Sorted runs of a tree that wait to be merged.
@@ -132,10 +138,9 @@ impl Tables {
         self.tree(tree).tree.l0_run_count()
     }
 
-    /// Fails when a compaction has failed. fjall then refuses all further writes.
+    /// Fails when a compaction has failed.
     pub(super) fn check_health(&self) -> Result<(), StoreError> {
-        let healthy = self.db.persist(fjall::PersistMode::Buffer);
-        healthy.map_err(|error| refused("compact in the background", &error))
+        self.compactor.check_health()
     }
 
     pub(super) fn figures(&self, tree: Tree) -> TreeFigures {
@@ -149,21 +154,19 @@ impl Tables {
 
     /// Merges all tables of a tree; blocks until it is done.
     pub(super) fn compact(&self, tree: Tree) -> Result<(), StoreError> {
+        let _turn = self.compactor.turn(tree);
         self.compacting[tree as usize].store(true, Ordering::Release);
-        // Nobody reads as of an earlier time, so nothing older than the newest version is kept.
-        let compacted = self.tree(tree).tree.major_compact(COMPACTED_TABLE_BYTES, self.db.visible_seqno());
+        let compacted = self.tree(tree).tree.major_compact(COMPACTED_TABLE_BYTES, KEEP_FROM);
         self.compacting[tree as usize].store(false, Ordering::Release);
-        compacted.map_err(|error| refused("compact a tree", &error.into()))?;
-        self.release(tree)
+        compacted.map_err(|error| refused("compact a tree", &error.into()))
     }
 
-    /// Merges some of what waits for it.
+    /// Merges some of what waits for it, unless that is being done.
     pub(super) fn merge(&self, tree: Tree) -> Result<(), StoreError> {
-        let merged = self.tree(tree).tree.compact(Arc::new(options::strategy()), self.db.visible_seqno());
-        merged.map_err(|error| refused("compact a tree", &error.into()))
+        self.compactor.step(tree)
     }
 
-    /// Whether all tables of a tree are being merged; [`Tables::merge`] would wait for the end of it.
+    /// Whether all tables of a tree are being merged; [`Tables::merge`] does nothing until the end of it.
     pub(super) fn is_compacting(&self, tree: Tree) -> bool {
         self.compacting[tree as usize].load(Ordering::Acquire)
     }
@@ -185,13 +188,6 @@ impl Tables {
         Ok(last_keys)
     }
 
-    /// Lets go of tables that were merged into others.
-    pub(super) fn release(&self, tree: Tree) -> Result<(), StoreError> {
-        let keyspace = self.tree(tree);
-        let released = keyspace.tree.get_version_history_lock().maintenance(keyspace.path(), SeqNo::MAX);
-        released.map_err(|error| refused("remove replaced tables", &error.into()))
-    }
-
     /// Bytes of all tables.
     pub(super) fn disk_bytes(&self) -> u64 {
         self.trees.iter().map(Keyspace::disk_space).sum()
@@ -202,7 +198,7 @@ impl Tables {
     }
 
     pub(super) fn active_compactions(&self) -> usize {
-        self.db.active_compactions()
+        self.compactor.active()
     }
 
     fn read_error(&self, tree: Tree, error: &fjall::Error) -> StoreError {
@@ -262,10 +258,6 @@ fn is_refusal(error: &std::io::Error) -> bool {
 fn refused(what: &'static str, error: &fjall::Error) -> StoreError {
     let detail = match error {
         fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error)) => error.to_string(),
-        fjall::Error::Poisoned => {
-            "an earlier write or compaction failed; the log has its cause. Often the volume is full"
-                .to_owned()
-        }
         error => error.to_string(),
     };
     StoreError::Io(what, detail)

@@ -1,0 +1,112 @@
+//! The thread that merges tables: one step of fjall's leveled strategy after each new run.
+//!
+//! fjall has a worker for this, but nobody can make it wait. Whoever replaces tables by hand has to (see `rewrite`).
+
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::mpsc::{Sender, channel};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
+use std::thread::JoinHandle;
+
+use fjall::{AbstractTree, Keyspace, SeqNo};
+
+use super::super::{StoreError, Tree};
+use super::{options, refused};
+
+/// Nobody reads as of an earlier time, so only the newest version of a row is kept, and only the newest list of tables.
+pub(super) const KEEP_FROM: SeqNo = SeqNo::MAX;
+
+/// Handle of the thread. Dropping it waits for the step that runs.
+pub(super) struct Compactor {
+    shared: Arc<Shared>,
+    thread: Option<(Sender<Tree>, JoinHandle<()>)>,
+}
+
+struct Shared {
+    trees: [Keyspace; 3],
+    /// For each tree, the right to replace its tables.
+    turns: [Mutex<()>; 3],
+    active: AtomicUsize,
+    failure: OnceLock<String>,
+    is_over: AtomicBool,
+}
+
+impl Shared {
+    fn step(&self, tree: Tree) -> Result<(), StoreError> {
+        let turn = self.turns[tree as usize].try_lock();
+        if matches!(turn, Err(TryLockError::WouldBlock)) {
+            return Ok(());
+        }
+        self.active.fetch_add(1, Ordering::Relaxed);
+        let merged = self.trees[tree as usize].tree.compact(Arc::new(options::strategy()), KEEP_FROM);
+        self.active.fetch_sub(1, Ordering::Relaxed);
+        merged.map_err(|error| refused("compact a tree", &error.into()))
+    }
+}
+
+impl Compactor {
+    pub(super) fn start(trees: [Keyspace; 3]) -> Result<Self, StoreError> {
+        let shared = Arc::new(Shared {
+            trees,
+            turns: Default::default(),
+            active: 0.into(),
+            failure: OnceLock::new(),
+            is_over: false.into(),
+        });
+        let (wake, woken) = channel();
+        let own = shared.clone();
+        let run = move || {
+            let mut trees = woken.iter().take_while(|_| !own.is_over.load(Ordering::Acquire));
+            if let Err(error) = trees.try_for_each(|tree| own.step(tree)) {
+                own.failure.get_or_init(|| error.to_string());
+            }
+        };
+        let thread = std::thread::Builder::new()
+            .name("compactor".to_owned())
+            .spawn(run)
+            .map_err(|error| StoreError::Io("start the compactor", error.to_string()))?;
+        Ok(Self { shared, thread: Some((wake, thread)) })
+    }
+
+    /// Has the thread do a step.
+    pub(super) fn wake(&self, tree: Tree) {
+        if let Some((wake, _)) = &self.thread {
+            // That it has ended is for `check_health` to say.
+            let _ = wake.send(tree);
+        }
+    }
+
+    /// Does a step on the caller's thread, unless the tree is somebody else's just now.
+    pub(super) fn step(&self, tree: Tree) -> Result<(), StoreError> {
+        self.shared.step(tree)
+    }
+
+    /// Waits for the right to replace tables of a tree.
+    pub(super) fn turn(&self, tree: Tree) -> MutexGuard<'_, ()> {
+        self.shared.turns[tree as usize].lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Steps that run now.
+    pub(super) fn active(&self) -> usize {
+        self.shared.active.load(Ordering::Relaxed)
+    }
+
+    /// Fails once a step of the thread has failed.
+    pub(super) fn check_health(&self) -> Result<(), StoreError> {
+        if self.thread.as_ref().is_some_and(|(_, thread)| !thread.is_finished()) {
+            return Ok(());
+        }
+        let failure = self.shared.failure.get().map_or("the compactor panicked", String::as_str);
+        Err(StoreError::Io("compact in the background", failure.to_owned()))
+    }
+}
+
+impl Drop for Compactor {
+    fn drop(&mut self) {
+        self.shared.is_over.store(true, Ordering::Release);
+        if let Some((wake, thread)) = self.thread.take() {
+            drop(wake);
+            // A panic has lost nothing.
+            let _ = thread.join();
+        }
+    }
+}
