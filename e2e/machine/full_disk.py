@@ -5,11 +5,13 @@
 
 Makes an ext4 file system of about the smallest size in a file, mounts it by a loop device, and then: fills it until sends
 are refused, receives and deletes meanwhile, kills the broker in that state, lets a foreign file eat the reserve until the
-system has no room at all, opens the full volume again, drains it, and sends again. Needs root and a loop device; exits with
-3 when this machine has none. Takes about five minutes, most of it waiting until space is won back.
+system has no room at all, opens the full volume again, drains it, and sends again. On a larger volume it purges one of two
+queues, whose space must come back although there is no room to copy the other. Needs root and a loop device; exits with
+3 when this machine has none. Takes about two minutes, most of it waiting until space is won back.
 """
 
 import argparse
+import itertools
 import os
 import subprocess
 import sys
@@ -21,6 +23,7 @@ from broker import Broker, until
 
 MIB = 1 << 20
 IMAGE_BYTES = 950 * MIB
+LARGE_IMAGE_BYTES = 1600 * MIB
 SMALL_IMAGE_BYTES = 700 * MIB
 BODY_BYTES = 60_000
 BATCH = 10
@@ -29,8 +32,6 @@ VISIBILITY_S = 15
 REFUSED = 6000
 # What the foreign file leaves free at first, so that the rest is used up by the broker itself.
 FOREIGN_LEAVES_BYTES = 4 * MIB
-# What the broker logs when a compaction would need more than is free.
-NO_ROOM = "no room to win space back"
 NOT_POSSIBLE = 3
 
 
@@ -99,13 +100,13 @@ def say(text):
     print(text, flush=True)
 
 
-def send_batch(client, ledger):
+def send_batch(client, ledger, queue="orders"):
     """The answer's code and text; the ledger knows what it means for the messages."""
     numbers = [ledger.number() for _ in range(BATCH)]
     bodies = {f"msgBody.{at + 1}": body(number) for at, number in enumerate(numbers)}
     with ledger.lock:
         ledger.in_doubt.update(numbers)
-    answer = client.call("BatchSendMessage", queueName="orders", **bodies)
+    answer = client.call("BatchSendMessage", queueName=queue, **bodies)
     with ledger.lock:
         ledger.in_doubt.difference_update(numbers)
         if answer["code"] == 0:
@@ -113,14 +114,16 @@ def send_batch(client, ledger):
     return answer
 
 
-def fill(broker, ledger):
-    """Sends until it is refused; answers the refusal."""
+def fill(broker, **ledgers):
+    """Sends to these queues in turn until it is refused; answers the refusal."""
     refusals = []
 
     def work():
         client = broker.client()
-        while not refusals:
-            answer = send_batch(client, ledger)
+        for queue, ledger in itertools.cycle(ledgers.items()):
+            if refusals:
+                return
+            answer = send_batch(client, ledger, queue)
             if answer["code"] != 0:
                 refusals.append(answer)
 
@@ -184,12 +187,35 @@ def main():
     started = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="cmq-full-disk-") as root:
         try_small(program, root)
-        volume = Volume(root, IMAGE_BYTES)
-        try:
-            fill_and_drain(program, volume)
-        finally:
-            volume.close()
+        for size, scenario in [(LARGE_IMAGE_BYTES, fill_and_purge_half), (IMAGE_BYTES, fill_and_drain)]:
+            volume = Volume(root, size)
+            try:
+                scenario(program, volume)
+            finally:
+                volume.close()
     say(f"PASS in {time.monotonic() - started:.0f} s")
+
+
+def fill_and_purge_half(program, volume):
+    """The messages of both queues are mixed in every table."""
+    ledger = Ledger()
+    broker = Broker(program, os.path.join(volume.path, "data"), {"CMQ_SHARDS": "8"}).wait_ready()
+    try:
+        for queue in ["orders", "junk"]:
+            broker.client().must("CreateQueue", queueName=queue)
+        fill(broker, orders=ledger, junk=Ledger())
+        stays = len(ledger.sent) * BODY_BYTES
+        say(f"refused with {stays // MIB} MiB in each of two queues, {volume.free() // MIB} MiB free")
+        client = broker.client()
+        client.must("ClearQueue", queueName="junk")
+        before = volume.free()
+        waited = until("the space of a purged queue comes back", lambda: volume.free() > before + stays // 2, 90, 1)
+        until("sends come back", lambda: send_batch(client, ledger)["code"] == 0, 10)
+        say(f"one is purged: {volume.free() // MIB} MiB free after {waited:.0f} s")
+        consume(client, ledger, len(ledger.sent), wait=1)
+        assert not ledger.open(), f"{len(ledger.open())} messages do not come"
+    finally:
+        broker.kill()
 
 
 def fill_and_drain(program, volume):
@@ -201,7 +227,7 @@ def fill_and_drain(program, volume):
         client.must("CreateQueue", queueName="orders", visibilityTimeout=VISIBILITY_S)
         say(f"volume of {volume.total() // MIB} MiB, {volume.free() // MIB} MiB free")
 
-        refusal = fill(broker, ledger)
+        refusal = fill(broker, orders=ledger)
         say(f"refused after {len(ledger.sent) * BODY_BYTES // MIB} MiB, {volume.free() // MIB} MiB free: {refusal}")
         assert refusal["code"] == REFUSED and "10050" in refusal["message"], refusal
         assert "again" in refusal["message"] or "retry" in refusal["message"], refusal
@@ -251,8 +277,6 @@ def eat_the_reserve(broker, volume, ledger, program, data):
     except (OSError, ValueError, AssertionError) as error:
         say(f"the call that met the full disk: {type(error).__name__} {error}"[:200])
     if broker.is_alive() and not ledger.open():
-        # Nothing is deleted from here on: space must come back although a look found no room to win it.
-        until("a look finds no room", lambda: any(NO_ROOM in line for line in broker.lines) or not broker.is_alive(), 60)
         say("drained before the system ran out of room: no real ENOSPC happened")
     else:
         code = broker.wait_end(60)

@@ -33,20 +33,18 @@ impl Options {
     }
 }
 
-/// When a tree is compacted as a whole. fjall compacts only after a flush, so a backlog that was drained before the
-/// process went quiet would keep its space.
+/// When the space of deleted rows is won back.
 #[derive(Clone, Copy, Debug)]
 pub struct ReclaimPolicy {
     /// The least time between two looks at the trees, and so between two forced compactions.
     pub interval: Duration,
-    /// The same while the disk is short of room.
+    /// The same while the volume is tight.
     pub short_interval: Duration,
     /// Trees that take less disk than this are left alone, in bytes.
     pub tree_bytes_min: u64,
-    /// Of a hundred rows on disk, how many must be dead: a deleted row or the mark that deletes it.
+    /// Of a hundred rows on disk, how many must be dead before a whole tree is compacted: a deleted row or the mark that deletes it.
     pub dead_percent_min: u64,
-    /// It waits for a time in which no more than this was written, in bytes an interval, for a busy tree compacts by
-    /// itself; unless the disk is short of room.
+    /// It waits for a time in which no more than this was written, in bytes an interval, unless the volume is tight.
     pub quiet_bytes_max: u64,
 }
 

@@ -5,6 +5,7 @@
 
 mod compactor;
 mod options;
+pub(super) mod rewrite;
 
 use std::fs::File;
 use std::ops::Bound;
@@ -28,8 +29,8 @@ pub(super) const ALL_TREES: [Tree; 3] = [Tree::Log, Tree::State, Tree::Meta];
 pub(super) const FJALL_MARKER: &str = "version";
 /// Where fjall has the tables of a tree, each under its number.
 pub(super) const TABLES_DIR: &str = "tables";
-/// Target size of a table of a forced compaction, in bytes.
-const COMPACTED_TABLE_BYTES: u64 = 64 << 20;
+/// Target size of a table of a forced compaction, in bytes: as large as those of the mover, so that it can be rewritten.
+const COMPACTED_TABLE_BYTES: u64 = 32 << 20;
 
 /// The three trees.
 pub(super) struct Tables {
@@ -104,7 +105,8 @@ impl Tables {
     }
 
     /// Writes a sorted run of rows, and marks for those without a value. It is synced when this returns, and newer than all that is
-    /// there. `next` is asked until it has no more; what it fails with ends the run, of which nothing is left then.
+    /// there. `next` is asked until it has no more; what it fails
+    /// with ends the run, which no reader sees then. Its file stays until the next open.
     pub(super) fn ingest(
         &self,
         tree: Tree,
@@ -158,7 +160,10 @@ impl Tables {
         self.compacting[tree as usize].store(true, Ordering::Release);
         let compacted = self.tree(tree).tree.major_compact(COMPACTED_TABLE_BYTES, KEEP_FROM);
         self.compacting[tree as usize].store(false, Ordering::Release);
-        compacted.map_err(|error| refused("compact a tree", &error.into()))
+        compacted.map_err(|error| match error {
+            fjall::LsmError::Io(ref cause) if is_refusal(cause) => refused("compact a tree", &error.into()),
+            error => self.read_error(tree, &error.into()),
+        })
     }
 
     /// Merges some of what waits for it, unless that is being done.

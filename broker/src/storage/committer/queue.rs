@@ -122,6 +122,12 @@ impl Queue {
         self.work.notify_one();
     }
 
+    /// Whether nothing more will be committed than what waits.
+    pub(in super::super) fn is_over(&self) -> bool {
+        let state = self.lock();
+        state.is_closed || state.is_dead
+    }
+
     pub(super) fn is_dead(&self) -> bool {
         self.lock().is_dead
     }

@@ -1,78 +1,91 @@
 //! Space that comes back while the process runs.
 //!
-//! A delete is a mark over a row, and both stay until a compaction meets them; fjall compacts only after new tables. So when a
-//! drained store has gone quiet, the log is moved, and the trees in which most rows are dead are compacted as a whole, on a thread
-//! of their own. A busy tree compacts by itself and is left alone, unless the disk is short of room.
+//! A delete is a mark over a row, and both stay until a compaction meets them. fjall compacts by the bytes of its levels, and marks
+//! are small: gigabytes of deleted messages can stay for good. So a thread of its own frees them, in one of two ways:
+//!
+//! * A tree in which most rows are dead is compacted as a whole, once the store has gone quiet. That needs room for all of it.
+//! * Without that room, and whenever the volume gets tight, its tables are rewritten one by one.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Instant;
 
 use super::super::committer::Queue;
 use super::super::disk::DiskStore;
-use super::super::options::{COMPACTION_BYTES_MAX, ReclaimPolicy};
-use super::super::tables::TreeFigures;
+use super::super::options::{COMPACTION_BYTES_MAX, RESERVE_BYTES};
+use super::super::tables::rewrite::Rewrite;
 use super::super::{Room, StoreError, Tree};
+
+/// The trees that grow with the messages.
+const TREES: [Tree; 2] = [Tree::Log, Tree::State];
+/// A table is rewritten when so many of a hundred of its bytes come free. The rest may soon be deleted too.
+const FREED_PERCENT_MIN: u64 = 50;
+/// The same while sends are refused.
+const FREED_PERCENT_MIN_SHORT: u64 = 20;
+/// Fewer bytes are not worth a rewrite, and need no room that is worth a look.
+const FEW_BYTES: u64 = 1 << 20;
+/// While sends are taken, the pause after a look is at least so many times as long as the look.
+const PAUSE_FACTOR: u32 = 4;
 
 /// Decides when to look, and runs the thread.
 pub(super) struct Reclaimer {
     store: DiskStore,
     queue: Arc<Queue>,
     looked: Instant,
+    rests_until: Instant,
     written: u64,
     deletes: u64,
-    /// Deletes happened that no look has covered, or the last look could not win back what it found.
+    /// Deletes happened that no look has covered, or the last look has left something to do.
     is_due: bool,
-    running: Option<JoinHandle<Outcome>>,
+    plans: Plans,
+    running: Option<JoinHandle<Look>>,
 }
+
+/// What is to be done with each table, with the marks over it and the bytes within its keys then. Only a change of these
+/// makes it worth reading again.
+type Plans = HashMap<(Tree, u64), ((u64, u64), Option<Rewrite>)>;
 
 impl Reclaimer {
     pub(super) fn new(store: DiskStore, queue: Arc<Queue>) -> Self {
+        let (looked, rests_until, plans) = (Instant::now(), Instant::now(), Plans::new());
         // A restart may have come between the deletes and the look.
-        Self { store, queue, looked: Instant::now(), written: 0, deletes: 0, is_due: true, running: None }
+        Self { store, queue, looked, rests_until, written: 0, deletes: 0, is_due: true, plans, running: None }
     }
 
     pub(super) fn tick(&mut self) {
         if let Some(run) = self.running.take_if(|run| run.is_finished()) {
-            // A look that panicked won nothing back.
-            self.is_due |= run.join().unwrap_or(Outcome::TryAgain) == Outcome::TryAgain;
+            self.rests_until = Instant::now() + PAUSE_FACTOR * self.looked.elapsed();
+            match run.join() {
+                Ok(look) => (self.is_due, self.plans) = (self.is_due || look.is_due, look.plans),
+                // A look that panicked won nothing back.
+                Err(_) => self.is_due = true,
+            }
         }
         let policy = *self.store.reclaim_policy();
-        let is_short = self.store.room() == Room::BelowReserve;
-        let interval = if is_short { policy.short_interval } else { policy.interval };
-        if self.looked.elapsed() < interval || self.running.is_some() {
+        let (is_tight, is_short) = (is_tight(&self.store), self.store.room() == Room::BelowReserve);
+        let interval = if is_tight { policy.short_interval } else { policy.interval };
+        let rests = !is_short && Instant::now() < self.rests_until;
+        if self.looked.elapsed() < interval || rests || self.running.is_some() {
             return;
         }
         self.looked = Instant::now();
         let (written, deletes) = self.store.counters().totals();
         let is_quiet = written - self.written <= policy.quiet_bytes_max;
-        self.is_due |= deletes != self.deletes;
+        // Below the reserve, smaller gains count.
+        self.is_due |= deletes != self.deletes || is_short && !self.plans.is_empty();
         (self.written, self.deletes) = (written, deletes);
-        if !self.is_due || !(is_quiet || is_short) {
+        if !self.is_due || !(is_quiet || is_tight) {
             return;
         }
-        let (store, queue) = (self.store.clone(), self.queue.clone());
+        let mut look =
+            Look { store: self.store.clone(), queue: self.queue.clone(), plans: Plans::new(), is_due: false };
+        let before = std::mem::take(&mut self.plans);
         let run = std::thread::Builder::new().name("reclaim".to_owned()).spawn(move || {
-            let is_small = |tree| store.tree_figures(tree).bytes < policy.tree_bytes_min;
-            if [Tree::Log, Tree::State].into_iter().all(is_small) {
-                return Outcome::Settled;
+            if let Err(error) = look.run(before, is_quiet || is_short) {
+                look.queue.fail(error);
             }
-            // Marks that are still in the log hide rows of the tables from nobody who compacts them.
-            if let Err(error) = store.move_all() {
-                // It writes to the log, which cannot be used after a failure.
-                queue.fail(error);
-                return Outcome::TryAgain;
-            }
-            let mut outcome = Outcome::Settled;
-            for tree in [Tree::Log, Tree::State] {
-                match look(&store, tree, &policy) {
-                    Ok(Outcome::Settled) => {}
-                    Ok(Outcome::TryAgain) => outcome = Outcome::TryAgain,
-                    // A compaction that fails has lost nothing. Damage it met is reported by whoever reads the row.
-                    Err(error) => tracing::error!(%error, "could not win space back"),
-                }
-            }
-            outcome
+            look
         });
         match run {
             Ok(run) => {
@@ -84,81 +97,98 @@ impl Reclaimer {
     }
 }
 
-/// What a look at a tree came to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Outcome {
-    /// There is nothing more to win back, until there are more deletes.
-    Settled,
-    /// There was no room for it, or no time: look again, whether or not there are more deletes.
-    TryAgain,
+/// Whether the tables could not grow by half before sends are refused.
+fn is_tight(store: &DiskStore) -> bool {
+    store.room() == Room::BelowReserve || store.free_bytes() < RESERVE_BYTES + store.tables().disk_bytes() / 2
 }
 
-fn look(store: &DiskStore, tree: Tree, policy: &ReclaimPolicy) -> Result<Outcome, StoreError> {
-    if store.tree_figures(tree).bytes < policy.tree_bytes_min {
-        return Ok(Outcome::Settled);
-    }
-    let before = store.tree_figures(tree);
-    if !is_worth_it(&before, policy) {
-        return Ok(Outcome::Settled);
-    }
-    let needed = live_bytes(&before) + COMPACTION_BYTES_MAX;
-    if store.free_bytes() < needed {
-        tracing::warn!(
-            ?tree,
-            free_bytes = store.free_bytes(),
-            needed_bytes = needed,
-            "no room to win space back"
-        );
-        return Ok(Outcome::TryAgain);
-    }
-    let started = Instant::now();
-    store.tables().compact(tree)?;
-    store.counters().forced_compaction();
-    tracing::info!(
-        ?tree,
-        bytes_before = before.bytes,
-        bytes_after = store.tree_figures(tree).bytes,
-        seconds = started.elapsed().as_secs_f64(),
-        "won space back"
-    );
-    Ok(Outcome::Settled)
+/// One look at the trees.
+struct Look {
+    store: DiskStore,
+    queue: Arc<Queue>,
+    plans: Plans,
+    /// Whether another one has something to do, also without more deletes.
+    is_due: bool,
 }
 
-fn is_worth_it(figures: &TreeFigures, policy: &ReclaimPolicy) -> bool {
-    figures.bytes >= policy.tree_bytes_min
-        && dead_rows(figures) * 100 >= figures.rows * policy.dead_percent_min
-}
-
-/// The mark and the row that it hides.
-fn dead_rows(figures: &TreeFigures) -> u64 {
-    (2 * figures.delete_marks).min(figures.rows)
-}
-
-/// About what a compaction writes.
-fn live_bytes(figures: &TreeFigures) -> u64 {
-    let live = figures.rows - dead_rows(figures);
-    u64::try_from(u128::from(figures.bytes) * u128::from(live) / u128::from(figures.rows.max(1)))
-        .expect("a part of the bytes")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_large_trees_that_are_mostly_dead_are_compacted() {
-        let policy = ReclaimPolicy { tree_bytes_min: 1000, dead_percent_min: 50, ..ReclaimPolicy::default() };
-        let figures = |bytes, rows, delete_marks| TreeFigures { bytes, rows, delete_marks };
-        for (bytes, rows, marks, expected, live) in [
-            (1000, 100, 25, true, 500),
-            (1000, 100, 24, false, 520),
-            (999, 100, 50, false, 0),
-            (4000, 100, 80, true, 0),
-            (0, 0, 0, false, 0),
-        ] {
-            let figures = figures(bytes, rows, marks);
-            assert_eq!(is_worth_it(&figures, &policy), expected, "{figures:?}");
-            assert_eq!(live_bytes(&figures), live, "{figures:?}");
+impl Look {
+    /// `moves_log`: the marks that are still in the log count too. A busy store moves them soon by itself, and more gently.
+    fn run(&mut self, mut before: Plans, moves_log: bool) -> Result<(), StoreError> {
+        let store = self.store.clone();
+        let policy = store.reclaim_policy();
+        let is_large = |tree: &Tree| store.tree_figures(*tree).bytes >= policy.tree_bytes_min;
+        if moves_log && TREES.iter().any(is_large) {
+            store.move_all()?;
         }
+        self.is_due = !moves_log;
+        for tree in TREES.into_iter().filter(is_large) {
+            let (figures, started) = (store.tree_figures(tree), Instant::now());
+            // A mark and the row that it hides. How many bytes are dead cannot be told from that.
+            let is_mostly_dead = 2 * figures.delete_marks * 100 >= figures.rows * policy.dead_percent_min;
+            if is_mostly_dead
+                && !is_tight(&store)
+                && store.free_bytes() >= figures.bytes + COMPACTION_BYTES_MAX
+            {
+                unless_damaged(store.tables().compact(tree))?;
+                store.counters().forced_compaction();
+            } else if is_mostly_dead || is_tight(&store) {
+                self.rewrite_tables(tree, &mut before)?;
+            }
+            let (bytes_before, bytes_after) = (figures.bytes, store.tree_figures(tree).bytes);
+            if bytes_after < bytes_before {
+                let seconds = started.elapsed().as_secs_f64();
+                tracing::info!(?tree, bytes_before, bytes_after, seconds, "won space back");
+            }
+        }
+        Ok(())
+    }
+
+    fn rewrite_tables(&mut self, tree: Tree, before: &mut Plans) -> Result<(), StoreError> {
+        let (store, tables, mut lacks_room) = (&self.store, self.store.tables(), false);
+        for (table, keys) in tables.list(tree).into_iter().take_while(|_| !self.queue.is_over()) {
+            let Some(marks @ 1..) = unless_damaged(tables.marks(tree, &keys))? else { continue };
+            let seen = (marks, tables.within(tree, &keys).1);
+            let mut plan = match before.remove(&(tree, table)) {
+                Some((known, plan)) if known == seen => plan,
+                _ => unless_damaged(tables.plan(tree, &keys))?.flatten(),
+            };
+            if let Some(due) = plan.as_ref().filter(|plan| is_worth_it(plan, store.room())) {
+                // The new table may be merged with others.
+                if due.kept > FEW_BYTES && store.free_bytes() < due.kept + COMPACTION_BYTES_MAX {
+                    lacks_room = true;
+                } else {
+                    let moving = store.moving();
+                    unless_damaged(tables.rewrite(tree, due))?;
+                    drop(moving);
+                    store.counters().forced_compaction();
+                    tables.merge(tree)?;
+                    store.look_at_space()?;
+                    // Other tables of the list may have been replaced by now.
+                    (plan, self.is_due) = (None, true);
+                }
+            }
+            self.plans.insert((tree, table), (seen, plan));
+        }
+        if lacks_room {
+            tracing::warn!(?tree, free_bytes = store.free_bytes(), "no room to win space back");
+            self.is_due = true;
+        }
+        Ok(())
+    }
+}
+
+fn is_worth_it(plan: &Rewrite, room: Room) -> bool {
+    let percent_min = if room == Room::BelowReserve { FREED_PERCENT_MIN_SHORT } else { FREED_PERCENT_MIN };
+    plan.dropped.saturating_sub(plan.kept) >= FEW_BYTES.max(plan.dropped * percent_min / 100)
+}
+
+/// Damage stops only what needs the damaged rows. It is reported by whoever reads them for a client.
+fn unless_damaged<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreError> {
+    match result {
+        Err(error @ StoreError::Damaged { .. }) => {
+            tracing::error!(%error, "could not win space back");
+            Ok(None)
+        }
+        result => result.map(Some),
     }
 }
