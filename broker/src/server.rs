@@ -131,6 +131,9 @@ impl Inputs {
         if config.clock == QueueClock::Manual && !config.is_alone() {
             return Err(Failure::ClockOfMany);
         }
+        if config.manifests.is_some() && !config.is_alone() {
+            return Err(Failure::ManifestsOfMany);
+        }
         let tls = |dir: &Option<PathBuf>, peers| dir.as_deref().map(|dir| Tls::open(dir, peers)).transpose();
         Ok(Self {
             manifests: config.manifests.as_deref().map(Loaded::read).transpose()?,

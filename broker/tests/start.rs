@@ -161,3 +161,10 @@ fn damage_is_told_with_what_helps() {
     let said = String::from_utf8(tool(dir, &["repair"]).stderr).unwrap();
     assert!(said.contains("restore a backup") && !said.contains("cmq-broker repair"), "{said}");
 }
+
+#[test]
+fn only_a_broker_that_runs_alone_takes_manifests() {
+    let place = tempfile::tempdir().unwrap();
+    let said = refused(place.path(), &["--manifests", "missing.yaml", "--join"]);
+    assert!(said.contains("--manifests is for a broker that runs alone"), "{said}");
+}

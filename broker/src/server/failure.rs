@@ -45,6 +45,11 @@ pub(crate) enum Failure {
     PeersLacking(PathBuf),
     #[error("--clock manual is for a broker that runs alone: leave out --peers and --join")]
     ClockOfMany,
+    #[error(
+        "--manifests is for a broker that runs alone, because several would undo each other's files: leave it out, and declare the \
+         queues by the admin API (docs/admin.md)"
+    )]
+    ManifestsOfMany,
     #[error(transparent)]
     Members(#[from] MembersError),
     #[error(transparent)]
