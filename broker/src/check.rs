@@ -58,7 +58,7 @@ pub fn run(paths: &[PathBuf], output: CheckOutput) -> ExitCode {
 fn code(verdict: &Verdict) -> u8 {
     match verdict {
         Ok(_) => 0,
-        Err(ManifestError::Invalid(_) | ManifestError::NoFiles { .. }) => WRONG,
+        Err(ManifestError::Invalid(_) | ManifestError::NoFiles { .. } | ManifestError::Blank { .. }) => WRONG,
         Err(
             ManifestError::Read { .. }
             | ManifestError::FileTooLarge { .. }

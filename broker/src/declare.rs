@@ -136,13 +136,6 @@ impl Declarer {
     /// Takes manifests for what is wanted from now on.
     fn take(&mut self, service: &Service, texts: &Texts, manifests: Manifests) -> Result<(), ManifestError> {
         let present = service.queues();
-        if texts.files() == 0
-            && present
-                .iter()
-                .any(|entry| entry.owner.as_ref().is_some_and(|owner| owner.object.realm == REALM))
-        {
-            return Err(ManifestError::NoFiles { path: self.path.clone() });
-        }
         let existing = |name: &str, kind| Existing { name: name.into(), kind };
         let by_owner: HashMap<&ObjectRef, Existing> = present
             .iter()
@@ -164,6 +157,12 @@ impl Declarer {
             tracing::info!(brokers, "manifests hold Brokers; a broker that runs alone ignores them");
         }
         let queues = manifests.into_queues();
+        let names: HashSet<&str> = queues.iter().map(|queue| &*queue.name).collect();
+        let would_go =
+            by_owner.iter().any(|(object, queue)| object.realm == REALM && !names.contains(&*queue.name));
+        if let Some(accident) = texts.accident(&self.path).filter(|_| would_go) {
+            return Err(accident);
+        }
         for warning in queues.iter().flat_map(|queue| &queue.cluster_warnings) {
             tracing::warn!("{warning}");
         }

@@ -71,9 +71,11 @@ pub fn load(path: &Path) -> Result<Manifests, ManifestError> {
 pub struct Texts(Vec<(PathBuf, String)>);
 
 impl Texts {
-    /// How many files there are.
-    pub fn files(&self) -> usize {
-        self.0.len()
+    /// What looks like an accident, where queues would go for it: there is no file in the directory `path`, or a blank one.
+    pub fn accident(&self, path: &Path) -> Option<ManifestError> {
+        let blank = self.0.iter().find(|(_, text)| text.trim().is_empty());
+        let blank = blank.map(|(file, _)| ManifestError::Blank { path: file.clone() });
+        blank.or_else(|| self.0.is_empty().then(|| ManifestError::NoFiles { path: path.to_owned() }))
     }
 
     /// Tells one state of the files from another.
@@ -190,7 +192,8 @@ pub fn files(path: &Path) -> Result<Vec<PathBuf>, ManifestError> {
         let file = entry.map_err(failed)?.path();
         let hidden = file.file_name().is_none_or(|name| name.as_encoded_bytes().starts_with(b"."));
         let named = file.extension().is_some_and(|end| end == "yaml" || end == "yml" || end == "json");
-        if named && !hidden && file.is_file() {
+        // One that cannot be looked at is an error when it is read. It must not count as removed.
+        if named && !hidden && file.metadata().map_or(true, |metadata| metadata.is_file()) {
             files.push(file);
         }
         if files.len() > FILES_MAX {

@@ -211,7 +211,7 @@ async fn a_closed_queue_can_be_declared_again() {
     place.write("a.yaml", &queue("a", ""));
     let broker = place.start().await;
     broker.send("a").await.unwrap();
-    place.write("a.yaml", "");
+    place.write("a.yaml", "# none");
     broker.until("closing", |it| it.queues() == ["a! by Queue default/a (manifests)"]).await;
     place.write("a.yaml", &queue("a", ""));
     broker.until("opening", |it| it.queues() == ["a by Queue default/a (manifests)"]).await;
@@ -304,5 +304,21 @@ async fn thousands_of_queues_are_declared_and_changed() {
             it.service.queues().iter().all(|entry| entry.attributes.delay_seconds == 2)
         })
         .await;
+    broker.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_that_is_away_or_blank_deletes_nothing() {
+    let place = Place::new();
+    let outside = place.dir.path().join("b.yaml");
+    place.write("a.yaml", &queue("a", ""));
+    std::fs::write(&outside, queue("b", "  deletionPolicy: Delete\n")).unwrap();
+    std::os::unix::fs::symlink(&outside, place.manifests().join("b.yaml")).unwrap();
+    let broker = place.start().await;
+    std::fs::remove_file(&outside).unwrap();
+    broker.until("a look", |it| it.metrics.files.refusals() == 1 || it.names().len() < 2).await;
+    std::fs::write(&outside, "").unwrap();
+    broker.until("another look", |it| it.metrics.files.refusals() == 2 || it.names().len() < 2).await;
+    assert_eq!(broker.names(), ["a", "b"]);
     broker.end().await;
 }

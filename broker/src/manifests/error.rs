@@ -35,11 +35,17 @@ pub enum ManifestError {
     },
     /// A directory without a manifest, though queues of it exist: it may be a volume that is not mounted.
     #[error(
-        "{}: holds no *.yaml, *.yml or *.json file, and queues were declared here before; allowed: an empty file, to \
-         declare none", path.display()
+        "{}: holds no *.yaml, *.yml or *.json file, and queues were declared here before; allowed: a file with only a \
+         comment, to declare none", path.display()
     )]
     NoFiles {
         /// The directory.
+        path: PathBuf,
+    },
+    /// A file without any text, while queues would go: a program that writes it may have failed.
+    #[error("{}: is empty, and queues would be removed; allowed: a file with only a comment, to declare none", path.display())]
+    Blank {
+        /// The file.
         path: PathBuf,
     },
     /// Everything that is wrong in the files, in their order.
