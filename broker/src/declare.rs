@@ -137,18 +137,15 @@ impl Declarer {
     fn take(&mut self, service: &Service, texts: &Texts, manifests: Manifests) -> Result<(), ManifestError> {
         let present = service.queues();
         let existing = |name: &str, kind| Existing { name: name.into(), kind };
-        let by_owner: HashMap<&ObjectRef, Existing> = present
-            .iter()
-            // A closed queue belongs to an object that is gone.
-            .filter(|entry| !entry.attributes.closed)
+        // A closed queue belongs to an object that is gone.
+        let open = || present.iter().filter(|entry| !entry.attributes.closed);
+        let by_owner: HashMap<&ObjectRef, Existing> = open()
             .filter_map(|entry| {
                 Some((&entry.owner.as_ref()?.object, existing(&entry.name, entry.attributes.kind)))
             })
             .collect();
-        let by_name: HashMap<&str, Existing> = present
-            .iter()
-            .map(|entry| (&*entry.name, existing(&entry.name, entry.attributes.kind)))
-            .collect();
+        let by_name: HashMap<&str, Existing> =
+            open().map(|entry| (&*entry.name, existing(&entry.name, entry.attributes.kind))).collect();
         manifests.check_changes(|namespace, object, name| {
             by_owner.get(&REALM.object(namespace, object)).or_else(|| by_name.get(name)).cloned()
         })?;

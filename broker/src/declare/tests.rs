@@ -322,3 +322,21 @@ async fn a_file_that_is_away_or_blank_deletes_nothing() {
     assert_eq!(broker.names(), ["a", "b"]);
     broker.end().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_queue_of_another_kind_waits_until_the_closed_one_is_gone() {
+    let place = Place::new();
+    let fifo =
+        |scope: &str| queue("f", &format!("  queueName: f.fifo\n  fifo: {{deduplicationScope: {scope}}}\n"));
+    place.write("a.yaml", &fifo("Queue"));
+    let broker = place.start().await;
+    broker.send("f.fifo").await.unwrap();
+    place.write("a.yaml", "# none");
+    broker.until("closing", |it| it.service.queues()[0].attributes.closed).await;
+    place.write("a.yaml", &fifo("MessageGroup"));
+    broker.until("a look", |it| it.metrics.pending.get() == 1 || it.metrics.files.refusals() > 0).await;
+    assert_eq!(broker.metrics.files.refusals(), 0);
+    broker.receive_and_delete("f.fifo").await;
+    broker.until("the new queue", |it| it.queues() == ["f.fifo by Queue default/f (manifests)"]).await;
+    broker.end().await;
+}
