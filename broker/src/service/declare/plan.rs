@@ -9,7 +9,7 @@ mod step;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use cmq_engine::attributes::QueueId;
+use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
 use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
 
 use super::{Change, Leaving, Problem, Takeover, WantedQueue};
@@ -34,19 +34,23 @@ struct Present<'a> {
     by_id: HashMap<QueueId, &'a Arc<QueueEntry>>,
     /// Names in lower case.
     folded: HashMap<String, &'a Arc<QueueEntry>>,
-    /// Dead-letter queues of others.
-    targets: HashSet<QueueId>,
+    /// Dead-letter queues, each with the number of its sources.
+    sources: HashMap<QueueId, u16>,
 }
 
 impl<'a> Present<'a> {
     fn new(entries: &'a [Arc<QueueEntry>]) -> Self {
         let owner = |entry: &'a Arc<QueueEntry>| Some((&entry.owner.as_ref()?.object, entry));
+        let mut sources = HashMap::new();
+        for policy in entries.iter().filter_map(|entry| entry.attributes.dead_letter) {
+            *sources.entry(policy.queue).or_default() += 1;
+        }
         Self {
             by_name: entries.iter().map(|entry| (&*entry.name, entry)).collect(),
             by_owner: entries.iter().filter_map(owner).collect(),
             by_id: entries.iter().map(|entry| (entry.id, entry)).collect(),
             folded: entries.iter().map(|entry| (entry.name.to_lowercase(), entry)).collect(),
-            targets: entries.iter().filter_map(|entry| Some(entry.attributes.dead_letter?.queue)).collect(),
+            sources,
         }
     }
 
@@ -90,7 +94,7 @@ pub(super) fn steps(
     let [early, without, with, late] = &mut steps.stages;
 
     for (entry, owner) in leaving_queues(realm, &present, wanted, leaving) {
-        let stage = if present.targets.contains(&entry.id) { &mut *late } else { &mut *early };
+        let stage = if present.sources.contains_key(&entry.id) { &mut *late } else { &mut *early };
         stage.push(Step::Withdraw { entry: entry.clone(), owner, bound: present.bound(entry) });
     }
 
@@ -149,7 +153,13 @@ pub(super) fn steps(
             change,
         };
         let target = bound.as_ref().map(|(target, _)| target);
-        if target.is_none() || had.as_ref().is_some_and(|(had, _)| target != Some(had)) {
+        // Otherwise it keeps the old one until it has the new one, which may be refused.
+        let is_in_the_way = |had: &str| {
+            let is_full = present.sources[&present.by_name[had].id] >= DEAD_LETTER_SOURCES_MAX;
+            is_full || taken.get(&had.to_lowercase()).is_some_and(|old| old.dead_letter.is_some())
+        };
+        if target.is_none() || had.as_ref().is_some_and(|(had, _)| target != Some(had) && is_in_the_way(had))
+        {
             without.push(put(None));
         }
         if bound.is_some() {

@@ -408,3 +408,12 @@ async fn calls_do_not_mix() {
     assert_eq!(broker.service.queue_count(), OBJECTS_MAX);
     std::sync::Arc::into_inner(broker).unwrap().end().await;
 }
+
+#[tokio::test]
+async fn a_dead_letter_queue_that_is_refused_leaves_the_old_one() {
+    let broker = Broker::start(1, true).await;
+    let fifo = queue("f", json!({ "queueName": "f.fifo", "fifo": {} }));
+    broker.declare(&queues(&[queue("dead", json!({})), fifo, source("s", "dead")])).await;
+    assert_eq!(problems(&broker.declare(&queues(&[source("s", "f")])).await).len(), 1);
+    assert!(broker.shown().iter().any(|queue| queue.starts_with("s > dead ")), "{:?}", broker.shown());
+}
