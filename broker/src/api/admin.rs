@@ -131,7 +131,7 @@ impl Port {
         let page = self.clone();
         // Thousands of series take milliseconds to write, in which a worker would serve no client.
         let written = tokio::task::spawn_blocking(move || page.answer(&head.method, "/metrics"));
-        written.await.unwrap_or_else(|_| self.panicked(()))
+        hold(written.await.unwrap_or_else(|_| self.panicked(())), &caller).await
     }
 
     /// Answers a call below `/api/`. Who may not make it, or asks for what is not there, costs no memory for a body.

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId};
 use cmq_engine::command::StaleHandle;
+use hyper::client::conn::http2;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use serde_json::{Value, json};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::testing::{BY, Broker};
@@ -430,4 +433,32 @@ async fn a_deep_backlog_is_walked_while_it_moves() {
     }
     assert!(answers.contains(&200) && answers.contains(&503), "{answers:?}");
     Arc::into_inner(broker).unwrap().end().await;
+}
+
+#[tokio::test]
+async fn pages_of_metrics_that_nobody_reads_are_bounded() {
+    let broker = Broker::start(1, true).await;
+    for number in 0..100 {
+        broker.queue(&format!("{number:x>80}"), |_| ()).await;
+    }
+    let (mut unread, mut bytes) = (Vec::new(), 0);
+    while bytes <= ANSWERS_BYTES_MAX {
+        let stream = TokioIo::new(TcpStream::connect(broker.address).await.unwrap());
+        let mut builder = http2::Builder::new(TokioExecutor::new());
+        let (mut sender, connection) = builder.initial_stream_window_size(0).handshake(stream).await.unwrap();
+        tokio::spawn(connection);
+        for _ in 0..100 {
+            let request =
+                Request::get("http://localhost/metrics").body(Full::<bytes::Bytes>::default()).unwrap();
+            let answer = sender.send_request(request).await.unwrap();
+            if answer.status() == StatusCode::SERVICE_UNAVAILABLE {
+                return;
+            }
+            bytes += answer.headers()["content-length"].to_str().unwrap().parse::<usize>().unwrap();
+            unread.push((answer, sender.clone()));
+        }
+    }
+    // Or those that were there first have to make room.
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    assert!(unread.iter().any(|(_, sender)| sender.is_closed()), "{bytes} bytes are held");
 }
