@@ -44,7 +44,11 @@ const TOTALS: [Total; 9] = [
     ("empty_receives_total", "Receives that were answered without a message.", |totals| {
         totals.empty_receives
     }),
-    ("deleted_messages_total", "Messages deleted by a receipt handle.", |totals| totals.deleted),
+    (
+        "deleted_messages_total",
+        "Messages deleted by a receipt handle, or singly by the admin API.",
+        |totals| totals.deleted,
+    ),
     ("expired_messages_total", "Messages dropped at the end of their retention.", |totals| totals.expired),
     ("dead_lettered_messages_total", "Messages moved to the dead-letter queue.", |totals| {
         totals.dead_lettered

@@ -125,7 +125,7 @@ fn problem(dead_letter_queue: Option<&str>, problem: declare::Problem) -> Proble
         E::RewindAboveRetention(_) | E::RewindFifo(_) | E::TimeToLiveNotBelowRetention(_) => {
             (P::Invalid, None)
         }
-        E::Busy(_) | E::DiskFull | E::Stopping | E::QueueChanged(_) => (P::Busy, None),
+        E::Busy(_) | E::Unknown | E::DiskFull | E::Stopping | E::QueueChanged(_) => (P::Busy, None),
         _ => (P::Internal, None),
     };
     let message = match (&problem.error, dead_letter_queue) {
@@ -168,6 +168,7 @@ mod tests {
             (E::RewindAboveRetention(name()), P::Invalid),
             (E::Busy("x"), P::Busy),
             (E::DiskFull, P::Busy),
+            (E::Unknown, P::Busy),
             (E::Stopping, P::Busy),
             (E::Internal("x".into()), P::Internal),
         ] {

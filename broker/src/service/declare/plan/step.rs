@@ -102,6 +102,9 @@ impl Step {
     pub(in super::super) fn log(&self) {
         let (queue, owner) = (self.queue(), tracing::field::display(&self.owner().object));
         match (self, self.owner().deletion) {
+            (Self::Put { change: Change::Adopted, .. }, _) => {
+                tracing::warn!(queue, owner, "queue was there without an owner, and is as declared now");
+            }
             (Self::Put { .. }, _) => tracing::info!(queue, owner, "queue is in place"),
             (Self::Withdraw { .. }, DeletionPolicy::Retain) => {
                 tracing::info!(
