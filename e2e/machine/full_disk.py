@@ -56,7 +56,8 @@ class Ledger:
 
 
 def body(number):
-    return f"{number:012}:" + chr(97 + number % 26) * (BODY_BYTES - 13)
+    # Nothing in it has to be escaped: Python would then take most of the time for that.
+    return f"{number:012}-" + chr(97 + number % 26) * (BODY_BYTES - 13)
 
 
 def number_of(text):
