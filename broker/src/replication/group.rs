@@ -481,7 +481,12 @@ impl<T: Token> Group<T> {
         let is_heartbeat = message.get_msg_type() == MessageType::MsgHeartbeat;
         if is_heartbeat && message.term >= self.raw.raft.term && message.commit > last {
             // Raft would panic: a leader names as committed only what this replica acknowledged.
-            return Err(Fatal::LostTail { group: self.id.0, committed: message.commit, last });
+            if !shared.config.accepts_loss {
+                return Err(Fatal::LostTail { group: self.id.0, committed: message.commit, last });
+            }
+            // A leader forgets that only with its term, which the answer to its next heartbeat ends.
+            self.with_raft(shared, |raw| raw.raft.become_follower(message.term + 1, raft::INVALID_ID));
+            return Ok(());
         }
         if self.is_backed_up() {
             return Ok(());

@@ -63,3 +63,26 @@ fn votes_wait_for_the_report_of_the_candidate_and_a_while_for_a_majority() {
         );
     }
 }
+
+/// Three nodes, of which some followers are started on repaired copies from before 20 sends; the leader of before, and the followers.
+fn with_repaired(followers: usize) -> (Cluster, [NodeId; 3]) {
+    let (mut cluster, nodes) = Cluster::of_three();
+    let repaired = &nodes[1..=followers];
+    let copies =
+        Vec::from_iter(repaired.iter().map(|node| cluster.node(*node).disk.with(|rows| rows.clone())));
+    (0..20).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+    cluster.pass(2_000);
+    for (node, copy) in repaired.iter().zip(copies) {
+        cluster.node(*node).disk.with(|rows| *rows = copy);
+        cluster.node(*node).driver.shared.config.accepts_loss = true;
+        cluster.restart(*node);
+    }
+    (cluster, nodes)
+}
+
+#[test]
+fn a_repaired_node_follows_a_leader_that_has_led_all_the_time() {
+    let (mut cluster, [_, repaired, _]) = with_repaired(1);
+    cluster.pass(10_000);
+    assert_eq!(cluster.node(repaired).driver.counts(QueueId(0)).active, 20);
+}
