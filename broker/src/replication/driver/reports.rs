@@ -1,7 +1,9 @@
 //! Reports on the logs, out and in. After a start, Raft hears nobody who has not said how far this node had come.
 
 use cmq_engine::faults::{self, Fault};
-use raft::eraftpb::MessageType::{MsgRequestPreVote, MsgRequestVote};
+use raft::eraftpb::MessageType::{
+    MsgRequestPreVote, MsgRequestPreVoteResponse, MsgRequestVote, MsgRequestVoteResponse,
+};
 
 use super::Driver;
 use crate::replication::group::Group;
@@ -60,14 +62,38 @@ impl<T: Token> Driver<T> {
                 self.send_report(from);
                 Ok(false)
             }
-            PeerBody::Raft(raft) if matches!(raft.get_msg_type(), MsgRequestPreVote | MsgRequestVote) => {
-                let heard = self.tails.heard.iter().copied().chain([self.shared.config.node]);
+            PeerBody::Raft(raft) => {
                 let group = self.groups.get(usize::from(message.group.0));
                 let has_waited = self.started_ms + MAJORITY_WITHIN_MS <= self.shared.world.monotonic_ms;
-                Ok(has_waited || group.is_some_and(|group| group.has_majority(heard)))
+                Ok(match raft.get_msg_type() {
+                    MsgRequestPreVote | MsgRequestVote if self.shared.config.accepts_loss => {
+                        has_waited
+                            && group
+                                .is_some_and(|group| !self.knows_better(group, (raft.index, raft.log_term)))
+                    }
+                    MsgRequestPreVoteResponse | MsgRequestVoteResponse if self.shared.config.accepts_loss => {
+                        has_waited && group.is_some_and(|group| !self.knows_better(group, group.last()))
+                    }
+                    MsgRequestPreVote | MsgRequestVote => {
+                        let heard = self.tails.heard.iter().copied().chain([self.shared.config.node]);
+                        has_waited || group.is_some_and(|group| group.has_majority(heard))
+                    }
+                    _ => true,
+                })
             }
             _ => Ok(true),
         }
+    }
+
+    /// Whether a voter is there that has committed more than a candidate has. Raft counts on a majority to refuse such a candidate, but
+    /// a repaired node has lost the entries by which it would.
+    fn knows_better(&self, group: &Group<T>, (last, last_term): Tail) -> bool {
+        let tail = |node| self.tails.of(node).get(usize::from(group.id.0)).copied().unwrap_or_default();
+        let present = self.shared.pulses.present(self.shared.world.monotonic_ms, |_| true);
+        present
+            .filter(|node| group.has_vote(*node))
+            .map(tail)
+            .any(|(index, term)| (last_term, last) < (term, index))
     }
 
     fn take_report(&mut self, from: NodeId, report: &Report) -> Result<(), Fatal> {

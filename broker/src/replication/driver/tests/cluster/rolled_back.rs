@@ -86,3 +86,30 @@ fn a_repaired_node_follows_a_leader_that_has_led_all_the_time() {
     cluster.pass(10_000);
     assert_eq!(cluster.node(repaired).driver.counts(QueueId(0)).active, 20);
 }
+
+#[test]
+fn repaired_nodes_do_not_outvote_one_that_has_more() {
+    let (mut cluster, [whole, ..]) = with_repaired(2);
+    cluster.restart(whole);
+    cluster.deaf = Some((whole, SHARD));
+    cluster.pass(5_000);
+    cluster.deaf = None;
+    cluster.pass(10_000);
+    assert!(cluster.nodes.values().all(|node| node.driver.counts(QueueId(0)).active == 20));
+}
+
+#[test]
+fn a_repaired_node_does_not_stand_against_one_that_has_more() {
+    let (mut cluster, [whole, repaired, short]) = Cluster::of_three();
+    let copy = cluster.node(repaired).disk.with(|rows| rows.clone());
+    cluster.deaf = Some((short, SHARD));
+    (0..20).for_each(|_| assert!(matches!(cluster.send_at(whole), Some(Reply::Sent(..)))));
+    cluster.pass(2_000);
+    cluster.node(repaired).disk.with(|rows| *rows = copy);
+    cluster.node(repaired).driver.shared.config.accepts_loss = true;
+    cluster.restart(repaired);
+    cluster.restart(whole);
+    cluster.deaf = Some((whole, SHARD));
+    cluster.pass(10_000);
+    assert!(!cluster.nodes.values().any(|node| node.driver.serves(SHARD)));
+}
