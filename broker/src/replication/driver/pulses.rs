@@ -24,8 +24,21 @@ impl<T: Token> Driver<T> {
     }
 
     fn send_pulse(&mut self, to: NodeId) {
+        self.shared.send(to, GroupId::CATALOGUE, PeerBody::Pulse(self.pulse(to)));
+    }
+
+    /// Answers a node that has just started: it must know the time before it leads, and an only voter asks for no votes first.
+    pub(super) fn welcome(&mut self, node: NodeId) {
+        self.shared.send(
+            node,
+            GroupId::CATALOGUE,
+            PeerBody::Pulse(Pulse { hears_you: true, ..self.pulse(node) }),
+        );
+    }
+
+    fn pulse(&self, to: NodeId) -> Pulse {
         let (pulses, now_ms) = (&self.shared.pulses, self.shared.world.monotonic_ms);
-        let pulse = Pulse {
+        Pulse {
             engine: *self.shared.config.engines.end(),
             wall_ms: self.shared.world.wall_ms,
             disk: self.shared.disk(),
@@ -34,8 +47,7 @@ impl<T: Token> Driver<T> {
             hears_you: pulses.is_present(to, now_ms),
             // Who hears nobody does not know how far behind it is, and is no better place for clients.
             lags: pulses.lags || pulses.present(now_ms, |_| true).next().is_none(),
-        };
-        self.shared.send(to, GroupId::CATALOGUE, PeerBody::Pulse(pulse));
+        }
     }
 
     /// Takes what a message says to the whole node, before its group gets it.

@@ -116,6 +116,7 @@ impl<T: Token> Driver<T> {
             .zip(&report.own)
             .for_each(|(group, (index, _))| group.hear_applied(from, *index, now_ms));
         if report.asks {
+            self.welcome(from);
             self.send_report(from);
         }
         Ok(())

@@ -126,3 +126,19 @@ fn a_sole_voter_applies_a_long_log_before_it_stands() {
     cluster.pass_until(|cluster| cluster.node(1).driver.is_ready());
     assert_eq!(cluster.node(1).driver.counts(QueueId(0)).active, UNAPPLIED_MAX + 1);
 }
+
+#[test]
+fn a_sole_voter_hears_the_other_clock_before_it_leads() {
+    for phase in 0..10 {
+        let mut cluster = Cluster::new(1, &[1; 2]);
+        assert!(cluster.takes(creation("q")) && cluster.order([1, 2].map(member)));
+        cluster.pass(5_000);
+        cluster.send(SHARD);
+        cluster.pass(2 * phase * TICK_MS);
+        cluster.node(1).world.wall_ms += 100 * DAY_MS;
+        cluster.node(1).driver.shared.config.seed += phase;
+        cluster.restart(1);
+        cluster.pass(3_000);
+        assert_eq!(cluster.node(1).driver.counts(QueueId(0)).active, 1, "{phase}");
+    }
+}
