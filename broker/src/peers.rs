@@ -148,7 +148,12 @@ impl Contacts {
             for seat in leaving.into_iter().chain(wanted) {
                 // One that was founded without addresses is alone, and has nobody to talk to.
                 if let Ok(address) = seat.member.address.parse() {
-                    let claimed = known.get(&seat.node()).and_then(|(contact, _)| contact.claimed.clone());
+                    let claimed = known.get(&seat.node()).and_then(|(contact, source)| {
+                        contact
+                            .claimed
+                            .clone()
+                            .or_else(|| (*source == Source::Greeting).then(|| contact.address.clone()))
+                    });
                     let claimed = claimed.filter(|claimed| *claimed != address);
                     let contact = Contact { node: seat.node(), volume: seat.member.volume, address, claimed };
                     known.retain(|_, (other, source)| {

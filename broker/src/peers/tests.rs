@@ -206,11 +206,12 @@ fn a_leader_that_has_moved_can_be_answered_before_the_catalogue_says_so() {
         contacts.addresses(&contacts.known.borrow()[&1].0).iter().map(|at| at.to_string()).collect()
     };
     let before = [seat(1, 0, "old:1", true)];
-    contacts.follow(&before);
-    contacts.meet(1, 1, "new:1");
-    // Older orders come first.
-    contacts.follow(&before);
-    assert_eq!(tried(), ["old:1", "new:1"]);
+    // Older orders come first, also before it is known at all.
+    for _ in 0..2 {
+        contacts.meet(1, 1, "new:1");
+        contacts.follow(&before);
+        assert_eq!(tried(), ["old:1", "new:1"]);
+    }
     contacts.follow(&[seat(1, 0, "new:1", true)]);
     assert_eq!(tried(), ["new:1"]);
 }
