@@ -73,7 +73,7 @@ pub const ALL: [Annotation; 8] = [
         name: ROTATE_CERTIFICATES,
         kinds: &["Broker", "Queue"],
         value: "any new text",
-        effect: "replaces the internal certificates; no call fails",
+        effect: "replaces the internal certificates; with an empty tls.client, clients must load ca.crt again",
     },
     Annotation {
         name: REPLACE_VOLUME,

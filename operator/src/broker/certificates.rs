@@ -32,7 +32,7 @@ pub(super) struct Standing {
     pub(super) expire: Option<Timestamp>,
     /// What is waited for.
     pub(super) pending: Option<Refusal>,
-    /// Whether a rotation is under way.
+    /// Whether a rotation is under way. The months in which it waits for clients do not count.
     pub(super) rotating: bool,
 }
 
@@ -80,8 +80,8 @@ pub(super) async fn ensure(
 
     // Where cert-manager makes the pods' certificates, those of clients may still need an authority, which no pod has to trust.
     let authorities = match (own_pods, own_client) {
-        (true, _) => Some(keeper.rotate(&pods_secret, pods).await),
-        (false, true) => Some(keeper.rotate(&client_secret, &[]).await),
+        (true, _) => Some(keeper.rotate(&pods_secret, pods, own_client).await),
+        (false, true) => Some(keeper.rotate(&client_secret, &[], own_client).await),
         (false, false) => None,
     };
     if keeper.turned {
@@ -131,7 +131,12 @@ struct Keeper<'a> {
 
 impl Keeper<'_> {
     /// The authorities after the next step of their rotation. `leaf` names a Secret with a certificate that they sign.
-    async fn rotate(&mut self, leaf: &str, pods: &[Option<LoadedCertificate>]) -> Result<Authorities, Error> {
+    async fn rotate(
+        &mut self,
+        leaf: &str,
+        pods: &[Option<LoadedCertificate>],
+        signs_for_clients: bool,
+    ) -> Result<Authorities, Error> {
         let (namespace, name) = (self.model.namespace, self.model.name);
         let order = self.broker.annotations().get(ROTATE_CERTIFICATES).map(String::as_str);
         let title = format!("CMQ authority of {namespace}/{name}");
@@ -158,10 +163,16 @@ impl Keeper<'_> {
                 if self.turned {
                     tracing::info!(namespace, broker = name, ?step, "rotating the authority");
                 }
-                authorities.after(step, fresh, order)
+                let is_unasked = step == Step::Announce && !authorities.is_ordered(order);
+                let mut authorities = authorities.after(step, fresh, order);
+                if is_unasked && signs_for_clients {
+                    authorities.give_notice(self.now)?;
+                }
+                authorities
             }
         };
-        self.standing.rotating = authorities.next.is_some() || authorities.previous.is_some();
+        self.standing.rotating = (authorities.next.is_some() || authorities.previous.is_some())
+            && !authorities.waits_for_clients(order, self.now);
         let wanted = Wanted {
             name: secret,
             kind: "Opaque",

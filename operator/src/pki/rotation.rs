@@ -7,8 +7,11 @@
 //!
 //! The bundle of both authorities is the same text before and after the switch, so that pods load it once. No leaf of the new
 //! authority is made, and the operator does not show one, before every pod trusts it.
+//!
+//! Clients do not say what they trust. So where the authority signs for them too, a rotation that nobody ordered gives them notice.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
@@ -19,6 +22,9 @@ use super::identity::text;
 use crate::admin::LoadedCertificate;
 use crate::labels::ROTATE_CERTIFICATES;
 
+/// Time for which clients can load the next authority before it signs.
+const NOTICE: Duration = Duration::from_secs(90 * 24 * 3_600);
+
 /// The authorities of a Broker, as its Secret holds them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Authorities {
@@ -26,6 +32,8 @@ pub struct Authorities {
     pub current: Pair,
     /// Will sign, once every pod trusts it.
     pub next: Option<Pair>,
+    /// Until when the next one waits for clients.
+    pub notice_ends: Option<Timestamp>,
     /// Signed, and is trusted until no pod shows a leaf of it.
     pub previous: Option<String>,
     /// The last order to rotate that was followed.
@@ -48,7 +56,7 @@ pub enum Step {
 impl Authorities {
     /// A single authority.
     pub fn new(current: Pair, order: Option<String>) -> Self {
-        Self { current, next: None, previous: None, order }
+        Self { current, next: None, notice_ends: None, previous: None, order }
     }
 
     /// What a Secret holds.
@@ -69,6 +77,7 @@ impl Authorities {
         Ok(Self {
             current: pair("ca.crt", "ca.key")?,
             next: if has("next.crt") { Some(pair("next.crt", "next.key")?) } else { None },
+            notice_ends: text(secret, "next.after").ok().and_then(|time| time.parse().ok()),
             previous: if has("previous.crt") { Some(text(secret, "previous.crt")?) } else { None },
             order: secret.annotations().get(ROTATE_CERTIFICATES).cloned(),
         })
@@ -84,6 +93,9 @@ impl Authorities {
             data.insert("next.crt".into(), next.certificate.clone());
             data.insert("next.key".into(), next.key.clone());
         }
+        if let Some(end) = self.notice_ends {
+            data.insert("next.after".into(), end.to_string());
+        }
         if let Some(previous) = &self.previous {
             data.insert("previous.crt".into(), previous.clone());
         }
@@ -96,15 +108,39 @@ impl Authorities {
         self.previous.as_deref().into_iter().chain([self.current.certificate.as_str()]).chain(next).collect()
     }
 
+    /// Whether the user's annotation is an order that was not followed yet.
+    pub fn is_ordered(&self, order: Option<&str>) -> bool {
+        order.is_some() && order != self.order.as_deref()
+    }
+
+    /// Has the next authority wait for clients: at most half of the time that the current one has left.
+    ///
+    /// # Errors
+    /// When the current one cannot be read.
+    pub fn give_notice(&mut self, now: Timestamp) -> Result<(), certificate::CertificateError> {
+        let left = certificate::read(&self.current.certificate)?.not_after.duration_since(now);
+        self.notice_ends = Some(now + NOTICE.min(Duration::try_from(left / 2).unwrap_or_default()));
+        Ok(())
+    }
+
+    /// Whether the next authority waits for clients. An order ends that, and is followed afterwards: the next key may be known too.
+    pub fn waits_for_clients(&self, order: Option<&str>, now: Timestamp) -> bool {
+        self.notice_ends.is_some_and(|end| now < end) && !self.is_ordered(order)
+    }
+
     /// The authorities after a step. A step for which a part is missing changes nothing: it is decided again.
     pub fn after(self, step: Step, announced: Option<Pair>, order: Option<&str>) -> Self {
         match (step, announced, self.next) {
             (Step::Announce, Some(next), _) => {
                 Self { next: Some(next), order: order.map(str::to_owned), ..self }
             }
-            (Step::Promote, _, Some(next)) => {
-                Self { current: next, next: None, previous: Some(self.current.certificate), ..self }
-            }
+            (Step::Promote, _, Some(next)) => Self {
+                current: next,
+                next: None,
+                notice_ends: None,
+                previous: Some(self.current.certificate),
+                ..self
+            },
             (Step::Retire, _, next) => Self { next, previous: None, ..self },
             (_, _, next) => Self { next, ..self },
         }
@@ -129,7 +165,8 @@ pub fn step(
     if authorities.next.is_some() {
         // Nobody trusts an authority that ended: waiting would only go on for ever.
         let over = current.not_after <= now;
-        return Ok(if over || trusted() { Step::Promote } else { Step::Keep });
+        let is_known = trusted() && !authorities.waits_for_clients(order, now);
+        return Ok(if over || is_known { Step::Promote } else { Step::Keep });
     }
     if let Some(previous) = &authorities.previous {
         let over = certificate::read(previous).map_or(true, |previous| previous.not_after <= now);
@@ -138,8 +175,7 @@ pub fn step(
         let shown = || leaf.is_some_and(|leaf| all(pods, |loaded| loaded.leaf_sha256 == leaf));
         return Ok(if over || (trusted() && shown()) { Step::Retire } else { Step::Keep });
     }
-    let ordered = order.is_some() && order != authorities.order.as_deref();
-    Ok(if ordered || current.renewable(now) { Step::Announce } else { Step::Keep })
+    Ok(if authorities.is_ordered(order) || current.renewable(now) { Step::Announce } else { Step::Keep })
 }
 
 fn all(pods: &[Option<LoadedCertificate>], holds: impl Fn(&LoadedCertificate) -> bool) -> bool {
@@ -157,8 +193,6 @@ pub fn leaf_is_due(leaf: &Pair, authorities: &Authorities, dns_names: &[String],
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
     use crate::pki::certificate::{AUTHORITY_LIFE, LEAF_LIFE, sha256};
 
@@ -226,6 +260,16 @@ mod tests {
         assert_eq!(step(&announced, None, None, &[None], ended).unwrap(), Step::Promote);
         let switched = announced.after(Step::Promote, None, None);
         assert_eq!(step(&switched, None, None, &[None], ended).unwrap(), Step::Retire);
+    }
+
+    #[test]
+    fn a_late_notice_ends_before_the_authority() {
+        let mut authorities = Authorities::new(authority(), None);
+        let end = now() + AUTHORITY_LIFE;
+        authorities.give_notice(end - NOTICE).unwrap();
+        assert_eq!(authorities.notice_ends, Some(end - NOTICE / 2));
+        authorities.give_notice(end + NOTICE).unwrap();
+        assert!(!authorities.waits_for_clients(None, end + NOTICE));
     }
 
     #[test]

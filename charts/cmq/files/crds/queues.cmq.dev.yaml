@@ -87,7 +87,7 @@ spec:
 
           cmq.dev/restart-at (any new text): restarts the pods, one at a time.
 
-          cmq.dev/rotate-certificates (any new text): replaces the internal certificates; no call fails.
+          cmq.dev/rotate-certificates (any new text): replaces the internal certificates; with an empty tls.client, clients must load ca.crt again.
 
           cmq.dev/replace-volume (the numbers of all pods, such as "0" or "0,1,2"): lets the Broker begin anew, once, after the volumes of all its pods were lost; their messages are lost too.
         properties:

@@ -97,6 +97,11 @@ impl Store {
         self.epoch + passed
     }
 
+    /// Puts the calendar forward. No timer ends by it.
+    pub(crate) fn skip_days(&mut self, days: i64) {
+        self.epoch += SignedDuration::from_hours(24 * days);
+    }
+
     pub(crate) fn revision(&self) -> u64 {
         self.revision
     }

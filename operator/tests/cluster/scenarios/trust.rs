@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cmq_operator::pki::certificate;
 use serde_json::json;
 
 use super::{
@@ -40,6 +41,25 @@ fn lose_keys_in_the_roll(world: &World) {
 fn is_closed(world: &World) {
     assert_eq!(condition(world, "Broker", "bus", "Ready"), "False SecretMissing");
     assert!(get(world, "Pod", "bus-cmq-0").is_null(), "it would take any call");
+}
+
+fn skip_days(world: &World, days: i64) {
+    world.server.write(|store| store.skip_days(days));
+}
+
+/// A Queue whose clients get their authorities from a binding.
+fn with_client_tls(world: &World) {
+    super::broker(world, "bus", json!({ "tls": { "client": {} } }));
+    super::queue(world, "work", json!({ "brokerRef": { "name": "bus" }, "bindingSecretName": "binding" }));
+}
+
+/// Sees that clients are given so many authorities, of which the oldest signs, and that nothing is under way.
+fn clients_get(world: &World, authorities: usize) {
+    let entry = |secret: &str, key: &str| super::decoded(&get(world, "Secret", secret)["data"][key]);
+    let bundle = entry("binding", "ca.crt");
+    assert_eq!(bundle.matches("BEGIN CERTIFICATE").count(), authorities);
+    assert!(certificate::signed_by(&entry(CLIENT_TLS, "tls.crt"), &bundle));
+    ready(world, "Broker", &["bus"]);
 }
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -219,4 +239,26 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| ready(world, "Broker", &["bus"]),
     )
     .after(&[super::three]),
+    Scenario::new(
+        "clients get the next authority long before it signs",
+        &[
+            |world| skip_days(world, 731),
+            |world| {
+                clients_get(world, 2);
+                skip_days(world, 89);
+            },
+            |world| {
+                clients_get(world, 2);
+                skip_days(world, 2);
+            },
+        ],
+        |world| clients_get(world, 1),
+    )
+    .after(&[with_client_tls]),
+    Scenario::new(
+        "an order to rotate does not wait for clients",
+        &[|world| annotate(world, "Broker", "bus", "cmq.dev/rotate-certificates", json!("1"))],
+        |world| clients_get(world, 1),
+    )
+    .after(&[with_client_tls, |world| skip_days(world, 731)]),
 ];
