@@ -47,6 +47,8 @@ pub(super) struct Seen<'a> {
     /// Whether volumes may have data though it has no cluster: from a former Broker, or where a person takes it for lost, or did
     /// until a moment ago.
     may_have_data: bool,
+    /// Whether it is to begin with a backup. A volume that got one has its cluster already.
+    awaits_backup: bool,
     /// Pods that the StatefulSet has.
     pods: i32,
     /// Those that exist.
@@ -108,6 +110,7 @@ impl<'a> Seen<'a> {
         let set = observed.set.as_ref().and_then(|set| set.spec.as_ref());
         let adopts = broker.annotations().get(ADOPT).is_some_and(|value| value == "true");
         let order = broker.annotations().get(REPLACE_VOLUME);
+        let has_served = broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some());
         Self {
             name: model.name,
             namespace: model.namespace,
@@ -117,8 +120,9 @@ impl<'a> Seen<'a> {
             is_founded: model.cluster_id.is_some(),
             may_have_data: adopts
                 || order.is_some_and(|order| model.replaced_volume.as_ref() != Some(order))
-                || broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some())
+                || has_served
                 || observed.claims.iter().any(|claim| claim.adopted),
+            awaits_backup: model.spec.restore.is_some() && !has_served,
             pods: set.and_then(|set| set.replicas).unwrap_or(0),
             views: &observed.pods,
             claims: &observed.claims,
@@ -191,6 +195,16 @@ fn begin(seen: &Seen<'_>) -> Step {
             let empty: Vec<i32> = seen.said.keys().copied().collect();
             let message = cluster::remedy(seen.name, &empty, seen.claims);
             Step::Blocked(Refusal::waiting(Reason::VolumeLost, message))
+        }
+        Some(_) if seen.awaits_backup => {
+            let pod = names::pod(seen.name, 0);
+            let claims: Vec<_> = seen.claims.iter().map(|claim| claim.name.as_str()).collect();
+            let message = format!(
+                "{pod} started empty, without the backup: stop the Broker, delete {}, see that spec.podTemplate removes no \
+                 init container, and start it again; or remove spec.restore to begin without messages",
+                claims.join(", ")
+            );
+            Step::Blocked(Refusal::waiting(Reason::RestoreFailed, message))
         }
         Some(first) => {
             let members = vec![seen.member(0, &first.volume, None)];

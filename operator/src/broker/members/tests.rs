@@ -95,6 +95,7 @@ fn seen<'a>(
         replication_factor: 3,
         is_founded: true,
         may_have_data: false,
+        awaits_backup: false,
         pods,
         claims,
         said,

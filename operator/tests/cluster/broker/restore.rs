@@ -21,12 +21,14 @@ impl Brokers {
             return Err(format!("{arguments:?} are other arguments than are known here"));
         };
         assert_eq!((*command, *to, *if_empty), ("restore", "--data-dir=/data", "--if-empty"));
-        if *only_on != format!("--only-on={pod}") || self.volume(volume).member.is_some() {
+        // A broker that started on a volume left files there, also if it joined no cluster.
+        if *only_on != format!("--only-on={pod}") || self.volumes.contains_key(volume) {
             return Ok(());
         }
         let file = from.strip_prefix("--from=/backup/").expect("backups are mounted there");
         let queues = self.backups.get(&format!("{claim}/{file}")).cloned();
         let queues = queues.ok_or_else(|| format!("cannot open the backup: /backup/{file}: not found"))?;
+        self.volume(volume);
         self.found(volume, queues);
         Ok(())
     }

@@ -7,7 +7,7 @@ use super::{
     remember_pods, same_pod, set, three,
 };
 use crate::scenario::Scenario;
-use crate::world::World;
+use crate::world::{NO_REGISTRY, World};
 
 /// What the operator says of a claim that outlived its Broker.
 fn volume(world: &World, claim: &str) -> Value {
@@ -22,6 +22,27 @@ fn backup(world: &World) {
     });
     world.server.write(|store| crate::api::created(store, claim));
     world.brokers().keep_backup("backup", "latest", "found", 3);
+}
+
+/// A Broker whose first pod started without its backup is stopped, to get new volumes.
+fn stop_for_new_volumes(world: &World) {
+    assert_eq!(condition(world, "Broker", "bus", "Ready"), "False RestoreFailed");
+    set(world, "Broker", "bus", "/spec/stopped", json!(true));
+}
+
+fn delete_claims(world: &World) {
+    for claim in claims(world).iter().filter_map(|claim| claim["metadata"]["name"].as_str()) {
+        delete(world, "PersistentVolumeClaim", claim);
+    }
+}
+
+fn start(world: &World) {
+    set(world, "Broker", "bus", "/spec/stopped", json!(false));
+}
+
+fn is_restored(world: &World) {
+    ready(world, "Broker", &["bus"]);
+    assert_eq!(messages(world, "found"), Some(3));
 }
 
 /// The claims of three pods.
@@ -59,6 +80,64 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             assert_eq!(get(world, "Pod", "bus-cmq-0")["spec"]["initContainers"], Value::Null);
             assert_eq!(messages(world, "found"), Some(5));
         },
+    )
+    .after(&[backup]),
+    Scenario::new(
+        "a backup is wanted, and an empty volume is adopted",
+        &[
+            |world| {
+                let restore = json!({ "volumeClaimName": "backup", "name": "latest" });
+                broker(world, "bus", json!({ "restore": restore }));
+                annotate(world, "Broker", "bus", "cmq.dev/adopt", json!("true"));
+            },
+            stop_for_new_volumes,
+            delete_claims,
+            start,
+        ],
+        is_restored,
+    )
+    .after(&[
+        backup,
+        |world| broker(world, "bus", json!({ "restore": { "volumeClaimName": "backup", "name": "slip" } })),
+        |world| delete(world, "Broker", "bus"),
+    ]),
+    Scenario::new(
+        "a backup is wanted after the first pod was created",
+        &[
+            |world| {
+                set(world, "Broker", "bus", "/spec/restore", json!({ "volumeClaimName": "slip", "name": "latest" }));
+                delete(world, "ConfigMap", NO_REGISTRY);
+            },
+            |world| {
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "False ClaimMissing");
+                set(world, "Broker", "bus", "/spec/restore/volumeClaimName", json!("backup"));
+            },
+            stop_for_new_volumes,
+            delete_claims,
+            start,
+        ],
+        is_restored,
+    )
+    .after(&[backup, |world| {
+        let metadata = json!({ "name": NO_REGISTRY, "namespace": SHOP });
+        let outage = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
+        world.server.write(|store| crate::api::created(store, outage));
+        three(world);
+    }]),
+    Scenario::new(
+        "a backup is wanted, and the pod template takes its container away",
+        &[
+            |world| {
+                let restore = json!({ "volumeClaimName": "backup", "name": "latest" });
+                let template = json!({ "spec": { "$patch": "replace" } });
+                broker(world, "bus", json!({ "restore": restore, "podTemplate": template }));
+            },
+            |world| {
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "False RestoreFailed");
+                set(world, "Broker", "bus", "/spec/restore", json!(null));
+            },
+        ],
+        |world| ready(world, "Broker", &["bus"]),
     )
     .after(&[backup]),
     Scenario::new(
