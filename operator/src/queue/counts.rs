@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cmq_admin::{QueueRow, Realm};
 use futures_util::{StreamExt, stream};
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::coarse::Coarse;
 use super::declare;
@@ -24,8 +24,10 @@ const TICK: Duration = Duration::from_secs(5);
 const BROKERS_AT_ONCE: usize = 4;
 /// Pages of one walk at most: ten times the queues that a broker is made for.
 const PAGES_MAX: usize = 1_000;
+/// Time of one walk at most: the next walks of all Brokers wait for it.
+const WALK_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// What the last walks found. Bounded by the number of queues on Brokers that have Queue objects.
+/// What the last walks found. Bounded by the number of Queue objects.
 #[derive(Debug, Default)]
 pub struct Counts(Mutex<HashMap<Key, Walk>>);
 
@@ -76,12 +78,20 @@ pub async fn keep(context: Arc<Context>) {
         context.metrics.set_objects("broker", context.brokers.len());
         context.metrics.set_backups(&context.brokers.filter(|broker| broker.spec.backup.is_some()));
         let due = context.counts.due(&context.neighbours.brokers(), Instant::now());
-        stream::iter(due).for_each_concurrent(BROKERS_AT_ONCE, |broker| walk(&context, broker)).await;
+        let in_time = |broker: Key| {
+            let context = &context;
+            async move {
+                if timeout(WALK_TIME_MAX, walk(context, &broker)).await.is_err() {
+                    tracing::warn!(%broker, "reading the counts of the queues took too long and was stopped");
+                }
+            }
+        };
+        stream::iter(due).for_each_concurrent(BROKERS_AT_ONCE, in_time).await;
     }
 }
 
 /// Walks over the queues of one Broker, if it serves.
-async fn walk(context: &Context, broker: Key) {
+async fn walk(context: &Context, broker: &Key) {
     let serves = context
         .brokers
         .get(&broker.namespace, &broker.name)
@@ -89,12 +99,13 @@ async fn walk(context: &Context, broker: Key) {
     if !serves {
         return;
     }
-    let Ok(pods) = context.pods(&broker).await else { return };
+    let Ok(pods) = context.pods(broker).await else { return };
+    let known = context.neighbours.on_broker(broker).into_iter().map(|(key, _)| key).collect();
     for pod in &pods {
-        match read(context, pod).await {
+        match read(context, pod, &known).await {
             Ok(queues) => {
-                let changed = changed(context, &broker, &queues);
-                context.counts.found(&broker, queues);
+                let changed = changed(context, broker, &queues);
+                context.counts.found(broker, queues);
                 changed.into_iter().for_each(|queue| context.wake_queue(queue));
                 return;
             }
@@ -103,15 +114,21 @@ async fn walk(context: &Context, broker: Key) {
     }
 }
 
-/// The counts by the objects that declare the queues: another team may want a name that is taken.
-async fn read(context: &Context, pod: &PodAddress) -> Result<HashMap<Key, Coarse>, CallError> {
+/// The counts by the objects that declare the queues: another team may want a name that is taken. Only `known` objects are kept,
+/// for a pod may run any image, and list what it likes.
+async fn read(
+    context: &Context,
+    pod: &PodAddress,
+    known: &HashSet<Key>,
+) -> Result<HashMap<Key, Coarse>, CallError> {
     let (mut queues, mut cursor) = (HashMap::new(), None);
     for _ in 0..PAGES_MAX {
         let page = context.connector.queues(pod, cursor.as_deref()).await?;
         // Queues that clients made themselves have no object to show their counts.
         let ours = |queue: &QueueRow| {
             let by = queue.declared_by.as_ref().filter(|by| by.realm == Realm::Cluster)?;
-            Some((Key::new(&*by.namespace, &*by.name), Coarse::from(&queue.counts)))
+            let key = Key::new(&*by.namespace, &*by.name);
+            known.contains(&key).then(|| (key, Coarse::from(&queue.counts)))
         };
         queues.extend(page.queues.iter().filter_map(ours));
         cursor = page.cursor;

@@ -46,6 +46,8 @@ pub(crate) struct Brokers {
     pub(crate) leads: BTreeMap<String, u16>,
     /// Whether the volumes have no room for sends.
     pub(crate) are_full: bool,
+    /// The Broker whose list of queues is slow, and has no end.
+    pub(crate) endless: Option<String>,
 }
 
 /// What a volume knows of its cluster.

@@ -5,6 +5,7 @@
 
 mod api;
 mod broker;
+mod counts;
 mod end;
 mod eviction;
 mod faults;

@@ -308,6 +308,10 @@ impl BrokerConnector for Life {
         pod: &'a PodAddress,
         cursor: Option<&'a str>,
     ) -> BoxFuture<'a, Result<QueuePage, CallError>> {
+        if self.world.brokers().endless.as_ref() == Some(&pod.broker) {
+            let page = QueuePage { queues: Vec::new(), cursor: Some("more".into()) };
+            return tokio::time::sleep(Duration::from_secs(4)).map(|()| Ok(page)).boxed();
+        }
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.queues(pod, cursor)).boxed()
     }
 

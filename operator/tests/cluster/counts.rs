@@ -1,0 +1,27 @@
+//! A Broker may run any image, and so list its queues as it likes.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::faults::Faults;
+use crate::operator::{Operator, run_to_rest};
+use crate::scenario::simulated;
+use crate::scenarios::{get, orders, orders_are_placed, queue};
+use crate::world::{Snapshot, World};
+
+#[test]
+fn a_list_without_end_does_not_hold_up_the_counts_of_others() {
+    simulated(async {
+        let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
+        let mut operator = Operator::start(&world, &faults);
+        orders(&world);
+        queue(&world, "endless", json!({ "broker": {} }));
+        run_to_rest(&world, &faults, &mut operator).await;
+        world.brokers().endless = Some("endless".into());
+        tokio::time::sleep(Duration::from_secs(70)).await;
+        orders_are_placed(&world);
+        tokio::time::sleep(Duration::from_secs(120)).await;
+        assert_eq!(get(&world, "Queue", "orders")["status"]["backlog"], 7);
+    });
+}
