@@ -1,6 +1,8 @@
 //! How everything that belongs to a Broker is called. All of it derives from the Broker's name, so that it is found again
 //! without looking anything up.
 
+use cmq_crds::bounds::REPLICAS;
+
 /// Ends the names of a Broker's children, so that they do not collide with an application of the Broker's name.
 const SUFFIX: &str = "cmq";
 
@@ -72,11 +74,11 @@ pub fn claim(broker: &str, ordinal: i32) -> String {
     format!("{DATA_VOLUME}-{broker}-{SUFFIX}-{ordinal}")
 }
 
-/// The ordinal of a pod of this Broker; nothing for any other name.
+/// The ordinal of a pod of this Broker; nothing for any other name, or for a pod that no Broker can have.
 pub fn pod_ordinal(broker: &str, name: &str) -> Option<i32> {
     let number = name.strip_prefix(&child(broker))?.strip_prefix('-')?;
     let canonical = number == "0" || !number.starts_with(['0', '+', '-']);
-    number.parse().ok().filter(|_| canonical)
+    number.parse().ok().filter(|ordinal| canonical && *ordinal < REPLICAS.max)
 }
 
 /// The ordinal of a claim of this Broker; nothing for any other name.
@@ -108,7 +110,9 @@ mod tests {
     fn ordinals_of_pods_and_claims() {
         for (name, expected) in [
             ("orders-cmq-0", Some(0)),
-            ("orders-cmq-31", Some(31)),
+            ("orders-cmq-8", Some(8)),
+            ("orders-cmq-9", None),
+            ("orders-cmq-2000000000", None),
             ("orders-cmq-01", None),
             ("orders-cmq-+1", None),
             ("orders-cmq-", None),
