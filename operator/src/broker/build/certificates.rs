@@ -59,8 +59,8 @@ pub fn pod_names(broker: &str, namespace: &str) -> Vec<String> {
     vec![format!("*.{pods}"), pods, names::client_host(broker, namespace)]
 }
 
-/// DNS names of the client port's certificate: the client Service in every form that resolves by default, then those that the
-/// spec adds.
+/// DNS names of the client port's certificate, sorted and each once: the client Service in every form that resolves by default, and
+/// those that the spec adds.
 pub fn client_names(model: &Model<'_>) -> Vec<String> {
     let (host, namespace) = (names::child(model.name), model.namespace);
     let mut all = vec![
@@ -70,5 +70,7 @@ pub fn client_names(model: &Model<'_>) -> Vec<String> {
         format!("{host}.{namespace}.svc.cluster.local"),
     ];
     all.extend(model.spec.tls.client.iter().flat_map(|client| client.dns_names.clone()));
+    all.sort();
+    all.dedup();
     all
 }

@@ -261,4 +261,13 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| clients_get(world, 1),
     )
     .after(&[with_client_tls, |world| skip_days(world, 731)]),
+    Scenario::new(
+        "further names for clients, in any order",
+        &[|world| {
+            let names = json!(["queues.example.com", "api.example.com", "bus-cmq"]);
+            set(world, "Broker", "bus", "/spec/tls/client/dnsNames", names);
+        }],
+        |world| clients_get(world, 1),
+    )
+    .after(&[with_client_tls]),
 ];
