@@ -61,6 +61,8 @@ pub(super) async fn advance(
         lacks_copies: observed.lacks_copies(),
         ..Model::unchecked(broker, &context.settings, told)
     };
+    // Taking the order away is no order.
+    model.restart_at = model.restart_at.or_else(|| set::restart_at(observed.set.as_ref()?));
     outcome.stop_waits_for = irreplaceable.filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
     if let Err(refusal) = model::check(&broker.spec) {
         // The pods serve on, maybe for months. What is invalid is no part of what protects them.

@@ -384,6 +384,11 @@ pub(super) fn restores(set: &StatefulSet) -> bool {
     set.spec.as_ref().is_some_and(|spec| pod::restores(&spec.template))
 }
 
+/// The order to restart that the template of a StatefulSet has.
+pub(super) fn restart_at(set: &StatefulSet) -> Option<&str> {
+    note(&set.spec.as_ref()?.template, RESTART_AT).map(String::as_str)
+}
+
 fn keep_restarted_at(template: &mut PodTemplateSpec, set: &StatefulSet) {
     let live = live(set);
     let kept = live.metadata.and_then(|meta| meta.annotations?.get(RESTARTED_AT).cloned());

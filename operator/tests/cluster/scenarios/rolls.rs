@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{condition, get, pod, ready, set, text, three};
+use super::{annotate, condition, get, pod, ready, remember_pods, same_pod, set, text, three};
 use crate::scenario::Scenario;
 use crate::world::World;
 
@@ -70,4 +70,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(&[three, the_last_pod_leads_most, |world| {
         set(world, "Broker", "bus", "/spec/image", json!("registry.test/cmq-broker:mute"));
     }]),
+    Scenario::new(
+        "the order to restart is taken away",
+        &[|world| annotate(world, "Broker", "bus", "cmq.dev/restart-at", json!(null))],
+        |world| {
+            ready(world, "Broker", &["bus"]);
+            assert!(same_pod(world, "bus-cmq-0"));
+        },
+    )
+    .after(&[
+        three,
+        |world| annotate(world, "Broker", "bus", "cmq.dev/restart-at", json!("now")),
+        remember_pods,
+    ]),
 ];
