@@ -120,6 +120,8 @@ reasons! {
         => "Wait.",
     CertificatesValid: "Certificates are in use, and are renewed automatically."
         => "Nothing to do.",
+    CertificateExpired: "A certificate has expired, so new connections to its port fail."
+        => "Renew the Secret of spec.tls.client.secretRef. If cert-manager issues it, the events of the Certificate say why it did not.",
     BrokerUnreachable: "The admin API of a pod cannot be reached."
         => "The message has the last error. Check the pod, the NetworkPolicies and the certificates.",
     InUse: "The object is not deleted yet, because others use it."

@@ -90,7 +90,7 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
     let rolling = matches!(&outcome.roll, Some(step) if *step != roll::Step::Settled);
     BrokerStatus {
         observed_generation: Some(generation),
-        conditions: merge(&before.conditions, &findings(name, spec, outcome), generation, now),
+        conditions: merge(&before.conditions, &findings(name, spec, outcome, now), generation, now),
         replicas: Some(count(outcome.pods.iter().filter(|pod| !pod.ending).count())),
         ready_replicas: Some(count(serving.count())),
         selector: Some(labels::selector_text(name)),
@@ -142,10 +142,10 @@ fn is_new(pod: &PodView, outcome: &Outcome<'_>) -> bool {
     outcome.set.as_ref().is_some_and(|set| set.update.is_empty() || pod.revision == set.update)
 }
 
-fn findings(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Vec<Finding> {
+fn findings(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>, now: Timestamp) -> Vec<Finding> {
     let mut found =
         vec![ready(name, spec, outcome), replicas(name, spec, outcome), storage(name, spec, outcome)];
-    found.push(certificates(outcome));
+    found.push(certificates(outcome, now));
     found.extend(backup::finding(spec, outcome.wants_no_pods, outcome.schedule.as_ref(), &outcome.backups));
     if outcome.paused {
         found.push(Finding::new(
@@ -419,7 +419,7 @@ fn storage(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
     finding(State::True, Reason::StorageReady, Reason::StorageReady.meaning().into())
 }
 
-fn certificates(outcome: &Outcome<'_>) -> Finding {
+fn certificates(outcome: &Outcome<'_>, now: Timestamp) -> Finding {
     let finding = |state, reason, message: String| {
         Finding::new(ConditionType::CertificatesReady, state, reason, message)
     };
@@ -429,6 +429,10 @@ fn certificates(outcome: &Outcome<'_>) -> Finding {
     match outcome.certificates.expire {
         None => {
             finding(State::Unknown, Reason::CertificatesPending, Reason::CertificatesPending.meaning().into())
+        }
+        Some(end) if end < now => {
+            let message = format!("a certificate expired at {end}, and was not renewed");
+            finding(State::False, Reason::CertificateExpired, message)
         }
         Some(_) if outcome.certificates.rotating => {
             let silent = outcome.infos.iter().find_map(|(_, info)| info.as_ref().err());

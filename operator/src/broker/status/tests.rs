@@ -57,7 +57,10 @@ fn settled<'a>(pods: &'a [PodView], claims: &'a [ClaimView]) -> Outcome<'a> {
         members: Some(members::Step::Settled),
         roll: Some(Step::Settled),
         growth: Some(Growth::Settled),
-        certificates: Standing { expire: Some(now()), ..Standing::default() },
+        certificates: Standing {
+            expire: Some(now() + crate::pki::certificate::LEAF_LIFE),
+            ..Standing::default()
+        },
         ..Outcome::default()
     }
 }

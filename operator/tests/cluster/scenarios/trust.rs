@@ -62,6 +62,14 @@ fn clients_get(world: &World, authorities: usize) {
     ready(world, "Broker", &["bus"]);
 }
 
+/// Puts a copy of the pods' certificate into the Secret `public`, where nobody renews it.
+fn give_certificate(world: &World) {
+    let data = get(world, "Secret", "bus-cmq-tls")["data"].take();
+    let [leaf, key] = ["tls.crt", "tls.key"].map(|key| super::decoded(&data[key]));
+    secret(world, "public", &[("tls.crt", &leaf), ("tls.key", &key)]);
+    set(world, "Broker", "bus", "/spec/tls/client", json!({ "secretRef": { "name": "public" } }));
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "rotate certificates",
@@ -270,4 +278,24 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| clients_get(world, 1),
     )
     .after(&[with_client_tls]),
+    Scenario::new(
+        "a given certificate expires",
+        &[
+            |world| skip_days(world, 91),
+            |world| {
+                assert_eq!(
+                    condition(world, "Broker", "bus", "CertificatesReady"),
+                    "False CertificateExpired"
+                );
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "True CertificateExpired");
+                annotate(world, "Broker", "bus", "cmq.dev/restart-at", json!("now"));
+            },
+            |world| {
+                assert!(!same_pod(world, "bus-cmq-0"), "it holds up no roll");
+                give_certificate(world);
+            },
+        ],
+        |world| assert_eq!(condition(world, "Broker", "bus", "CertificatesReady"), "True CertificatesValid"),
+    )
+    .after(&[shared, give_certificate, remember_pods]),
 ];
