@@ -88,7 +88,9 @@ pub use status::BrokerStatus;
     validation = broker_name(),
     validation = restore_before_data()
 )]
-#[schemars(extend("x-kubernetes-validations" = [shards_only_grow(), no_latest_image(), outside_reaches_pods()]))]
+#[schemars(extend("x-kubernetes-validations" = [
+    shards_only_grow(), issuer_changes_while_stopped(), no_latest_image(), outside_reaches_pods()
+]))]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerSpec {
     /// Number of pods. With three or more, messages survive the loss of a pod and its volume, and calls are still
@@ -250,6 +252,16 @@ fn restore_before_data() -> Rule {
 /// Messages never leave their shard.
 fn shards_only_grow() -> Rule {
     rule("self.shards >= oldSelf.shards", "shards can only grow").field_path(".shards")
+}
+
+/// Certificates and authority would change in one step, and pods that run would not trust each other until all have loaded them.
+fn issuer_changes_while_stopped() -> Rule {
+    rule(
+        "self.stopped || (has(self.tls.internalIssuerRef) == has(oldSelf.tls.internalIssuerRef) && \
+         (!has(self.tls.internalIssuerRef) || self.tls.internalIssuerRef == oldSelf.tls.internalIssuerRef))",
+        "tls.internalIssuerRef can be set, changed or removed only while stopped is true",
+    )
+    .field_path(".tls.internalIssuerRef")
 }
 
 fn no_latest_image() -> Rule {

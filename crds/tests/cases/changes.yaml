@@ -366,3 +366,58 @@ kind: Broker
 metadata: {name: backup-too-late}
 spec: {restore: {volumeClaimName: backup}}
 status: {clusterId: "7"}
+---
+# spec.tls.internalIssuerRef: none, as before
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: issuer-set}
+spec: {}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: issuer-set}
+spec: {tls: {internalIssuerRef: {name: a}}}
+---
+# spec.tls.internalIssuerRef: as before
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: issuer-changed}
+spec: {tls: {internalIssuerRef: {name: a}}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: issuer-changed}
+spec: {tls: {internalIssuerRef: {name: b}}}
+---
+# spec.broker.tls.internalIssuerRef: as before
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: issuer-removed}
+spec: {broker: {tls: {internalIssuerRef: {name: a}}}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: issuer-removed}
+spec: {broker: {}}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: issuer-set-with-stop}
+spec: {}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: issuer-set-with-stop}
+spec: {stopped: true, tls: {internalIssuerRef: {name: a}}}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: issuer-kept-at-start}
+spec: {stopped: true, tls: {internalIssuerRef: {name: a}}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: issuer-kept-at-start}
+spec: {tls: {internalIssuerRef: {name: a}}}

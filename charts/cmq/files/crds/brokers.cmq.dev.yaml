@@ -1964,6 +1964,13 @@ spec:
               message: shards can only grow
               reason: FieldValueInvalid
               rule: self.shards >= oldSelf.shards
+            - fieldPath: .tls.internalIssuerRef
+              message: tls.internalIssuerRef can be set, changed or removed only while stopped is true
+              reason: FieldValueInvalid
+              rule: >-
+                self.stopped || (has(self.tls.internalIssuerRef) ==
+                has(oldSelf.tls.internalIssuerRef) && (!has(self.tls.internalIssuerRef) || self.tls.internalIssuerRef ==
+                oldSelf.tls.internalIssuerRef))
             - fieldPath: .image
               message: image names a version or a digest, not latest
               reason: FieldValueInvalid
