@@ -425,14 +425,12 @@ fn bombs_are_refused() {
 /// As many queues as a Broker takes, in one file; one more is refused.
 #[test]
 fn ten_thousand_queues_in_one_file() {
-    let mut text: String =
-        (0..10_000).map(|n| queue(&format!("q{n}"), "  delaySeconds: 1\n") + "---\n").collect();
-    assert_eq!(load_files(&[("a.yaml", &text)]).unwrap().len(), 10_000);
-    text += &queue("one-more", "");
-    let error = load_files(&[("a.yaml", &text)]).expect_err("too many queues");
-    assert!(
-        error.contains("metadata.name: is one of 10001 queues; allowed: at most 10000 queues"),
-        "{error}"
+    let text: String =
+        (0..=10_000).map(|n| queue(&format!("q{n}"), "  delaySeconds: 1\n") + "---\n").collect();
+    // Only the last one is refused.
+    check_error(
+        &[("a.yaml", &text)],
+        &[("a.yaml:80004:", "metadata.name: is one of 10001 queues; allowed: at most 10000 queues")],
     );
 }
 
