@@ -265,7 +265,18 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
     let blocked = |reason, detail: String| {
         Cleanup::Blocked(Verdict { reachable: Some(true), ..Verdict::waiting(reason, detail) })
     };
+    // It owns no queue on the broker, so the broker has not looked at the messages that came with the volumes.
+    let was_declared = queue.status.as_ref().is_some_and(|status| status.attributes.is_some());
+    let adopts = queue.annotations().get(labels::ADOPT).is_some_and(|value| value == "true");
+    let may_lose_messages = facts.own_broker
+        && facts.policy == DeletionPolicy::DeleteIfEmpty
+        && !facts.volumes_stay
+        && !facts.namespace_goes;
     match withdrawn.state {
+        WithdrawnState::Gone if may_lose_messages && adopts && !was_declared => {
+            let how = "set spec.broker.storage.deletionPolicy to Retain to keep them, or spec.deletionPolicy to Delete";
+            blocked(Reason::NotEmpty, format!("the adopted volumes may hold messages of {wire_name}; {how}"))
+        }
         WithdrawnState::Gone | WithdrawnState::Kept if !facts.leaving.is_empty() && !facts.namespace_goes => {
             blocked(
                 Reason::Deleting,

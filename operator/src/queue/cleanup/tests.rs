@@ -106,6 +106,17 @@ fn what_the_broker_says_decides() {
 }
 
 #[test]
+fn adopted_volumes_are_not_taken_for_empty() {
+    let mut orders = queue("orders", 0, json!({}));
+    orders.annotations_mut().insert(labels::ADOPT.into(), "true".into());
+    let own = Facts { own_broker: true, volumes_stay: false, ..facts() };
+    let told = |facts: &Facts| told(&answered(facts, &orders, &withdrawn(WithdrawnState::Gone, None)));
+    assert_eq!(told(&own), "blocked NotEmpty");
+    assert_eq!(told(&Facts { volumes_stay: true, ..own.clone() }), "done Withdrawn");
+    assert_eq!(told(&Facts { policy: DeletionPolicy::Delete, ..own }), "done Withdrawn");
+}
+
+#[test]
 fn a_broker_that_does_not_answer_is_waited_for_where_messages_hang_on_it() {
     let late = Facts { waited: PATIENCE, ..facts() };
     let policy =
