@@ -25,10 +25,11 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::callers::{Caller, Entered, Resource, Taken};
+use super::callers::{Caller, Entered, Resource, Taken, UsedUp};
 use super::limits::{
     BUFFER_BYTES_MAX, CONNECTION_WINDOW_BYTES, FIRST_BYTES_WITHIN, HANDSHAKE_WITHIN, HEADER_LIST_BYTES_MAX,
-    NEXT_REQUEST_WITHIN, PING_EVERY, RESETS_MAX, STREAM_SEND_BYTES_MAX, STREAM_WINDOW_BYTES, STREAMS_MAX,
+    NEXT_REQUEST_WITHIN, PING_EVERY, READ_BUFFER_BYTES, RESETS_MAX, STREAM_SEND_BYTES_MAX,
+    STREAM_WINDOW_BYTES, STREAMS_MAX,
 };
 use super::stream::{Guarded, Heads};
 use super::{Handler, last_words};
@@ -164,7 +165,9 @@ impl<H: Handler> Connection<H> {
             }
             let place = match handler.is_probe(&request) {
                 true => Ok(None),
-                false => caller.take(Resource::Calls, 1).map(Some),
+                false => {
+                    count_head(&mut request, &caller).and_then(|()| caller.take(Resource::Calls, 1)).map(Some)
+                }
             };
             Caught {
                 form: handler.form(&request),
@@ -181,6 +184,19 @@ impl<H: Handler> Connection<H> {
             drive(Box::pin(protocols.http1.serve_connection(io, service)), stop).await;
         }
     }
+}
+
+/// Has a long head take memory for as long as it is kept: its body may never come.
+fn count_head(request: &mut Request<Incoming>, caller: &Caller) -> Result<(), UsedUp> {
+    /// What a header takes beside its name and value, about. HTTP/2 sends one in a single byte.
+    const HEADER_BYTES: usize = 64;
+    let headers =
+        request.headers().iter().map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len());
+    let bytes = headers.sum::<usize>() + request.uri().path_and_query().map_or(0, |path| path.as_str().len());
+    if bytes > READ_BUFFER_BYTES {
+        request.extensions_mut().insert(Arc::new(caller.take(Resource::RequestBytes, bytes)?));
+    }
+    Ok(())
 }
 
 /// Looks at the first bytes and leaves them where they are, so that hyper reads a request in one go into a buffer of the
