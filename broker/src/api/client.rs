@@ -99,7 +99,7 @@ impl Handler for Port {
                 Read::Sqs(request, _) => request.brings_messages(),
                 Read::Refused(_) | Read::Nowhere => false,
             };
-            let answer = match read {
+            let mut answer = match read {
                 Read::Cmq(request, _in_use) => {
                     Answer::Cmq(request.serve(&self.0.service, &mut share).await, StatusCode::OK)
                 }
@@ -111,9 +111,11 @@ impl Handler for Port {
                 Read::Nowhere => return text(StatusCode::NOT_FOUND, NOWHERE),
             };
             self.record(&answer, started.elapsed());
-            // Who reads that a stored message was not taken sends it again. These answers are small.
-            let answer =
-                if brings_messages { answer } else { self.hold(answer, share, counted_from, &caller) };
+            // Who reads that a stored message was not taken sends it again.
+            if !answer.hold(share, counted_from, &caller) && !brings_messages {
+                let unread = "the broker is busy: answers that their clients have not read yet; retry";
+                answer = self.refuse(answer.protocol(), Refusal::Busy(&unread));
+            }
             let mut response = answer.response();
             if self.0.service.sends_clients_away() && !is_http2 {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -166,6 +168,17 @@ impl Answer {
         }
     }
 
+    /// Counts one of at least so many bytes against the memory for answers until its client has read it. One with messages has its
+    /// memory already. False: it is large, and there is none.
+    fn hold(&mut self, share: AnswerShare, counted_from: usize, caller: &Caller) -> bool {
+        let body = self.body();
+        if body.len() < counted_from {
+            return true;
+        }
+        let held = caller.hold_answer(share, body.clone());
+        held.map(|held| *body = held).is_ok() || body.len() <= ANSWER_ALWAYS_BYTES_MAX
+    }
+
     fn protocol(&self) -> Protocol {
         match self {
             Self::Cmq(..) => Protocol::Cmq,
@@ -201,24 +214,6 @@ impl Port {
                 self.0.sqs_calls.record(answer.action.map(|action| action as usize), answer.code, took);
             }
         }
-    }
-
-    /// Counts an answer of at least so many bytes against the memory for answers until its client has read it. One with
-    /// messages has its memory already.
-    fn hold(&self, mut answer: Answer, share: AnswerShare, counted_from: usize, caller: &Caller) -> Answer {
-        let body = answer.body();
-        if body.len() < counted_from {
-            return answer;
-        }
-        match caller.hold_answer(share, body.clone()) {
-            Ok(held) => *body = held,
-            Err(_) if body.len() <= ANSWER_ALWAYS_BYTES_MAX => {}
-            Err(_) => {
-                let unread = "the broker is busy: answers that their clients have not read yet; retry";
-                return self.refuse(answer.protocol(), Refusal::Busy(&unread));
-            }
-        }
-        answer
     }
 
     async fn read(&self, head: &Parts, body: &mut Incoming, by: Instant, caller: &Caller) -> Read {

@@ -468,3 +468,24 @@ async fn a_long_head_counts_while_its_body_is_waited_for() {
         timeout(BODY_WITHIN / 2, refused).await.unwrap().unwrap().into_body().collect().await.unwrap();
     assert_eq!(serde_json::from_slice::<Value>(&answer.to_bytes()).unwrap()["code"], 6000);
 }
+
+#[tokio::test]
+async fn who_leaves_answers_of_sends_unread_makes_room() {
+    let limits = Limits { answer_bytes: 70_000, ..Limits::default() };
+    let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
+    broker.post("Action=CreateQueue&queueName=q").await;
+    let io = TokioIo::new(TcpStream::connect(broker.address).await.unwrap());
+    let mut builder = hyper::client::conn::http2::Builder::new(TokioExecutor::new());
+    let (mut sender, connection) = builder.initial_stream_window_size(0).handshake(io).await.unwrap();
+    tokio::spawn(connection);
+    let bodies: String = (0..16).map(|number| format!("&msgBody.{number}=m")).collect();
+    let form = Full::new(Bytes::from(format!("Action=BatchSendMessage&queueName=q{bodies}")));
+    let mut unread = Vec::new();
+    for _ in 0..50 {
+        let request = hyper::Request::post("http://mq.test/v2/index.php").body(form.clone()).unwrap();
+        unread.push(sender.send_request(request).await.unwrap());
+    }
+    // It has no memory for its answer until the other one is closed.
+    assert_eq!(broker.said("Action=ReceiveMessage&queueName=q&pollingWaitSeconds=20").await, OK);
+    timeout(SOON / 4, unread.remove(0).into_body().collect()).await.unwrap().unwrap_err();
+}
