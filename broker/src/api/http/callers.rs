@@ -126,6 +126,11 @@ impl Port {
         if lacking == 0 {
             return true;
         }
+        let is_memory = matches!(resource, Resource::RequestBytes | Resource::AnswerBytes);
+        if is_memory && requester.held(resource) >= lacking && requester.is_slow(resource, now_ms) {
+            // It is the one to give way. A search without it would fail, and pause those of its neighbours.
+            return false;
+        }
         let mut by_network: HashMap<IpAddr, usize> = HashMap::new();
         for Caller(caller) in open.callers.values() {
             *by_network.entry(self::network(caller.peer)).or_default() += caller.held(resource);
@@ -138,8 +143,8 @@ impl Port {
             .filter_map(|(number, Caller(caller))| {
                 let (held, all) = (caller.held(resource), by_network[&self::network(caller.peer)]);
                 let waits_for_client = caller.waits_for_client();
-                let is_slow = caller.still_ms(resource, now_ms) >= MOVES_WITHIN.as_millis() as u64
-                    || resource == Resource::Connections && caller.is_idle();
+                let is_slow =
+                    caller.is_slow(resource, now_ms) || resource == Resource::Connections && caller.is_idle();
                 // On HTTP/2, a call that waits for the broker says nothing about the answers beside it.
                 let is_up_to_client = waits_for_client || resource == Resource::AnswerBytes;
                 let gives_way = held > 0
@@ -320,6 +325,10 @@ impl Account {
             Resource::Connections => self.held.iter().map(moved_ms).max().unwrap_or(0),
             other => moved_ms(&self.held[other as usize]),
         })
+    }
+
+    fn is_slow(&self, resource: Resource, now_ms: u64) -> bool {
+        self.still_ms(resource, now_ms) >= MOVES_WITHIN.as_millis() as u64
     }
 
     /// Whether nothing is to be done before the client sends or reads more.

@@ -160,3 +160,13 @@ fn networks_do_not_end_each_others_pause() {
     assert!(!search(1, 1, now_ms + 1), "it does not look again so soon");
     assert!(search(1, 1, now_ms + IN_VAIN_PAUSE.as_millis() as u64));
 }
+
+#[test]
+fn who_has_to_give_way_cannot_keep_his_neighbours_from_asking() {
+    let callers = callers([10, 10, 1_000, 0]);
+    let entered = enter(&callers, &[A, A]);
+    let mut stalled = entered[0].caller().take(Resource::RequestBytes, 1_000).unwrap();
+    later();
+    assert_eq!(stalled.grow(1), Err(UsedUp));
+    assert!(entered[1].caller().take(Resource::RequestBytes, 1).is_ok());
+}
