@@ -74,6 +74,10 @@ impl<'a> Claim<'a> {
         if value.split(' ').next() != Some(ALGORITHM) {
             return Err(WRONG_ALGORITHM);
         }
+        // The signature of a presigned URL would be right here too, and would outlive the URL.
+        if form_urlencoded::parse(head.query.as_bytes()).any(|(name, _)| name == "X-Amz-Expires") {
+            return Err(incomplete("X-Amz-Expires", "left out where the signature is in a header"));
+        }
         let find = |name, or| member(value, name).map(Cow::Borrowed).ok_or(or);
         let (stamp, signed_at_s) = match head.headers.get("x-amz-date") {
             Some(stamp) => read_stamp(Cow::Borrowed(stamp.to_str().map_err(|_| WRONG_DATE)?)),

@@ -20,6 +20,28 @@ fn altered(request: &str, old: &str, new: &str) -> Request {
 }
 
 #[test]
+fn the_signature_of_a_url_is_of_no_use_in_a_header() {
+    let value = |name: &str| {
+        PRESIGNED.split(&format!("X-Amz-{name}=")).nth(1).unwrap().split(['&', '\n']).next().unwrap()
+    };
+    let (credential, signature) = (value("Credential").replace("%2F", "/"), value("Signature"));
+    let headers = format!(
+        "x-amz-date: {}\nauthorization: AWS4-HMAC-SHA256 Credential={credential}, SignedHeaders=host, Signature={signature}\nhost:",
+        value("Date")
+    );
+    let moved =
+        PRESIGNED.replace(&format!("&X-Amz-Signature={signature}"), "").replacen("host:", &headers, 1);
+    for expires in ["X-Amz-Expires", "X-Amz-%45xpires"] {
+        let refused = verdict(&altered(&moved, "X-Amz-Expires", expires));
+        assert!(
+            matches!(refused, Err(Refused::IncompleteSignature { part: "X-Amz-Expires", .. })),
+            "{expires}: {:?}",
+            refused.map(drop)
+        );
+    }
+}
+
+#[test]
 fn requests_of_a_real_client() {
     for text in REQUESTS {
         let request = Request::read(text.as_bytes()).unwrap();
