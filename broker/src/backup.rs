@@ -94,7 +94,7 @@ fn back_up(args: &BackupArgs) -> Result<(), Error> {
     if args.keep.is_some() && place.as_ref().is_none_or(|place| place.name.is_some()) {
         return Err(Error::NoFolder);
     }
-    // What comes later is of a run beside this one. If each could delete the other's backup, none might be left.
+    // Listed first: later backups are of other runs. If two runs could delete each other's backup, none might be left.
     let older = args.keep.and(place.as_ref()).map(|place| place.folder.backups());
     // It is checked on its way: only a whole backup may take the place of others.
     let seen = RefCell::default();

@@ -157,8 +157,8 @@ impl Declarer {
         let names: HashSet<&str> = queues.iter().map(|queue| &*queue.name).collect();
         let would_go =
             by_owner.iter().any(|(object, queue)| object.realm == REALM && !names.contains(&*queue.name));
-        if let Some(accident) = texts.accident(&self.path).filter(|_| would_go) {
-            return Err(accident);
+        if let Some(error) = texts.empty_error(&self.path).filter(|_| would_go) {
+            return Err(error);
         }
         for warning in queues.iter().flat_map(|queue| &queue.cluster_warnings) {
             tracing::warn!("{warning}");

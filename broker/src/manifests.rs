@@ -71,8 +71,8 @@ pub fn load(path: &Path) -> Result<Manifests, ManifestError> {
 pub struct Texts(Vec<(PathBuf, String)>);
 
 impl Texts {
-    /// What looks like an accident, where queues would go for it: there is no file in the directory `path`, or a blank one.
-    pub fn accident(&self, path: &Path) -> Option<ManifestError> {
+    /// An error if a file is empty, or the directory `path` has no file. It counts only if queues would be removed.
+    pub fn empty_error(&self, path: &Path) -> Option<ManifestError> {
         let blank = self.0.iter().find(|(_, text)| text.trim().is_empty());
         let blank = blank.map(|(file, _)| ManifestError::Blank { path: file.clone() });
         blank.or_else(|| self.0.is_empty().then(|| ManifestError::NoFiles { path: path.to_owned() }))

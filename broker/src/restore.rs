@@ -88,7 +88,7 @@ fn failure(what: &'static str, path: &Path, error: &io::Error) -> StoreError {
     StoreError::Io(what, format!("{}: {error}", path.display()))
 }
 
-/// Whether a directory holds nothing except what an interrupted restore or a broker that refused it left, or a file system puts there.
+/// Whether a directory holds an interrupted restore, or nothing except `lock` and `lost+found`.
 fn is_free(dir: &Path) -> Result<bool, StoreError> {
     let entries = match std::fs::read_dir(dir) {
         Ok(entries) => entries,

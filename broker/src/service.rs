@@ -140,7 +140,7 @@ impl Service {
 
     /// Whether clients should call other brokers, because this one leaves or cannot serve them.
     pub fn sends_clients_away(&self) -> bool {
-        self.inner.is_leaving.load(Ordering::Relaxed) || self.inner.node.is_of_no_use()
+        self.inner.is_leaving.load(Ordering::Relaxed) || self.inner.node.sends_clients_away()
     }
 
     /// Shards of the broker, as far as this node has heard.

@@ -136,7 +136,8 @@ reasons! {
         => "Raise the ResourceQuota that the message names, or delete what nobody needs.",
     Refused: "The API server refused an object that the spec needs."
         => "Correct the spec, or the admission policy that the message names.",
-    ForceDeleted: "The object was deleted by the annotation cmq.dev/force-delete. Its own Broker goes too, and the volumes if storage.deletionPolicy is Delete."
+    ForceDeleted: "The annotation cmq.dev/force-delete deleted the object. A Queue's own Broker goes with it, and its volumes if \
+                   storage.deletionPolicy is Delete."
         => "Nothing to do.",
 
     Declared: "The queue is on the broker as declared."

@@ -242,7 +242,7 @@ impl<T: Token> Group<T> {
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let raw = RawNode::new(&config, log, &logger).map_err(|error| raft_failure(id, &error))?;
-        // Entries behind the checkpoint have deleted bodies that it still needs.
+        // Entries after the checkpoint may have deleted bodies that it names. The state is whole once they are applied again.
         let whole_from = raw.raft.raft_log.committed;
         let mut group = Self {
             id,
@@ -484,7 +484,7 @@ impl<T: Token> Group<T> {
             if !shared.config.accepts_loss {
                 return Err(Fatal::LostTail { group: self.id.0, committed: message.commit, last });
             }
-            // A leader forgets that only with its term, which the answer to its next heartbeat ends.
+            // The leader remembers what this replica acknowledged until its term ends. A higher term in the next answer ends it.
             self.with_raft(shared, |raw| raw.raft.become_follower(message.term + 1, raft::INVALID_ID));
             return Ok(());
         }

@@ -148,7 +148,7 @@ struct Over {
 
 impl Drop for Over {
     fn drop(&mut self) {
-        self.inbox.is_of_no_use.store(true, Ordering::Relaxed);
+        self.inbox.sends_clients_away.store(true, Ordering::Relaxed);
         let mut mail = self.inbox.lock();
         mail.is_over = true;
         for input in mail.inputs.drain(..) {
@@ -195,7 +195,7 @@ impl Turning {
             if let Some((batch, _)) = output.batch {
                 self.committer.submit(batch);
             }
-            self.inbox.is_of_no_use.store(self.driver.is_of_no_use(), Ordering::Relaxed);
+            self.inbox.sends_clients_away.store(self.driver.sends_clients_away(), Ordering::Relaxed);
             (self.outlets.messages)(output.messages);
             output.events.into_iter().for_each(&mut self.outlets.events);
             for (token, reply) in output.replies {

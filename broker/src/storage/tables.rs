@@ -105,8 +105,7 @@ impl Tables {
     }
 
     /// Writes a sorted run of rows, and marks for those without a value. It is synced when this returns, and newer than all that is
-    /// there. `next` is asked until it has no more; what it fails
-    /// with ends the run, which no reader sees then. Its file stays until the next open.
+    /// there. `next` is asked until it has no more. If it fails, no reader sees the run, and its file stays until the next open.
     pub(super) fn ingest(
         &self,
         tree: Tree,

@@ -44,7 +44,7 @@ struct Facts {
     sources: Vec<Key>,
     /// The same, being deleted.
     leaving_sources: Vec<Key>,
-    /// Whether all of these are kept on the broker, and one of them made it: that one waits for this queue, and never ceases to use it.
+    /// Whether all `leaving_sources` have Retain, and one of them owns the Broker. That one waits for this queue, and still uses it.
     kept_in_use: bool,
     /// Queues that stay and live on the Broker that goes with this one.
     guests: Vec<Key>,

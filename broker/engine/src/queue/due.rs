@@ -84,7 +84,11 @@ impl Queue {
         if let Some(due_ms) = self.timer_ms(&record, role) {
             self.timers.remove(&(due_ms, id, sequence));
         }
-        *if is_leased { &mut self.in_flight } else { &mut self.delayed } -= 1;
+        if is_leased {
+            self.in_flight -= 1;
+        } else {
+            self.delayed -= 1;
+        }
         if has_record {
             self.timers.insert((self.ages().due_ms(record.slot.sent_ms, role), id, sequence));
         } else {

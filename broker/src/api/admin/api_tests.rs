@@ -459,6 +459,6 @@ async fn pages_of_metrics_that_nobody_reads_are_bounded() {
         }
     }
     // Or those that were there first have to make room.
-    tokio::time::sleep(Duration::from_millis(500)).await;
-    assert!(unread.iter().any(|(_, sender)| sender.is_closed()), "{bytes} bytes are held");
+    crate::testing::until("a closed connection", || unread.iter().any(|(_, sender)| sender.is_closed()))
+        .await;
 }

@@ -36,8 +36,8 @@ impl GivenAttributes {
     }
 }
 
-/// Bytes of a policy at most.
-pub(super) const POLICY_BYTES_MAX: usize = 8_192;
+/// Bytes of the value of a queue's attribute at most, such as a policy.
+pub(super) const VALUE_BYTES_MAX: usize = 8_192;
 pub(super) const POLICY: &str = "Policy";
 const ALLOW_POLICY: &str = "RedriveAllowPolicy";
 const SSE: &str = "SqsManagedSseEnabled";

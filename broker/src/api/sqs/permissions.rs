@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Context;
-use super::attributes::{POLICY, POLICY_BYTES_MAX};
+use super::attributes::{POLICY, VALUE_BYTES_MAX};
 use super::error::{Error, Kind};
 use super::few::Few;
 use super::value::is_word;
@@ -74,8 +74,8 @@ impl AddPermission {
             "Resource": arn,
         });
         let statement = statement.to_string();
-        if present.len() + statement.len() > POLICY_BYTES_MAX {
-            let text = format!("The policy would have more than {POLICY_BYTES_MAX} bytes.");
+        if present.len() + statement.len() > VALUE_BYTES_MAX {
+            let text = format!("The policy would have more than {VALUE_BYTES_MAX} bytes.");
             return Err(Error::new(Kind::OverLimit, text));
         }
         // By itself, so that two who add something at once do not undo each other's change.

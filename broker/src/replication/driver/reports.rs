@@ -68,11 +68,12 @@ impl<T: Token> Driver<T> {
                 Ok(match raft.get_msg_type() {
                     MsgRequestPreVote | MsgRequestVote if self.shared.config.accepts_loss => {
                         has_waited
-                            && group
-                                .is_some_and(|group| !self.knows_better(group, (raft.index, raft.log_term)))
+                            && group.is_some_and(|group| {
+                                !self.has_voter_ahead(group, (raft.index, raft.log_term))
+                            })
                     }
                     MsgRequestPreVoteResponse | MsgRequestVoteResponse if self.shared.config.accepts_loss => {
-                        has_waited && group.is_some_and(|group| !self.knows_better(group, group.last()))
+                        has_waited && group.is_some_and(|group| !self.has_voter_ahead(group, group.last()))
                     }
                     MsgRequestPreVote | MsgRequestVote => {
                         let heard = self.tails.heard.iter().copied().chain([self.shared.config.node]);
@@ -87,7 +88,7 @@ impl<T: Token> Driver<T> {
 
     /// Whether a voter is there that has committed more than a candidate has. Raft counts on a majority to refuse such a candidate, but
     /// a repaired node has lost the entries by which it would.
-    fn knows_better(&self, group: &Group<T>, (last, last_term): Tail) -> bool {
+    fn has_voter_ahead(&self, group: &Group<T>, (last, last_term): Tail) -> bool {
         let tail = |node| self.tails.of(node).get(usize::from(group.id.0)).copied().unwrap_or_default();
         let present = self.shared.pulses.present(self.shared.world.monotonic_ms, |_| true);
         present

@@ -235,8 +235,9 @@ impl<T: Token> Driver<T> {
     }
 
     /// The shard from which a receive takes next, of those that have something ready and a leader: the one with the most urgent
-    /// message, unless other receives are about to take all that it has. Of equals it is the one whose message is the oldest; older ones that are delayed for days do not count. Where
-    /// there are message groups it is any of them, or a long backlog of one group would hold up groups of other shards.
+    /// message, unless other receives are about to take all that it has. Of equals it is the one whose message is the oldest;
+    /// older ones that are delayed for days do not count. Where there are message groups it is any of them, or a long backlog of
+    /// one group would hold up groups of other shards.
     fn choose_for_receive(&mut self, waiter: &Waiter<T>) -> Option<usize> {
         let (queue, mut oldest, mut any, mut has_groups) = (waiter.queue, None, None, false);
         let first = |so_far: Option<(bool, u8, u64, usize)>, other| {

@@ -29,7 +29,7 @@ impl<T: Token> Driver<T> {
     }
 
     /// Whether clients had better go to another node. A shard without a leader is no reason: it has none for any node.
-    pub fn is_of_no_use(&self) -> bool {
+    pub fn sends_clients_away(&self) -> bool {
         self.is_held_up() || !self.groups.iter().any(Group::is_in_touch)
     }
 

@@ -220,8 +220,8 @@ impl NodeHandle {
     }
 
     /// Whether the node is cut off from the others, does not keep up with them, or is over.
-    pub fn is_of_no_use(&self) -> bool {
-        self.inbox.is_of_no_use.load(Ordering::Relaxed)
+    pub fn sends_clients_away(&self) -> bool {
+        self.inbox.sends_clients_away.load(Ordering::Relaxed)
     }
 
     /// The time of queues, in Unix milliseconds, and whether it only moves when it is turned.

@@ -65,7 +65,7 @@ pub(super) struct Inbox {
     /// The driver took what was there.
     pub(super) emptied: Notify,
     /// As the driver said last, for those who ask with every call.
-    pub(super) is_of_no_use: AtomicBool,
+    pub(super) sends_clients_away: AtomicBool,
 }
 
 impl Inbox {
@@ -88,7 +88,7 @@ impl Inbox {
             counters: Counters::new(),
             next_ticket: AtomicU64::new(0),
             emptied: Notify::new(),
-            is_of_no_use: AtomicBool::new(false),
+            sends_clients_away: AtomicBool::new(false),
         }
     }
 

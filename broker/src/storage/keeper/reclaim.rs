@@ -19,11 +19,11 @@ use super::super::{Room, StoreError, Tree};
 
 /// The trees that grow with the messages.
 const TREES: [Tree; 2] = [Tree::Log, Tree::State];
-/// A table is rewritten when so many of a hundred of its bytes come free. The rest may soon be deleted too.
+/// A table is rewritten when this percentage of its bytes becomes free. Below that, waiting may free more.
 const FREED_PERCENT_MIN: u64 = 50;
 /// The same while sends are refused.
 const FREED_PERCENT_MIN_SHORT: u64 = 20;
-/// Fewer bytes are not worth a rewrite, and need no room that is worth a look.
+/// A rewrite must free at least so many bytes. One that writes no more needs no check of the free space.
 const FEW_BYTES: u64 = 1 << 20;
 /// While sends are taken, the pause after a look is at least so many times as long as the look.
 const PAUSE_FACTOR: u32 = 4;
@@ -42,8 +42,7 @@ pub(super) struct Reclaimer {
     running: Option<JoinHandle<Look>>,
 }
 
-/// What is to be done with each table, with the marks over it and the bytes within its keys then. Only a change of these
-/// makes it worth reading again.
+/// The plan for each table, with the marks and bytes in its range of keys when it was made. It is made again only if these change.
 type Plans = HashMap<(Tree, u64), ((u64, u64), Option<Rewrite>)>;
 
 impl Reclaimer {

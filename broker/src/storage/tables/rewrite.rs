@@ -246,8 +246,11 @@ mod tests {
         ingest(&[1, 2, 3, 20]);
         let plan = tables.plan(Tree::Log, &(key(0)..=key(10))).unwrap().unwrap();
         assert_eq!(plan.kept, 2 * (4 + 1_000 + ROW_BYTES));
+        // This makes the plan stale.
         ingest(&[5]);
-        tables.rewrite(Tree::Log, &plan).unwrap();
-        assert_eq!(tables.range(Tree::Log, ..).count(), 7);
+        for plan in [plan, tables.plan(Tree::Log, &(key(0)..=key(10))).unwrap().unwrap()] {
+            tables.rewrite(Tree::Log, &plan).unwrap();
+            assert_eq!(tables.range(Tree::Log, ..).count(), 7);
+        }
     }
 }

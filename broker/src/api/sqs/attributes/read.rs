@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::super::Context;
 use super::super::error::{Error, Kind};
 use super::super::redrive::{AllowPolicy, RedrivePolicy};
-use super::{ALLOW_POLICY, POLICY_BYTES_MAX, SSE, THROUGHPUT, Texts, unknown_attribute};
+use super::{ALLOW_POLICY, SSE, THROUGHPUT, Texts, VALUE_BYTES_MAX, unknown_attribute};
 use crate::service::send::check_delay;
 use crate::service::types::{QueueDescription, ServiceError};
 
@@ -154,8 +154,8 @@ impl Changes {
 
     fn set(&mut self, name: &str, value: &str, is_fifo: bool) -> Result<(), Error> {
         // Before any is parsed: JSON takes many times its size as a tree.
-        if value.len() > POLICY_BYTES_MAX {
-            return Err(invalid_value(name, &format!("at most {POLICY_BYTES_MAX} bytes are allowed.")));
+        if value.len() > VALUE_BYTES_MAX {
+            return Err(invalid_value(name, &format!("at most {VALUE_BYTES_MAX} bytes are allowed.")));
         }
         let patch = &mut self.patch;
         match name {

@@ -393,8 +393,8 @@ fn clients_are_sent_away_only_where_they_are_served_no_more() {
     cluster.muted = Some(SHARD);
     cluster.pass(5_000);
     let driver = &cluster.node(follower).driver;
-    assert!(!driver.is_ready() && !driver.is_of_no_use(), "other shards might serve");
+    assert!(!driver.is_ready() && !driver.sends_clients_away(), "other shards might serve");
     cluster.nodes.retain(|node, _| *node == follower);
     cluster.pass(5_000);
-    assert!(cluster.node(follower).driver.is_of_no_use());
+    assert!(cluster.node(follower).driver.sends_clients_away());
 }
