@@ -56,7 +56,12 @@ pub const PAUSE_MANAGER: &str = "cmq-operator-pause";
 
 /// Whether the operator is asked to change nothing of an object.
 pub fn is_paused(object: &impl ResourceExt) -> bool {
-    object.annotations().get(PAUSED).is_some_and(|value| value == "true")
+    is_on(object, PAUSED)
+}
+
+/// Whether an annotation of an object is "true".
+pub fn is_on(object: &impl ResourceExt, annotation: &str) -> bool {
+    object.annotations().get(annotation).is_some_and(|value| value == "true")
 }
 
 /// What selects the pods of a Broker. Selectors cannot be changed: nothing may be added here.

@@ -29,7 +29,7 @@ use super::volumes::{self, ClaimView, Growth, Ownership, Template, Wanted};
 use super::{Error, backup, certificates, members, set};
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
-use crate::labels::{ADOPT, ADOPTED, ASKED_BYTES, BROKER_UID, FIELD_MANAGER, REPLACE_VOLUME, VOLUME};
+use crate::labels::{ADOPT, ADOPTED, ASKED_BYTES, BROKER_UID, FIELD_MANAGER, REPLACE_VOLUME, VOLUME, is_on};
 use crate::names;
 use crate::queue::binding::access_keys;
 use crate::reason::Reason;
@@ -157,7 +157,7 @@ async fn claims_are_ours(
     model: &Model<'_>,
     claims: &[ClaimView],
 ) -> Result<Option<Refusal>, Error> {
-    let adopt = broker.annotations().get(ADOPT).is_some_and(|value| value == "true");
+    let adopt = is_on(broker, ADOPT);
     let queue = broker.owner_references().iter().find(|owner| owner.controller == Some(true));
     match volumes::ownership(claims, model.uid, queue.map(|queue| queue.uid.as_str()), adopt) {
         Ownership::Ours => Ok(None),

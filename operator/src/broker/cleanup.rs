@@ -14,7 +14,7 @@ use super::observe::Observed;
 use super::refusal::Refusal;
 use crate::apply;
 use crate::context::Context;
-use crate::labels::{BROKER_UID, FORCE_DELETE, KEPT, MANAGED_BY, MANAGED_BY_VALUE, VOLUME};
+use crate::labels::{BROKER_UID, FORCE_DELETE, KEPT, MANAGED_BY, MANAGED_BY_VALUE, VOLUME, is_on};
 use crate::reason::Reason;
 use crate::watch::api;
 use crate::{finalizer, names, namespaces};
@@ -99,7 +99,7 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
     // A Queue that stays makes its Broker anew, under the same name and with the same volumes.
     let heir = maker.as_ref().filter(|queue| queue.metadata.deletion_timestamp.is_none());
     let users = if heir.is_some() { Vec::new() } else { users(context, broker, maker.as_ref()).await? };
-    let forced = broker.annotations().get(FORCE_DELETE).is_some_and(|value| value == "true")
+    let forced = is_on(broker, FORCE_DELETE)
         || (!users.is_empty() && namespaces::ends(&context.client, &namespace).await?);
     let own_claims =
         observed.claims.iter().filter(|claim| claim.broker_uid.as_deref() == Some(&uid) && !claim.ending);

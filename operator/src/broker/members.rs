@@ -20,7 +20,7 @@ use super::volumes::{ClaimView, REPLACING_PODS};
 use super::{Error, cluster};
 use crate::admin::{CallError, Member, MemberStatus, MembersAnswer, MembersRequest};
 use crate::context::Context;
-use crate::labels::{ADOPT, REPLACE_VOLUME};
+use crate::labels::{ADOPT, REPLACE_VOLUME, is_on};
 use crate::pki::IdentityError;
 use crate::reason::Reason;
 use crate::wakes::Key;
@@ -108,7 +108,7 @@ impl Step {
 impl<'a> Seen<'a> {
     fn of(broker: &Broker, model: &'a Model<'_>, observed: &'a Observed) -> Self {
         let set = observed.set.as_ref().and_then(|set| set.spec.as_ref());
-        let adopts = broker.annotations().get(ADOPT).is_some_and(|value| value == "true");
+        let adopts = is_on(broker, ADOPT);
         let order = broker.annotations().get(REPLACE_VOLUME);
         let has_served = broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some());
         Self {

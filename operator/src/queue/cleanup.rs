@@ -94,7 +94,7 @@ pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<C
 /// Reads what decides; the Broker and the namespace from the API server, for a view may be behind.
 async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
     let (key, broker_key) = (key_of(queue), broker_of(queue));
-    let forced = queue.annotations().get(labels::FORCE_DELETE).is_some_and(|value| value == "true");
+    let forced = labels::is_on(queue, labels::FORCE_DELETE);
     let own_broker = queue.spec.broker.is_some();
     let brokers: Api<Broker> = Api::namespaced(context.client.clone(), &broker_key.namespace);
     let broker = match brokers.get_opt(&broker_key.name).await {
@@ -267,7 +267,7 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
     };
     // It owns no queue on the broker, so the broker has not looked at the messages that came with the volumes.
     let was_declared = queue.status.as_ref().is_some_and(|status| status.attributes.is_some());
-    let adopts = queue.annotations().get(labels::ADOPT).is_some_and(|value| value == "true");
+    let adopts = labels::is_on(queue, labels::ADOPT);
     let may_lose_messages = facts.own_broker
         && facts.policy == DeletionPolicy::DeleteIfEmpty
         && !facts.volumes_stay

@@ -73,7 +73,7 @@ pub(super) fn request(queue: &Queue, may_adopt: bool) -> DeclaredQueue {
         binding_secret_name: None,
         ..queue.spec.clone()
     };
-    let adopt = may_adopt && queue.annotations().get(labels::ADOPT).is_some_and(|value| value == "true");
+    let adopt = may_adopt && labels::is_on(queue, labels::ADOPT);
     DeclaredQueue { namespace: key.namespace.to_string(), name: key.name.to_string(), adopt, spec }
 }
 

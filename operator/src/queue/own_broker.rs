@@ -14,7 +14,7 @@ use crate::apply::{self, ApplyError};
 use crate::context::Context;
 use crate::labels::{
     ADOPT, FIELD_MANAGER, MAY_ADOPT, PAUSE_MANAGER, PAUSED, RECONCILE_AT, REPLACE_VOLUME, RESTART_AT,
-    ROTATE_CERTIFICATES, is_paused,
+    ROTATE_CERTIFICATES, is_on, is_paused,
 };
 use crate::namespaces;
 use crate::reason::Reason;
@@ -120,14 +120,11 @@ pub(super) async fn pass_on_retain(context: &Context, queue: &Queue) -> kube::Re
 
 /// Whether volumes that go with a Queue may hold messages, also while no pod serves. Pure.
 pub(super) fn may_have_data(queue: &Queue, broker: Option<&Broker>) -> bool {
-    let adopts = |value: Option<&String>| value.is_some_and(|value| value == "true");
     let has_data = |broker: &Broker| {
-        adopts(broker.annotations().get(ADOPT))
-            || broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some())
+        is_on(broker, ADOPT) || broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some())
     };
     queue.spec.broker.is_some()
-        && (adopts(queue.annotations().get(ADOPT))
-            || broker.is_some_and(|broker| is_own(queue, broker) && has_data(broker)))
+        && (is_on(queue, ADOPT) || broker.is_some_and(|broker| is_own(queue, broker) && has_data(broker)))
 }
 
 fn is_own(queue: &Queue, broker: &Broker) -> bool {
