@@ -155,10 +155,12 @@ impl Tables {
 
     /// Merges all tables of a tree; blocks until it is done.
     pub(super) fn compact(&self, tree: Tree) -> Result<(), StoreError> {
-        let _turn = self.compactor.turn(tree);
-        self.compacting[tree as usize].store(true, Ordering::Release);
-        let compacted = self.tree(tree).tree.major_compact(COMPACTED_TABLE_BYTES, KEEP_FROM);
-        self.compacting[tree as usize].store(false, Ordering::Release);
+        let compacted = self.compactor.exclusively(tree, || {
+            self.compacting[tree as usize].store(true, Ordering::Release);
+            let compacted = self.tree(tree).tree.major_compact(COMPACTED_TABLE_BYTES, KEEP_FROM);
+            self.compacting[tree as usize].store(false, Ordering::Release);
+            compacted
+        });
         compacted.map_err(|error| match error {
             fjall::LsmError::Io(ref cause) if is_refusal(cause) => refused("compact a tree", &error.into()),
             error => self.read_error(tree, &error.into()),

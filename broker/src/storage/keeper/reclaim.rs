@@ -128,8 +128,9 @@ impl Look {
                 && !is_tight(&store)
                 && store.free_bytes() >= figures.bytes + COMPACTION_BYTES_MAX
             {
-                unless_damaged(store.tables().compact(tree))?;
-                store.counters().forced_compaction();
+                if unless_damaged(store.tables().compact(tree))?.is_some() {
+                    store.counters().forced_compaction();
+                }
             } else if is_mostly_dead || is_tight(&store) {
                 self.rewrite_tables(tree, &mut before)?;
             }
@@ -157,9 +158,10 @@ impl Look {
                     lacks_room = true;
                 } else {
                     let moving = store.moving();
-                    unless_damaged(tables.rewrite(tree, due))?;
+                    if unless_damaged(tables.rewrite(tree, due))? == Some(true) {
+                        store.counters().forced_compaction();
+                    }
                     drop(moving);
-                    store.counters().forced_compaction();
                     tables.merge(tree)?;
                     store.look_at_space()?;
                     // Other tables of the list may have been replaced by now.

@@ -4,13 +4,15 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, TryLockError};
 use std::thread::JoinHandle;
 
+use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Keyspace, SeqNo};
 
+use super::super::options::TABLE_BYTES;
 use super::super::{StoreError, Tree};
-use super::{options, refused};
+use super::refused;
 
 /// Nobody reads as of an earlier time, so only the newest version of a row is kept, and only the newest list of tables.
 pub(super) const KEEP_FROM: SeqNo = SeqNo::MAX;
@@ -36,10 +38,16 @@ impl Shared {
         if matches!(turn, Err(TryLockError::WouldBlock)) {
             return Ok(());
         }
-        self.active.fetch_add(1, Ordering::Relaxed);
-        let merged = self.trees[tree as usize].tree.compact(Arc::new(options::strategy()), KEEP_FROM);
-        self.active.fetch_sub(1, Ordering::Relaxed);
+        let strategy = Arc::new(Leveled::default().with_table_target_size(TABLE_BYTES));
+        let merged = self.counted(|| self.trees[tree as usize].tree.compact(strategy, KEEP_FROM));
         merged.map_err(|error| refused("compact a tree", &error.into()))
+    }
+
+    fn counted<T>(&self, compaction: impl FnOnce() -> T) -> T {
+        self.active.fetch_add(1, Ordering::Relaxed);
+        let result = compaction();
+        self.active.fetch_sub(1, Ordering::Relaxed);
+        result
     }
 }
 
@@ -80,12 +88,13 @@ impl Compactor {
         self.shared.step(tree)
     }
 
-    /// Waits for the right to replace tables of a tree.
-    pub(super) fn turn(&self, tree: Tree) -> MutexGuard<'_, ()> {
-        self.shared.turns[tree as usize].lock().unwrap_or_else(PoisonError::into_inner)
+    /// Waits until nobody else replaces tables of a tree, and runs a compaction of the caller's.
+    pub(super) fn exclusively<T>(&self, tree: Tree, compaction: impl FnOnce() -> T) -> T {
+        let _turn = self.shared.turns[tree as usize].lock().unwrap_or_else(PoisonError::into_inner);
+        self.shared.counted(compaction)
     }
 
-    /// Steps that run now.
+    /// Compactions of any kind that run now.
     pub(super) fn active(&self) -> usize {
         self.shared.active.load(Ordering::Relaxed)
     }

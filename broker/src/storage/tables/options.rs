@@ -1,18 +1,14 @@
 //! The options of the three trees. fjall stores them when a tree is made and never looks at them again, so they depend
 //! on nothing that a user can set: what `--memory` decides is applied while running.
 
-use std::sync::Arc;
-
 use fjall::CompressionType;
 use fjall::KeyspaceCreateOptions;
-use fjall::compaction::Leveled;
 use fjall::config::{
     BlockSizePolicy, BloomConstructionPolicy, CompressionPolicy, FilterPolicy, FilterPolicyEntry,
     PinningPolicy,
 };
 
 use super::super::Tree;
-use super::super::options::TABLE_BYTES;
 
 /// Filters of the upper levels: 1 % of false positives.
 const FILTER_BITS_PER_KEY: f32 = 10.0;
@@ -26,15 +22,9 @@ pub(super) fn name(tree: Tree) -> &'static str {
     }
 }
 
-/// How tables are merged.
-pub(super) fn strategy() -> Leveled {
-    Leveled::default().with_table_target_size(TABLE_BYTES)
-}
-
 pub(super) fn options(tree: Tree) -> KeyspaceCreateOptions {
     let options = KeyspaceCreateOptions::default()
         .manual_journal_persist(true)
-        .compaction_strategy(Arc::new(strategy()))
         // A body is read once or twice, soon after it was written: compressing it costs more than it saves, and bodies
         // worth it are compressed by their senders.
         .data_block_compression_policy(CompressionPolicy::all(CompressionType::None))

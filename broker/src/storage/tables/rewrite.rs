@@ -94,13 +94,16 @@ impl Tables {
         }))
     }
 
-    /// Replaces tables by one without their deleted rows, unless they were replaced since the plan. Readers see the same rows all the
+    /// Replaces tables by one without their deleted rows. False: they were replaced since the plan. Readers see the same rows all the
     /// time. Nobody else may [ingest](Tables::ingest) meanwhile.
-    pub(in super::super) fn rewrite(&self, tree: Tree, plan: &Rewrite) -> Result<(), StoreError> {
-        let (Rewrite { keys, tables, .. }, _turn) = (plan, self.compactor.turn(tree));
+    pub(in super::super) fn rewrite(&self, tree: Tree, plan: &Rewrite) -> Result<bool, StoreError> {
+        self.compactor.exclusively(tree, || self.replace(tree, plan))
+    }
+
+    fn replace(&self, tree: Tree, Rewrite { keys, tables, .. }: &Rewrite) -> Result<bool, StoreError> {
         let is_as_planned = || self.within(tree, keys).0 == *tables;
         if !is_as_planned() {
-            return Ok(());
+            return Ok(false);
         }
         let mut next = self.kept_rows(tree, keys, tables);
         if let mut first @ Some(_) = next()? {
@@ -113,13 +116,14 @@ impl Tables {
         }
         // Should fjall have made several new tables, it would drop the first ones.
         if !is_as_planned() {
-            return Ok(());
+            return Ok(false);
         }
         let keyspace = self.tree(tree);
         let dropped = keyspace.tree.drop_range(keys.clone());
         dropped
             .and_then(|()| keyspace.tree.get_version_history_lock().maintenance(keyspace.path(), KEEP_FROM))
-            .map_err(|error| refused("drop tables", &error.into()))
+            .map_err(|error| refused("drop tables", &error.into()))?;
+        Ok(true)
     }
 
     /// The numbers of the tables that lie within a range of keys, and their bytes.
@@ -248,9 +252,10 @@ mod tests {
         assert_eq!(plan.kept, 2 * (4 + 1_000 + ROW_BYTES));
         // This makes the plan stale.
         ingest(&[5]);
-        for plan in [plan, tables.plan(Tree::Log, &(key(0)..=key(10))).unwrap().unwrap()] {
-            tables.rewrite(Tree::Log, &plan).unwrap();
-            assert_eq!(tables.range(Tree::Log, ..).count(), 7);
-        }
+        assert!(!tables.rewrite(Tree::Log, &plan).unwrap());
+        assert_eq!(tables.range(Tree::Log, ..).count(), 7);
+        let plan = tables.plan(Tree::Log, &(key(0)..=key(10))).unwrap().unwrap();
+        tables.rewrite(Tree::Log, &plan).unwrap();
+        assert_eq!(tables.range(Tree::Log, ..).count(), 7);
     }
 }
