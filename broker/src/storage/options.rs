@@ -36,7 +36,7 @@ impl Options {
 /// When the space of deleted rows is won back.
 #[derive(Clone, Copy, Debug)]
 pub struct ReclaimPolicy {
-    /// The least time between two looks at the trees.
+    /// The least time between two passes over the trees.
     pub interval: Duration,
     /// The same while the volume is tight.
     pub short_interval: Duration,

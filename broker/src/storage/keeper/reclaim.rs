@@ -25,21 +25,21 @@ const FREED_PERCENT_MIN: u64 = 50;
 const FREED_PERCENT_MIN_SHORT: u64 = 20;
 /// A rewrite must free at least so many bytes. One that writes no more needs no check of the free space.
 const FEW_BYTES: u64 = 1 << 20;
-/// While sends are taken, the pause after a look is at least so many times as long as the look.
+/// While sends are taken, the pause after a pass is at least so many times as long as the pass.
 const PAUSE_FACTOR: u32 = 4;
 
-/// Decides when to look, and runs the thread.
+/// Decides when a pass is due, and runs the thread.
 pub(super) struct Reclaimer {
     store: DiskStore,
     queue: Arc<Queue>,
-    looked: Instant,
+    last_pass: Instant,
     rests_until: Instant,
     written: u64,
     deletes: u64,
-    /// Deletes happened that no look has covered, or the last look has left something to do.
+    /// Deletes happened that no pass has covered, or the last pass has left something to do.
     is_due: bool,
     plans: Plans,
-    running: Option<JoinHandle<Look>>,
+    running: Option<JoinHandle<Pass>>,
 }
 
 /// The plan for each table, with the marks and bytes in its range of keys when it was made. It is made again only if these change.
@@ -47,17 +47,27 @@ type Plans = HashMap<(Tree, u64), ((u64, u64), Option<Rewrite>)>;
 
 impl Reclaimer {
     pub(super) fn new(store: DiskStore, queue: Arc<Queue>) -> Self {
-        let (looked, rests_until, plans) = (Instant::now(), Instant::now(), Plans::new());
-        // A restart may have come between the deletes and the look.
-        Self { store, queue, looked, rests_until, written: 0, deletes: 0, is_due: true, plans, running: None }
+        let (last_pass, rests_until, plans) = (Instant::now(), Instant::now(), Plans::new());
+        // A restart may have come between the deletes and the pass.
+        Self {
+            store,
+            queue,
+            last_pass,
+            rests_until,
+            written: 0,
+            deletes: 0,
+            is_due: true,
+            plans,
+            running: None,
+        }
     }
 
     pub(super) fn tick(&mut self) {
         if let Some(run) = self.running.take_if(|run| run.is_finished()) {
-            self.rests_until = Instant::now() + PAUSE_FACTOR * self.looked.elapsed();
+            self.rests_until = Instant::now() + PAUSE_FACTOR * self.last_pass.elapsed();
             match run.join() {
-                Ok(look) => (self.is_due, self.plans) = (self.is_due || look.is_due, look.plans),
-                // A look that panicked won nothing back.
+                Ok(pass) => (self.is_due, self.plans) = (self.is_due || pass.is_due, pass.plans),
+                // A pass that panicked won nothing back.
                 Err(_) => self.is_due = true,
             }
         }
@@ -65,10 +75,10 @@ impl Reclaimer {
         let (is_tight, is_short) = (is_tight(&self.store), self.store.room() == Room::BelowReserve);
         let interval = if is_tight { policy.short_interval } else { policy.interval };
         let rests = !is_short && Instant::now() < self.rests_until;
-        if self.looked.elapsed() < interval || rests || self.running.is_some() {
+        if self.last_pass.elapsed() < interval || rests || self.running.is_some() {
             return;
         }
-        self.looked = Instant::now();
+        self.last_pass = Instant::now();
         let (written, deletes) = self.store.counters().totals();
         let is_quiet = written - self.written <= policy.quiet_bytes_max;
         // Below the reserve, smaller gains count.
@@ -77,14 +87,14 @@ impl Reclaimer {
         if !self.is_due || !(is_quiet || is_tight) {
             return;
         }
-        let mut look =
-            Look { store: self.store.clone(), queue: self.queue.clone(), plans: Plans::new(), is_due: false };
+        let mut pass =
+            Pass { store: self.store.clone(), queue: self.queue.clone(), plans: Plans::new(), is_due: false };
         let before = std::mem::take(&mut self.plans);
         let run = std::thread::Builder::new().name("reclaim".to_owned()).spawn(move || {
-            if let Err(error) = look.run(before, is_quiet || is_short) {
-                look.queue.fail(error);
+            if let Err(error) = pass.run(before, is_quiet || is_short) {
+                pass.queue.fail(error);
             }
-            look
+            pass
         });
         match run {
             Ok(run) => {
@@ -101,8 +111,8 @@ fn is_tight(store: &DiskStore) -> bool {
     store.room() == Room::BelowReserve || store.free_bytes() < RESERVE_BYTES + store.tables().disk_bytes() / 2
 }
 
-/// One look at the trees.
-struct Look {
+/// One pass over the trees.
+struct Pass {
     store: DiskStore,
     queue: Arc<Queue>,
     plans: Plans,
@@ -110,7 +120,7 @@ struct Look {
     is_due: bool,
 }
 
-impl Look {
+impl Pass {
     /// `moves_log`: the marks that are still in the log count too. A busy store moves them soon by itself, and more gently.
     fn run(&mut self, mut before: Plans, moves_log: bool) -> Result<(), StoreError> {
         let store = self.store.clone();
