@@ -25,8 +25,12 @@ step_crash() {
     fi
     echo "--- power cut under load"
     "$loop" --broker target/release/cmq-broker --forget --kills 5
+    echo "--- the same while rows move to the tables, and tables are compacted and rewritten"
+    CMQ_TEST_SMALL_STORE=1 "$loop" --broker target/debug/cmq-broker --forget --kills 8 --dir "$SCRATCH/small"
+    # The number of this file counts the changes to the tables of the bodies.
+    compgen -G "$SCRATCH/small/durable/data/db/trees/keyspaces/1/v[1-9][0-9]*" || fail "the loop hardly reached the tables"
     echo "--- three brokers, killed with their power, paused and stopped under load"
     cluster_loop --forget "${harm[@]}"
-    echo "--- the same without the commit's sync: the loop must find the loss"
+    echo "--- power cut without the commit's sync: the loop must find the loss"
     CMQ_TEST_COMMIT_SYNC=off "$loop" --broker target/debug/cmq-broker --forget --kills 5 --expect-loss
 }

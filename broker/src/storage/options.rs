@@ -23,7 +23,30 @@ pub struct Options {
 impl Options {
     /// Options with the usual rules for winning back space.
     pub fn new(dir: impl Into<PathBuf>, memory: MemoryBudget) -> Self {
-        Self { dir: dir.into(), memory, reclaim: ReclaimPolicy::default(), segment_bytes: SEGMENT_BYTES }
+        let usual =
+            Self { dir: dir.into(), memory, reclaim: ReclaimPolicy::default(), segment_bytes: SEGMENT_BYTES };
+        #[cfg(feature = "test-faults")]
+        if std::env::var_os("CMQ_TEST_SMALL_STORE").is_some() {
+            return usual.small();
+        }
+        usual
+    }
+
+    /// Lets a crash test meet moves, compactions and rewrites all the time, and not only after 128 MiB. Every second start takes its
+    /// volume for tight.
+    #[cfg(feature = "test-faults")]
+    fn small(self) -> Self {
+        let is_tight = getrandom::u32().is_ok_and(|random| random.is_multiple_of(2));
+        let reclaim = ReclaimPolicy {
+            interval: Duration::ZERO,
+            short_interval: Duration::ZERO,
+            tree_bytes_min: 0,
+            dead_percent_min: 1,
+            quiet_bytes_max: MIB / 4,
+            tight_below_bytes: if is_tight { u64::MAX } else { 0 },
+            freed_bytes_min: 1024,
+        };
+        Self { reclaim, segment_bytes: MIB / 8, ..self }
     }
 
     /// Files of the log at most, on a volume of so many bytes.
@@ -46,6 +69,10 @@ pub struct ReclaimPolicy {
     pub dead_percent_min: u64,
     /// It waits for a time in which no more than this was written, in bytes an interval, unless the volume is tight.
     pub quiet_bytes_max: u64,
+    /// The volume is tight if fewer bytes would be free after the tables have grown by half.
+    pub tight_below_bytes: u64,
+    /// A table is only rewritten if that frees so many bytes.
+    pub freed_bytes_min: u64,
 }
 
 impl Default for ReclaimPolicy {
@@ -56,6 +83,8 @@ impl Default for ReclaimPolicy {
             tree_bytes_min: 32 * MIB,
             dead_percent_min: 50,
             quiet_bytes_max: 64 * MIB,
+            tight_below_bytes: RESERVE_BYTES,
+            freed_bytes_min: MIB,
         }
     }
 }

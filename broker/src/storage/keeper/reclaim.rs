@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use super::super::committer::Queue;
 use super::super::disk::DiskStore;
-use super::super::options::{COMPACTION_BYTES_MAX, RESERVE_BYTES};
+use super::super::options::{COMPACTION_BYTES_MAX, ReclaimPolicy};
 use super::super::tables::rewrite::Rewrite;
 use super::super::{Room, StoreError, Tree};
 
@@ -23,7 +23,7 @@ const TREES: [Tree; 2] = [Tree::Log, Tree::State];
 const FREED_PERCENT_MIN: u64 = 50;
 /// The same while sends are refused.
 const FREED_PERCENT_MIN_SHORT: u64 = 20;
-/// A rewrite must free at least so many bytes. One that writes no more needs no check of the free space.
+/// A rewrite that writes no more than so many bytes is done however little is free.
 const FEW_BYTES: u64 = 1 << 20;
 /// While sends are taken, the pause after a pass is at least so many times as long as the pass.
 const PAUSE_FACTOR: u32 = 4;
@@ -106,9 +106,9 @@ impl Reclaimer {
     }
 }
 
-/// Whether the tables could not grow by half before sends are refused.
 fn is_tight(store: &DiskStore) -> bool {
-    store.room() == Room::BelowReserve || store.free_bytes() < RESERVE_BYTES + store.tables().disk_bytes() / 2
+    let free_later = store.free_bytes().saturating_sub(store.tables().disk_bytes() / 2);
+    store.room() == Room::BelowReserve || free_later < store.reclaim_policy().tight_below_bytes
 }
 
 /// One pass over the trees.
@@ -162,9 +162,10 @@ impl Pass {
                 Some((known, plan)) if known == seen => plan,
                 _ => unless_damaged(tables.plan(tree, &keys))?.flatten(),
             };
-            if let Some(due) = plan.as_ref().filter(|plan| is_worth_it(plan, store.room())) {
-                // The new table may be merged with others.
-                if due.kept > FEW_BYTES && store.free_bytes() < due.kept + COMPACTION_BYTES_MAX {
+            let is_due =
+                |plan: &&Rewrite| is_worth_it(plan.dropped, plan.kept, store.room(), store.reclaim_policy());
+            if let Some(due) = plan.as_ref().filter(is_due) {
+                if !fits(due.kept, store.free_bytes()) {
                     lacks_room = true;
                 } else {
                     let moving = store.moving();
@@ -188,9 +189,15 @@ impl Pass {
     }
 }
 
-fn is_worth_it(plan: &Rewrite, room: Room) -> bool {
+/// Whether tables of `dropped` bytes should be replaced by one of `kept` bytes.
+fn is_worth_it(dropped: u64, kept: u64, room: Room, policy: &ReclaimPolicy) -> bool {
     let percent_min = if room == Room::BelowReserve { FREED_PERCENT_MIN_SHORT } else { FREED_PERCENT_MIN };
-    plan.dropped.saturating_sub(plan.kept) >= FEW_BYTES.max(plan.dropped * percent_min / 100)
+    dropped.saturating_sub(kept) >= policy.freed_bytes_min.max(dropped * percent_min / 100)
+}
+
+/// Whether there is room for a new table, which may be merged with others.
+fn fits(bytes: u64, free_bytes: u64) -> bool {
+    bytes <= FEW_BYTES || bytes + COMPACTION_BYTES_MAX <= free_bytes
 }
 
 /// Damage stops only what needs the damaged rows. It is reported by whoever reads them for a client.
@@ -201,5 +208,40 @@ fn unless_damaged<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreEr
             Ok(None)
         }
         result => result.map(Some),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    #[test]
+    fn smaller_gains_count_while_sends_are_refused() {
+        // Bytes before and after, and whether that is enough above the reserve and below it.
+        for (dropped, kept, expected) in [
+            (30 * MIB, 15 * MIB, [true, true]),
+            (30 * MIB, 16 * MIB, [false, true]),
+            (30 * MIB, 24 * MIB, [false, true]),
+            (30 * MIB, 25 * MIB, [false, false]),
+            (30 * MIB, 31 * MIB, [false, false]),
+            (MIB - 1, 0, [false, false]),
+        ] {
+            let is_enough = |room| is_worth_it(dropped, kept, room, &ReclaimPolicy::default());
+            assert_eq!(
+                [Room::AboveReserve, Room::BelowReserve].map(is_enough),
+                expected,
+                "{kept} of {dropped}"
+            );
+        }
+    }
+
+    /// Else a volume that is quite full could never free anything.
+    #[test]
+    fn a_table_of_which_little_stays_needs_no_room() {
+        assert!(fits(MIB, 0));
+        assert!(!fits(2 * MIB, COMPACTION_BYTES_MAX));
+        assert!(fits(2 * MIB, COMPACTION_BYTES_MAX + 2 * MIB));
     }
 }
