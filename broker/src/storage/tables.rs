@@ -75,6 +75,9 @@ impl Tables {
         // Damage makes fjall fail an assertion in places.
         match catch_unwind(AssertUnwindSafe(open)) {
             Ok(Ok((db, trees))) => {
+                // fjall does this only if it finds its journal. New runs would count as older than those that are there.
+                let newest = trees.iter().filter_map(|keyspace| keyspace.tree.get_highest_seqno()).max();
+                db.supervisor.seqno.fetch_max(newest.map_or(0, |newest| newest + 1));
                 let compactor = Compactor::start(trees.clone())?;
                 Ok(Self { compactor, db, trees, compacting: Default::default(), dir: dir.to_owned() })
             }
@@ -273,3 +276,6 @@ fn refused(what: &'static str, error: &fjall::Error) -> StoreError {
 pub(super) fn check_lists(dir: &Path, is_complete: bool) -> Result<(), StoreError> {
     if dir.join(FJALL_MARKER).exists() { manifest::check(dir, is_complete) } else { Ok(()) }
 }
+
+#[cfg(test)]
+mod tests;
