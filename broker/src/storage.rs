@@ -100,7 +100,7 @@ pub struct ScanLimit {
 }
 
 /// Why the storage could not do what it was asked to.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum StoreError {
     /// A row or file is damaged: its checksum does not fit, or the database refuses to open.
     #[error("damaged data in {place}: {detail}")]

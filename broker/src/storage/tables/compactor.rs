@@ -12,7 +12,7 @@ use fjall::{AbstractTree, Keyspace, SeqNo};
 
 use super::super::options::TABLE_BYTES;
 use super::super::{StoreError, Tree};
-use super::refused;
+use super::{damaged, refused};
 
 /// Nobody reads as of an earlier time, so only the newest version of a row is kept, and only the newest list of tables.
 pub(super) const KEEP_FROM: SeqNo = SeqNo::MAX;
@@ -28,7 +28,7 @@ struct Shared {
     /// For each tree, the right to replace its tables.
     turns: [Mutex<()>; 3],
     active: AtomicUsize,
-    failure: OnceLock<String>,
+    failure: OnceLock<StoreError>,
     is_over: AtomicBool,
 }
 
@@ -39,8 +39,12 @@ impl Shared {
             return Ok(());
         }
         let strategy = Arc::new(Leveled::default().with_table_target_size(TABLE_BYTES));
-        let merged = self.counted(|| self.trees[tree as usize].tree.compact(strategy, KEEP_FROM));
-        merged.map_err(|error| refused("compact a tree", &error.into()))
+        let keyspace = &self.trees[tree as usize];
+        let merged = self.counted(|| keyspace.tree.compact(strategy, KEEP_FROM));
+        merged.map_err(|error| match error {
+            fjall::LsmError::Io(_) => refused("compact a tree", &error.into()),
+            error => damaged(keyspace.path(), &format!("tables cannot be merged: {error}")),
+        })
     }
 
     fn counted<T>(&self, compaction: impl FnOnce() -> T) -> T {
@@ -65,7 +69,7 @@ impl Compactor {
         let run = move || {
             let mut trees = woken.iter().take_while(|_| !own.is_over.load(Ordering::Acquire));
             if let Err(error) = trees.try_for_each(|tree| own.step(tree)) {
-                own.failure.get_or_init(|| error.to_string());
+                own.failure.get_or_init(|| error);
             }
         };
         let thread = std::thread::Builder::new()
@@ -104,8 +108,8 @@ impl Compactor {
         if self.thread.as_ref().is_some_and(|(_, thread)| !thread.is_finished()) {
             return Ok(());
         }
-        let failure = self.shared.failure.get().map_or("the compactor panicked", String::as_str);
-        Err(StoreError::Io("compact in the background", failure.to_owned()))
+        let panicked = || StoreError::Io("compact in the background", "the compactor panicked".to_owned());
+        Err(self.shared.failure.get().cloned().unwrap_or_else(panicked))
     }
 }
 

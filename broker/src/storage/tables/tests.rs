@@ -1,3 +1,5 @@
+use std::time::{Duration, Instant};
+
 use super::*;
 
 fn key(prefix: u8, number: u32) -> Bytes {
@@ -22,4 +24,28 @@ fn new_runs_are_the_newest_also_without_the_journal() {
     let tables = Tables::open(dir.path(), 1 << 20).unwrap();
     ingest(&tables, [key(1, 1)], None);
     assert_eq!(tables.range(Tree::Log, ..).count(), 0);
+}
+
+/// Otherwise a member would not begin anew, and fail at the same merge after each start.
+#[test]
+fn a_merge_that_meets_a_damaged_block_reports_damage() {
+    let dir = tempfile::tempdir().unwrap();
+    let tables = Tables::open(dir.path(), 1 << 20).unwrap();
+    ingest(&tables, [key(1, 1)], Some(1_000));
+    let path = tables.tree(Tree::Log).path().join(TABLES_DIR).join(tables.list(Tree::Log)[0].0.to_string());
+    let mut bytes = std::fs::read(&path).unwrap();
+    bytes[500] ^= 1;
+    std::fs::write(&path, bytes).unwrap();
+    // So many runs are merged.
+    for _ in 0..4 {
+        ingest(&tables, [key(1, 1)], Some(10));
+    }
+
+    let started = Instant::now();
+    while tables.check_health().is_ok() {
+        assert!(started.elapsed() < Duration::from_secs(60), "nothing was merged");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    let error = tables.check_health().unwrap_err();
+    assert!(error.is_damage(), "{error}");
 }
