@@ -39,6 +39,8 @@ pub(super) struct Log {
     /// The newest batch that is whole.
     batch: u64,
     buffer: Vec<u8>,
+    /// Why a life did not begin. Its first page may be in its file all the same, and would cut off all later frames of this life.
+    failure: Option<StoreError>,
 }
 
 /// Rows that were written, with the segment that has them.
@@ -49,7 +51,7 @@ impl Log {
     pub(super) fn begin(files: Arc<Files>, header: Header) -> Result<Self, StoreError> {
         let segment = Arc::new(files.take()?.begin(header)?);
         let (frame, batch) = (header.first_frame, header.batch);
-        Ok(Self { files, segment, at: PAGE as u64, frame, batch, buffer: Vec::new() })
+        Ok(Self { files, segment, at: PAGE as u64, frame, batch, buffer: Vec::new(), failure: None })
     }
 
     pub(super) fn segment(&self) -> &Arc<Segment> {
@@ -61,8 +63,10 @@ impl Log {
         &mut self,
         on_life: &mut dyn FnMut(&Arc<Segment>) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
+        self.check_health()?;
         let header = self.segment.header.next(self.frame, self.batch, true);
-        self.segment = Arc::new(self.files.take()?.begin(header)?);
+        let begun = self.files.take().and_then(|file| file.begin(header));
+        self.segment = Arc::new(begun.inspect_err(|error| self.failure = Some(error.clone()))?);
         self.at = PAGE as u64;
         on_life(&self.segment)
     }
@@ -76,6 +80,7 @@ impl Log {
         batches: &[Batch],
         on_life: &mut dyn FnMut(&Arc<Segment>) -> Result<(), StoreError>,
     ) -> Result<Vec<Written>, StoreError> {
+        self.check_health()?;
         let Some(newest) = batches.last() else { return Ok(Vec::new()) };
         let writes: Vec<&Write> = batches.iter().flat_map(|batch| &batch.writes).collect();
         let mut written = Vec::with_capacity(1);
@@ -100,6 +105,10 @@ impl Log {
                 return Ok(written);
             }
         }
+    }
+
+    fn check_health(&self) -> Result<(), StoreError> {
+        self.failure.clone().map_or(Ok(()), Err)
     }
 
     /// How many writes go into the next frame; at least one.

@@ -104,3 +104,16 @@ fn files_get_new_lives() {
     assert_eq!((rows.last(), next.batch), (Some(&200), 200));
     assert!(rows.is_sorted() && rows.len() < 40, "{rows:?}");
 }
+
+/// The first page of the new life may be in its file all the same. It says where the life before ended, so later frames there would
+/// be lost.
+#[test]
+fn nothing_is_written_after_a_life_failed_to_begin() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_, mut log) = open(dir.path());
+    std::fs::remove_dir_all(dir.path()).unwrap();
+    assert!(log.begin_life(&mut |_| Ok(())).is_err());
+    std::fs::create_dir(dir.path()).unwrap();
+    assert!(log.append(&[batch(1, 10)], &mut |_| Ok(())).is_err());
+    assert!(log.begin_life(&mut |_| Ok(())).is_err());
+}
