@@ -7,14 +7,14 @@ mod compactor;
 mod options;
 pub(super) mod rewrite;
 
+use std::collections::BTreeMap;
 use std::fs::File;
-use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use fjall::{AbstractTree, Database, Keyspace};
+use fjall::{AbstractTree, Database, Keyspace, Slice};
 use rustix::io::Errno;
 
 use super::files::io_error;
@@ -180,21 +180,31 @@ impl Tables {
         self.compacting[tree as usize].load(Ordering::Acquire)
     }
 
-    /// The last key of each prefix of [`PREFIX_BYTES`] that a tree has.
+    /// The last key of each prefix of [`PREFIX_BYTES`] that a tree has. Deleted rows and marks count too: to find the first row that
+    /// readers see, all of a backlog that was deleted before it would have to be read.
     pub(super) fn last_keys(&self, tree: Tree) -> Result<Vec<Bytes>, StoreError> {
-        let mut last_keys = Vec::new();
-        let mut next = Bound::Unbounded;
-        while let Some(row) = self.range(tree, (next, Bound::Unbounded)).next() {
-            let (first, _) = row?;
-            let mut end = first[..first.len().min(PREFIX_BYTES)].to_vec();
-            // No key that is longer than the prefix comes after this one.
-            end.resize(KEY_BYTES_MAX + 1, 0xff);
-            let range = (Bound::Included(first.clone()), Bound::Included(Bytes::from(end)));
-            let last = self.range(tree, range).next_back().transpose()?.map_or(first, |(last, _)| last);
-            next = Bound::Excluded(last.clone());
-            last_keys.push(last);
+        let mut last_keys: BTreeMap<Bytes, Bytes> = BTreeMap::new();
+        let version = self.tree(tree).tree.current_version();
+        for table in version.iter_tables() {
+            let keys = &table.metadata.key_range;
+            let mut key = Bytes::copy_from_slice(keys.max());
+            loop {
+                // A rewrite may end its table with a mark whose key is longer than that of any row.
+                key.truncate(KEY_BYTES_MAX);
+                let prefix = key.slice(..key.len().min(PREFIX_BYTES));
+                let last = last_keys.entry(prefix.clone()).or_default();
+                if *last < key {
+                    *last = key;
+                }
+                if keys.min()[..] >= prefix[..] {
+                    break;
+                }
+                let Some(row) = table.range(..Slice::from(prefix)).next_back() else { break };
+                let row = row.map_err(|error| self.read_error(tree, &error.into()))?;
+                key = Bytes::copy_from_slice(&row.key.user_key);
+            }
         }
-        Ok(last_keys)
+        Ok(last_keys.into_values().collect())
     }
 
     /// Bytes of all tables.

@@ -49,3 +49,17 @@ fn a_merge_that_meets_a_damaged_block_reports_damage() {
     let error = tables.check_health().unwrap_err();
     assert!(error.is_damage(), "{error}");
 }
+
+/// A start must not read the part of a backlog that was deleted.
+#[test]
+fn the_last_keys_are_found_without_reading_deleted_rows() {
+    let dir = tempfile::tempdir().unwrap();
+    let tables = Tables::open(dir.path(), 64 << 20).unwrap();
+    let keys = |count: u32| {
+        [1, 2, 4].into_iter().flat_map(move |prefix| (0..count).map(move |number| key(prefix, number)))
+    };
+    ingest(&tables, keys(1_000), Some(1_000));
+    ingest(&tables, keys(900), None);
+    assert_eq!(tables.last_keys(Tree::Log).unwrap(), [key(1, 999), key(2, 999), key(4, 999)]);
+    assert!(tables.cache_bytes() < 1 << 20, "{} bytes were read", tables.cache_bytes());
+}
