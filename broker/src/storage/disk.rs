@@ -149,13 +149,18 @@ impl DiskStore {
 
     /// Figures for metrics. Takes locks for a moment: not for every message.
     pub fn pressure(&self) -> StorePressure {
-        let (tables, recent) = (&self.inner.tables, self.recent());
+        // The index is let go at once: the tables may keep us waiting for several syncs, and commits would wait too.
+        let (log_rows, log_segments) = {
+            let recent = self.recent();
+            (recent.rows(), recent.lives())
+        };
+        let tables = self.tables();
         let mut pressure = StorePressure {
             table_runs: ALL_TREES.map(|tree| tables.runs(tree)),
             active_compactions: tables.active_compactions(),
             block_cache_bytes: tables.cache_bytes(),
-            log_rows: recent.rows(),
-            log_segments: recent.lives(),
+            log_rows,
+            log_segments,
             log_bytes: self.inner.files.bytes(),
             disk_bytes: tables.disk_bytes() + self.inner.files.bytes(),
             free_bytes: self.free_bytes(),
