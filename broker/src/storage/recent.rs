@@ -115,39 +115,34 @@ impl Recent {
     /// Takes rows that were written into a life, in order.
     pub(super) fn apply(&mut self, life: u32, rows: &[Row]) {
         for Row { tree, key, value } in rows {
-            let is_below = self.may_be_below(*tree, key);
-            let newest = match self.trees[*tree as usize].entry(*key) {
+            let may_be_below = self.may_be_below(*tree, key);
+            match self.trees[*tree as usize].entry(*key) {
                 // Rows of the log are put once, so there is no older version of a new one. A mark is for one in the tables.
                 Entry::Vacant(entry) => {
-                    let is_below = value.is_none() || is_below;
-                    entry.insert(Newest { life, value: *value, is_below });
-                    None
+                    entry.insert(Newest { life, value: *value, is_below: value.is_none() || may_be_below });
+                    self.count_in(life);
                 }
                 Entry::Occupied(mut entry) => {
                     let old = *entry.get();
                     let is_below = old.is_below || old.life <= self.moved;
                     if value.is_some() || is_below {
                         entry.insert(Newest { life, value: *value, is_below });
-                        Some((old, true))
+                        self.count_in(life);
                     } else {
                         entry.remove();
-                        Some((old, false))
                     }
+                    self.count_out(old.life);
                 }
-            };
-            if let Some((old, _)) = newest {
-                self.count(old.life, false);
-            }
-            if newest.is_none_or(|(_, is_kept)| is_kept) {
-                self.count(life, true);
             }
         }
     }
 
-    fn count(&mut self, life: u32, is_more: bool) {
-        if let Some(life) = self.lives.get_mut(&life) {
-            life.rows = if is_more { life.rows + 1 } else { life.rows - 1 };
-        }
+    fn count_in(&mut self, life: u32) {
+        self.lives.entry(life).and_modify(|life| life.rows += 1);
+    }
+
+    fn count_out(&mut self, life: u32) {
+        self.lives.entry(life).and_modify(|life| life.rows -= 1);
     }
 
     /// The newest version of a row; None: ask the tables.
@@ -219,7 +214,7 @@ impl Recent {
                 && (newest.get().life, newest.get().value) == (moved.life, moved.value)
             {
                 newest.remove();
-                self.count(moved.life, false);
+                self.count_out(moved.life);
             }
         }
     }
