@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tracing_subscriber::EnvFilter;
 
 use crate::access::{self, Access};
@@ -29,6 +29,9 @@ use signals::Signals;
 
 /// How long tasks may take to end after the broker has.
 const END_WITHIN: Duration = Duration::from_secs(1);
+/// Connections that wait to be accepted on a port, unless the kernel allows fewer. It drops one more, whose client tries again after
+/// a second. `TcpListener::bind` has room for 128, and after a restart thousands of clients come at once.
+const LISTEN_BACKLOG: u32 = 4_096;
 
 pub use descriptors::DESCRIPTORS_KEPT;
 
@@ -87,7 +90,7 @@ fn start_log(format: LogFormat) {
 
 async fn serve(config: Config, descriptors: u64, signals: &mut Signals) -> Result<(), Failure> {
     let inputs = Inputs::read(&config)?;
-    let ports = Ports::open(&config).await?;
+    let ports = Ports::open(&config)?;
     let mut parts = Parts::new(config.clone());
     // Probes are answered from here on, however long the recovery takes.
     let console = parts.serve_admin(ports.admin, &inputs);
@@ -157,19 +160,25 @@ struct Ports {
 }
 
 impl Ports {
-    async fn open(config: &Config) -> Result<Self, Failure> {
-        let client = listen("client", config.client_addr).await?;
-        let admin = listen("admin", config.admin_addr).await?;
+    fn open(config: &Config) -> Result<Self, Failure> {
+        let client = listen("client", config.client_addr)?;
+        let admin = listen("admin", config.admin_addr)?;
         let peer = match config.is_alone() {
             true => None,
-            false => Some(listen("peer", config.peer_addr).await?),
+            false => Some(listen("peer", config.peer_addr)?),
         };
         Ok(Self { client, admin, peer })
     }
 }
 
-async fn listen(flag: &'static str, addr: SocketAddr) -> Result<TcpListener, Failure> {
-    TcpListener::bind(addr).await.map_err(|source| Failure::Listen { flag, addr, source })
+fn listen(flag: &'static str, addr: SocketAddr) -> Result<TcpListener, Failure> {
+    let open = || {
+        let socket = if addr.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+        socket.set_reuseaddr(true)?;
+        socket.bind(addr)?;
+        socket.listen(LISTEN_BACKLOG)
+    };
+    open().map_err(|source| Failure::Listen { flag, addr, source })
 }
 
 fn say_what_is_open(config: &Config) {
