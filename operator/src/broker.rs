@@ -327,6 +327,12 @@ pub(crate) async fn loses_volume(context: &Context, broker: &Broker) -> kube::Re
     Ok(observe::claims(context, broker).await?.iter().any(|claim| claim.ending))
 }
 
+/// Whether a Broker goes on with the volumes of a former one, or is about to. The claims tell also when the annotation is gone.
+pub(crate) async fn adopts_volumes(context: &Context, broker: &Broker) -> kube::Result<bool> {
+    Ok(labels::is_on(broker, labels::ADOPT)
+        || observe::claims(context, broker).await?.iter().any(|claim| claim.adopted))
+}
+
 /// A look at a Broker that is being deleted. As long as something blocks that, it is kept as any other.
 async fn leave(broker: &Broker, context: &Context) -> kube::Result<Option<Duration>> {
     let observed = observe::observe(context, broker).await?;

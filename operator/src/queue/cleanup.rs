@@ -52,6 +52,8 @@ struct Facts {
     leaving: Vec<Key>,
     /// Whether the volumes with the messages outlive the Broker.
     volumes_stay: bool,
+    /// Whether its own Broker has the volumes of a former one.
+    volumes_adopted: bool,
     /// For how long the calls to withdraw it have failed in a row.
     waited: Duration,
 }
@@ -132,6 +134,12 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         }
         _ => false,
     };
+    let volumes_adopted = match &broker {
+        Some(broker) if own_broker && !namespace_goes => {
+            crate::broker::adopts_volumes(context, broker).await?
+        }
+        _ => false,
+    };
     Ok(Facts {
         forced,
         policy: queue.spec.deletion_policy,
@@ -144,6 +152,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         guests: guests.into_iter().map(|(key, _)| key).collect(),
         leaving: leaving.into_iter().map(|(key, _)| key).collect(),
         volumes_stay,
+        volumes_adopted,
         waited: context
             .silences
             .since(&key.namespace, &key.name)
@@ -267,7 +276,7 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
     };
     // It owns no queue on the broker, so the broker has not looked at the messages that came with the volumes.
     let was_declared = queue.status.as_ref().is_some_and(|status| status.attributes.is_some());
-    let adopts = labels::is_on(queue, labels::ADOPT);
+    let adopts = facts.volumes_adopted || labels::is_on(queue, labels::ADOPT);
     let may_lose_messages = facts.own_broker
         && facts.policy == DeletionPolicy::DeleteIfEmpty
         && !facts.volumes_stay

@@ -18,6 +18,7 @@ fn facts() -> Facts {
         guests: Vec::new(),
         leaving: Vec::new(),
         volumes_stay: true,
+        volumes_adopted: false,
         waited: Duration::ZERO,
     }
 }

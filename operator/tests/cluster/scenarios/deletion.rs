@@ -491,6 +491,21 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         orders_wait_for_a_start,
     )
     .after(&[|world| own(world, "Retain", "Retain"), orders_are_placed, delete_orders]),
+    Scenario::new("delete a queue whose Broker alone took over kept volumes", &[delete_orders], |world| {
+        assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True NotEmpty");
+        assert_eq!(messages(world, "orders"), Some(7));
+    })
+    .after(&[
+        |world| own(world, "Retain", "Retain"),
+        orders_are_placed,
+        delete_orders,
+        |world| own(world, "DeleteIfEmpty", "Delete"),
+        |world| annotate(world, "Broker", "orders", "cmq.dev/adopt", json!("true")),
+        |world| {
+            assert_eq!(condition(world, "Queue", "orders", "Ready"), "False QueueExists");
+            annotate(world, "Broker", "orders", "cmq.dev/adopt", Value::Null);
+        },
+    ]),
     Scenario::new(
         "delete a stopped queue that took over from an uninstalled operator",
         &[|world| super::set(world, "Queue", "orders", "/metadata/finalizers", Value::Null), delete_orders],
