@@ -7,6 +7,7 @@ use std::sync::Arc;
 use cmq_crds::queue::QueueSpec;
 use futures_util::future::BoxFuture;
 
+use crate::wakes::Key;
 pub use batcher::{Batcher, Declared};
 pub use cmq_admin::{
     BrokerInfo, BrokerTls, Change, ChangedQueue, DeclareAnswer, LoadedCertificate, Member, MemberStatus,
@@ -66,6 +67,12 @@ pub struct PodAddress {
     pub ordinal: i32,
     /// The operator's certificate and whom it trusts.
     pub identity: Arc<Identity>,
+}
+
+impl PodAddress {
+    fn broker_key(&self) -> Key {
+        Key::new(self.namespace.as_str(), self.broker.as_str())
+    }
 }
 
 /// The operator's certificate for one Broker, and the authorities that the Broker's pods are trusted by.

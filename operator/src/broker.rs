@@ -82,7 +82,7 @@ pub async fn controller(
         let mut listed = Part::new(part);
         let brokers = watch::own_kind(&context.client, part, writer, move |event| {
             if let Event::Delete(broker) = event {
-                seen.contested.forget(&broker.namespace().unwrap_or_default(), &broker.name_any());
+                seen.contested.forget(&Key::of(broker));
             }
             seen.tell(seen.neighbours.broker_event(&mut listed, event));
         });
@@ -163,11 +163,12 @@ impl Error {
 /// Never fails: what goes wrong is in the status of the object, in the log and in the metrics, and decides about the next look.
 async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action, std::convert::Infallible> {
     let counted = context.metrics.reconcile("broker");
-    let (namespace, name) = (broker.namespace().unwrap_or_default(), broker.name_any());
+    let key = Key::of(&*broker);
+    let (namespace, name) = (&*key.namespace, &*key.name);
     let error = match timeout(TIME_MAX, reconcile_once(&broker, &context)).await {
         Ok(Ok(wait)) => {
             if wait.is_none() {
-                context.broker_failures.forget(&namespace, &name);
+                context.broker_failures.forget(&key);
             }
             counted.done();
             return Ok(wait.map_or_else(Action::await_change, Action::requeue));
@@ -176,7 +177,7 @@ async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action,
         Err(_) => {
             tracing::warn!(namespace, name, "reconciling a Broker took too long and was stopped");
             counted.failed("timeout");
-            return Ok(Action::requeue(context.broker_failures.note(&namespace, &name).backoff()));
+            return Ok(Action::requeue(context.broker_failures.note(&key).backoff()));
         }
     };
     if let kube::Error::Api(status) = &error
@@ -190,7 +191,7 @@ async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action,
         return Ok(Action::requeue(retry::FORBIDDEN));
     }
     counted.failed("api");
-    let failing = context.broker_failures.note(&namespace, &name);
+    let failing = context.broker_failures.note(&key);
     tracing::warn!(namespace, name, %error, attempts = failing.attempts, "reconciling a Broker failed; trying again");
     Ok(Action::requeue(failing.backoff()))
 }
@@ -214,7 +215,7 @@ async fn reconcile_once(broker: &Broker, context: &Context) -> kube::Result<Opti
     let mut outcome = Outcome { paused, queues: queues(broker, context), ..seen(broker, &observed) };
     if paused {
         outcome.is_open = served::read(context, broker, &observed).await?.is_open;
-        set::end_turn(context, &Key::new(broker.namespace().unwrap_or_default(), broker.name_any())).await;
+        set::end_turn(context, &Key::of(broker)).await;
     } else {
         advance(broker, context, &observed, &mut outcome).await?;
     }
@@ -235,7 +236,8 @@ async fn advance(
     let Err(error) = advance::advance(context, broker, observed, &served, outcome).await else {
         return Ok(());
     };
-    let (namespace, name) = (broker.namespace().unwrap_or_default(), broker.name_any());
+    let key = Key::of(broker);
+    let (namespace, name) = (&*key.namespace, &*key.name);
     match error.sort() {
         Ok(refusal) => {
             tracing::warn!(namespace, name, reason = %refusal.reason, problem = refusal.message, "a Broker waits");
@@ -243,7 +245,7 @@ async fn advance(
             Ok(())
         }
         Err(error) => {
-            if context.broker_failures.attempts(&namespace, &name) >= FAILURES_UNTOLD {
+            if context.broker_failures.attempts(&key) >= FAILURES_UNTOLD {
                 outcome.refusal = Some(Refusal::of_failure(&error));
                 write_status(broker, context, outcome).await?;
             }
@@ -270,13 +272,13 @@ fn seen<'a>(broker: &Broker, observed: &'a Observed) -> Outcome<'a> {
 /// When a Broker is looked at again if nothing changes: the more seldom the longer it waits for what may never come. How often it was
 /// looked at does not count: a pod that starts is looked at often.
 fn wait(broker: &Broker, context: &Context, outcome: &Outcome<'_>) -> Duration {
-    let (namespace, name) = (broker.namespace().unwrap_or_default(), broker.name_any());
+    let key = Key::of(broker);
     let next = next(broker, outcome);
     let Some(most) = wait_max(outcome) else {
-        context.broker_failures.forget(&namespace, &name);
+        context.broker_failures.forget(&key);
         return next;
     };
-    let waited = context.broker_failures.waits(&namespace, &name).since.elapsed();
+    let waited = context.broker_failures.waits(&key).since.elapsed();
     next.max((waited / 4).min(most))
 }
 
@@ -340,9 +342,9 @@ async fn leave(broker: &Broker, context: &Context) -> kube::Result<Option<Durati
     let blocked = match step {
         cleanup::Step::Finish => {
             tracing::info!(namespace = broker.namespace(), broker = broker.name_any(), "a Broker is gone");
-            let key = Key::new(broker.namespace().unwrap_or_default(), broker.name_any());
+            let key = Key::of(broker);
             set::end_turn(context, &key).await;
-            context.absences.forget(&key.namespace, &key.name);
+            context.absences.forget(&key);
             return Ok(None);
         }
         cleanup::Step::Blocked(refusal) => Some(refusal),

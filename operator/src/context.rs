@@ -6,8 +6,8 @@ use std::sync::Arc;
 use cmq_crds::broker::{Broker, ImagePullPolicy};
 use cmq_crds::queue::Queue;
 use jiff::Timestamp;
+use kube::Client;
 use kube::runtime::reflector::store::Writer;
-use kube::{Client, ResourceExt};
 
 use crate::admin::{Batcher, BrokerConnector, CallError, Identities, PodAddress};
 use crate::broker::turns::Turns;
@@ -152,7 +152,7 @@ impl Context {
     /// # Errors
     /// When the Broker or its certificates are not there.
     pub async fn pods(&self, broker: &Key) -> Result<Vec<PodAddress>, CallError> {
-        let known = self.brokers.get(&broker.namespace, &broker.name);
+        let known = self.brokers.get(broker);
         let (replicas, source) =
             known.map_or((1, Source::Authority), |broker| (broker.spec.replicas, Source::of(&broker.spec)));
         let identity = self.identities.get(broker, source).await.map_err(|error| CallError::Unreachable {
@@ -173,7 +173,7 @@ impl Context {
     /// # Errors
     /// When the Broker's certificates are not there.
     pub(crate) async fn pod(&self, broker: &Broker, ordinal: i32) -> Result<PodAddress, IdentityError> {
-        let key = Key::new(broker.namespace().unwrap_or_default(), broker.name_any());
+        let key = Key::of(broker);
         let identity = self.identities.get(&key, Source::of(&broker.spec)).await?;
         let (namespace, broker) = (key.namespace.to_string(), key.name.to_string());
         Ok(PodAddress { namespace, broker, ordinal, identity })

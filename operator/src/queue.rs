@@ -17,10 +17,11 @@ use tokio::time::timeout;
 use crate::condition::State;
 use crate::context::Context;
 use crate::reason::Reason;
+use crate::wakes::Key;
 use crate::{apply, finalizer, labels, retry, watch};
 use binding::Standing;
 use cleanup::Cleanup;
-use neighbours::{Part, broker_of, key_of};
+use neighbours::{Part, broker_of};
 use own_broker::OwnBrokerError;
 use status::Found;
 use verdict::{Kind, Verdict};
@@ -86,7 +87,8 @@ pub async fn controller(
 /// Never fails: what goes wrong is in the status of the object, in the log and in the metrics, and decides about the next look.
 async fn reconcile(queue: Arc<Queue>, context: Arc<Context>) -> Result<Action, std::convert::Infallible> {
     let reconcile = context.metrics.reconcile("queue");
-    let (namespace, name) = (queue.namespace().unwrap_or_default(), queue.name_any());
+    let key = Key::of(&*queue);
+    let (namespace, name) = (&*key.namespace, &*key.name);
     // Neighbours in other namespaces, and Brokers, count only when all of them are known.
     let ready = future::try_join(context.brokers.filled(), context.queues.filled());
     let look = async {
@@ -104,10 +106,10 @@ async fn reconcile(queue: Arc<Queue>, context: Arc<Context>) -> Result<Action, s
         Err(_) => {
             reconcile.failed("timeout");
             tracing::warn!(namespace, name, "reconciling a queue took too long and was stopped");
-            return Ok(Action::requeue(context.queue_failures.note(&namespace, &name).backoff()));
+            return Ok(Action::requeue(context.queue_failures.note(&key).backoff()));
         }
     };
-    let failing = context.queue_failures.note(&namespace, &name);
+    let failing = context.queue_failures.note(&key);
     if let kube::Error::Api(status) = &error
         && status.is_forbidden()
         && let Some(verdict) = Verdict::of_refusal(&error)
@@ -132,7 +134,7 @@ async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
         return delete(queue, context).await;
     }
     // A former object of this name may have lost its finalizer by hand.
-    context.silences.forget(&queue.namespace().unwrap_or_default(), &queue.name_any());
+    context.silences.forget(&Key::of(queue));
     let broker = seen_broker(queue, context);
     own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
     if labels::is_paused(queue) {
@@ -176,7 +178,7 @@ async fn advance(queue: &Queue, context: &Context) -> kube::Result<(Verdict, Opt
     }
     let outcome = declare::declare(context, queue, &broker, &dead_letters).await;
     if let Some((reason, note)) = outcome.news {
-        tracing::info!(queue = %key_of(queue), %reason, "{note}");
+        tracing::info!(queue = %Key::of(queue), %reason, "{note}");
         context.events.normal(queue, reason, "Declare", note).await;
     }
     Ok((outcome.verdict, Some(broker)))
@@ -184,9 +186,9 @@ async fn advance(queue: &Queue, context: &Context) -> kube::Result<(Verdict, Opt
 
 /// Cleans up after an object that is being deleted, and lets it go when that is done.
 async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
-    let key = key_of(queue);
+    let key = Key::of(queue);
     if !finalizer::is_set(queue) {
-        context.queue_failures.forget(&key.namespace, &key.name);
+        context.queue_failures.forget(&key);
         return Ok(Action::await_change());
     }
     // Once the Queue is gone, only its Broker says what becomes of the volumes.
@@ -194,7 +196,7 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
     match cleanup::clean_up(context, queue).await? {
         Cleanup::Done(reason, note) => {
             finalizer::take(&api(queue, context), queue).await?;
-            context.queue_failures.forget(&key.namespace, &key.name);
+            context.queue_failures.forget(&key);
             tracing::info!(queue = %key, %reason, "the queue object goes: {note}");
             context.events.normal(queue, reason, "Delete", note).await;
             Ok(Action::await_change())
@@ -224,14 +226,14 @@ async fn report(
     binding: Standing,
 ) -> kube::Result<Action> {
     let deleting = queue.metadata.deletion_timestamp.is_some();
-    let key = key_of(queue);
+    let key = Key::of(queue);
     let failing = match (verdict.kind, verdict.reason) {
-        (Kind::Failing, _) => Some(context.queue_failures.note(&key.namespace, &key.name)),
-        (Kind::Down, _) => Some(context.queue_failures.waits(&key.namespace, &key.name)),
+        (Kind::Failing, _) => Some(context.queue_failures.note(&key)),
+        (Kind::Down, _) => Some(context.queue_failures.waits(&key)),
         _ => None,
     };
     if failing.is_none() {
-        context.queue_failures.forget(&key.namespace, &key.name);
+        context.queue_failures.forget(&key);
     }
     let found = Found {
         verdict,
@@ -292,14 +294,13 @@ fn log_change(queue: &Queue, before: &QueueStatus, after: &QueueStatus) {
     {
         let message = after.conditions.first().map(|ready| ready.message.as_str()).unwrap_or_default();
         let is_ready = state == State::True.as_str();
-        tracing::info!(queue = %key_of(queue), ready = is_ready, reason, message, "the state of a queue changed");
+        tracing::info!(queue = %Key::of(queue), ready = is_ready, reason, message, "the state of a queue changed");
     }
 }
 
 /// The Broker of a Queue, as the watch knows it.
 fn seen_broker(queue: &Queue, context: &Context) -> Option<Arc<Broker>> {
-    let broker = broker_of(queue);
-    context.brokers.get(&broker.namespace, &broker.name)
+    context.brokers.get(&broker_of(queue))
 }
 
 fn api(queue: &Queue, context: &Context) -> Api<Queue> {

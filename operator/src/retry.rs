@@ -1,10 +1,12 @@
 //! How long to wait before an object is looked at again, and since when it fails.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
+
+use crate::wakes::Key;
 
 /// Wait after the first failure.
 const FIRST: Duration = Duration::from_secs(1);
@@ -42,49 +44,45 @@ impl Failing {
     }
 }
 
-/// Objects of a kind that fail, by namespace and name. As many entries as objects at most: one goes with its object.
+/// Objects of a kind that fail. As many entries as objects at most: one goes with its object.
 #[derive(Debug, Default)]
-pub struct Failures(Mutex<HashMap<(String, String), Failing>>);
+pub struct Failures(Mutex<HashMap<Key, Failing>>);
 
 impl Failures {
     /// Notes one more failure.
-    pub fn note(&self, namespace: &str, name: &str) -> Failing {
-        let mut failing = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let entry = failing
-            .entry((namespace.to_owned(), name.to_owned()))
-            .or_insert(Failing { attempts: 0, since: Instant::now() });
-        entry.attempts = entry.attempts.saturating_add(1);
-        *entry
-    }
-
-    /// How often an object failed in a row.
-    pub fn attempts(&self, namespace: &str, name: &str) -> u32 {
-        let failing = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        failing.get(&(namespace.to_owned(), name.to_owned())).map_or(0, |failing| failing.attempts)
-    }
-
-    /// Since when an object fails or waits.
-    pub fn since(&self, namespace: &str, name: &str) -> Option<Instant> {
-        let failing = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        failing.get(&(namespace.to_owned(), name.to_owned())).map(|failing| failing.since)
+    pub fn note(&self, key: &Key) -> Failing {
+        self.update(key, |attempts| attempts.saturating_add(1))
     }
 
     /// Notes that an object waits for something that should come by itself: since when is kept, failures begin anew.
-    pub fn waits(&self, namespace: &str, name: &str) -> Failing {
-        let mut failing = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let entry = failing
-            .entry((namespace.to_owned(), name.to_owned()))
-            .or_insert(Failing { attempts: 0, since: Instant::now() });
-        entry.attempts = 0;
-        *entry
+    pub fn waits(&self, key: &Key) -> Failing {
+        self.update(key, |_| 0)
+    }
+
+    /// How often an object failed in a row.
+    pub fn attempts(&self, key: &Key) -> u32 {
+        self.lock().get(key).map_or(0, |failing| failing.attempts)
+    }
+
+    /// Since when an object fails or waits.
+    pub fn since(&self, key: &Key) -> Option<Instant> {
+        self.lock().get(key).map(|failing| failing.since)
     }
 
     /// Forgets the failures of an object that does well, or is gone.
-    pub fn forget(&self, namespace: &str, name: &str) {
-        let mut failing = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if !failing.is_empty() {
-            failing.remove(&(namespace.to_owned(), name.to_owned()));
-        }
+    pub fn forget(&self, key: &Key) {
+        self.lock().remove(key);
+    }
+
+    fn update(&self, key: &Key, attempts: impl FnOnce(u32) -> u32) -> Failing {
+        let mut all = self.lock();
+        let failing = all.entry(key.clone()).or_insert(Failing { attempts: 0, since: Instant::now() });
+        failing.attempts = attempts(failing.attempts);
+        *failing
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<Key, Failing>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -94,24 +92,24 @@ mod tests {
 
     #[test]
     fn waits_double_up_to_the_most_and_are_forgotten() {
-        let failures = Failures::default();
+        let (failures, key) = (Failures::default(), Key::new("shop", "orders"));
         let mut last = Duration::ZERO;
         for attempt in 1..=40 {
-            let failing = failures.note("shop", "orders");
-            assert_eq!((failing.attempts, failures.attempts("shop", "orders")), (attempt, attempt));
+            let failing = failures.note(&key);
+            assert_eq!((failing.attempts, failures.attempts(&key)), (attempt, attempt));
             let (wait, whole) =
                 (failing.backoff(), FIRST.saturating_mul(1 << (attempt - 1).min(16)).min(MOST));
             assert!(wait >= whole / 2 && wait <= whole, "{attempt}: {wait:?} of {whole:?}");
             last = whole;
         }
         assert_eq!(last, MOST);
-        let since = failures.note("shop", "orders").since;
-        let waiting = failures.waits("shop", "orders");
+        let since = failures.note(&key).since;
+        let waiting = failures.waits(&key);
         assert_eq!((waiting.attempts, waiting.since), (0, since));
-        assert_eq!(failures.note("shop", "orders").attempts, 1);
-        failures.forget("shop", "orders");
-        assert!(failures.since("shop", "orders").is_none() && failures.attempts("shop", "orders") == 0);
-        assert_eq!(failures.note("shop", "orders").attempts, 1);
+        assert_eq!(failures.note(&key).attempts, 1);
+        failures.forget(&key);
+        assert!(failures.since(&key).is_none() && failures.attempts(&key) == 0);
+        assert_eq!(failures.note(&key).attempts, 1);
     }
 
     #[test]

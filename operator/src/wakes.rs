@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::{Stream, stream};
+use kube::ResourceExt;
 use kube::runtime::reflector::{Lookup, ObjectRef};
 use tokio::sync::Notify;
 
@@ -20,6 +21,11 @@ impl Key {
     /// The key of an object by its namespace and name.
     pub fn new(namespace: impl Into<Arc<str>>, name: impl Into<Arc<str>>) -> Self {
         Self { namespace: namespace.into(), name: name.into() }
+    }
+
+    /// The key of an object.
+    pub fn of(object: &impl ResourceExt) -> Self {
+        Self::new(ResourceExt::namespace(object).unwrap_or_default(), object.name_any())
     }
 }
 

@@ -15,6 +15,7 @@ use kube::{Api, Client, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 
 use crate::labels;
+use crate::wakes::Key;
 
 /// Seconds after which a watch is opened anew: some load balancers drop idle connections silently after four minutes.
 pub const WATCH_SECONDS: u32 = 200;
@@ -76,8 +77,8 @@ where
     }
 
     /// One object.
-    pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
-        let key = ObjectRef::new(name).within(namespace);
+    pub fn get(&self, key: &Key) -> Option<Arc<K>> {
+        let key = ObjectRef::new(&key.name).within(&key.namespace);
         self.stores.iter().find_map(|store| store.get(&key))
     }
 

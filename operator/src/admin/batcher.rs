@@ -12,6 +12,7 @@ use super::{
     BrokerConnector, CallError, Change, DeclareAnswer, DeclareRequest, DeclaredQueue, PodAddress, Problem,
     Withdrawal, Withdrawn,
 };
+use crate::wakes::Key;
 
 /// Time in which requests gather before a call; while one is under way they gather for as long as it takes.
 const GATHER: Duration = Duration::from_millis(100);
@@ -37,11 +38,9 @@ pub struct Batcher(Arc<Inner>);
 
 struct Inner {
     connector: Arc<dyn BrokerConnector>,
-    /// By namespace and name of the Broker; there while it has requests, and for a while after failures.
+    /// By Broker; there while it has requests, and for a while after failures.
     brokers: Mutex<HashMap<Key, Requests>>,
 }
-
-type Key = (String, String);
 
 #[derive(Default)]
 struct Requests {
@@ -104,7 +103,7 @@ impl Batcher {
 
     async fn request(&self, pods: &[PodAddress], item: Item) -> Result<Answer, CallError> {
         let Some(pod) = pods.first() else { return Err(resting("", "it has no pods")) };
-        let key = (pod.namespace.clone(), pod.broker.clone());
+        let key = pod.broker_key();
         let (answer, answered) = oneshot::channel();
         {
             let mut brokers = self.0.lock();
@@ -114,10 +113,10 @@ impl Batcher {
             }
             let broker = brokers.entry(key.clone()).or_default();
             if let Err(problem) = broker.breaker.check(Instant::now(), broker.calling) {
-                return Err(resting(&format!("{}/{}", key.0, key.1), problem));
+                return Err(resting(&key.to_string(), problem));
             }
             if broker.waiting.len() >= WAITING_MAX {
-                return Err(resting(&format!("{}/{}", key.0, key.1), "too many requests wait"));
+                return Err(resting(&key.to_string(), "too many requests wait"));
             }
             broker.waiting.push(Request { item, pods: pods.to_vec(), answer });
             if !broker.served {

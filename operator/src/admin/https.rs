@@ -28,6 +28,7 @@ use super::{
 };
 use crate::metrics::Metrics;
 use crate::names;
+use crate::wakes::Key;
 
 /// Time for a connection with its TLS session.
 const CONNECT_TIME: Duration = Duration::from_secs(3);
@@ -55,7 +56,7 @@ type HttpClient = Client<Tls<HttpConnector>, Full<Bytes>>;
 
 /// The production [`BrokerConnector`]: one pool of connections for each Broker, made anew when the identity changes.
 pub struct HttpsConnector {
-    pools: Mutex<HashMap<(String, String), Pool>>,
+    pools: Mutex<HashMap<Key, Pool>>,
     metrics: Arc<Metrics>,
 }
 
@@ -121,7 +122,7 @@ impl HttpsConnector {
     }
 
     fn client(&self, pod: &PodAddress) -> Result<HttpClient, CallError> {
-        let key = (pod.namespace.clone(), pod.broker.clone());
+        let key = pod.broker_key();
         let now = Instant::now();
         let mut pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(pool) = pools.get_mut(&key)

@@ -19,7 +19,6 @@ use crate::pki::identity::text;
 use crate::pki::rotation::{self, Authorities, Step};
 use crate::pki::store::{self, Wanted};
 use crate::reason::Reason;
-use crate::wakes::Key;
 use cmq_crds::broker::Broker;
 
 /// On a Secret that cert-manager made: the Certificate that it is of.
@@ -86,7 +85,7 @@ pub(super) async fn ensure(
     };
     if keeper.turned {
         // Also when no answer came: what the operator shows and trusts must never be older than what the pods do.
-        context.identities.forget(&Key::new(model.namespace, model.name));
+        context.identities.forget(&model.key());
     }
     let authorities = authorities.transpose()?;
     match authorities.as_ref().filter(|_| own_pods) {

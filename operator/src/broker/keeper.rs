@@ -13,6 +13,7 @@ use serde_json::json;
 use crate::context::Context;
 use crate::labels::{FIELD_MANAGER, OPERATOR};
 use crate::reason::Reason;
+use crate::wakes::Key;
 
 /// Time that an operator has to write its name again.
 const ANSWER_WITHIN: Duration = Duration::from_secs(120);
@@ -21,17 +22,18 @@ const ASK_EVERY: Duration = Duration::from_secs(900);
 
 /// Takes a Broker if it is free. For one that is another operator's, says when to look again.
 pub(super) async fn take(context: &Context, broker: &Broker) -> kube::Result<Option<Duration>> {
-    let (namespace, name) = (broker.namespace().unwrap_or_default(), broker.name_any());
+    let key = Key::of(broker);
+    let (namespace, name) = (&*key.namespace, &*key.name);
     let own = format!("{}/{}", context.settings.namespace, context.settings.lease_name);
-    let asked = context.contested.since(&namespace, &name);
+    let asked = context.contested.since(&key);
     let left = |time: Duration| time.checked_sub(asked?.elapsed());
     match broker.annotations().get(OPERATOR) {
         Some(keeper) if *keeper == own => {}
         Some(_) if left(ASK_EVERY).is_some() => return Ok(left(ASK_EVERY)),
         Some(keeper) => {
             // Before the call, whose answer may be lost.
-            context.contested.forget(&namespace, &name);
-            context.contested.waits(&namespace, &name);
+            context.contested.forget(&key);
+            context.contested.waits(&key);
             tracing::warn!(namespace, name, keeper, "a Broker is another operator's");
             let note = format!("operator {own} leaves this Broker to {keeper}, unless that is gone");
             context.events.warning(broker, Reason::OtherOperator, "Reconcile", note).await;
@@ -41,7 +43,7 @@ pub(super) async fn take(context: &Context, broker: &Broker) -> kube::Result<Opt
         None if left(ANSWER_WITHIN).is_some() => return Ok(left(ANSWER_WITHIN)),
         None => write(context, broker, Some(&own)).await?,
     }
-    context.contested.forget(&namespace, &name);
+    context.contested.forget(&key);
     Ok(None)
 }
 

@@ -23,7 +23,6 @@ use crate::context::Context;
 use crate::labels::{ADOPT, REPLACE_VOLUME, is_on};
 use crate::pki::IdentityError;
 use crate::reason::Reason;
-use crate::wakes::Key;
 use crate::{apply, names};
 
 /// The code by which a broker refuses to begin a cluster while it is told to be of another.
@@ -427,7 +426,7 @@ async fn give(
             Ok(Err(message))
         }
         Err(error) => {
-            context.call_failed(&Key::new(model.namespace, model.name), &error);
+            context.call_failed(&model.key(), &error);
             Ok(Err(error.to_string()))
         }
     }

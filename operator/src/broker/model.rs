@@ -12,6 +12,7 @@ use super::refusal::Refusal;
 use crate::context::Settings;
 use crate::labels::RESTART_AT;
 use crate::reason::Reason;
+use crate::wakes::Key;
 
 /// Bytes of memory that the broker process needs at least.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
@@ -61,6 +62,11 @@ impl<'a> Model<'a> {
             is_at_risk: false,
             lacks_copies: false,
         }
+    }
+
+    /// Its namespace and name.
+    pub(super) fn key(&self) -> Key {
+        Key::new(self.namespace, self.name)
     }
 
     /// Whether the disruption budget lets no pod go.

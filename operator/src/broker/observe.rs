@@ -227,7 +227,7 @@ async fn ask(context: &Context, broker: &Broker, pods: &[PodView]) -> kube::Resu
             return Ok(Answers { infos, ..Answers::default() });
         }
     };
-    let key = Key::new(address.namespace.clone(), address.broker.clone());
+    let key = Key::of(broker);
     let failed = |error: CallError| {
         context.call_failed(&key, &error);
         error.to_string()

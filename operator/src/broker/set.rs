@@ -107,9 +107,9 @@ pub(super) async fn ensure(
     staying.sort_by_key(|pod| observed.loses_volume(pod.ordinal));
     let absent = roll::absent(&staying, pods);
     let absent_for = match absent {
-        Some(_) => context.absences.waits(model.namespace, model.name).since.elapsed(),
+        Some(_) => context.absences.waits(&model.key()).since.elapsed(),
         None => {
-            context.absences.forget(model.namespace, model.name);
+            context.absences.forget(&model.key());
             Duration::ZERO
         }
     };
@@ -180,7 +180,7 @@ pub(super) async fn ensure(
             context.events.normal(broker, Reason::RollingOut, "Roll", note).await;
         }
         // What is created now is of another revision, and has its time.
-        Step::Open => context.absences.forget(model.namespace, model.name),
+        Step::Open => context.absences.forget(&model.key()),
         Step::Evict(ordinal) => {
             let pod = staying.iter().find(|pod| pod.ordinal == *ordinal).expect("the step names one of them");
             if end_pod(context, model, pod).await? {
@@ -195,7 +195,7 @@ pub(super) async fn ensure(
                 let refused = if is_bad_image { image(&template) } else { wanted };
                 memory = Memory { template: None, refused: Some((refused, why.to_owned())), ..memory };
                 form.template = good;
-                context.absences.forget(model.namespace, model.name);
+                context.absences.forget(&model.key());
                 context.metrics.rollout("stuck");
             }
             _ => {
@@ -224,7 +224,7 @@ pub(super) async fn ensure(
         Err(_) => took_turn,
     };
     if is_over {
-        end_turn(context, &Key::new(model.namespace, model.name)).await;
+        end_turn(context, &model.key()).await;
     }
     applied?;
     Ok(Done { step, given_up: memory.refused.map(|(_, why)| why), waits, absence })
@@ -232,8 +232,8 @@ pub(super) async fn ensure(
 
 /// Takes the turn to change the pods as a new version of the operator wants them; else says that this Broker has to wait.
 async fn upgrade(context: &Context, model: &Model<'_>, turns: &mut Turns) -> kube::Result<Option<Refusal>> {
-    let own = Key::new(model.namespace, model.name);
-    let exists = |broker: &Key| context.brokers.get(&broker.namespace, &broker.name).is_some();
+    let own = model.key();
+    let exists = |broker: &Key| context.brokers.get(broker).is_some();
     let holder = match turns.holder(exists) {
         Some(holder) => holder.clone(),
         None => {
@@ -264,7 +264,7 @@ async fn changing(context: &Context) -> kube::Result<Vec<Key>> {
         let changing = changing
             .filter_map(|set| Some(Key::new(set.namespace()?, set.labels().get(labels::INSTANCE)?.as_str())));
         let is_paused = |broker: &Key| {
-            let broker = context.brokers.get(&broker.namespace, &broker.name);
+            let broker = context.brokers.get(broker);
             broker.is_some_and(|broker| labels::is_paused(&*broker))
         };
         brokers.extend(changing.filter(|broker| !is_paused(broker)));

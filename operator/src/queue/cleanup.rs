@@ -8,7 +8,7 @@ use cmq_crds::queue::{DeletionPolicy, Queue};
 use kube::{Api, ResourceExt};
 
 use super::declare;
-use super::neighbours::{broker_of, key_of};
+use super::neighbours::broker_of;
 use super::verdict::{Kind, Verdict};
 use crate::admin::{CallError, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
 use crate::context::Context;
@@ -86,16 +86,16 @@ pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<C
         Step::Withdraw => withdraw(context, &facts, queue).await,
     };
     if matches!(cleanup, Cleanup::Blocked(Verdict { kind: Kind::Failing, .. })) {
-        context.silences.note(&facts.key.namespace, &facts.key.name);
+        context.silences.note(&facts.key);
     } else {
-        context.silences.forget(&facts.key.namespace, &facts.key.name);
+        context.silences.forget(&facts.key);
     }
     Ok(cleanup)
 }
 
 /// Reads what decides; the Broker and the namespace from the API server, for a view may be behind.
 async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
-    let (key, broker_key) = (key_of(queue), broker_of(queue));
+    let (key, broker_key) = (Key::of(queue), broker_of(queue));
     let forced = labels::is_on(queue, labels::FORCE_DELETE);
     let own_broker = queue.spec.broker.is_some();
     let brokers: Api<Broker> = Api::namespaced(context.client.clone(), &broker_key.namespace);
@@ -105,7 +105,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         Err(kube::Error::Api(status))
             if status.is_forbidden()
                 && broker_key.namespace != key.namespace
-                && context.brokers.get(&broker_key.namespace, &broker_key.name).is_none() =>
+                && context.brokers.get(&broker_key).is_none() =>
         {
             None
         }
@@ -121,7 +121,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
     let (leaving_sources, sources): (Vec<_>, Vec<_>) =
         context.neighbours.sources(&key).into_iter().partition(|(_, facts)| facts.deleting);
     let is_kept = |source: &Key| {
-        let source = context.queues.get(&source.namespace, &source.name);
+        let source = context.queues.get(source);
         source.is_some_and(|source| source.spec.deletion_policy == DeletionPolicy::Retain)
     };
     let kept_in_use = leaving_sources.iter().all(|(source, _)| is_kept(source))
@@ -153,11 +153,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         leaving: leaving.into_iter().map(|(key, _)| key).collect(),
         volumes_stay,
         volumes_adopted,
-        waited: context
-            .silences
-            .since(&key.namespace, &key.name)
-            .map(|since| since.elapsed())
-            .unwrap_or_default(),
+        waited: context.silences.since(&key).map(|since| since.elapsed()).unwrap_or_default(),
         key,
         broker: broker_key,
     })

@@ -94,7 +94,7 @@ pub async fn keep(context: Arc<Context>) {
 async fn walk(context: &Context, broker: &Key) {
     let serves = context
         .brokers
-        .get(&broker.namespace, &broker.name)
+        .get(broker)
         .is_some_and(|broker| !declare::is_stopped(&broker) && declare::serves(&broker));
     if !serves {
         return;
@@ -144,7 +144,7 @@ fn changed(context: &Context, broker: &Key, queues: &HashMap<Key, Coarse>) -> Ve
     let on_broker = context.neighbours.on_broker(broker).into_iter();
     let differs = |(key, _): (Key, super::neighbours::Facts)| {
         let coarse = queues.get(&key)?;
-        let queue = context.queues.get(&key.namespace, &key.name)?;
+        let queue = context.queues.get(&key)?;
         let status = queue.status.as_ref()?;
         let late = condition::find(&status.conditions, ConditionType::ConsumersLate);
         let shown = (status.backlog, &status.oldest, late.map(|late| late.message.clone()));

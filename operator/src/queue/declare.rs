@@ -5,7 +5,7 @@ use cmq_crds::queue::{Queue, QueueSpec};
 use cmq_crds::reference::BrokerRef;
 use kube::ResourceExt;
 
-use super::neighbours::{broker_of, key_of};
+use super::neighbours::broker_of;
 use super::status;
 use super::validate::DeadLetters;
 use super::verdict::Verdict;
@@ -13,6 +13,7 @@ use crate::admin::{Change, Declared, DeclaredQueue, Problem, ProblemCode};
 use crate::context::Context;
 use crate::labels;
 use crate::reason::Reason;
+use crate::wakes::Key;
 
 /// What came of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +57,7 @@ pub(super) fn serves(broker: &Broker) -> bool {
 /// Whether a Queue may take over what exists on a Broker. In another namespace that can be what another team kept there, so the
 /// Broker's owner has a say. Pure.
 fn may_adopt(queue: &Queue, broker: &Broker) -> bool {
-    let key = key_of(queue);
+    let key = Key::of(queue);
     let allowed = || broker.annotations().get(labels::MAY_ADOPT).map(String::as_str).unwrap_or_default();
     broker.metadata.namespace.as_deref() == Some(&*key.namespace)
         || allowed().split(',').any(|name| name.trim() == key.to_string())
@@ -64,7 +65,7 @@ fn may_adopt(queue: &Queue, broker: &Broker) -> bool {
 
 /// What the broker is told. Pods and programs are none of its business: every queue is declared as one on a shared Broker. Pure.
 pub(super) fn request(queue: &Queue, may_adopt: bool) -> DeclaredQueue {
-    let (key, broker) = (key_of(queue), broker_of(queue));
+    let (key, broker) = (Key::of(queue), broker_of(queue));
     let broker_ref =
         BrokerRef { name: broker.name.to_string(), namespace: Some(broker.namespace.to_string()) };
     let spec = QueueSpec {
@@ -124,7 +125,7 @@ fn outcome(queue: &Queue, may_adopt: bool, missing: Option<String>, declared: &D
         }
         // The broker names the object that has the name, which may be another team's.
         Declared::Refused(problem @ Problem { code: ProblemCode::NameTaken, .. })
-            if broker_of(queue).namespace != key_of(queue).namespace =>
+            if broker_of(queue).namespace != Key::of(queue).namespace =>
         {
             let detail =
                 format!("another Queue has the name {} on Broker {}", queue.wire_name(), broker_of(queue));

@@ -8,7 +8,7 @@ use cmq_crds::queue::Queue;
 use kube::core::{Selector, SelectorExt};
 use kube::{Client, ResourceExt};
 
-use super::neighbours::{Facts, broker_of, key_of};
+use super::neighbours::{Facts, broker_of};
 use crate::context::Context;
 use crate::namespaces;
 use crate::wakes::Key;
@@ -37,8 +37,8 @@ pub(super) struct World {
 /// # Errors
 /// When the API server fails, or refuses to show the labels of the namespace where the Broker's consent hangs on them.
 pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Result<World> {
-    let (key, broker_key) = (key_of(queue), broker_of(queue));
-    let broker = context.brokers.get(&broker_key.namespace, &broker_key.name);
+    let (key, broker_key) = (Key::of(queue), broker_of(queue));
+    let broker = context.brokers.get(&broker_key);
     let consent = match &broker {
         Some(broker) if key.namespace != broker_key.namespace => {
             consents(&context.client, broker.spec.allowed_namespaces.as_ref(), &key.namespace).await?

@@ -72,11 +72,6 @@ impl Facts {
     }
 }
 
-/// The key of a Queue.
-pub fn key_of(queue: &Queue) -> Key {
-    Key::new(queue.namespace().unwrap_or_default(), queue.name_any())
-}
-
 /// The Broker that a Queue is on: the one that it refers to, or its own.
 pub fn broker_of(queue: &Queue) -> Key {
     let namespace = queue.namespace().unwrap_or_default();
@@ -189,12 +184,12 @@ impl Neighbours {
         let mut index = self.0.write().unwrap_or_else(PoisonError::into_inner);
         let mut concerned = Concerned::default();
         match event {
-            Event::Apply(queue) => index.put(key_of(queue), Facts::of(queue), &mut concerned),
+            Event::Apply(queue) => index.put(Key::of(queue), Facts::of(queue), &mut concerned),
             Event::InitApply(queue) => {
-                part.listed.insert(key_of(queue));
-                index.put(key_of(queue), Facts::of(queue), &mut concerned);
+                part.listed.insert(Key::of(queue));
+                index.put(Key::of(queue), Facts::of(queue), &mut concerned);
             }
-            Event::Delete(queue) => index.remove(&key_of(queue), &mut concerned),
+            Event::Delete(queue) => index.remove(&Key::of(queue), &mut concerned),
             Event::Init => part.listed.clear(),
             Event::InitDone => {
                 for key in part.unlisted(index.queues.keys()) {
@@ -208,11 +203,10 @@ impl Neighbours {
     /// Takes an event of the watch of Brokers, and says whom it concerns beside the object itself.
     pub fn broker_event(&self, part: &mut Part, event: &Event<Broker>) -> Concerned {
         let mut index = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        let key = |broker: &Broker| Key::new(broker.namespace().unwrap_or_default(), broker.name_any());
         let (mut changed, mut makers) = (Vec::new(), Vec::new());
         match event {
             Event::Apply(broker) | Event::InitApply(broker) => {
-                let (key, facts) = (key(broker), BrokerFacts::of(broker));
+                let (key, facts) = (Key::of(broker), BrokerFacts::of(broker));
                 if matches!(event, Event::InitApply(_)) {
                     part.listed.insert(key.clone());
                 }
@@ -222,7 +216,7 @@ impl Neighbours {
                     _ => changed.push(key),
                 }
             }
-            Event::Delete(broker) => changed.push(key(broker)),
+            Event::Delete(broker) => changed.push(Key::of(broker)),
             Event::Init => part.listed.clear(),
             Event::InitDone => changed = part.unlisted(index.brokers.keys()),
         }

@@ -4,7 +4,7 @@ use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
 use cmq_crds::queue::Queue;
 
 use super::dereference::World;
-use super::neighbours::{Facts, broker_of, key_of};
+use super::neighbours::{Facts, broker_of};
 use super::verdict::Verdict;
 use crate::finalizer;
 use crate::reason::Reason;
@@ -48,7 +48,7 @@ fn shared_broker(queue: &Queue, world: &World) -> Result<(), Verdict> {
         return Err(Verdict::waiting(Reason::BrokerDeleting, detail));
     }
     if !world.consent {
-        let namespace = key_of(queue).namespace;
+        let namespace = Key::of(queue).namespace;
         return Err(Verdict::user_error(
             Reason::NamespaceNotAllowed,
             format!("Broker {broker} does not serve objects of namespace {namespace}"),
@@ -60,7 +60,7 @@ fn shared_broker(queue: &Queue, world: &World) -> Result<(), Verdict> {
 /// Of objects that want one name the broker keeps the one that has it; of several that do not have it yet the oldest goes
 /// first, unless it may never get there.
 fn wire_name(queue: &Queue, world: &World) -> Result<(), Verdict> {
-    let own = (queue.metadata.creation_timestamp.as_ref().map(|time| time.0), key_of(queue));
+    let own = (queue.metadata.creation_timestamp.as_ref().map(|time| time.0), Key::of(queue));
     let declared = super::status::is_on_broker(queue);
     let first = |(key, rival): &&(Key, Facts)| {
         !rival.deleting && (rival.declared || (!rival.stalled && (rival.created, key) < (own.0, &own.1)))
@@ -81,7 +81,7 @@ fn wire_name(queue: &Queue, world: &World) -> Result<(), Verdict> {
 
 fn dead_letters(queue: &Queue, world: &World) -> Result<DeadLetters, Verdict> {
     let Some(rule) = &queue.spec.dead_letter else { return Ok(DeadLetters::AsDeclared) };
-    let key = key_of(queue);
+    let key = Key::of(queue);
     let name = Key::new(key.namespace.clone(), rule.queue_ref.name.clone());
     let Some(target) = &world.target else { return Ok(DeadLetters::Missing(name)) };
     let refuse = |reason, detail: String| Err(Verdict::user_error(reason, detail));

@@ -18,7 +18,7 @@ fn world(queues: &[Queue]) -> World {
     for queue in queues {
         neighbours.queue_event(&mut part, &Event::Apply(queue.clone()));
     }
-    let (first, key) = (&queues[0], key_of(&queues[0]));
+    let (first, key) = (&queues[0], Key::of(&queues[0]));
     let target = first.spec.dead_letter.as_ref().map(|rule| Key::new("shop", rule.queue_ref.name.clone()));
     let others = |found: Vec<(Key, Facts)>| found.into_iter().filter(|(other, _)| *other != key).collect();
     World {
