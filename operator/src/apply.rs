@@ -9,7 +9,7 @@ use kube::core::PartialObjectMeta;
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::labels::{FIELD_MANAGER, STATUS_MANAGER};
 
@@ -101,6 +101,18 @@ where
     }
 }
 
+/// Changes some fields of an object by a merge patch.
+///
+/// # Errors
+/// As the API server says.
+pub async fn merge<K>(api: &Api<K>, name: &str, patch: Value) -> kube::Result<()>
+where
+    K: Clone + Debug + DeserializeOwned,
+{
+    let parameters = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
+    api.patch(name, &parameters, &Patch::Merge(patch)).await.map(drop)
+}
+
 /// What says that an object is this one's child.
 ///
 /// # Panics
@@ -124,7 +136,7 @@ where
     if existing.metadata.deletion_timestamp.is_some() {
         return Ok(());
     }
-    delete(api, name, &uid, PropagationPolicy::Background).await
+    delete(api, name, &uid).await
 }
 
 /// Metadata of an object; nothing where it, or its whole kind, does not exist.
@@ -151,17 +163,24 @@ pub fn is_absent(error: &kube::Error) -> bool {
 ///
 /// # Errors
 /// As the API server says.
-pub async fn delete<K>(
-    api: &Api<K>,
-    name: &str,
-    uid: &str,
-    propagation: PropagationPolicy,
-) -> kube::Result<()>
+pub async fn delete<K>(api: &Api<K>, name: &str, uid: &str) -> kube::Result<()>
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
-    delete_if(api, name, Preconditions { uid: Some(uid.to_owned()), resource_version: None }, propagation)
-        .await
+    let seen = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
+    delete_if(api, name, seen, PropagationPolicy::Background).await
+}
+
+/// As [`delete`], but its children stay.
+///
+/// # Errors
+/// As the API server says.
+pub async fn delete_orphaning<K>(api: &Api<K>, name: &str, uid: &str) -> kube::Result<()>
+where
+    K: Resource + Clone + Debug + DeserializeOwned,
+{
+    let seen = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
+    delete_if(api, name, seen, PropagationPolicy::Orphan).await
 }
 
 /// Deletes exactly the object of this UID, if it is still as it was seen; says whether it is gone or goes.

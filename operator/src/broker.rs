@@ -376,7 +376,7 @@ fn queues(broker: &Broker, context: &Context) -> usize {
 }
 
 fn api(broker: &Broker, context: &Context) -> Api<Broker> {
-    Api::namespaced(context.client.clone(), &broker.namespace().unwrap_or_default())
+    context.api(&broker.namespace().unwrap_or_default())
 }
 
 /// Writes the status where it differs from what is there.

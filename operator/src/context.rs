@@ -6,8 +6,9 @@ use std::sync::Arc;
 use cmq_crds::broker::{Broker, ImagePullPolicy};
 use cmq_crds::queue::Queue;
 use jiff::Timestamp;
-use kube::Client;
+use k8s_openapi::NamespaceResourceScope;
 use kube::runtime::reflector::store::Writer;
+use kube::{Api, Client, Resource};
 
 use crate::admin::{Batcher, BrokerConnector, CallError, Identities, PodAddress};
 use crate::broker::turns::Turns;
@@ -145,6 +146,14 @@ impl Context {
             metrics,
         };
         (Arc::new(context), Writers { brokers: broker_writers, queues: queue_writers })
+    }
+
+    /// The API of a kind in a namespace.
+    pub(crate) fn api<K>(&self, namespace: &str) -> Api<K>
+    where
+        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+    {
+        Api::namespaced(self.client.clone(), namespace)
     }
 
     /// The pods of a Broker, and by what the operator and they know each other.

@@ -304,5 +304,5 @@ fn seen_broker(queue: &Queue, context: &Context) -> Option<Arc<Broker>> {
 }
 
 fn api(queue: &Queue, context: &Context) -> Api<Queue> {
-    Api::namespaced(context.client.clone(), &queue.namespace().unwrap_or_default())
+    context.api(&queue.namespace().unwrap_or_default())
 }

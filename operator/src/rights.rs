@@ -32,7 +32,7 @@ pub(crate) async fn keep(context: &Context) {
 }
 
 async fn keep_in(context: &Context, namespace: &str, name: &str) {
-    let api: Api<RoleBinding> = Api::namespaced(context.client.clone(), namespace);
+    let api = context.api::<RoleBinding>(namespace);
     let config = watcher::Config::default().fields(&format!("metadata.name={name}")).timeout(WATCH_SECONDS);
     let (seen, writer) = reflector::store();
     let watch = watcher(api, config).default_backoff().reflect(writer).for_each(|_| future::ready(()));
@@ -51,7 +51,7 @@ async fn keep_in(context: &Context, namespace: &str, name: &str) {
 }
 
 async fn look(context: &Context, namespace: &str, binding: &RoleBinding) -> kube::Result<()> {
-    let api = Api::namespaced(context.client.clone(), namespace);
+    let api = context.api(namespace);
     let is_needed = context.brokers.any(|broker| needs(broker, namespace))
         || context.queues.any(|queue| needs(queue, namespace));
     if !is_needed {

@@ -127,10 +127,7 @@ where
     K: Lookup<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
     F: FnMut(&Event<K>) + Send + 'static,
 {
-    let guarded: Api<DeserializeGuard<K>> = match part {
-        Some(namespace) => Api::namespaced(client.clone(), namespace),
-        None => Api::all(client.clone()),
-    };
+    let guarded = api::<DeserializeGuard<K>>(client, part);
     let (part, mut listed) = (part.map(str::to_owned), false);
     watcher(guarded, watcher::Config::default().timeout(WATCH_SECONDS))
         .default_backoff()
@@ -171,10 +168,7 @@ where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
     K: Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
-    let api: Api<PartialObjectMeta<K>> = match part {
-        Some(namespace) => Api::namespaced(client.clone(), namespace),
-        None => Api::all(client.clone()),
-    };
+    let api = api::<PartialObjectMeta<K>>(client, part);
     let config =
         watcher::Config::default().labels(&labels::managed_text()).any_semantic().timeout(WATCH_SECONDS);
     watcher(api, config).default_backoff().touched_objects()

@@ -10,7 +10,7 @@ use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::Eviction;
 use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{DeleteOptions, ObjectMeta, Preconditions};
-use kube::api::{Patch, PatchParams, PostParams, PropagationPolicy};
+use kube::api::PostParams;
 use kube::core::{ApiResource, DynamicObject, Status};
 use kube::{Api, ResourceExt};
 use serde_json::json;
@@ -29,7 +29,7 @@ use super::volumes::{self, ClaimView, Growth, Ownership, Template, Wanted};
 use super::{Error, backup, certificates, members, set};
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
-use crate::labels::{ADOPT, ADOPTED, ASKED_BYTES, BROKER_UID, FIELD_MANAGER, REPLACE_VOLUME, VOLUME, is_on};
+use crate::labels::{ADOPT, ADOPTED, ASKED_BYTES, BROKER_UID, REPLACE_VOLUME, VOLUME, is_on};
 use crate::names;
 use crate::queue::binding::access_keys;
 use crate::reason::Reason;
@@ -135,7 +135,7 @@ async fn pods_and_volumes(
         }
     }
     if in_force && model.spec.tls.client.is_none() {
-        let secrets: Api<Secret> = Api::namespaced(context.client.clone(), model.namespace);
+        let secrets = context.api::<Secret>(model.namespace);
         apply::remove(&secrets, broker, &names::client_tls_secret(model.name)).await?;
     }
     outcome.roll = Some(done.step);
@@ -163,12 +163,12 @@ async fn claims_are_ours(
         Ownership::Ours => Ok(None),
         Ownership::Retained(refusal) => Ok(Some(refusal)),
         Ownership::Adopt(names) => {
-            let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), model.namespace);
+            let api = context.api::<PersistentVolumeClaim>(model.namespace);
             let mut labels = crate::labels::of_children(model.name);
             labels.insert(BROKER_UID.into(), model.uid.into());
             labels.insert(VOLUME.into(), ADOPTED.into());
             for name in &names {
-                patch(&api, name, json!({ "metadata": { "labels": labels } })).await?;
+                apply::merge(&api, name, json!({ "metadata": { "labels": labels } })).await?;
             }
             let note = format!("goes on with the data of {}", names.join(", "));
             context.events.normal(broker, Reason::StorageReady, "Adopt", note).await;
@@ -177,21 +177,12 @@ async fn claims_are_ours(
     }
 }
 
-pub(super) async fn patch(
-    api: &Api<PersistentVolumeClaim>,
-    name: &str,
-    body: serde_json::Value,
-) -> kube::Result<()> {
-    let parameters = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
-    api.patch(name, &parameters, &Patch::Merge(body)).await.map(drop)
-}
-
 /// What is wrong with the access keys. A pod that runs follows good changes only: with others it keeps the keys that it had, also
 /// those that were withdrawn, and one that starts ends at once.
 async fn keys_are_there(context: &Context, model: &Model<'_>) -> Result<Option<Refusal>, Error> {
     let Some(access) = &model.spec.access else { return Ok(None) };
     let SecretKeyRef { name, key } = &access.keys_secret_ref;
-    let secrets: Api<Secret> = Api::namespaced(context.client.clone(), model.namespace);
+    let secrets = context.api::<Secret>(model.namespace);
     let data = secrets.get_opt(name).await?.and_then(|secret| secret.data?.remove(key));
     let Some(data) = data else {
         let message = format!("Secret {name} with the key {key} does not exist yet");
@@ -219,7 +210,7 @@ async fn children(
     match all.network_policy.clone() {
         Some(policy) => _ = apply::child(client, broker, policy).await?,
         None => {
-            let policies: Api<NetworkPolicy> = Api::namespaced(client.clone(), model.namespace);
+            let policies = context.api::<NetworkPolicy>(model.namespace);
             apply::remove(&policies, broker, &names::child(model.name)).await?;
         }
     }
@@ -300,10 +291,10 @@ pub(super) async fn restart_pods(
     model: &Model<'_>,
     pods: &[(String, String)],
 ) -> Result<(), Error> {
-    let api: Api<Pod> = Api::namespaced(context.client.clone(), model.namespace);
+    let api = context.api::<Pod>(model.namespace);
     for (name, uid) in pods {
         tracing::warn!(namespace = model.namespace, pod = name, "starts anew");
-        apply::delete(&api, name, uid, PropagationPolicy::Background).await?;
+        apply::delete(&api, name, uid).await?;
     }
     Ok(())
 }
@@ -328,7 +319,7 @@ async fn replace(
     {
         return Ok(());
     }
-    let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), model.namespace);
+    let api = context.api::<PersistentVolumeClaim>(model.namespace);
     if claim.is_new {
         // One that got a volume meanwhile may have data.
         if !apply::delete_unchanged(&api, &claim.name, &claim.uid, &claim.version).await? {
@@ -337,7 +328,7 @@ async fn replace(
         let pods: Vec<_> = pod.iter().map(|pod| (pod.name.clone(), pod.uid.clone())).collect();
         restart_pods(context, model, &pods).await?;
     } else if !claim.ending {
-        apply::delete(&api, &claim.name, &claim.uid, PropagationPolicy::Background).await?;
+        apply::delete(&api, &claim.name, &claim.uid).await?;
     }
     let note = format!("{} gets a new volume", names::pod(model.name, claim.ordinal));
     context.events.normal(broker, Reason::Resizing, "Replace", note).await;
@@ -347,9 +338,9 @@ async fn replace(
 /// Ends a pod that has to restart, unless a drain takes another one at the same time; says whether it ends. Where disruption budgets
 /// never let a pod go, it is deleted: that was asked for.
 pub(super) async fn end_pod(context: &Context, model: &Model<'_>, pod: &PodView) -> Result<bool, Error> {
-    let api: Api<Pod> = Api::namespaced(context.client.clone(), model.namespace);
+    let api = context.api::<Pod>(model.namespace);
     if model.blocks_evictions() {
-        apply::delete(&api, &pod.name, &pod.uid, PropagationPolicy::Background).await?;
+        apply::delete(&api, &pod.name, &pod.uid).await?;
         return Ok(true);
     }
     let seen = Preconditions { uid: Some(pod.uid.clone()), resource_version: None };
@@ -368,7 +359,7 @@ pub(super) async fn end_pod(context: &Context, model: &Model<'_>, pod: &PodView)
         Ok(Err(error)) if apply::is_absent(&error) => return Ok(true),
         Ok(Err(error)) => return Err(error.into()),
     }
-    apply::delete(&api, &pod.name, &pod.uid, PropagationPolicy::Background).await?;
+    apply::delete(&api, &pod.name, &pod.uid).await?;
     Ok(true)
 }
 
@@ -403,13 +394,13 @@ async fn grow(
     let growth = volumes::growth(&wanted, template, &observed.claims, grows);
     match &growth {
         Growth::Claims(claims) => {
-            let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), model.namespace);
+            let api = context.api::<PersistentVolumeClaim>(model.namespace);
             for name in claims {
                 let body = json!({
                     "metadata": { "annotations": { ASKED_BYTES: wanted.bytes.to_string() } },
                     "spec": { "resources": { "requests": { "storage": size } } },
                 });
-                let Err(error) = patch(&api, name, body).await else { continue };
+                let Err(error) = apply::merge(&api, name, body).await else { continue };
                 let refusal = Refusal::of_api(&error).ok_or(error)?;
                 context.metrics.resize("refused");
                 return Ok(if refusal.message.contains(NEVER_GROWS) {

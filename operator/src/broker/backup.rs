@@ -6,8 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::ResourceExt;
 use kube::api::ListParams;
-use kube::{Api, ResourceExt};
 
 use super::build::backup::{CREDENTIALS, cron_job};
 use super::model::Model;
@@ -27,10 +27,10 @@ pub(super) type Schedule = Result<(), Refusal>;
 /// Applies or removes the CronJob. What is wrong with it holds up nothing else.
 pub(super) async fn ensure(context: &Context, broker: &Broker, model: &Model<'_>) -> kube::Result<Schedule> {
     let client = &context.client;
-    let secrets: Api<Secret> = Api::namespaced(client.clone(), model.namespace);
+    let secrets = context.api::<Secret>(model.namespace);
     let certificate = names::backup_tls_secret(model.name);
     let Some(backup) = &model.spec.backup else {
-        let cron_jobs: Api<CronJob> = Api::namespaced(client.clone(), model.namespace);
+        let cron_jobs = context.api::<CronJob>(model.namespace);
         apply::remove(&cron_jobs, broker, &names::child(model.name)).await?;
         return apply::remove(&secrets, broker, &certificate).await.map(Ok);
     };
@@ -55,7 +55,7 @@ pub(super) async fn missing(
     place: &Place,
 ) -> kube::Result<Option<Refusal>> {
     if let Some(name) = &place.volume_claim_name {
-        let claims: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), namespace);
+        let claims = context.api::<PersistentVolumeClaim>(namespace);
         if claims.get_opt(name).await?.is_none_or(|claim| claim.metadata.deletion_timestamp.is_some()) {
             let message =
                 format!("PersistentVolumeClaim {name} for backups does not exist, or is being deleted");
@@ -63,7 +63,7 @@ pub(super) async fn missing(
         }
     }
     let Some(s3) = &place.s3 else { return Ok(None) };
-    let secrets: Api<Secret> = Api::namespaced(context.client.clone(), namespace);
+    let secrets = context.api::<Secret>(namespace);
     let mut needed = CREDENTIALS.map(|key| (&s3.credentials_secret_ref.name, key)).to_vec();
     needed.extend(s3.ca_secret_ref.as_ref().map(|secret| (&secret.name, secret.key.as_str())));
     for (name, key) in needed {
@@ -92,10 +92,10 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
     }
     let namespace = broker.namespace().unwrap_or_default();
     let ours = ListParams::default().labels(&labels::text(&labels::of_backups(&broker.name_any())));
-    let mut jobs = Api::<Job>::namespaced(context.client.clone(), &namespace).list(&ours).await?.items;
+    let mut jobs = context.api::<Job>(&namespace).list(&ours).await?.items;
     // Those of a former Broker of this name may still be there.
     jobs.retain(|job| job.creation_timestamp() >= broker.creation_timestamp());
-    let pods = Api::<Pod>::namespaced(context.client.clone(), &namespace).list(&ours).await?.items;
+    let pods = context.api::<Pod>(&namespace).list(&ours).await?.items;
     Ok(runs(known, &jobs, &pods, context.clock.now()))
 }
 

@@ -2,7 +2,6 @@
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
-use kube::api::PropagationPolicy;
 use kube::core::DynamicObject;
 use kube::{Api, ResourceExt};
 
@@ -62,7 +61,7 @@ pub(super) async fn ensure(
     model: &Model<'_>,
     pods: &[Option<LoadedCertificate>],
 ) -> Result<Standing, Error> {
-    let secrets = Api::namespaced(context.client.clone(), model.namespace);
+    let secrets = context.api(model.namespace);
     let mut keeper = Keeper {
         now: context.clock.now(),
         secrets,
@@ -201,7 +200,7 @@ impl Keeper<'_> {
         // As long as the Certificate is there, the Secret comes back.
         apply::remove(&certificates, self.broker, name).await?;
         let uid = secret.uid().unwrap_or_default();
-        apply::delete(&self.secrets, name, &uid, PropagationPolicy::Background).await?;
+        apply::delete(&self.secrets, name, &uid).await?;
         Ok(None)
     }
 

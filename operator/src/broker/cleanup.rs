@@ -5,11 +5,10 @@ use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::queue::Queue;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
-use kube::api::{ListParams, PropagationPolicy};
-use kube::{Api, ResourceExt};
+use kube::ResourceExt;
+use kube::api::ListParams;
 use serde_json::json;
 
-use super::advance::patch;
 use super::observe::Observed;
 use super::refusal::Refusal;
 use crate::apply;
@@ -116,25 +115,24 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
         claims: own_claims.map(|claim| (claim.name.clone(), claim.uid.clone())).collect(),
     };
     let step = step(&leaving);
-    let claims: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), &namespace);
+    let claims = context.api::<PersistentVolumeClaim>(&namespace);
     match &step {
         Step::RemoveSet => {
-            let sets: Api<StatefulSet> = Api::namespaced(context.client.clone(), &namespace);
+            let sets = context.api::<StatefulSet>(&namespace);
             if let Some(set) = own_set.filter(|set| set.metadata.deletion_timestamp.is_none()) {
                 let uid = set.uid().unwrap_or_default();
-                apply::delete(&sets, &names::child(&broker.name_any()), &uid, PropagationPolicy::Background)
-                    .await?;
+                apply::delete(&sets, &names::child(&broker.name_any()), &uid).await?;
             }
         }
         Step::RemovePods => {
-            let pods: Api<Pod> = Api::namespaced(context.client.clone(), &namespace);
+            let pods = context.api::<Pod>(&namespace);
             for (name, uid) in &leaving.running {
-                apply::delete(&pods, name, uid, PropagationPolicy::Background).await?;
+                apply::delete(&pods, name, uid).await?;
             }
         }
         Step::RemoveClaims => {
             for (name, uid) in &leaving.claims {
-                apply::delete(&claims, name, uid, PropagationPolicy::Background).await?;
+                apply::delete(&claims, name, uid).await?;
                 tracing::info!(namespace, claim = name, "deleted the volume of a Broker");
             }
         }
@@ -146,12 +144,12 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
                 labels[VOLUME] = KEPT.into();
             }
             for (name, _) in &leaving.claims {
-                match patch(&claims, name, json!({ "metadata": { "labels": labels } })).await {
+                match apply::merge(&claims, name, json!({ "metadata": { "labels": labels } })).await {
                     Err(error) if apply::is_absent(&error) => {}
                     result => result?,
                 }
             }
-            let brokers: Api<Broker> = Api::namespaced(context.client.clone(), &namespace);
+            let brokers = context.api::<Broker>(&namespace);
             finalizer::take(&brokers, broker).await?;
         }
         Step::Blocked(_) | Step::Wait => {}

@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 
 use cmq_crds::broker::Broker;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
-use kube::api::PropagationPolicy;
-use kube::{Api, ResourceExt};
+use kube::ResourceExt;
 
 use super::advance::restart_pods;
 use super::model::Model;
@@ -439,9 +438,9 @@ async fn release(
     model: &Model<'_>,
     claims: &[(String, String)],
 ) -> Result<(), Error> {
-    let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), model.namespace);
+    let api = context.api::<PersistentVolumeClaim>(model.namespace);
     for (name, uid) in claims {
-        apply::delete(&api, name, uid, PropagationPolicy::Background).await?;
+        apply::delete(&api, name, uid).await?;
         let note = format!("{name} is deleted: its pod leaves, and the others have its messages");
         context.events.normal(broker, Reason::Scaling, "Scale", note).await;
     }

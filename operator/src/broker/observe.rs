@@ -6,8 +6,8 @@ use cmq_crds::broker::Broker;
 use futures_util::{StreamExt, future, stream};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
+use kube::ResourceExt;
 use kube::api::ListParams;
-use kube::{Api, ResourceExt};
 
 use super::backup::{self, Runs};
 use super::build::config::CLUSTER_ID;
@@ -149,12 +149,11 @@ impl Observed {
 /// When the API server fails. A pod that does not answer is a part of what is observed.
 pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<Observed> {
     let (namespace, name) = (broker.namespace().unwrap_or_default(), broker.name_any());
-    let client = &context.client;
     let child = names::child(&name);
     let ours = ListParams::default().labels(&labels::selector_text(&name));
-    let set = Api::<StatefulSet>::namespaced(client.clone(), &namespace).get_opt(&child).await?;
-    let config_map = Api::<ConfigMap>::namespaced(client.clone(), &namespace).get_opt(&child).await?;
-    let pods = Api::<Pod>::namespaced(client.clone(), &namespace).list(&ours).await?;
+    let set = context.api::<StatefulSet>(&namespace).get_opt(&child).await?;
+    let config_map = context.api::<ConfigMap>(&namespace).get_opt(&child).await?;
+    let pods = context.api::<Pod>(&namespace).list(&ours).await?;
     let mut pods: Vec<_> = pods.iter().filter_map(|pod| pods::view(&name, pod)).collect();
     pods.sort_by_key(|pod| pod.ordinal);
     let claims = claims(context, broker).await?;
@@ -188,8 +187,7 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
 /// The claims with our labels, and those that bear the names of ours without them.
 pub(super) async fn claims(context: &Context, broker: &Broker) -> kube::Result<Vec<ClaimView>> {
     let name = broker.name_any();
-    let api: Api<PersistentVolumeClaim> =
-        Api::namespaced(context.client.clone(), &broker.namespace().unwrap_or_default());
+    let api = context.api::<PersistentVolumeClaim>(&broker.namespace().unwrap_or_default());
     let listed = api.list(&ListParams::default().labels(&labels::selector_text(&name))).await?;
     let mut claims: Vec<_> = listed.iter().filter_map(|claim| volumes::view(&name, claim)).collect();
     for ordinal in 0..broker.spec.replicas {

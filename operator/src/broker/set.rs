@@ -7,8 +7,8 @@ use cmq_admin::byte_size;
 use cmq_crds::broker::Broker;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
 use k8s_openapi::api::core::v1::{Container, LocalObjectReference, PodTemplateSpec};
-use kube::api::{ListParams, PropagationPolicy};
-use kube::{Api, ResourceExt};
+use kube::ResourceExt;
+use kube::api::ListParams;
 use serde::Serialize;
 
 use super::advance::end_pod;
@@ -81,7 +81,7 @@ pub(super) async fn ensure(
     if set.metadata.deletion_timestamp.is_some() {
         return Ok(Done::waiting());
     }
-    let sets: Api<StatefulSet> = Api::namespaced(context.client.clone(), model.namespace);
+    let sets = context.api::<StatefulSet>(model.namespace);
     let mut view = SetView::of(set);
     // A new one knows nothing of a roll. So it waits for the end of that, unless a pod waits for a new volume.
     if *growth == Growth::Recreate && (view.is_at_rest() || !observed.have_volumes(pods)) {
@@ -90,7 +90,7 @@ pub(super) async fn ensure(
             broker = model.name,
             "the StatefulSet is created again; its pods stay"
         );
-        apply::delete(&sets, &names::child(model.name), &uid, PropagationPolicy::Orphan).await?;
+        apply::delete_orphaning(&sets, &names::child(model.name), &uid).await?;
         context.metrics.resize("done");
         return Ok(Done::waiting());
     }
@@ -361,7 +361,7 @@ pub(super) async fn revision(
     if name.is_empty() {
         return Ok(None);
     }
-    let revisions: Api<ControllerRevision> = Api::namespaced(context.client.clone(), namespace);
+    let revisions = context.api::<ControllerRevision>(namespace);
     let Some(revision) = revisions.get_opt(name).await? else { return Ok(None) };
     let template = revision
         .data

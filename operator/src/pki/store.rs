@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::PostParams;
 use kube::{Api, Resource, ResourceExt};
 use serde_json::{Value, json};
 
-use crate::apply::{ApplyError, owned, owner_reference};
+use crate::apply::{self, ApplyError, owned, owner_reference};
 use crate::labels::{self, FIELD_MANAGER};
 
 /// A Secret as it should be.
@@ -41,7 +41,7 @@ where
     Ok(secret)
 }
 
-/// Writes a Secret: creates it, or changes the one that was read. Says whether anything had to be written.
+/// Writes a Secret: creates it, or changes the one that was read.
 ///
 /// # Errors
 /// A conflict when somebody else was faster; else as the API server says.
@@ -51,7 +51,7 @@ pub async fn write<O>(
     broker: &str,
     read: Option<&Secret>,
     wanted: Wanted,
-) -> Result<bool, ApplyError>
+) -> kube::Result<()>
 where
     O: Resource<DynamicType = ()>,
 {
@@ -72,12 +72,10 @@ where
         };
         let parameters = PostParams { field_manager: Some(FIELD_MANAGER.into()), ..PostParams::default() };
         api.create(&parameters, &secret).await?;
-        return Ok(true);
+        return Ok(());
     };
-    let Some(patch) = difference(read, broker, &wanted) else { return Ok(false) };
-    let parameters = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
-    api.patch(&wanted.name, &parameters, &Patch::Merge(patch)).await?;
-    Ok(true)
+    let Some(patch) = difference(read, broker, &wanted) else { return Ok(()) };
+    apply::merge(api, &wanted.name, patch).await
 }
 
 fn bytes(data: BTreeMap<String, String>) -> BTreeMap<String, ByteString> {

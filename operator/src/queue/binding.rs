@@ -85,8 +85,7 @@ pub(super) async fn keep(
 ) -> kube::Result<Standing> {
     let mut noted = Standing::noted(queue);
     let wanted = &queue.spec.binding_secret_name;
-    let secrets: Api<Secret> =
-        Api::namespaced(context.client.clone(), &queue.namespace().unwrap_or_default());
+    let secrets = context.api::<Secret>(&queue.namespace().unwrap_or_default());
     if let Some(old) = noted.name.take_if(|old| Some(&*old) != wanted.as_ref()) {
         apply::remove(&secrets, queue, &old).await?;
     }
@@ -133,14 +132,8 @@ async fn write(
     let authorities = if encrypted { authorities(context, broker).await? } else { None };
     let data = entries(queue, broker, key.as_ref(), authorities);
     let wanted = Wanted { name: name.to_owned(), kind: SECRET_TYPE, data, annotations: BTreeMap::new() };
-    match store::write(secrets, queue, &broker.name_any(), existing, wanted).await {
-        Err(ApplyError::Api(error)) => {
-            return Err(Verdict::of_refusal(&error).map_or(Error::Api(error), Error::Verdict));
-        }
-        Err(error) => {
-            return Err(Error::Verdict(Verdict::waiting(Reason::BindingPending, error.to_string())));
-        }
-        Ok(_) => {}
+    if let Err(error) = store::write(secrets, queue, &broker.name_any(), existing, wanted).await {
+        return Err(Verdict::of_refusal(&error).map_or(Error::Api(error), Error::Verdict));
     }
     if key.is_some() {
         return Ok(None);
@@ -204,7 +197,7 @@ async fn authorities(context: &Context, broker: &Broker) -> Result<Option<String
 }
 
 async fn secret_of(context: &Context, broker: &Broker, name: &str) -> kube::Result<Option<Secret>> {
-    let secrets = Api::namespaced(context.client.clone(), &broker.namespace().unwrap_or_default());
+    let secrets = context.api(&broker.namespace().unwrap_or_default());
     secrets.get_opt(name).await
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cmq_crds::broker::Broker;
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::queue::{DeletionPolicy, Queue};
-use kube::{Api, ResourceExt};
+use kube::ResourceExt;
 
 use super::declare;
 use super::neighbours::broker_of;
@@ -98,7 +98,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
     let (key, broker_key) = (Key::of(queue), broker_of(queue));
     let forced = labels::is_on(queue, labels::FORCE_DELETE);
     let own_broker = queue.spec.broker.is_some();
-    let brokers: Api<Broker> = Api::namespaced(context.client.clone(), &broker_key.namespace);
+    let brokers = context.api::<Broker>(&broker_key.namespace);
     let broker = match brokers.get_opt(&broker_key.name).await {
         _ if forced => None,
         // Its namespace is not looked after, or was deleted and took our rights along. A Broker that the watch knows is waited for.

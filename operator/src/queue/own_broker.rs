@@ -6,7 +6,7 @@ use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::queue::Queue;
 use kube::api::{Patch, PatchParams};
-use kube::{Api, Resource, ResourceExt};
+use kube::{Resource, ResourceExt};
 use serde_json::json;
 
 use super::verdict::Verdict;
@@ -46,8 +46,7 @@ fn build(queue: &Queue, wanted: &BrokerSpec, present: Option<&Broker>) -> Broker
 pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc<Broker>>, OwnBrokerError> {
     let Some(wanted) = &queue.spec.broker else { return Ok(None) };
     share_spec(context, queue).await.map_err(OwnBrokerError::Api)?;
-    let brokers: Api<Broker> =
-        Api::namespaced(context.client.clone(), &queue.namespace().unwrap_or_default());
+    let brokers = context.api::<Broker>(&queue.namespace().unwrap_or_default());
     let present = brokers.get_opt(&queue.name_any()).await.map_err(OwnBrokerError::Api)?;
     match apply::child(&context.client, queue, build(queue, wanted, present.as_ref())).await {
         Ok(broker) => Ok(Some(Arc::new(broker))),
@@ -85,8 +84,7 @@ pub(super) async fn pass_on_pause(
     if is_paused(queue) {
         pause["metadata"]["annotations"] = json!({ PAUSED: "true" });
     }
-    let brokers: Api<Broker> =
-        Api::namespaced(context.client.clone(), &queue.namespace().unwrap_or_default());
+    let brokers = context.api::<Broker>(&queue.namespace().unwrap_or_default());
     let parameters = PatchParams::apply(PAUSE_MANAGER).force();
     brokers.patch(&broker.name_any(), &parameters, &Patch::Apply(pause)).await.map(drop)
 }
@@ -102,7 +100,7 @@ pub(super) async fn pass_on_retain(context: &Context, queue: &Queue) -> kube::Re
         return Ok(());
     }
     let (namespace, name) = (queue.namespace().unwrap_or_default(), queue.name_any());
-    let brokers: Api<Broker> = Api::namespaced(context.client.clone(), &namespace);
+    let brokers = context.api::<Broker>(&namespace);
     let present = brokers.get_opt(&name).await?;
     let Some(broker) = present.filter(|broker| is_own(queue, broker) && !retains(&broker.spec)) else {
         return Ok(());
@@ -111,8 +109,7 @@ pub(super) async fn pass_on_retain(context: &Context, queue: &Queue) -> kube::Re
         "metadata": { "uid": broker.uid() },
         "spec": { "storage": { "deletionPolicy": VolumeDeletionPolicy::Retain } },
     });
-    let parameters = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
-    match brokers.patch(&name, &parameters, &Patch::Merge(retain)).await {
+    match apply::merge(&brokers, &name, retain).await {
         Err(error) if !namespaces::ends(&context.client, &namespace).await? => Err(error),
         _ => Ok(()),
     }
