@@ -22,9 +22,8 @@ use crate::{apply, finalizer, labels, retry, watch};
 use binding::Standing;
 use cleanup::Cleanup;
 use neighbours::{Part, broker_of};
-use own_broker::OwnBrokerError;
 use status::Found;
-use verdict::{Kind, Verdict};
+use verdict::{Error, Kind, Verdict};
 
 pub mod binding;
 mod cleanup;
@@ -163,8 +162,8 @@ async fn advance(queue: &Queue, context: &Context) -> kube::Result<(Verdict, Opt
     };
     let own = match own_broker::apply(context, queue).await {
         Ok(own) => own,
-        Err(OwnBrokerError::Verdict(verdict)) => return Ok((verdict, world.broker)),
-        Err(OwnBrokerError::Api(error)) => return Err(error),
+        Err(Error::Verdict(verdict)) => return Ok((verdict, world.broker)),
+        Err(Error::Api(error)) => return Err(error),
     };
     let Some(broker) = own.or(world.broker) else {
         let detail = format!("Broker {} does not exist", broker_of(queue));
@@ -209,8 +208,8 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
             if !labels::is_paused(queue) && !finalizer::orphans(queue) {
                 match own_broker::apply(context, queue).await {
                     Ok(_) => {}
-                    Err(OwnBrokerError::Verdict(refused)) => verdict = refused,
-                    Err(OwnBrokerError::Api(error)) => return Err(error),
+                    Err(Error::Verdict(refused)) => verdict = refused,
+                    Err(Error::Api(error)) => return Err(error),
                 }
             }
             report(queue, context, &verdict, broker.as_deref(), Standing::noted(queue)).await

@@ -14,7 +14,7 @@ use kube::{Api, ResourceExt};
 
 use super::neighbours::broker_of;
 use super::status::address;
-use super::verdict::{Kind, Verdict};
+use super::verdict::{Error, Kind, Verdict};
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
 use crate::names;
@@ -59,18 +59,6 @@ impl Standing {
         let binding = queue.status.as_ref().and_then(|status| status.binding.clone());
         let name = binding.map(|binding| binding.name);
         Self { missing: queue.spec.binding_secret_name.is_some() && name.is_none(), name, trouble: None }
-    }
-}
-
-/// Why the Secret cannot be written.
-enum Error {
-    Verdict(Verdict),
-    Api(kube::Error),
-}
-
-impl From<kube::Error> for Error {
-    fn from(error: kube::Error) -> Self {
-        Self::Api(error)
     }
 }
 
@@ -132,9 +120,7 @@ async fn write(
     let authorities = if encrypted { authorities(context, broker).await? } else { None };
     let data = entries(queue, broker, key.as_ref(), authorities);
     let wanted = Wanted { name: name.to_owned(), kind: SECRET_TYPE, data, annotations: BTreeMap::new() };
-    if let Err(error) = store::write(secrets, queue, &broker.name_any(), existing, wanted).await {
-        return Err(Verdict::of_refusal(&error).map_or(Error::Api(error), Error::Verdict));
-    }
+    store::write(secrets, queue, &broker.name_any(), existing, wanted).await.map_err(Error::of_write)?;
     if key.is_some() {
         return Ok(None);
     }

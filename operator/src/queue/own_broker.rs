@@ -9,7 +9,7 @@ use kube::api::{Patch, PatchParams};
 use kube::{Resource, ResourceExt};
 use serde_json::json;
 
-use super::verdict::Verdict;
+use super::verdict::{Error, Verdict};
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
 use crate::labels::{
@@ -43,22 +43,20 @@ fn build(queue: &Queue, wanted: &BrokerSpec, present: Option<&Broker>) -> Broker
 ///
 /// # Errors
 /// A verdict when the name is taken by a Broker of somebody else, or the API server refuses the Broker; else what it says.
-pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc<Broker>>, OwnBrokerError> {
+pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc<Broker>>, Error> {
     let Some(wanted) = &queue.spec.broker else { return Ok(None) };
-    share_spec(context, queue).await.map_err(OwnBrokerError::Api)?;
+    share_spec(context, queue).await?;
     let brokers = context.api::<Broker>(&queue.namespace().unwrap_or_default());
-    let present = brokers.get_opt(&queue.name_any()).await.map_err(OwnBrokerError::Api)?;
+    let present = brokers.get_opt(&queue.name_any()).await?;
     match apply::child(&context.client, queue, build(queue, wanted, present.as_ref())).await {
         Ok(broker) => Ok(Some(Arc::new(broker))),
         Err(error @ ApplyError::Leaving { .. }) => {
-            Err(OwnBrokerError::Verdict(Verdict::waiting(Reason::BrokerDeleting, error.to_string())))
+            Err(Error::Verdict(Verdict::waiting(Reason::BrokerDeleting, error.to_string())))
         }
         Err(error @ ApplyError::NotOurs { .. }) => {
-            Err(OwnBrokerError::Verdict(Verdict::user_error(Reason::NameConflict, error.to_string())))
+            Err(Error::Verdict(Verdict::user_error(Reason::NameConflict, error.to_string())))
         }
-        Err(ApplyError::Api(error)) => {
-            Err(Verdict::of_refusal(&error).map_or(OwnBrokerError::Api(error), OwnBrokerError::Verdict))
-        }
+        Err(ApplyError::Api(error)) => Err(Error::of_write(error)),
     }
 }
 
@@ -143,15 +141,6 @@ async fn share_spec(context: &Context, queue: &Queue) -> kube::Result<()> {
         Err(error) if Reason::of_refusal(&error).is_some() => Ok(()),
         result => result.map(drop),
     }
-}
-
-/// Why a Queue's own Broker is not as it should be.
-#[derive(Debug)]
-pub(super) enum OwnBrokerError {
-    /// A person must act.
-    Verdict(Verdict),
-    /// The API server fails or refuses.
-    Api(kube::Error),
 }
 
 #[cfg(test)]
