@@ -105,26 +105,22 @@ pub async fn controller(
 /// Secrets are not watched, for the right to do so is the right to read all of them: one that goes comes back with the next look.
 fn triggered(controller: Controller<Broker>, client: &Client, part: Option<&str>) -> Controller<Broker> {
     controller
-        .watches_stream(watch::children::<StatefulSet>(client, part), |object| owner(&object.metadata))
-        .watches_stream(watch::children::<Pod>(client, part), |object| owner(&object.metadata))
-        .watches_stream(watch::children::<PersistentVolumeClaim>(client, part), |object| {
-            owner(&object.metadata)
-        })
-        .watches_stream(watch::children::<CronJob>(client, part), |object| owner(&object.metadata))
-        .watches_stream(watch::children::<Job>(client, part), |object| owner(&object.metadata))
-        .watches_stream(watch::children::<Service>(client, part), |object| owner(&object.metadata))
-        .watches_stream(watch::children::<ConfigMap>(client, part), |object| owner(&object.metadata))
-        .watches_stream(watch::children::<ServiceAccount>(client, part), |object| owner(&object.metadata))
-        .watches_stream(watch::children::<PodDisruptionBudget>(client, part), |object| {
-            owner(&object.metadata)
-        })
-        .watches_stream(watch::children::<NetworkPolicy>(client, part), |object| owner(&object.metadata))
+        .watches_stream(watch::children::<StatefulSet>(client, part), owner)
+        .watches_stream(watch::children::<Pod>(client, part), owner)
+        .watches_stream(watch::children::<PersistentVolumeClaim>(client, part), owner)
+        .watches_stream(watch::children::<CronJob>(client, part), owner)
+        .watches_stream(watch::children::<Job>(client, part), owner)
+        .watches_stream(watch::children::<Service>(client, part), owner)
+        .watches_stream(watch::children::<ConfigMap>(client, part), owner)
+        .watches_stream(watch::children::<ServiceAccount>(client, part), owner)
+        .watches_stream(watch::children::<PodDisruptionBudget>(client, part), owner)
+        .watches_stream(watch::children::<NetworkPolicy>(client, part), owner)
 }
 
 /// The Broker that something belongs to by its label.
-fn owner(meta: &k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta) -> Option<ObjectRef<Broker>> {
-    let name = meta.labels.as_ref()?.get(labels::INSTANCE)?;
-    Some(ObjectRef::new(name).within(meta.namespace.as_deref()?))
+fn owner<K: ResourceExt>(child: K) -> Option<ObjectRef<Broker>> {
+    let name = child.labels().get(labels::INSTANCE)?;
+    Some(ObjectRef::new(name).within(&child.namespace()?))
 }
 
 /// Why a look ended early.
