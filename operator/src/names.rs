@@ -18,6 +18,9 @@ pub const PEER_PORT_NAME: &str = "peer";
 pub const ADMIN_PORT: i32 = 9326;
 /// Name of [`ADMIN_PORT`].
 pub const ADMIN_PORT_NAME: &str = "admin";
+/// Every port of a pod, by name and number.
+pub const PORTS: [(&str, i32); 3] =
+    [(CLIENT_PORT_NAME, CLIENT_PORT), (PEER_PORT_NAME, PEER_PORT), (ADMIN_PORT_NAME, ADMIN_PORT)];
 
 /// Container of the broker.
 pub const CONTAINER: &str = "broker";

@@ -8,10 +8,7 @@ use serde_json::{Map, Value};
 use super::merge::merge;
 use super::pod;
 use crate::labels;
-use crate::names::{
-    ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT, CLIENT_PORT_NAME, CONTAINER, DATA_VOLUME, PEER_PORT,
-    PEER_PORT_NAME,
-};
+use crate::names::{ADMIN_PORT, CLIENT_PORT, CONTAINER, DATA_VOLUME, PORTS};
 
 /// Where the patch stands in a Broker.
 const AT: &str = "spec.podTemplate.spec";
@@ -76,10 +73,9 @@ fn check_container(container: &Value, list: &str) -> Result<(), String> {
     }
     for port in entries_of(container, "ports") {
         let (number, port_name) = (port.get("containerPort").and_then(Value::as_i64), self::name(port));
-        let taken =
-            [(CLIENT_PORT, CLIENT_PORT_NAME), (PEER_PORT, PEER_PORT_NAME), (ADMIN_PORT, ADMIN_PORT_NAME)]
-                .into_iter()
-                .any(|(own, own_name)| number == Some(own.into()) || port_name == Some(own_name));
+        let taken = PORTS
+            .into_iter()
+            .any(|(own_name, own)| number == Some(own.into()) || port_name == Some(own_name));
         if taken {
             return Err(format!(
                 "{at}.ports: {CLIENT_PORT} to {ADMIN_PORT} and their names are the broker's"

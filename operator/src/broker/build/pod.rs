@@ -22,8 +22,7 @@ use super::{config, overrides};
 use crate::broker::model::Model;
 use crate::labels::{self, RESTART_AT};
 use crate::names::{
-    self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT, CLIENT_PORT_NAME, CONTAINER, DATA_VOLUME, PEER_PORT,
-    PEER_PORT_NAME,
+    self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT, CONTAINER, DATA_VOLUME, PEER_PORT, PORTS,
 };
 
 /// Where the data is mounted.
@@ -253,7 +252,7 @@ fn container(model: &Model<'_>) -> Container {
 }
 
 fn ports() -> Vec<ContainerPort> {
-    [(CLIENT_PORT_NAME, CLIENT_PORT), (PEER_PORT_NAME, PEER_PORT), (ADMIN_PORT_NAME, ADMIN_PORT)]
+    PORTS
         .map(|(name, number)| ContainerPort {
             name: Some(name.into()),
             container_port: number,

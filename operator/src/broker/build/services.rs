@@ -8,9 +8,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use super::{common_meta, meta};
 use crate::broker::model::Model;
 use crate::labels;
-use crate::names::{
-    self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT, CLIENT_PORT_NAME, PEER_PORT, PEER_PORT_NAME,
-};
+use crate::names::{self, CLIENT_PORT, CLIENT_PORT_NAME, PORTS};
 
 /// Whom the pods run as. A broker never speaks with the API server, so there is no token.
 pub fn service_account(model: &Model<'_>) -> ServiceAccount {
@@ -23,14 +21,13 @@ pub fn service_account(model: &Model<'_>) -> ServiceAccount {
 
 /// The headless Service. Pods have their names before they are ready: peers must find each other to become so.
 pub fn pods(model: &Model<'_>) -> Service {
-    let ports = [(CLIENT_PORT_NAME, CLIENT_PORT), (PEER_PORT_NAME, PEER_PORT), (ADMIN_PORT_NAME, ADMIN_PORT)];
     Service {
         metadata: meta(model, names::pods_service(model.name)),
         spec: Some(ServiceSpec {
             cluster_ip: Some("None".into()),
             publish_not_ready_addresses: Some(true),
             selector: Some(labels::selector(model.name)),
-            ports: Some(ports.map(|(name, number)| port(name, number)).into()),
+            ports: Some(PORTS.map(|(name, number)| port(name, number)).into()),
             ..ServiceSpec::default()
         }),
         ..Service::default()
