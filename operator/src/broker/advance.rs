@@ -1,5 +1,6 @@
 //! The writing part of a look: every step that can be taken now, in their order. What a step finds goes into the look.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cmq_crds::broker::storage::Storage;
@@ -388,9 +389,7 @@ async fn grow(
     let template =
         observed.set.as_ref().map(|set| Template { bytes: set::claim_size(set).1, class: class.as_deref() });
     let classes = growing_classes(context, wanted.bytes, &observed.claims).await?;
-    let grows = |claim: &ClaimView| {
-        classes.iter().find(|(class, _)| Some(class) == claim.class.as_ref()).and_then(|(_, grows)| *grows)
-    };
+    let grows = |claim: &ClaimView| classes.get(claim.class.as_ref()?).copied();
     let growth = volumes::growth(&wanted, template, &observed.claims, grows);
     match &growth {
         Growth::Claims(claims) => {
@@ -437,23 +436,19 @@ async fn growing_classes(
     context: &Context,
     wanted: u64,
     claims: &[ClaimView],
-) -> Result<Vec<(String, Option<bool>)>, Error> {
-    let mut classes: Vec<_> = claims
-        .iter()
-        .filter(|claim| claim.request < wanted)
-        .filter_map(|claim| claim.class.clone())
-        .collect();
-    classes.sort();
-    classes.dedup();
+) -> kube::Result<BTreeMap<String, bool>> {
+    let growing = claims.iter().filter(|claim| claim.request < wanted);
+    let names: BTreeSet<String> = growing.filter_map(|claim| claim.class.clone()).collect();
     let api: Api<StorageClass> = Api::all(context.client.clone());
-    let mut known = Vec::new();
-    for class in classes {
-        let grows = match api.get_opt(&class).await {
-            Ok(found) => found.map(|class| class.allow_volume_expansion.unwrap_or(false)),
-            Err(kube::Error::Api(status)) if status.is_forbidden() => None,
-            Err(error) => return Err(error.into()),
-        };
-        known.push((class, grows));
+    let mut known = BTreeMap::new();
+    for name in names {
+        let found = api.get_opt(&name).await;
+        match found {
+            Ok(Some(class)) => _ = known.insert(name, class.allow_volume_expansion.unwrap_or(false)),
+            Ok(None) => {}
+            Err(kube::Error::Api(status)) if status.is_forbidden() => {}
+            Err(error) => return Err(error),
+        }
     }
     Ok(known)
 }
