@@ -15,6 +15,7 @@ use super::advance::end_pod;
 use super::build::{pod, stateful_set};
 use super::model::Model;
 use super::observe::Observed;
+use super::pods::{PodView, Trouble};
 use super::refusal::Refusal;
 use super::roll::{self, Memory, SetView, Step};
 use super::turns::Turns;
@@ -95,7 +96,7 @@ pub(super) async fn ensure(
         return Ok(Done::waiting());
     }
     keep_restarted_at(&mut template, set);
-    let mut memory = view.memory.clone();
+    let memory = view.memory.clone();
     // An image that nobody could pull is not tried again because something else changed.
     if let Some((refused, _)) =
         view.memory.refused.as_mut().filter(|(refused, _)| *refused == image(&template))
@@ -105,129 +106,215 @@ pub(super) async fn ensure(
     let mut staying: Vec<_> = observed.pods.iter().filter(|pod| pod.ordinal < pods).cloned().collect();
     // Of pods that are equally broken, the roll takes the first.
     staying.sort_by_key(|pod| observed.loses_volume(pod.ordinal));
-    let absent = roll::absent(&staying, pods);
-    let absent_for = match absent {
-        Some(_) => context.absences.waits(&model.key()).since.elapsed(),
-        None => {
-            context.absences.forget(&model.key());
-            Duration::ZERO
+    let absence = absence(context, model, &staying, pods);
+    let roller =
+        Roller { context, broker, model, observed, set, view, pods, staying, absence, template, wanted };
+    roller.advance(memory, growth, may_start).await
+}
+
+/// A pod that the cluster does not create.
+struct Absence {
+    /// What to say of it.
+    message: String,
+    /// For how long a pod has lacked.
+    time: Duration,
+}
+
+/// Notes whether a pod lacks, and tells of it once that lasts.
+fn absence(context: &Context, model: &Model<'_>, staying: &[PodView], pods: i32) -> Option<Absence> {
+    let Some(ordinal) = roll::absent(staying, pods) else {
+        context.absences.forget(&model.key());
+        return None;
+    };
+    let time = context.absences.waits(&model.key()).since.elapsed();
+    (time > ABSENCE_UNTOLD).then(|| Absence { message: roll::not_created(model.name, ordinal), time })
+}
+
+/// One look at a StatefulSet that is there and stays.
+struct Roller<'a> {
+    context: &'a Context,
+    broker: &'a Broker,
+    model: &'a Model<'a>,
+    observed: &'a Observed,
+    set: &'a StatefulSet,
+    view: SetView,
+    /// How many pods there should be.
+    pods: i32,
+    /// Those of them that are there.
+    staying: Vec<PodView>,
+    absence: Option<Absence>,
+    /// The wanted template.
+    template: PodTemplateSpec,
+    /// Its hash.
+    wanted: String,
+}
+
+impl Roller<'_> {
+    /// Chooses the step, carries it out, and applies the StatefulSet. `memory` is what its annotations say now.
+    async fn advance(&self, mut memory: Memory, growth: &Growth, may_start: bool) -> Result<Done, Error> {
+        let (context, model) = (self.context, self.model);
+        let mut step = self.next(&self.view);
+        let is_upgrade = self.is_upgrade();
+        // One more that restarts could leave no majority, and nobody asked for it.
+        let is_broken = is_upgrade && !(0..self.pods).all(|ordinal| self.serves(ordinal));
+        let (mut turn, mut waits) = (None, None);
+        if step == Step::Begin && is_broken {
+            let message = "the pods change when all of them serve; cmq.dev/restart-at changes them now";
+            waits = Some(Refusal::waiting(Reason::UpgradeWaits, message));
+        } else if step == Step::Begin && is_upgrade {
+            let mut turns = context.turns.lock().await;
+            waits = upgrade(context, model, &mut turns).await?;
+            turn = Some(turns);
         }
-    };
-    let absence = absent.filter(|_| absent_for > ABSENCE_UNTOLD);
-    let absence = absence.map(|ordinal| roll::not_created(model.name, ordinal));
-    let given_up = absence.as_deref().filter(|_| absent_for > roll::PATIENCE);
-    let next = |view: &SetView| roll::step(view, &staying, pods, &wanted, given_up, context.clock.now());
-    let mut step = next(&view);
-    let generation = broker.metadata.generation.map(|generation| generation.to_string());
-    // Whoever asked for a restore asked for its end too.
-    let is_asked = memory.generation != generation
-        || note(&live(set), RESTART_AT) != note(&template, RESTART_AT)
-        || restores(set);
-    // One that does not serve has nothing to lose, and must not hold up the others.
-    let serving = (0..pods).filter(|ordinal| staying.iter().any(|pod| pod.ordinal == *ordinal && pod.ready));
-    let serving = i32::try_from(serving.count()).unwrap_or(pods);
-    let is_upgrade = !is_asked && serving > 0;
-    // One more that restarts could leave no majority, and nobody asked for it.
-    let is_broken = is_upgrade && serving < pods;
-    let (mut turn, mut waits) = (None, None);
-    if step == Step::Begin && is_broken {
-        let message = "the pods change when all of them serve; cmq.dev/restart-at changes them now";
-        waits = Some(Refusal::waiting(Reason::UpgradeWaits, message));
-    } else if step == Step::Begin && is_upgrade {
-        let mut turns = context.turns.lock().await;
-        waits = upgrade(context, model, &mut turns).await?;
-        turn = Some(turns);
-    }
-    if waits.is_some() {
-        // The pods are kept as they are.
-        let memory = Memory { template: Some(wanted.clone()), ..memory.clone() };
-        step = next(&SetView { memory, ..view.clone() });
-    }
-    // A pod whose claim is being deleted loses its data, and so that has to happen alone.
-    let ends_data = observed.claims.iter().any(|claim| claim.ending && claim.ordinal < pods);
-    // Until its messages are copied again, a shard needs all other pods that have them.
-    let spares_none = ends_data || model.lacks_copies;
-    // That waits until the others serve, so a change may still reach those that do not.
-    let needs_mending = |ordinal: i32| {
-        !observed.loses_volume(ordinal) && !staying.iter().any(|pod| pod.ordinal == ordinal && pod.ready)
-    };
-    let mends = match next(&SetView { open: true, ..view.clone() }) {
-        Step::Evict(ordinal) => needs_mending(ordinal),
-        _ => waits.is_none() && (0..pods).any(needs_mending),
-    };
-    let ends_pods = matches!(step, Step::Begin | Step::Open | Step::Evict(_));
-    // The size first: two changes of the StatefulSet at once could not be told apart when one goes wrong.
-    if (matches!(growth, Growth::Claims(_)) && step == Step::Begin)
-        || (((spares_none && !mends) || !may_start) && ends_pods)
-    {
-        step = Step::Wait;
-    }
-    let mut form = Form {
-        pods,
-        template: if view.memory.template.as_deref() == Some(&wanted) { template.clone() } else { live(set) },
-        open: roll::is_open_after(&step, &view, &staying, pods),
-        claim_size: claim_size(set).0,
-        claim_class: claim_class(set),
-        annotations: BTreeMap::new(),
-    };
-    match &step {
-        Step::Begin => {
-            memory = Memory { template: Some(wanted), upgrade: is_upgrade, generation, refused: None };
-            form.template = template;
-            // The other pods come now, and cannot have the volume of the backup.
-            form.open = restores(set);
-            let note = "pods change to a new revision".to_owned();
-            context.events.normal(broker, Reason::RollingOut, "Roll", note).await;
+        if waits.is_some() {
+            // The pods are kept as they are.
+            let memory = Memory { template: Some(self.wanted.clone()), ..memory.clone() };
+            step = self.next(&SetView { memory, ..self.view.clone() });
         }
-        // What is created now is of another revision, and has its time.
-        Step::Open => context.absences.forget(&model.key()),
-        Step::Evict(ordinal) => {
-            let pod = staying.iter().find(|pod| pod.ordinal == *ordinal).expect("the step names one of them");
-            if end_pod(context, model, pod).await? {
-                context.metrics.rollout("step");
-            }
+        let ends_pods = matches!(step, Step::Begin | Step::Open | Step::Evict(_));
+        let pods_stay = self.spares_no_pod(waits.as_ref()) || !may_start;
+        // The size first: two changes of the StatefulSet at once could not be told apart when one goes wrong.
+        if (matches!(growth, Growth::Claims(_)) && step == Step::Begin) || (pods_stay && ends_pods) {
+            step = Step::Wait;
         }
-        Step::GoBack(trouble) => match revision(context, model.namespace, &view.current).await? {
-            Some(good) if roll::can_go_back(&good, trouble) => {
-                let why = &trouble.message[..trouble.message.floor_char_boundary(WORDS_MAX)];
-                // Images that served are not to blame: refusing them would refuse every later change.
-                let is_bad_image = trouble.reason == Reason::ImagePullFailed && !pulls_as(&template, &good);
-                let refused = if is_bad_image { image(&template) } else { wanted };
-                memory = Memory { template: None, refused: Some((refused, why.to_owned())), ..memory };
-                form.template = good;
-                context.absences.forget(&model.key());
-                context.metrics.rollout("stuck");
-            }
-            _ => {
-                tracing::warn!(broker = model.name, revision = view.current, "no revision to go back to");
-                // Nor may a lost pod go back to it.
-                form.open = true;
-            }
-        },
-        Step::Settled if waits.is_none() && memory.refused.is_none() => {
-            (memory.generation, memory.upgrade) = (generation, false);
-            if was_rolling(broker) {
-                context.metrics.rollout("done");
-            }
+        let form = self.carry_out(&step, waits.as_ref(), &mut memory).await?;
+        let applied =
+            apply::child(&context.client, self.broker, stateful_set::stateful_set(model, form)).await;
+        let took_turn = turn.is_some() && waits.is_none();
+        drop(turn);
+        let is_over = match applied {
+            Ok(_) => !memory.upgrade && (waits.is_none() || is_broken),
+            // No pod tries the new version. If only the answer was lost, the StatefulSet tells the next Broker to wait.
+            Err(_) => took_turn,
+        };
+        if is_over {
+            end_turn(context, &model.key()).await;
         }
-        Step::Settled | Step::Wait => {}
+        applied?;
+        let absence = self.absence.as_ref().map(|absence| absence.message.clone());
+        Ok(Done { step, given_up: memory.refused.map(|(_, why)| why), waits, absence })
     }
-    // Without pods nothing is known of the new version, and nobody has to wait for it.
-    memory.upgrade &= pods > 0;
-    form.annotations = memory.annotations();
-    let applied = apply::child(&context.client, broker, stateful_set::stateful_set(model, form)).await;
-    let took_turn = turn.is_some() && waits.is_none();
-    drop(turn);
-    let is_over = match applied {
-        Ok(_) => !memory.upgrade && (waits.is_none() || is_broken),
-        // No pod tries the new version. If only the answer was lost, the StatefulSet tells the next Broker to wait.
-        Err(_) => took_turn,
-    };
-    if is_over {
-        end_turn(context, &model.key()).await;
+
+    /// The step that a StatefulSet like this would take.
+    fn next(&self, view: &SetView) -> Step {
+        let given_up = self.absence.as_ref().filter(|absence| absence.time > roll::PATIENCE);
+        let given_up = given_up.map(|absence| absence.message.as_str());
+        roll::step(view, &self.staying, self.pods, &self.wanted, given_up, self.context.clock.now())
     }
-    applied?;
-    Ok(Done { step, given_up: memory.refused.map(|(_, why)| why), waits, absence })
+
+    fn serves(&self, ordinal: i32) -> bool {
+        self.staying.iter().any(|pod| pod.ordinal == ordinal && pod.ready)
+    }
+
+    /// Whether a change would come from a new version of the operator alone, and so has to wait for its turn.
+    fn is_upgrade(&self) -> bool {
+        // Whoever asked for a restore asked for its end too.
+        let is_asked = self.view.memory.generation != generation(self.broker)
+            || note(&live(self.set), RESTART_AT) != note(&self.template, RESTART_AT)
+            || restores(self.set);
+        // One that does not serve has nothing to lose, and must not hold up the others.
+        !is_asked && (0..self.pods).any(|ordinal| self.serves(ordinal))
+    }
+
+    /// Whether no pod may end now, for the sake of the data. `waits` is what the wanted template waits for.
+    fn spares_no_pod(&self, waits: Option<&Refusal>) -> bool {
+        // A pod whose claim is being deleted loses its data, and so that has to happen alone.
+        let ends_data = self.observed.claims.iter().any(|claim| claim.ending && claim.ordinal < self.pods);
+        // Until its messages are copied again, a shard needs all other pods that have them.
+        let needs_all = ends_data || self.model.lacks_copies;
+        // That waits until the others serve, so a change may still reach those that do not.
+        let needs_mending = |ordinal: i32| !self.observed.loses_volume(ordinal) && !self.serves(ordinal);
+        let mends = match self.next(&SetView { open: true, ..self.view.clone() }) {
+            Step::Evict(ordinal) => needs_mending(ordinal),
+            _ => waits.is_none() && (0..self.pods).any(needs_mending),
+        };
+        needs_all && !mends
+    }
+
+    /// Does what a step asks for, and notes it in `memory`; gives what the StatefulSet is to be after it.
+    async fn carry_out(
+        &self,
+        step: &Step,
+        waits: Option<&Refusal>,
+        memory: &mut Memory,
+    ) -> Result<Form, Error> {
+        let (context, broker, model) = (self.context, self.broker, self.model);
+        let has_wanted = self.view.memory.template.as_ref() == Some(&self.wanted);
+        let mut form = Form {
+            pods: self.pods,
+            template: if has_wanted { self.template.clone() } else { live(self.set) },
+            open: roll::is_open_after(step, &self.view, &self.staying, self.pods),
+            claim_size: claim_size(self.set).0,
+            claim_class: claim_class(self.set),
+            annotations: BTreeMap::new(),
+        };
+        match step {
+            Step::Begin => {
+                *memory = Memory {
+                    template: Some(self.wanted.clone()),
+                    upgrade: self.is_upgrade(),
+                    generation: generation(broker),
+                    refused: None,
+                };
+                form.template = self.template.clone();
+                // The other pods come now, and cannot have the volume of the backup.
+                form.open = restores(self.set);
+                let note = "pods change to a new revision".to_owned();
+                context.events.normal(broker, Reason::RollingOut, "Roll", note).await;
+            }
+            // What is created now is of another revision, and has its time.
+            Step::Open => context.absences.forget(&model.key()),
+            Step::Evict(ordinal) => {
+                let pod = self
+                    .staying
+                    .iter()
+                    .find(|pod| pod.ordinal == *ordinal)
+                    .expect("the step names one of them");
+                if end_pod(context, model, pod).await? {
+                    context.metrics.rollout("step");
+                }
+            }
+            Step::GoBack(trouble) => self.go_back(trouble, &mut form, memory).await?,
+            Step::Settled if waits.is_none() && memory.refused.is_none() => {
+                (memory.generation, memory.upgrade) = (generation(broker), false);
+                if was_rolling(broker) {
+                    context.metrics.rollout("done");
+                }
+            }
+            Step::Settled | Step::Wait => {}
+        }
+        // Without pods nothing is known of the new version, and nobody has to wait for it.
+        memory.upgrade &= self.pods > 0;
+        form.annotations = memory.annotations();
+        Ok(form)
+    }
+
+    /// Takes the template of the last revision that served, where pods can go back to it, and remembers what was refused.
+    async fn go_back(&self, trouble: &Trouble, form: &mut Form, memory: &mut Memory) -> kube::Result<()> {
+        let (context, model) = (self.context, self.model);
+        let good = revision(context, model.namespace, &self.view.current).await?;
+        let Some(good) = good.filter(|good| roll::can_go_back(good, trouble)) else {
+            tracing::warn!(broker = model.name, revision = self.view.current, "no revision to go back to");
+            // Nor may a lost pod go back to it.
+            form.open = true;
+            return Ok(());
+        };
+        let why = &trouble.message[..trouble.message.floor_char_boundary(WORDS_MAX)];
+        // Images that served are not to blame: refusing them would refuse every later change.
+        let is_bad_image = trouble.reason == Reason::ImagePullFailed && !pulls_as(&self.template, &good);
+        let refused = if is_bad_image { image(&self.template) } else { self.wanted.clone() };
+        memory.template = None;
+        memory.refused = Some((refused, why.to_owned()));
+        form.template = good;
+        context.absences.forget(&model.key());
+        context.metrics.rollout("stuck");
+        Ok(())
+    }
+}
+
+/// The generation of a Broker, as the StatefulSet remembers it.
+fn generation(broker: &Broker) -> Option<String> {
+    broker.metadata.generation.map(|generation| generation.to_string())
 }
 
 /// Takes the turn to change the pods as a new version of the operator wants them; else says that this Broker has to wait.
@@ -329,7 +416,7 @@ async fn create(
         None => None,
     };
     // Pods that are there keep their revision; whatever else is wanted rolls afterwards.
-    let generation = broker.metadata.generation.map(|generation| generation.to_string());
+    let generation = generation(broker);
     let (template, memory) = match around {
         Some(found) => (found, Memory::default()),
         None => (template, Memory { template: Some(wanted), generation, ..Memory::default() }),
