@@ -11,7 +11,16 @@ step_chart() {
     charts/generate --check
     PATH="$PWD/.venv/bin:$PATH" HELM="$HELM" charts/test
     .venv/bin/hadolint Dockerfile e2e/clients/python/Dockerfile
+    members_are_in_the_build_context
     leave_out "building images, which needs Docker and base images"
+}
+
+# Cargo builds nothing unless it can read every member of the workspace.
+members_are_in_the_build_context() {
+    local member
+    for member in $(sed -n 's/^members = //p' Cargo.toml | tr -d '[]",'); do
+        grep -qxF "!${member%%/*}" .dockerignore || fail ".dockerignore leaves out $member, a member of the workspace"
+    done
 }
 
 # Sets HELM: on PATH, from the test cluster's programs, or built.
