@@ -4,8 +4,9 @@
 groups:
   - name: cmq-broker
     rules:
+      # Not by instance: a pod that is created again has a new address, at which it may never answer.
       - alert: CmqBrokerDown
-        expr: up == 0 and on (job, instance) max_over_time(cmq_ready[1d])
+        expr: up == 0 and on (job) max_over_time(cmq_ready[1d])
         for: 2m
         labels:
           severity: critical

@@ -24,6 +24,25 @@ tests:
               description: The metrics page of a (cmq) could not be read for 2 minutes.
               runbook_url: docs/metrics.md#cmqbrokerdown
 
+  - name: a pod that comes back with another address, and never starts
+    interval: 1m
+    input_series:
+      - series: up{job="cmq", instance="a"}
+        values: 1x9 stale
+      - series: cmq_ready{job="cmq", instance="a"}
+        values: 1x9 stale
+      - series: up{job="cmq", instance="b"}
+        values: _x10 0x10
+    alert_rule_test:
+      - eval_time: 14m
+        alertname: CmqBrokerDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cmq, instance: b}
+            exp_annotations:
+              summary: Broker b does not answer.
+              description: The metrics page of b (cmq) could not be read for 2 minutes.
+              runbook_url: docs/metrics.md#cmqbrokerdown
+
   - name: a broker that recovers for a while, and one that does not become ready
     interval: 1m
     input_series:
