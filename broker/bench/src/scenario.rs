@@ -55,7 +55,7 @@ impl Bench {
     /// It does not start.
     pub async fn start_floor(&self) -> Result<Server> {
         let mut command = Command::new(&self.floor);
-        command.arg("--addr").arg("127.0.0.1:0").arg("--file").arg(self.dir.path().join("floor.data"));
+        command.arg("--file").arg(self.dir.path().join("floor.data"));
         let mut floor = Server::spawn("floor", &mut command, &self.dir.path().join("floor.log"))?;
         floor.ready().await?;
         Ok(floor)

@@ -10,28 +10,17 @@ use cmq_bench::load::Plan;
 use cmq_bench::machine::{Machine, raise_open_files};
 use cmq_bench::noise::Noise;
 use cmq_bench::report::Section;
-use cmq_bench::scenario::backlog::{self, Backlog};
 use cmq_bench::scenario::pairs::{self, Kind};
-use cmq_bench::scenario::queues::{self, Queues};
 use cmq_bench::scenario::soak::{self, Soak};
-use cmq_bench::scenario::waiters::{self, Waiters};
-use cmq_bench::scenario::{Bench, abuse, cluster, fifo, noisy, open, protocols};
+use cmq_bench::scenario::{Bench, abuse, backlog, cluster, fifo, noisy, open, protocols, queues, waiters};
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Program;
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Fewest pairs of rounds, messages of backlog and so on with which a run may pass the gates.
+/// The rounds with which a run may pass the gates.
 const GATE_PAIRS: usize = 7;
 const GATE_CONNECTIONS: usize = 64;
 const GATE_ROUND_SECONDS: u64 = 3;
-const GATE_MESSAGES: u64 = 5_000_000;
-const GATE_REST_SECONDS: u64 = 60;
-const GATE_POLLS: usize = 10_000;
-const GATE_QUEUES: usize = 1_000;
-const GATE_WINDOW_SECONDS: u64 = 30;
-const GATE_MANY_QUEUES: usize = 10_000;
-const GATE_SCRAPE_SECONDS: u64 = 30;
-const GATE_IDLE_SECONDS: u64 = 90;
 
 /// Measures cmq-broker beside a floor program, in one run, and prints ratios as Markdown.
 ///
@@ -96,15 +85,15 @@ enum Command {
         rate: Option<f64>,
     },
     /// A deep backlog: memory, cycle rate at depth, time to ready after SIGKILL
-    Backlog(BacklogOptions),
+    Backlog,
     /// A FIFO queue with a million messages against one with a thousand: memory, and cycles by SQS
     Fifo,
     /// Idle long polls: CPU, memory, and one message wakes exactly one
-    Waiters(WaitersOptions),
+    Waiters,
     /// Many queues: time to make the last ones against the first, idle CPU and memory with scrapes
-    Queues(QueuesOptions),
+    Queues,
     /// One part of `queues`, in two minutes: idle CPU and memory of three brokers with many queues
-    Idle(QueuesOptions),
+    Idle,
     /// An hour of everything at a steady depth: disk, memory, handles and p99 must not grow, no message may get lost
     Soak(SoakOptions),
     /// A quiet queue beside noise, spread evenly or all on one queue: p99 of its cycles
@@ -118,27 +107,7 @@ enum Command {
     /// All that is held against the floor, with --gate: what a change of speed must pass, in seven minutes
     Gates,
     /// Everything except the soak, with the facts of the machine: the tables of docs/performance.md
-    All {
-        #[command(flatten)]
-        backlog: BacklogOptions,
-        #[command(flatten)]
-        waiters: WaitersOptions,
-        #[command(flatten)]
-        queues: QueuesOptions,
-    },
-}
-
-#[derive(Args)]
-struct BacklogOptions {
-    /// Messages to load
-    #[arg(long, default_value_t = GATE_MESSAGES)]
-    messages: u64,
-    /// Time between the load and the look at resident memory
-    #[arg(long, value_name = "SECONDS", default_value_t = GATE_REST_SECONDS)]
-    rest: u64,
-    /// How often to kill the broker under load
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
-    kills: u32,
+    All,
 }
 
 #[derive(Args)]
@@ -151,42 +120,6 @@ struct NoisyOptions {
 impl NoisyOptions {
     fn kinds(&self) -> &[Noise] {
         if self.noise.is_empty() { &Noise::ALL } else { &self.noise }
-    }
-}
-
-#[derive(Args)]
-struct WaitersOptions {
-    /// Long polls, each on its own connection
-    #[arg(long, default_value_t = GATE_POLLS)]
-    polls: usize,
-    /// Queues to spread them over
-    #[arg(long, default_value_t = GATE_QUEUES)]
-    queues: usize,
-    /// Time over which CPU is measured
-    #[arg(long, value_name = "SECONDS", default_value_t = GATE_WINDOW_SECONDS)]
-    window: u64,
-}
-
-#[derive(Args)]
-struct QueuesOptions {
-    /// Queues to make, a multiple of ten
-    #[arg(long, default_value_t = GATE_MANY_QUEUES)]
-    many: usize,
-    /// Time between two scrapes of /metrics
-    #[arg(long, value_name = "SECONDS", default_value_t = GATE_SCRAPE_SECONDS)]
-    scrape: u64,
-    /// Time over which idle CPU is measured
-    #[arg(long, value_name = "SECONDS", default_value_t = GATE_IDLE_SECONDS)]
-    idle: u64,
-}
-
-impl QueuesOptions {
-    fn shape(&self) -> Queues {
-        Queues {
-            queues: self.many,
-            scrape: Duration::from_secs(self.scrape),
-            window: Duration::from_secs(self.idle),
-        }
     }
 }
 
@@ -206,18 +139,6 @@ struct SoakOptions {
 impl SoakOptions {
     fn shape(&self) -> Soak {
         Soak { time: Duration::from_secs(self.minutes * 60), rate: self.rate, csv: self.csv.clone() }
-    }
-}
-
-impl BacklogOptions {
-    fn shape(&self) -> Backlog {
-        Backlog { messages: self.messages, rest: Duration::from_secs(self.rest), kills: self.kills }
-    }
-}
-
-impl WaitersOptions {
-    fn shape(&self) -> Waiters {
-        Waiters { polls: self.polls, queues: self.queues, window: Duration::from_secs(self.window) }
     }
 }
 
@@ -279,23 +200,23 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
     match &options.command {
         Command::Compare(kind) => show(&pairs::compare(bench, *kind).await?.section),
         Command::Open { rate } => show(&open::latencies(bench, *rate).await?),
-        Command::Backlog(backlog) => show(&backlog::measure(bench, backlog.shape()).await?),
+        Command::Backlog => show(&backlog::measure(bench).await?),
         Command::Fifo => show(&fifo::measure(bench).await?),
-        Command::Waiters(waiters) => show(&waiters::measure(bench, waiters.shape()).await?),
-        Command::Queues(queues) => show(&queues::measure(bench, queues.shape()).await?),
-        Command::Idle(queues) => show(&queues::measure_idle(bench, queues.shape()).await?),
+        Command::Waiters => show(&waiters::measure(bench).await?),
+        Command::Queues => show(&queues::measure(bench).await?),
+        Command::Idle => show(&queues::measure_idle(bench).await?),
         Command::Soak(soak) => soak::measure(bench, &soak.shape()).await?.iter().for_each(show),
         Command::Cluster => show(&cluster::measure(bench, options.rabbitmq).await?),
         Command::Protocols => show(&protocols::measure(bench).await?),
         Command::Abuse => show(&abuse::measure(bench).await?),
         Command::Noisy(noise) => show(&noisy::measure(bench, noise.kinds()).await?),
         Command::Gates => against_floor(bench, &mut show).await?,
-        Command::All { backlog, waiters, queues } => {
+        Command::All => {
             against_floor(bench, &mut show).await?;
-            show(&backlog::measure(bench, backlog.shape()).await?);
+            show(&backlog::measure(bench).await?);
             show(&fifo::measure(bench).await?);
-            show(&waiters::measure(bench, waiters.shape()).await?);
-            show(&queues::measure(bench, queues.shape()).await?);
+            show(&waiters::measure(bench).await?);
+            show(&queues::measure(bench).await?);
             show(&cluster::measure(bench, options.rabbitmq).await?);
             show(&protocols::measure(bench).await?);
             show(&noisy::measure(bench, &Noise::ALL).await?);
@@ -350,15 +271,6 @@ fn bench(options: &Options) -> Result<Bench> {
 
 /// Refuses parameters without sense and, for a run with gates, those that make the gates easier.
 fn check(options: &Options) -> Result<()> {
-    let (backlog, waiters, queues) = match &options.command {
-        Command::Backlog(backlog) => (Some(backlog), None, None),
-        Command::Waiters(waiters) => (None, Some(waiters), None),
-        Command::Queues(queues) | Command::Idle(queues) => (None, None, Some(queues)),
-        Command::All { backlog, waiters, queues } => (Some(backlog), Some(waiters), Some(queues)),
-        Command::Compare(_) | Command::Open { .. } | Command::Gates => (None, None, None),
-        Command::Soak(_) | Command::Noisy(_) | Command::Cluster => (None, None, None),
-        Command::Protocols | Command::Abuse | Command::Fifo => (None, None, None),
-    };
     if let Command::Soak(soak) = &options.command
         && !(soak.rate.is_finite() && soak.rate >= 10.0)
     {
@@ -367,34 +279,14 @@ fn check(options: &Options) -> Result<()> {
     if options.pairs == 0 || options.connections == 0 || options.round == 0 {
         return Err(Error::Usage("--pairs, --connections and --round must be at least 1".into()));
     }
-    if waiters.is_some_and(|w| w.queues == 0 || w.polls < w.queues || w.window == 0) {
-        return Err(Error::Usage(
-            "--window and --queues must be at least 1, --polls at least --queues".into(),
-        ));
-    }
-    if queues.is_some_and(|q| q.many == 0 || q.many % 10 != 0 || q.scrape == 0 || q.idle == 0) {
-        return Err(Error::Usage("--many must be a multiple of ten, --scrape and --idle at least 1".into()));
-    }
-    if !options.gate() {
-        return Ok(());
-    }
     let easier = options.pairs < GATE_PAIRS
         || options.connections != GATE_CONNECTIONS
         || options.round < GATE_ROUND_SECONDS
-        || !options.broker_arguments.is_empty()
-        || backlog.is_some_and(|b| b.messages < GATE_MESSAGES || b.rest != GATE_REST_SECONDS)
-        || waiters.is_some_and(|w| {
-            w.polls < GATE_POLLS || w.queues < GATE_QUEUES || w.window < GATE_WINDOW_SECONDS
-        })
-        || queues.is_some_and(|q| {
-            q.many < GATE_MANY_QUEUES || q.scrape > GATE_SCRAPE_SECONDS || q.idle < GATE_IDLE_SECONDS
-        });
-    if easier {
+        || !options.broker_arguments.is_empty();
+    if options.gate() && easier {
         let text = format!(
             "--gate needs at least {GATE_PAIRS} pairs of {GATE_ROUND_SECONDS} s, {GATE_CONNECTIONS} \
-             connections, {GATE_MESSAGES} messages with {GATE_REST_SECONDS} s of rest, {GATE_POLLS} polls over \
-             {GATE_QUEUES} queues for {GATE_WINDOW_SECONDS} s, {GATE_MANY_QUEUES} queues with a scrape every \
-             {GATE_SCRAPE_SECONDS} s for {GATE_IDLE_SECONDS} s, and a broker with default flags"
+             connections, and a broker with default flags"
         );
         return Err(Error::Usage(text));
     }

@@ -16,10 +16,15 @@ use crate::work::{Batch, Cycle, Send, Work};
 /// A backlog's message by itself.
 const ONE: Batch = Batch { messages: 1, bytes: 100 };
 
-/// Messages in the queue that the deep one is compared with.
+/// Messages in the deep queue, and in the one that it is compared with.
+const DEEP_MESSAGES: u64 = 5_000_000;
 const SHALLOW_MESSAGES: u64 = 500;
 
-/// Load before each kill.
+/// Time between the end of the load and the look at resident memory.
+const REST: Duration = Duration::from_secs(60);
+
+/// How often the broker is killed, and the load before each kill.
+const KILLS: u32 = 3;
 const LOAD_BEFORE_KILL: Duration = Duration::from_secs(3);
 
 /// Bounds on memory, in MB (10⁶ bytes).
@@ -35,58 +40,46 @@ const READY_SECONDS_MAX: f64 = 5.0;
 const DEEP: &str = "deep";
 const SHALLOW: &str = "shallow";
 
-/// Shape of the measurement.
-#[derive(Clone, Copy, Debug)]
-pub struct Backlog {
-    /// Messages loaded.
-    pub messages: u64,
-    /// Time between the end of the load and the look at resident memory.
-    pub rest: Duration,
-    /// How often the broker is killed under load.
-    pub kills: u32,
-}
-
 /// Loads the backlog and measures.
 ///
 /// # Errors
 /// A broker does not start, or a call fails.
-pub async fn measure(bench: &Bench, backlog: Backlog) -> Result<Section> {
+pub async fn measure(bench: &Bench) -> Result<Section> {
     let how = format!(
         "{} messages of {} bytes sent into one queue in batches of {BATCH_MESSAGES_MAX}, none \
          received; default flags. Then cycles (send, receive, delete) on it and, in alternating rounds, on a \
          queue of {SHALLOW_MESSAGES} messages of a second, fresh broker: {} pairs of {} s; median (smallest – \
-         largest). Then {} times SIGKILL under such load. MB are 10⁶ bytes.",
-        grouped(backlog.messages as f64),
+         largest). Then {KILLS} times SIGKILL under such load. MB are 10⁶ bytes.",
+        grouped(DEEP_MESSAGES as f64),
         ONE.bytes,
         bench.pairs,
         bench.plan.window.as_secs_f64(),
-        backlog.kills,
     );
     let mut section = Section::new("Deep backlog", how, &["", "figure"]);
     let deep = bench.start_broker(DEEP).await?;
     create_queue(&deep, DEEP).await?;
-    let rested = load(bench, backlog, &deep, &mut section).await?;
+    let rested = load(bench, &deep, &mut section).await?;
     let peak = compare_depths(bench, &deep, &mut section).await?;
     let resident_mb = megabytes(rested.resident_bytes);
     section.gate("resident after the rest, MB", resident_mb, Bound::Below(RESIDENT_MB_MAX));
     section.gate("peak resident, MB", megabytes(peak.peak_bytes), Bound::Below(PEAK_MB_MAX));
-    kill_and_restart(bench, backlog, deep, &mut section).await?;
+    kill_and_restart(bench, deep, &mut section).await?;
     Ok(section)
 }
 
-async fn load(bench: &Bench, backlog: Backlog, broker: &Server, section: &mut Section) -> Result<Memory> {
-    let calls = backlog.messages.div_ceil(BATCH_MESSAGES_MAX as u64);
-    eprintln!("backlog: loading {} messages", grouped(backlog.messages as f64));
+async fn load(bench: &Bench, broker: &Server, section: &mut Section) -> Result<Memory> {
+    let calls = DEEP_MESSAGES.div_ceil(BATCH_MESSAGES_MAX as u64);
+    eprintln!("backlog: loading {} messages", grouped(DEEP_MESSAGES as f64));
     let make = |i| Send::new(DEEP, Batch { messages: BATCH_MESSAGES_MAX, ..ONE }, i);
     let load = fixed_load(&[broker.client], bench.plan.connections, calls, make, || broker.usage()).await?;
     let loaded = broker.memory()?;
     let rate = grouped(load.rate());
-    eprintln!("backlog: {rate} messages/s; resting {} s", backlog.rest.as_secs());
+    eprintln!("backlog: {rate} messages/s; resting {} s", REST.as_secs());
     section.row(["load, messages/s".into(), rate]);
     section.row(["peak resident during the load, MB".into(), grouped(megabytes(loaded.peak_bytes))]);
-    tokio::time::sleep(backlog.rest).await;
+    tokio::time::sleep(REST).await;
     let rested = broker.memory()?;
-    let name = format!("resident {} s after the load, MB", backlog.rest.as_secs());
+    let name = format!("resident {} s after the load, MB", REST.as_secs());
     section.row([name, grouped(megabytes(rested.resident_bytes))]);
     Ok(rested)
 }
@@ -123,15 +116,9 @@ async fn cycles(bench: &Bench, broker: &Server, queue: &'static str) -> Result<R
     Ok(round)
 }
 
-async fn kill_and_restart(
-    bench: &Bench,
-    backlog: Backlog,
-    broker: Server,
-    section: &mut Section,
-) -> Result<()> {
-    let mut broker = broker;
+async fn kill_and_restart(bench: &Bench, mut broker: Server, section: &mut Section) -> Result<()> {
     let mut seconds = Vec::new();
-    for _ in 0..backlog.kills {
+    for _ in 0..KILLS {
         let mut plan = bench.plan;
         plan.window = Duration::from_secs(3600);
         let make = |i| Cycle::new(DEEP, ONE, i);

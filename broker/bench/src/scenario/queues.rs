@@ -17,11 +17,19 @@ use crate::report::{Bound, Section, grouped, megabytes};
 use crate::stats::Latencies;
 use crate::work::Create;
 
+const QUEUES: usize = 10_000;
+
 /// Parts of the queues that are compared: the first and the last of so many.
 const PARTS: usize = 10;
+/// Queues of one part.
+const PART: usize = QUEUES / PARTS;
 
 /// Rounds in which these two are made in turn.
 const ROUNDS: usize = 20;
+
+/// Time between two scrapes of an idle broker, and the time over which its CPU share is taken.
+const SCRAPE_INTERVAL: Duration = Duration::from_secs(30);
+const WINDOW: Duration = Duration::from_secs(90);
 
 /// How long sends beside scrapes, and sends without, are measured.
 const SENDS: Duration = Duration::from_secs(5);
@@ -30,38 +38,27 @@ const CREATION_RATIO_MAX: f64 = 1.5;
 const CORE_PERCENT_MAX: f64 = 3.0;
 const RESIDENT_MB_MAX: f64 = 300.0;
 
-/// Shape of the measurement.
-#[derive(Clone, Copy, Debug)]
-pub struct Queues {
-    /// Queues, a multiple of ten.
-    pub queues: usize,
-    /// Time between two scrapes.
-    pub scrape: Duration,
-    /// Time over which the CPU share is taken.
-    pub window: Duration,
-}
-
 /// Makes the queues in both ways and measures.
 ///
 /// # Errors
 /// The broker does not start, or a call fails.
-pub async fn measure(bench: &Bench, queues: Queues) -> Result<Section> {
+pub async fn measure(bench: &Bench) -> Result<Section> {
     let how = format!(
         "{} queues, made one by one over HTTP; then nothing but a scrape of /metrics every {} s: CPU (user and system) over {} s. Then sends in \
          a closed loop of one connection, without scrapes and beside one scrape after the other. On other brokers, \
          as many queues declared by manifests. MB are 10⁶ bytes.",
-        grouped(queues.queues as f64),
-        queues.scrape.as_secs(),
-        queues.window.as_secs(),
+        grouped(QUEUES as f64),
+        SCRAPE_INTERVAL.as_secs(),
+        WINDOW.as_secs(),
     );
     let mut section = Section::new("Many queues", how, &["", "figure"]);
     let broker = bench.start_broker("queues").await?;
-    create(bench, &broker, queues, &mut section).await?;
-    idle(&broker, queues, &mut section).await?;
+    create(bench, &broker, &mut section).await?;
+    idle(&broker, &mut section).await?;
     scrapes_beside_sends(&broker, &mut section).await?;
     broker.stop().await?;
-    idle_together(bench, queues, &mut section).await?;
-    declare(bench, queues, &mut section).await?;
+    idle_together(bench, &mut section).await?;
+    declare(bench, &mut section).await?;
     Ok(section)
 }
 
@@ -69,11 +66,12 @@ pub async fn measure(bench: &Bench, queues: Queues) -> Result<Section> {
 ///
 /// # Errors
 /// As [`measure`].
-pub async fn measure_idle(bench: &Bench, queues: Queues) -> Result<Section> {
-    let (many, scrape, window) = (grouped(queues.queues as f64), queues.scrape, queues.window);
-    let how = format!("{many} queues; only a scrape of /metrics every {scrape:?}: CPU over {window:?}.");
+pub async fn measure_idle(bench: &Bench) -> Result<Section> {
+    let many = grouped(QUEUES as f64);
+    let how =
+        format!("{many} queues; only a scrape of /metrics every {SCRAPE_INTERVAL:?}: CPU over {WINDOW:?}.");
     let mut section = Section::new("Idle queues on three brokers", how, &["", "figure"]);
-    idle_together(bench, queues, &mut section).await?;
+    idle_together(bench, &mut section).await?;
     Ok(section)
 }
 
@@ -83,18 +81,17 @@ fn queue(number: usize) -> String {
 
 /// Makes the first tenth of the queues on one broker and the last tenth on another, a few here and a few there, so that a
 /// machine that becomes slower or faster favours neither.
-async fn create(bench: &Bench, broker: &Server, queues: Queues, section: &mut Section) -> Result<()> {
-    let part = queues.queues / PARTS;
+async fn create(bench: &Bench, broker: &Server, section: &mut Section) -> Result<()> {
     let empty = bench.start_broker("first-queues").await?;
     let (mut few, mut many) = (Connection::open(empty.client).await?, Connection::open(broker.client).await?);
     let start = Instant::now();
-    create_some(&mut many, 0..queues.queues - part).await?;
-    let rate = (queues.queues - part) as f64 / start.elapsed().as_secs_f64();
+    create_some(&mut many, 0..QUEUES - PART).await?;
+    let rate = (QUEUES - PART) as f64 / start.elapsed().as_secs_f64();
     settle(&[broker, &empty]).await?;
     let (mut first, mut last) = (0.0, 0.0);
     for round in 0..ROUNDS {
-        let some = part * round / ROUNDS..part * (round + 1) / ROUNDS;
-        let later = queues.queues - part + some.start..queues.queues - part + some.end;
+        let some = PART * round / ROUNDS..PART * (round + 1) / ROUNDS;
+        let later = QUEUES - PART + some.start..QUEUES - PART + some.end;
         if round % 2 == 0 {
             first += create_some(&mut few, some).await?;
             last += create_some(&mut many, later).await?;
@@ -103,8 +100,8 @@ async fn create(bench: &Bench, broker: &Server, queues: Queues, section: &mut Se
             first += create_some(&mut few, some).await?;
         }
     }
-    eprintln!("queues: {part} created in {first:.2} s on an empty broker, in {last:.2} s behind the others");
-    let text = |seconds: f64| grouped(part as f64 / seconds);
+    eprintln!("queues: {PART} created in {first:.2} s on an empty broker, in {last:.2} s behind the others");
+    let text = |seconds: f64| grouped(PART as f64 / seconds);
     section.row(["created one by one, queues/s: all before the last tenth".into(), grouped(rate)]);
     section.row(["the first tenth".into(), text(first)]);
     section.row(["the last tenth, in turn with the first on another broker".into(), text(last)]);
@@ -125,11 +122,11 @@ async fn create_some(connection: &mut Connection, numbers: Range<usize>) -> Resu
     Ok(start.elapsed().as_secs_f64())
 }
 
-async fn idle(broker: &Server, queues: Queues, section: &mut Section) -> Result<()> {
+async fn idle(broker: &Server, section: &mut Section) -> Result<()> {
     settle(&[broker]).await?;
     let mut scraper = Scraper::open(broker).await?;
     let mut times = Latencies::default();
-    let (percent, resident) = watch(broker, queues, &mut scraper, &mut times).await?;
+    let (percent, resident) = watch(broker, &mut scraper, &mut times).await?;
     section.row(["CPU, % of a core".into(), format!("{percent:.2}")]);
     section.row(["resident, MB".into(), grouped(resident)]);
     section.row(["scrapes".into(), times.count().to_string()]);
@@ -141,16 +138,11 @@ async fn idle(broker: &Server, queues: Queues, section: &mut Section) -> Result<
 }
 
 /// Nothing but scrapes for a while: the CPU that a broker needs, in percent of a core, and its memory in MB.
-async fn watch(
-    broker: &Server,
-    queues: Queues,
-    scraper: &mut Scraper,
-    times: &mut Latencies,
-) -> Result<(f64, f64)> {
+async fn watch(broker: &Server, scraper: &mut Scraper, times: &mut Latencies) -> Result<(f64, f64)> {
     let (start, used) = (Instant::now(), broker.usage()?);
-    while start.elapsed() < queues.window {
+    while start.elapsed() < WINDOW {
         times.add(scraper.scrape().await?);
-        tokio::time::sleep(queues.scrape).await;
+        tokio::time::sleep(SCRAPE_INTERVAL).await;
     }
     let cpu_seconds = broker.usage()?.cpu_seconds - used.cpu_seconds;
     let percent = 100.0 * cpu_seconds / start.elapsed().as_secs_f64();
@@ -158,16 +150,15 @@ async fn watch(
 }
 
 /// The same on three brokers that answer as one: each of them has all queues.
-async fn idle_together(bench: &Bench, queues: Queues, section: &mut Section) -> Result<()> {
+async fn idle_together(bench: &Bench, section: &mut Section) -> Result<()> {
     let brokers = cluster::start(bench).await?;
     let (first, connections) = (&brokers[0], bench.plan.connections);
     let make = |number| Create((number as usize..).step_by(connections).map(queue));
-    let made = fixed_load(&[first.client], connections, queues.queues as u64, make, || first.usage()).await?;
+    let made = fixed_load(&[first.client], connections, QUEUES as u64, make, || first.usage()).await?;
     eprintln!("queues: {} created on three brokers in {:.2} s", made.messages, made.seconds);
     settle(&brokers.iter().collect::<Vec<_>>()).await?;
-    let watch = async |broker| {
-        watch(broker, queues, &mut Scraper::open(broker).await?, &mut Latencies::default()).await
-    };
+    let watch =
+        async |broker| watch(broker, &mut Scraper::open(broker).await?, &mut Latencies::default()).await;
     let [first, second, third] = &brokers[..] else { return Ok(()) };
     let watched = tokio::try_join!(watch(first), watch(second), watch(third))?;
     let watched: [(f64, f64); 3] = watched.into();
@@ -248,13 +239,12 @@ async fn sends(broker: &Server) -> Result<Latencies> {
 }
 
 /// Starts brokers that have to declare a tenth of the queues, all of them, and nothing new.
-async fn declare(bench: &Bench, queues: Queues, section: &mut Section) -> Result<()> {
-    let part = queues.queues / PARTS;
-    let few = start_declared(bench, "few", part).await?;
-    let many = start_declared(bench, "many", queues.queues).await?;
-    let again = start_declared(bench, "many", queues.queues).await?;
-    section.row([format!("start with {} declared queues, s", grouped(part as f64)), format!("{few:.2}")]);
-    section.row([format!("start with {} of them, s", grouped(queues.queues as f64)), format!("{many:.2}")]);
+async fn declare(bench: &Bench, section: &mut Section) -> Result<()> {
+    let few = start_declared(bench, "few", PART).await?;
+    let many = start_declared(bench, "many", QUEUES).await?;
+    let again = start_declared(bench, "many", QUEUES).await?;
+    section.row([format!("start with {} declared queues, s", grouped(PART as f64)), format!("{few:.2}")]);
+    section.row([format!("start with {} of them, s", grouped(QUEUES as f64)), format!("{many:.2}")]);
     section.row(["the same start when they exist, s".into(), format!("{again:.2}")]);
     let ratio = many / (few * PARTS as f64);
     section.gate(

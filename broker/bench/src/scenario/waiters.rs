@@ -18,6 +18,13 @@ use crate::machine::raise_open_files;
 use crate::report::{Bound, Section, grouped, megabytes, spread};
 use crate::stats::Series;
 
+/// Long polls, each on a connection of its own, and the queues that they are spread over.
+const POLLS: usize = 10_000;
+const QUEUES: usize = 1_000;
+
+/// Time over which the CPU share is taken.
+const WINDOW: Duration = Duration::from_secs(30);
+
 /// The longest wait that a receive may ask for.
 const POLLING_WAIT_SECONDS: &str = "30";
 
@@ -38,17 +45,6 @@ const OTHER_FILES: u64 = 100;
 
 const CORE_PERCENT_MAX: f64 = 2.0;
 const RESIDENT_MB_MAX: f64 = 200.0;
-
-/// Shape of the measurement.
-#[derive(Clone, Copy, Debug)]
-pub struct Waiters {
-    /// Long polls, each on a connection of its own.
-    pub polls: usize,
-    /// Queues they are spread over, evenly.
-    pub queues: usize,
-    /// Time over which the CPU share is taken.
-    pub window: Duration,
-}
 
 /// What the polls have seen, by queue.
 #[derive(Default)]
@@ -71,34 +67,33 @@ struct Board {
 ///
 /// # Errors
 /// The process may not open that many files, the broker does not start, or a call fails.
-pub async fn measure(bench: &Bench, waiters: Waiters) -> Result<Section> {
+pub async fn measure(bench: &Bench) -> Result<Section> {
     let files = raise_open_files();
-    if files < waiters.polls as u64 + OTHER_FILES {
-        let text = format!("{} connections need a higher limit of open files than {files}", waiters.polls);
+    if files < POLLS as u64 + OTHER_FILES {
+        let text = format!("{POLLS} connections need a higher limit of open files than {files}");
         return Err(Error::Usage(text));
     }
     let how = format!(
         "{} long polls of {POLLING_WAIT_SECONDS} s on as many connections over {} queues; a poll that ends is \
          made again at once, so each is renewed once in 30 s. CPU (user and system) of the broker over {} s. \
-         Then one message into each of {} queues. MB are 10⁶ bytes.",
-        grouped(waiters.polls as f64),
-        grouped(waiters.queues as f64),
-        waiters.window.as_secs(),
-        WOKEN_QUEUES.min(waiters.queues),
+         Then one message into each of {WOKEN_QUEUES} queues. MB are 10⁶ bytes.",
+        grouped(POLLS as f64),
+        grouped(QUEUES as f64),
+        WINDOW.as_secs(),
     );
     let mut section = Section::new("Idle long polls", how, &["", "figure"]);
     let broker = bench.start_broker("waiters").await?;
     let mut connection = Connection::open(broker.client).await?;
-    for number in 0..waiters.queues {
+    for number in 0..QUEUES {
         cmq::create_queue(&mut connection, &queue(number)).await?;
     }
     let empty = broker.memory()?;
     let board = Rc::new(RefCell::new(Board::default()));
-    board.borrow_mut().lines.resize_with(waiters.queues, Line::default);
+    board.borrow_mut().lines.resize_with(QUEUES, Line::default);
     let mut polls = JoinSet::new();
     let result = tokio::select! {
-        done = observe(waiters, &broker, &mut connection, &board, &mut section) => done,
-        failed = open_polls(waiters, broker.client, &board, &mut polls) => Err(failed),
+        done = observe(&broker, &mut connection, &board, &mut section) => done,
+        failed = open_polls(broker.client, &board, &mut polls) => Err(failed),
     };
     result?;
     drop(polls);
@@ -113,14 +108,13 @@ fn queue(number: usize) -> String {
 
 /// Opens all polls and then watches over them; returns only when one fails.
 async fn open_polls(
-    waiters: Waiters,
     address: SocketAddr,
     board: &Rc<RefCell<Board>>,
     polls: &mut JoinSet<Result<()>>,
 ) -> Error {
-    for number in 0..waiters.polls {
+    for number in 0..POLLS {
         match Connection::open(address).await {
-            Ok(connection) => polls.spawn_local(poll(connection, number, waiters.queues, board.clone())),
+            Ok(connection) => polls.spawn_local(poll(connection, number, board.clone())),
             Err(error) => return error,
         };
     }
@@ -131,13 +125,8 @@ async fn open_polls(
 }
 
 /// One poller: waits, and deletes what it gets.
-async fn poll(
-    mut connection: Connection,
-    number: usize,
-    queues: usize,
-    board: Rc<RefCell<Board>>,
-) -> Result<()> {
-    let line = number % queues;
+async fn poll(mut connection: Connection, number: usize, board: Rc<RefCell<Board>>) -> Result<()> {
+    let line = number % QUEUES;
     let queue = queue(line);
     let request = cmq::request("ReceiveMessage", &queue, &[("pollingWaitSeconds", POLLING_WAIT_SECONDS)]);
     board.borrow_mut().under_way += 1;
@@ -171,25 +160,24 @@ impl Board {
 }
 
 async fn observe(
-    waiters: Waiters,
     broker: &Server,
     connection: &mut Connection,
     board: &Rc<RefCell<Board>>,
     section: &mut Section,
 ) -> Result<()> {
     let start = Instant::now();
-    while board.borrow().under_way < waiters.polls {
+    while board.borrow().under_way < POLLS {
         if start.elapsed() > RAMP_TIMEOUT {
-            let what = format!("opening {} polls", waiters.polls);
+            let what = format!("opening {POLLS} polls");
             return Err(Error::Timeout { what, limit: RAMP_TIMEOUT });
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    eprintln!("waiters: {} polls after {:.1} s", waiters.polls, start.elapsed().as_secs_f64());
+    eprintln!("waiters: {POLLS} polls after {:.1} s", start.elapsed().as_secs_f64());
     tokio::time::sleep(REST).await;
 
     let (start, used, renewals) = (Instant::now(), broker.usage()?, board.borrow().renewals);
-    tokio::time::sleep(waiters.window).await;
+    tokio::time::sleep(WINDOW).await;
     let cpu_seconds = broker.usage()?.cpu_seconds - used.cpu_seconds;
     let percent = 100.0 * cpu_seconds / start.elapsed().as_secs_f64();
     let renewals = board.borrow().renewals - renewals;
@@ -202,21 +190,15 @@ async fn observe(
     let resident_mb = megabytes(memory.resident_bytes);
     section.gate("resident, MB", resident_mb, Bound::Below(RESIDENT_MB_MAX));
 
-    wake(waiters, connection, board, section).await
+    wake(connection, board, section).await
 }
 
 /// Sends one message to some queues and counts the polls that each wakes.
-async fn wake(
-    waiters: Waiters,
-    connection: &mut Connection,
-    board: &Rc<RefCell<Board>>,
-    section: &mut Section,
-) -> Result<()> {
-    let count = WOKEN_QUEUES.min(waiters.queues);
-    let mut sent_at = Vec::with_capacity(count);
+async fn wake(connection: &mut Connection, board: &Rc<RefCell<Board>>, section: &mut Section) -> Result<()> {
+    let mut sent_at = Vec::with_capacity(WOKEN_QUEUES);
     let before: u32 = board.borrow().lines.iter().map(|line| line.deliveries).sum();
-    for i in 0..count {
-        let line = i * (waiters.queues / count);
+    for i in 0..WOKEN_QUEUES {
+        let line = i * (QUEUES / WOKEN_QUEUES);
         let request = cmq::request("SendMessage", &queue(line), &[("msgBody", "wake")]);
         sent_at.push((line, Instant::now()));
         cmq::call(connection, "SendMessage", &request).await?;
@@ -232,13 +214,13 @@ async fn wake(
         .iter()
         .filter_map(|(line, sent)| Some((board.lines[*line].delivered_at? - *sent).as_secs_f64() * 1e3))
         .collect();
-    section.row(["messages sent".into(), count.to_string()]);
+    section.row(["messages sent".into(), WOKEN_QUEUES.to_string()]);
     section.row(["that woke exactly one poll".into(), exactly_one.to_string()]);
     section.row(["that woke the poll first in line".into(), first.to_string()]);
     section.row(["from the send to the wake-up, ms".into(), spread(&millis, 2)]);
     // A delivery on a queue that got no message spoils the figure too.
-    let strays = (all - before).abs_diff(count as u32) as usize;
-    let share = exactly_one.saturating_sub(strays) as f64 / count as f64;
+    let strays = (all - before).abs_diff(WOKEN_QUEUES as u32) as usize;
+    let share = exactly_one.saturating_sub(strays) as f64 / WOKEN_QUEUES as f64;
     section.gate("messages that woke exactly one poll, share", share, Bound::AtLeast(1.0));
     Ok(())
 }
