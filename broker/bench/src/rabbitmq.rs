@@ -56,7 +56,7 @@ pub async fn round(address: SocketAddr, plan: Plan, bytes: usize, is_cycle: bool
             Ok(1)
         });
     }
-    let round = repeat(units, plan, || Ok(Usage { cpu_seconds: 0.0, written_bytes: 0 })).await?;
+    let round = repeat(units, plan, || Ok(Usage::default())).await?;
     // No connection and no message is left, so the node has nothing to do in the rounds of the others.
     for (connection, channel) in opened {
         close(connection, channel).await.map_err(failed)?;

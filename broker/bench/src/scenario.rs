@@ -23,7 +23,8 @@ use tempfile::TempDir;
 
 use crate::cmq;
 use crate::json;
-use crate::load::Plan;
+use crate::load::{Plan, Round, closed_loop, fixed_load};
+use crate::work::Work;
 
 /// A server is quiet when it uses less than this share of a core.
 const QUIET_SHARE: f64 = 0.05;
@@ -76,6 +77,21 @@ impl Bench {
     pub async fn start_broker_with(&self, name: &str, arguments: &[&str]) -> Result<Server> {
         let log = self.dir.path().join(format!("{name}.log"));
         self.broker.clone().with(arguments).start(&self.dir.path().join(name), &log).await
+    }
+
+    /// A closed-loop round on one server. `make` gives the work of the connection with that number.
+    async fn round<W: Work + 'static>(&self, server: &Server, make: impl Fn(u64) -> W) -> Result<Round> {
+        closed_loop(&[server.client], self.plan, make, || server.usage()).await
+    }
+
+    /// The same for so many units of work, however long they take.
+    async fn load<W: Work + 'static>(
+        &self,
+        server: &Server,
+        units: u64,
+        make: impl Fn(u64) -> W,
+    ) -> Result<Round> {
+        fixed_load(&[server.client], self.plan.connections, units, make, || server.usage()).await
     }
 }
 

@@ -8,7 +8,7 @@ use cmq_harness::process::{Memory, Server};
 
 use super::{Bench, alternate, create_queue};
 use crate::cmq::BATCH_MESSAGES_MAX;
-use crate::load::{Round, closed_loop, fixed_load};
+use crate::load::{Round, closed_loop};
 use crate::report::{Bound, Section, grouped, megabytes, spread};
 use crate::stats::Series;
 use crate::work::{Batch, Cycle, Send, Work};
@@ -71,7 +71,7 @@ async fn load(bench: &Bench, broker: &Server, section: &mut Section) -> Result<M
     let calls = DEEP_MESSAGES.div_ceil(BATCH_MESSAGES_MAX as u64);
     eprintln!("backlog: loading {} messages", grouped(DEEP_MESSAGES as f64));
     let make = |i| Send::new(DEEP, Batch { messages: BATCH_MESSAGES_MAX, ..ONE }, i);
-    let load = fixed_load(&[broker.client], bench.plan.connections, calls, make, || broker.usage()).await?;
+    let load = bench.load(broker, calls, make).await?;
     let loaded = broker.memory()?;
     let rate = grouped(load.rate());
     eprintln!("backlog: {rate} messages/s; resting {} s", REST.as_secs());
@@ -89,7 +89,7 @@ async fn compare_depths(bench: &Bench, deep: &Server, section: &mut Section) -> 
     let shallow = bench.start_broker(SHALLOW).await?;
     create_queue(&shallow, SHALLOW).await?;
     let make = |i| Send::new(SHALLOW, ONE, i);
-    fixed_load(&[shallow.client], bench.plan.connections, SHALLOW_MESSAGES, make, || shallow.usage()).await?;
+    bench.load(&shallow, SHALLOW_MESSAGES, make).await?;
     let rounds = alternate(
         bench.pairs,
         &[&shallow, deep],
@@ -111,7 +111,7 @@ async fn compare_depths(bench: &Bench, deep: &Server, section: &mut Section) -> 
 
 async fn cycles(bench: &Bench, broker: &Server, queue: &'static str) -> Result<Round> {
     let make = |i| Cycle::new(queue, ONE, i);
-    let round = closed_loop(&[broker.client], bench.plan, make, || broker.usage()).await?;
+    let round = bench.round(broker, make).await?;
     eprintln!("backlog: {queue} {} cycles/s", grouped(round.rate()));
     Ok(round)
 }

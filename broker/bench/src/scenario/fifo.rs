@@ -9,7 +9,7 @@ use cmq_harness::process::Server;
 
 use super::{Bench, alternate};
 use crate::cmq;
-use crate::load::{Round, closed_loop, fixed_load};
+use crate::load::Round;
 use crate::report::{Bound, Section, grouped, megabytes, spread};
 use crate::sqs::{self, Form};
 use crate::stats::Series;
@@ -94,8 +94,7 @@ async fn loaded(bench: &Bench, name: &str, messages: u64) -> Result<(Server, Rou
     sqs::call(&mut connection, "CreateQueue", &sqs::json_request("CreateQueue", &create)).await?;
     let number = Rc::new(Cell::new(0));
     let make = |_| Send::new(BATCH, &number);
-    let usage = || broker.usage();
-    let load = fixed_load(&[broker.client], bench.plan.connections, messages / BATCH, make, usage).await?;
+    let load = bench.load(&broker, messages / BATCH, make).await?;
     eprintln!("fifo: {name} loaded, {} messages/s", grouped(load.rate()));
     Ok((broker, load))
 }
@@ -103,7 +102,7 @@ async fn loaded(bench: &Bench, name: &str, messages: u64) -> Result<(Server, Rou
 async fn cycles(bench: &Bench, broker: &Server, number: &Rc<Cell<u64>>) -> Result<Round> {
     let consume = || Consume::by(Protocol::Sqs(Form::Json), QUEUE, 1);
     let make = |_| Cycle { send: Send::new(1, number), consume: consume() };
-    let round = closed_loop(&[broker.client], bench.plan, make, || broker.usage()).await?;
+    let round = bench.round(broker, make).await?;
     eprintln!("fifo: {} cycles/s", grouped(round.rate()));
     Ok(round)
 }

@@ -9,7 +9,7 @@ use cmq_harness::process::Server;
 use super::pairs::ONE;
 use super::{Bench, alternate, create_queue, settle};
 use crate::cmq::BATCH_MESSAGES_MAX;
-use crate::load::{OpenPlan, OpenRound, closed_loop, fixed_load, open_loop};
+use crate::load::{OpenPlan, OpenRound, open_loop};
 use crate::noise::{Noise, Noisy};
 use crate::report::{Bound, Section, grouped, spread};
 use crate::stats::Series;
@@ -69,13 +69,13 @@ async fn beside(bench: &Bench, noise: Noise, section: &mut Section) -> Result<()
             let messages = if number == 0 { BACKLOG_MESSAGES } else { BACKLOG_MESSAGES / (QUEUES - 1) };
             let make = |i| Send::new(&queue(number), BACKLOG_BATCH, i);
             let calls = messages / BACKLOG_BATCH.messages as u64;
-            fixed_load(&[broker.client], bench.plan.connections, calls, make, || broker.usage()).await?;
+            bench.load(&broker, calls, make).await?;
         }
     }
     let peak = {
         settle(&[&broker]).await?;
         let make = |i| Noisy::new(noise, &queue(i % QUEUES), i, Rc::default());
-        closed_loop(&[broker.client], bench.plan, make, || broker.usage()).await?.rate()
+        bench.round(&broker, make).await?.rate()
     };
     let rate = peak * SHARE_OF_PEAK;
     eprintln!("noisy: {noise:?} at {}/s", grouped(rate));

@@ -7,7 +7,7 @@ use cmq_harness::process::Server;
 
 use super::pairs::ONE;
 use super::{Bench, alternate, create_queue, settle};
-use crate::load::{OpenPlan, OpenRound, closed_loop, open_loop};
+use crate::load::{OpenPlan, OpenRound, open_loop};
 use crate::report::{Bound, Section, grouped, spread};
 use crate::stats::Series;
 use crate::work::{FloorSend, Send};
@@ -65,7 +65,7 @@ async fn peak(bench: &Bench, broker: &Server) -> Result<f64> {
     for _ in 0..PEAK_ROUNDS {
         settle(&[broker]).await?;
         let make = |i| Send::new(QUEUE, ONE, i);
-        rates.push(closed_loop(&[broker.client], bench.plan, make, || broker.usage()).await?.rate());
+        rates.push(bench.round(broker, make).await?.rate());
     }
     let peak = rates.into_iter().collect::<Series>().median();
     eprintln!("open: peak {}/s", grouped(peak));

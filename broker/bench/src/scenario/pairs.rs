@@ -4,7 +4,7 @@ use cmq_harness::error::Result;
 use cmq_harness::process::Server;
 
 use super::{Bench, alternate, create_queue, floor_counts, settle};
-use crate::load::{Round, closed_loop, fixed_load};
+use crate::load::Round;
 use crate::report::{Bound, Section, grouped, spread};
 use crate::stats::Series;
 use crate::work::{Batch, Consume, Cycle, FloorConsume, FloorSend, Send};
@@ -44,7 +44,8 @@ pub enum Kind {
 }
 
 impl Kind {
-    fn name(self) -> &'static str {
+    /// The name of its queue.
+    pub(super) fn name(self) -> &'static str {
         match self {
             Kind::Send => "send",
             Kind::Cycle => "cycle",
@@ -65,7 +66,7 @@ impl Kind {
         }
     }
 
-    fn batch(self) -> Batch {
+    pub(super) fn batch(self) -> Batch {
         match self {
             Kind::Send | Kind::Cycle => ONE,
             Kind::SendTens | Kind::CycleTens | Kind::Drain => TEN,
@@ -130,25 +131,18 @@ pub async fn compare(bench: &Bench, kind: Kind) -> Result<Comparison> {
 async fn load_backlog(bench: &Bench, broker: &Server) -> Result<u64> {
     let calls = DRAIN_CALLS * bench.pairs as u64;
     let make = |i| Send::new(Kind::Drain.name(), TEN, i);
-    let load = fixed_load(&[broker.client], bench.plan.connections, calls, make, || broker.usage()).await?;
+    let load = bench.load(broker, calls, make).await?;
     eprintln!("drain: loaded {} messages, {}/s", grouped(load.messages as f64), grouped(load.rate()));
     Ok(load.messages)
 }
 
 async fn floor_round(bench: &Bench, kind: Kind, floor: &Server) -> Result<FloorRound> {
     let before = floor_counts(floor).await?;
-    let (address, plan, batch, usage) = (floor.client, bench.plan, kind.batch(), || floor.usage());
+    let batch = kind.batch();
     let round = match kind {
-        Kind::Send | Kind::SendTens => {
-            closed_loop(&[address], plan, |i| FloorSend::new(batch, i), usage).await?
-        }
-        Kind::Cycle | Kind::CycleTens => {
-            closed_loop(&[address], plan, |i| Cycle::floor(batch, i), usage).await?
-        }
-        Kind::Drain => {
-            let make = |i| FloorConsume::new(batch.messages, i);
-            fixed_load(&[address], plan.connections, DRAIN_CALLS, make, usage).await?
-        }
+        Kind::Send | Kind::SendTens => bench.round(floor, |i| FloorSend::new(batch, i)).await?,
+        Kind::Cycle | Kind::CycleTens => bench.round(floor, |i| Cycle::floor(batch, i)).await?,
+        Kind::Drain => bench.load(floor, DRAIN_CALLS, |i| FloorConsume::new(batch.messages, i)).await?,
     };
     let after = floor_counts(floor).await?;
     let appends_per_flush = (after.0 - before.0) as f64 / (after.1 - before.1).max(1) as f64;
@@ -157,19 +151,11 @@ async fn floor_round(bench: &Bench, kind: Kind, floor: &Server) -> Result<FloorR
 }
 
 async fn broker_round(bench: &Bench, kind: Kind, broker: &Server) -> Result<Round> {
-    let (address, plan, batch, usage) = (broker.client, bench.plan, kind.batch(), || broker.usage());
-    let queue = kind.name();
+    let (queue, batch) = (kind.name(), kind.batch());
     let round = match kind {
-        Kind::Send | Kind::SendTens => {
-            closed_loop(&[address], plan, |i| Send::new(queue, batch, i), usage).await?
-        }
-        Kind::Cycle | Kind::CycleTens => {
-            closed_loop(&[address], plan, |i| Cycle::new(queue, batch, i), usage).await?
-        }
-        Kind::Drain => {
-            let make = |_| Consume::new(queue, batch.messages);
-            fixed_load(&[address], plan.connections, DRAIN_CALLS, make, usage).await?
-        }
+        Kind::Send | Kind::SendTens => bench.round(broker, |i| Send::new(queue, batch, i)).await?,
+        Kind::Cycle | Kind::CycleTens => bench.round(broker, |i| Cycle::new(queue, batch, i)).await?,
+        Kind::Drain => bench.load(broker, DRAIN_CALLS, |_| Consume::new(queue, batch.messages)).await?,
     };
     eprintln!("{queue}: broker {}/s", grouped(round.rate()));
     Ok(round)

@@ -3,57 +3,26 @@
 use cmq_harness::error::Result;
 use cmq_harness::process::Server;
 
-use super::pairs::{ONE, TEN};
+use super::pairs::{Kind, ONE};
 use super::{Bench, create_queue, settle};
-use crate::load::{Round, closed_loop, fixed_load};
+use crate::load::Round;
 use crate::report::{Bound, Section, grouped, spread};
 use crate::sqs::Form;
 use crate::stats::Series;
-use crate::work::{Batch, Consume, Cycle, Protocol, Send};
+use crate::work::{Consume, Cycle, Protocol, Send};
 
 const PROTOCOLS: [Protocol; 3] = [Protocol::Cmq, Protocol::Sqs(Form::Json), Protocol::Sqs(Form::Query)];
 
 /// Calls with which a round takes ten messages each out of a backlog.
 const DRAIN_CALLS: u64 = 4_000;
 
-/// What messages go through.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    Send,
-    Cycle,
-    SendTens,
-    Drain,
-}
-
-impl Kind {
-    const ALL: [Kind; 4] = [Kind::Send, Kind::Cycle, Kind::SendTens, Kind::Drain];
-
-    /// Its queue, and what its messages are called in the table.
-    fn names(self) -> (&'static str, &'static str) {
-        match self {
-            Kind::Send => ("send", "sends"),
-            Kind::Cycle => ("cycle", "cycles"),
-            Kind::SendTens => ("send-tens", "messages sent in tens"),
-            Kind::Drain => ("drain", "messages received and deleted in tens"),
-        }
-    }
-
-    fn batch(self) -> Batch {
-        match self {
-            Kind::Send | Kind::Cycle => ONE,
-            Kind::SendTens | Kind::Drain => TEN,
-        }
-    }
-
-    /// The rate by SQS in JSON against that by CMQ.
-    fn json_ratio_min(self) -> Option<f64> {
-        match self {
-            Kind::Send => Some(0.8),
-            Kind::SendTens => Some(0.6),
-            Kind::Cycle | Kind::Drain => None,
-        }
-    }
-}
+/// What messages go through, what they are called in the table, and the least rate by SQS in JSON against that by CMQ.
+const KINDS: [(Kind, &str, Option<f64>); 4] = [
+    (Kind::Send, "sends", Some(0.8)),
+    (Kind::Cycle, "cycles", None),
+    (Kind::SendTens, "messages sent in tens", Some(0.6)),
+    (Kind::Drain, "messages received and deleted in tens", None),
+];
 
 /// Runs the rounds and compares.
 ///
@@ -71,9 +40,9 @@ pub async fn measure(bench: &Bench) -> Result<Section> {
     );
     let columns = ["", "CMQ", "SQS, JSON", "SQS, Query", "JSON to CMQ", "Query to CMQ"];
     let mut section = Section::new("SQS against CMQ", how, &columns);
-    for kind in Kind::ALL {
-        create_queue(&broker, kind.names().0).await?;
-        add(&mut section, kind, &rounds(bench, kind, &broker).await?);
+    for (kind, name, json_ratio_min) in KINDS {
+        create_queue(&broker, kind.name()).await?;
+        add(&mut section, name, json_ratio_min, &rounds(bench, kind, &broker).await?);
     }
     broker.kill();
     Ok(section)
@@ -92,29 +61,26 @@ async fn rounds(bench: &Bench, kind: Kind, broker: &Server) -> Result<[Vec<Round
 }
 
 async fn round(bench: &Bench, kind: Kind, protocol: Protocol, broker: &Server) -> Result<Round> {
-    let (addresses, plan, usage) = ([broker.client], bench.plan, || broker.usage());
-    let (queue, batch) = (kind.names().0, kind.batch());
+    let (queue, batch) = (kind.name(), kind.batch());
     if kind == Kind::Drain {
-        let make = |i| Send::new(queue, batch, i);
-        fixed_load(&addresses, plan.connections, DRAIN_CALLS, make, usage).await?;
+        bench.load(broker, DRAIN_CALLS, |i| Send::new(queue, batch, i)).await?;
     }
     settle(&[broker]).await?;
     let round = match kind {
-        Kind::Send | Kind::SendTens => {
-            closed_loop(&addresses, plan, |i| Send::by(protocol, queue, batch, i), usage).await?
+        Kind::Send | Kind::SendTens => bench.round(broker, |i| Send::by(protocol, queue, batch, i)).await?,
+        Kind::Cycle | Kind::CycleTens => {
+            bench.round(broker, |i| Cycle::by(protocol, queue, batch, i)).await?
         }
-        Kind::Cycle => closed_loop(&addresses, plan, |i| Cycle::by(protocol, queue, batch, i), usage).await?,
         Kind::Drain => {
             let make = |_| Consume::by(protocol, queue, batch.messages);
-            fixed_load(&addresses, plan.connections, DRAIN_CALLS, make, usage).await?
+            bench.load(broker, DRAIN_CALLS, make).await?
         }
     };
     eprintln!("{queue}: {protocol:?} {}/s", grouped(round.rate()));
     Ok(round)
 }
 
-fn add(section: &mut Section, kind: Kind, rounds: &[Vec<Round>; 3]) {
-    let name = kind.names().1;
+fn add(section: &mut Section, name: &str, json_ratio_min: Option<f64>, rounds: &[Vec<Round>; 3]) {
     let mut compare = |what: &str, decimals, of: fn(&Round) -> f64| {
         let [cmq, json, query] =
             rounds.each_ref().map(|rounds| spread(&rounds.iter().map(of).collect(), decimals));
@@ -128,7 +94,7 @@ fn add(section: &mut Section, kind: Kind, rounds: &[Vec<Round>; 3]) {
     let ratio = compare(&rate, 0, Round::rate);
     compare("server CPU, µs each", 1, Round::cpu_micros_per_message);
     compare("load generator CPU, µs each", 1, Round::generator_micros_per_message);
-    if let Some(min) = kind.json_ratio_min() {
+    if let Some(min) = json_ratio_min {
         section.gate(&format!("{rate}, JSON to CMQ"), ratio, Bound::AtLeast(min));
     }
 }

@@ -12,7 +12,6 @@ use cmq_harness::process::Server;
 
 use super::{Bench, cluster, settle};
 use crate::cmq;
-use crate::load::fixed_load;
 use crate::report::{Bound, Section, grouped, megabytes};
 use crate::stats::Latencies;
 use crate::work::Create;
@@ -154,7 +153,7 @@ async fn idle_together(bench: &Bench, section: &mut Section) -> Result<()> {
     let brokers = cluster::start(bench).await?;
     let (first, connections) = (&brokers[0], bench.plan.connections);
     let make = |number| Create((number as usize..).step_by(connections).map(queue));
-    let made = fixed_load(&[first.client], connections, QUEUES as u64, make, || first.usage()).await?;
+    let made = bench.load(first, QUEUES as u64, make).await?;
     eprintln!("queues: {} created on three brokers in {:.2} s", made.messages, made.seconds);
     settle(&brokers.iter().collect::<Vec<_>>()).await?;
     let watch =

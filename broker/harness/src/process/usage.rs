@@ -5,7 +5,7 @@ use std::fs;
 use crate::error::{Error, Result};
 
 /// CPU time and disk writes of a process since it started.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Usage {
     /// User and system time of all its threads, in seconds.
     pub cpu_seconds: f64,
