@@ -6,6 +6,8 @@ use memchr::memmem;
 
 use crate::cmq;
 
+pub use cmq_harness::sqs::request as json_request;
+
 /// What a queue's URL has before its name.
 const QUEUES: &str = "/000000000000/";
 
@@ -48,17 +50,6 @@ pub fn request(form: Form, action: &str, queue: &str, name: &str, values: &[&str
             http::post(&format!("{QUEUES}{queue}"), cmq::FORM, body.as_bytes())
         }
     }
-}
-
-/// A whole request for an action with these parameters, an object in JSON.
-#[must_use]
-pub fn json_request(action: &str, parameters: &str) -> Vec<u8> {
-    format!(
-        "POST / HTTP/1.1\r\nHost: localhost\r\nX-Amz-Target: AmazonSQS.{action}\r\n\
-         Content-Type: application/x-amz-json-1.0\r\nContent-Length: {}\r\n\r\n{parameters}",
-        parameters.len()
-    )
-    .into_bytes()
 }
 
 /// Makes a call that must succeed, with every entry of a batch, and gives its answer.

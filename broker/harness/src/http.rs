@@ -5,6 +5,7 @@
 
 mod head;
 
+use std::io::Write as _;
 use std::net::SocketAddr;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -125,14 +126,6 @@ impl Connection {
 #[must_use]
 pub fn post(path: &str, content_type: &str, body: &[u8]) -> Vec<u8> {
     let mut request = Vec::with_capacity(body.len() + 160);
-    write_post(&mut request, path, content_type, body);
-    request
-}
-
-/// As [`post`], into a buffer that is used again.
-pub fn write_post(request: &mut Vec<u8>, path: &str, content_type: &str, body: &[u8]) {
-    use std::io::Write;
-    request.clear();
     write!(
         request,
         "POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: {content_type}\r\n\
@@ -141,6 +134,7 @@ pub fn write_post(request: &mut Vec<u8>, path: &str, content_type: &str, body: &
     )
     .expect("a vector takes every write");
     request.extend_from_slice(body);
+    request
 }
 
 /// A whole GET request.

@@ -6,7 +6,7 @@ mod usage;
 
 pub use ports::Ports;
 pub use program::Program;
-pub use usage::{Memory, Usage, handles, memory, threads, usage};
+pub use usage::{Memory, Usage, usage};
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
@@ -115,7 +115,7 @@ impl Server {
     /// # Errors
     /// The process has ended.
     pub fn memory(&self) -> Result<Memory> {
-        memory(self.child.id())
+        usage::memory(self.child.id())
     }
 
     /// Files and sockets that it has open.
@@ -123,7 +123,7 @@ impl Server {
     /// # Errors
     /// The process has ended.
     pub fn handles(&self) -> Result<usize> {
-        handles(self.child.id())
+        usage::handles(self.child.id())
     }
 
     /// Its threads.
@@ -131,7 +131,7 @@ impl Server {
     /// # Errors
     /// The process has ended.
     pub fn threads(&self) -> Result<u64> {
-        threads(self.child.id())
+        usage::threads(self.child.id())
     }
 
     /// The status with which it ended, if it did.

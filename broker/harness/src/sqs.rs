@@ -17,6 +17,17 @@ pub struct Refusal {
     pub answer: String,
 }
 
+/// A whole request for an action with these parameters, an object in JSON.
+#[must_use]
+pub fn request(action: &str, parameters: &str) -> Vec<u8> {
+    format!(
+        "POST / HTTP/1.1\r\nHost: localhost\r\nX-Amz-Target: AmazonSQS.{action}\r\n\
+         Content-Type: application/x-amz-json-1.0\r\nContent-Length: {}\r\n\r\n{parameters}",
+        parameters.len()
+    )
+    .into_bytes()
+}
+
 /// Calls an action with these parameters, an object; gives the object of the answer.
 ///
 /// # Errors
@@ -26,14 +37,9 @@ pub async fn call(
     action: &str,
     parameters: &Value,
 ) -> Result<std::result::Result<Value, Refusal>> {
-    let body = parameters.to_string();
-    let request = format!(
-        "POST / HTTP/1.1\r\nHost: localhost\r\nX-Amz-Target: AmazonSQS.{action}\r\n\
-         Content-Type: application/x-amz-json-1.0\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    );
+    let request = request(action, &parameters.to_string());
     client
-        .exchange(action, request.as_bytes(), |answer| match answer.status {
+        .exchange(action, &request, |answer| match answer.status {
             // Some actions have nothing to say.
             200 if answer.body.is_empty() => Ok(Ok(Value::Null)),
             200 => {

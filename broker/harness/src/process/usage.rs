@@ -37,10 +37,7 @@ pub fn usage(pid: u32) -> Result<Usage> {
 }
 
 /// Reads resident memory and its peak.
-///
-/// # Errors
-/// There is no such process.
-pub fn memory(pid: u32) -> Result<Memory> {
+pub(super) fn memory(pid: u32) -> Result<Memory> {
     let status = read(pid, "status")?;
     let bytes = |name| field(&status, name).map(|kibibytes| kibibytes * 1024);
     match (bytes("VmRSS:"), bytes("VmHWM:")) {
@@ -50,19 +47,13 @@ pub fn memory(pid: u32) -> Result<Memory> {
 }
 
 /// Files and sockets that the process has open.
-///
-/// # Errors
-/// There is no such process, or it belongs to someone else.
-pub fn handles(pid: u32) -> Result<usize> {
+pub(super) fn handles(pid: u32) -> Result<usize> {
     let path = format!("/proc/{pid}/fd");
     Ok(fs::read_dir(&path).map_err(Error::io(format!("cannot read {path}")))?.count())
 }
 
 /// Threads of the process.
-///
-/// # Errors
-/// There is no such process.
-pub fn threads(pid: u32) -> Result<u64> {
+pub(super) fn threads(pid: u32) -> Result<u64> {
     let status = read(pid, "status")?;
     field(&status, "Threads:").ok_or_else(|| Error::Server(format!("process {pid} has no threads any more")))
 }
