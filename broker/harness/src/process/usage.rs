@@ -102,11 +102,11 @@ mod tests {
         assert!(used > 0.02, "{used} s of CPU in 0.2 s of spinning");
         let memory = memory(pid).unwrap();
         assert!(memory.resident_bytes > 100_000 && memory.peak_bytes >= memory.resident_bytes);
-        let before = handles(pid).unwrap();
-        let file = std::fs::File::open("/proc/self/stat").unwrap();
-        // Other tests of this process open and close files too, so this can only be near.
-        assert!(handles(pid).unwrap().abs_diff(before) < 100);
-        drop(file);
+        // Other tests of this process open and close files too, but far fewer.
+        let files = [(); 300].map(|()| std::fs::File::open("/proc/self/stat").unwrap());
+        let with_files = handles(pid).unwrap();
+        drop(files);
+        assert!(with_files >= 300 && handles(pid).unwrap() < with_files - 200, "{with_files}");
         assert!(threads(pid).unwrap() > 0);
     }
 }
