@@ -156,20 +156,19 @@ pub async fn run(plan: &Plan, mut progress: impl FnMut(&str)) -> io::Result<Repo
         disk: DiskTimer::start(&plan.root)?,
         load: Rc::new(Load::new(book.clone())),
         random: fastrand::Rng::with_seed(plan.seed),
-        report: Report::new(plan.seed),
+        report: Report::default(),
         book,
     };
     if let Err(error) = run.rounds(&mut progress).await {
         // One that ended by itself may be why another did not answer.
         let errors = [Some(error), run.fleet.check().err()];
-        let mut ledger = run.book.queues[0].ledger();
-        errors.iter().flatten().for_each(|error| ledger.findings.add(Finding::NotServing, error.to_string()));
+        errors.iter().flatten().for_each(|error| run.book.find(Finding::NotServing, error.to_string()));
     }
     let all = run.fleet.all();
     run.fleet.kill(&all).await.map_err(io::Error::other)?;
     run.fleet.close()?;
     run.book.recorder.take().map_or(Ok(()), Recorder::close)?;
-    run.report.close(&run.book);
+    run.report.summary.close(&run.book, plan.seed);
     Ok(run.report)
 }
 
@@ -191,7 +190,7 @@ impl Run<'_> {
             self.fleet.order(&members).await?;
         }
         let after = self.fleet.ready(&members).await?;
-        self.report.restarted(after);
+        self.report.summary.restarts.push(after);
         queues::create(&self.book, &self.plan.visibility_s, self.fleet.doors[0].address).await?;
         Probe::create_queue(&self.fleet.doors[0]).await?;
         let groups = match self.plan.fifo_groups {
@@ -216,10 +215,10 @@ impl Run<'_> {
         };
         let (drained, totals) =
             tokio::join!(rest::drain(&self.book, self.fleet.doors[0].address), drain_groups);
-        self.report.groups(totals);
+        self.report.groups = totals;
         drained?;
         self.fleet.check()?;
-        self.report.drained();
+        self.report.summary.is_drained = true;
         self.book.record("", self.book.now(), || Call::Drained);
         Ok(())
     }
@@ -268,7 +267,7 @@ impl Run<'_> {
                 "{fault}: no send was acknowledged for {time:.2?}; allowed are {most:?}; the machine's disk took up to \
                  {slowest_sync:.2?} for a sync"
             );
-            self.book.queues[0].ledger().findings.add(Finding::NotServing, text);
+            self.book.find(Finding::NotServing, text);
         }
         Ok(())
     }
@@ -287,18 +286,19 @@ impl Run<'_> {
             Harm::Change { to, is_harmed, .. } => return self.change_members(to, is_harmed).await,
             Harm::Absence => return self.be_away(leader).await,
             Harm::Stop => self.stop(leader).await?,
-            Harm::Kill | Harm::Outage => self.kill(&harmed, false).await?,
+            Harm::Kill | Harm::Outage => self.kill(&harmed).await?,
         }
         tokio::time::sleep(self.plan.down_max.mul_f64(self.random.f64())).await;
         self.fleet.start(&harmed)?;
         while fault != Harm::Stop && self.random.u8(..100) < RECOVERY_KILL_PERCENT {
             let usual = self.report.usual_restart();
             tokio::time::sleep(usual.mul_f64(self.random.f64() * 1.2)).await;
-            self.kill(&harmed, true).await?;
+            self.kill(&harmed).await?;
+            self.report.summary.recovery_kills += 1;
             self.fleet.start(&harmed)?;
         }
         let after = self.fleet.ready(&harmed).await?;
-        self.report.restarted(after);
+        self.report.summary.restarts.push(after);
         Ok(())
     }
 
@@ -309,9 +309,8 @@ impl Run<'_> {
         stopped
     }
 
-    async fn kill(&mut self, which: &[usize], is_recovering: bool) -> Result<()> {
-        let lost = self.fleet.kill(which).await?;
-        self.report.killed(is_recovering, lost);
+    async fn kill(&mut self, which: &[usize]) -> Result<()> {
+        self.report.bytes_lost += self.fleet.kill(which).await?;
         Ok(())
     }
 }

@@ -58,11 +58,11 @@ pub async fn run(plan: &Plan, mut progress: impl FnMut(&str)) -> io::Result<Repo
     let book = queues::book(&plan.visibility_s, Duration::ZERO, plan.seed);
     let load = Rc::new(Load::new(book.clone()));
     let random = fastrand::Rng::with_seed(plan.seed);
-    let report = Report::new(plan.seed);
+    let report = Report::default();
     let mut run = Run { plan, volume, book, load, random, report, is_first: true };
     let ended = run.rounds(&mut progress).await;
     let Run { volume, book, mut report, .. } = run;
-    report.close(&book);
+    report.summary.close(&book, plan.seed);
     ended?;
     volume.close()?;
     Ok(report)
@@ -113,7 +113,7 @@ impl Run<'_> {
                 queues::create(&self.book, &self.plan.visibility_s, broker.client).await
             }
             Ok(after) => {
-                self.report.restarted(after);
+                self.report.summary.restarts.push(after);
                 rest::check_counts(&self.book, broker.client).await
             }
             Err(error) => Err(error),
@@ -179,7 +179,7 @@ impl Run<'_> {
 
     async fn drain(&mut self, mut broker: Server) -> io::Result<()> {
         match rest::drain(&self.book, broker.client).await {
-            Ok(()) => self.report.drained(),
+            Ok(()) => self.report.summary.is_drained = true,
             Err(error) => self.not_serving(&broker, &error.to_string()),
         }
         self.kill(&mut broker).await.map(drop)
@@ -187,7 +187,7 @@ impl Run<'_> {
 
     fn not_serving(&self, broker: &Server, reason: &str) {
         let text = broker.failure(reason).to_string();
-        self.book.queues[0].ledger().findings.add(Finding::NotServing, text);
+        self.book.find(Finding::NotServing, text);
     }
 
     fn has_loss(&self) -> bool {

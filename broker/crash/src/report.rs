@@ -1,7 +1,7 @@
 //! What a run did and found, as a table for people.
 
 use std::fmt;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cmq_harness::ledger::{Event, Finding, Findings};
 use cmq_harness::session::Book;
@@ -12,23 +12,28 @@ use crate::forgetfs::Forgotten;
 /// A restart takes about this long before one was measured.
 const USUAL_RESTART: Duration = Duration::from_millis(200);
 
-/// What a run did and found.
-#[derive(Debug)]
-pub struct Report {
+/// What every loop reports.
+#[derive(Debug, Default)]
+pub(crate) struct Summary {
     seed: u64,
-    began: Instant,
+    /// How long brokers took to be ready again.
+    pub(crate) restarts: Vec<Duration>,
+    pub(crate) recovery_kills: u32,
+    pub(crate) is_drained: bool,
     elapsed: Duration,
+    totals: Tally<Event>,
+    pub(crate) findings: Findings,
+}
+
+/// What a run of the kill loop did and found.
+#[derive(Debug, Default)]
+pub struct Report {
+    pub(crate) summary: Summary,
     kills: u32,
-    recovery_kills: u32,
     acknowledged: u64,
     acknowledged_least: Option<u64>,
-    restarts: Vec<Duration>,
     power_cuts: u32,
     forgotten: Forgotten,
-    forgotten_last: Forgotten,
-    is_drained: bool,
-    totals: Tally<Event>,
-    findings: Findings,
 }
 
 /// What a run should show.
@@ -46,26 +51,48 @@ pub trait Outcome: fmt::Display {
     fn meets(&self, expectation: Expectation) -> bool;
 }
 
-impl Report {
-    pub(crate) fn new(seed: u64) -> Self {
-        Self {
-            seed,
-            began: Instant::now(),
-            elapsed: Duration::ZERO,
-            kills: 0,
-            recovery_kills: 0,
-            acknowledged: 0,
-            acknowledged_least: None,
-            restarts: Vec::new(),
-            power_cuts: 0,
-            forgotten: Forgotten::default(),
-            forgotten_last: Forgotten::default(),
-            is_drained: false,
-            totals: Tally::default(),
-            findings: Findings::default(),
-        }
+impl Summary {
+    /// Takes over what the ledgers say at the end.
+    pub(crate) fn close(&mut self, book: &Book, seed: u64) {
+        self.seed = seed;
+        self.elapsed = book.now();
+        self.totals = book.totals();
+        self.findings = book.findings();
     }
 
+    pub(crate) fn is_sound(&self) -> bool {
+        self.is_drained && self.findings.counts.total() == 0
+    }
+
+    pub(crate) fn was_down(&self) -> bool {
+        self.findings.counts.get(Finding::NotServing) > 0
+    }
+}
+
+/// The last rows of a report's table, and the first findings in words.
+impl fmt::Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (median, slowest) = median_and_longest(&self.restarts);
+        writeln!(f, "| kills during recovery | {} |", self.recovery_kills)?;
+        writeln!(f, "| ready after a restart, median and slowest | {median:.0?}, {slowest:.0?} |")?;
+        writeln!(f, "| seed | {} |", self.seed)?;
+        writeln!(f, "| drained to the end | {} |", if self.is_drained { "yes" } else { "no" })?;
+        writeln!(f, "| run time | {:.0?} |", self.elapsed)?;
+        writeln!(f, "| findings | {} |", self.findings.counts.total())?;
+        for (event, count) in self.totals.iter() {
+            writeln!(f, "| messages: {event:?} | {count} |")?;
+        }
+        for (finding, count) in self.findings.counts.iter() {
+            writeln!(f, "| finding: {finding:?} | {count} |")?;
+        }
+        for (finding, text) in self.findings.shown() {
+            writeln!(f, "\n{finding:?}: {text}")?;
+        }
+        Ok(())
+    }
+}
+
+impl Report {
     /// Kills under load.
     pub fn kills(&self) -> u32 {
         self.kills
@@ -73,7 +100,7 @@ impl Report {
 
     /// Sums over the run.
     pub fn totals(&self) -> &Tally<Event> {
-        &self.totals
+        &self.summary.totals
     }
 
     /// What the power cuts took, in all.
@@ -83,12 +110,10 @@ impl Report {
 
     /// Whether the broker, once it had served, did not come up after a power cut that took something.
     fn refused_to_serve(&self) -> bool {
-        let is_down = self.findings.counts.get(Finding::NotServing) > 0;
-        is_down && !self.is_drained && self.acknowledged > 0 && self.forgotten_last.bytes > 0
-    }
-
-    pub(crate) fn restarted(&mut self, after: Duration) {
-        self.restarts.push(after);
+        self.summary.was_down()
+            && !self.summary.is_drained
+            && self.acknowledged > 0
+            && self.forgotten.bytes > 0
     }
 
     pub(crate) fn killed(&mut self, acknowledged: u64, forgotten: Option<Forgotten>) {
@@ -100,22 +125,12 @@ impl Report {
     }
 
     pub(crate) fn killed_in_recovery(&mut self, forgotten: Option<Forgotten>) {
-        self.recovery_kills += 1;
+        self.summary.recovery_kills += 1;
         self.power_cut(forgotten);
     }
 
-    pub(crate) fn drained(&mut self) {
-        self.is_drained = true;
-    }
-
     pub(crate) fn usual_restart(&self) -> Duration {
-        self.restarts.last().copied().unwrap_or(USUAL_RESTART)
-    }
-
-    pub(crate) fn close(&mut self, book: &Book) {
-        self.elapsed = self.began.elapsed();
-        self.totals = book.totals();
-        self.findings = book.findings();
+        self.summary.restarts.last().copied().unwrap_or(USUAL_RESTART)
     }
 
     /// One line with the sums so far.
@@ -124,7 +139,7 @@ impl Report {
         format!(
             "kill {} (+{} in recovery): {} acknowledged, {} sent, {} deleted, {} findings, {} unsynced bytes lost",
             self.kills,
-            self.recovery_kills,
+            self.summary.recovery_kills,
             self.acknowledged,
             totals.get(Event::Sent),
             totals.get(Event::Deleted),
@@ -136,69 +151,33 @@ impl Report {
     fn power_cut(&mut self, forgotten: Option<Forgotten>) {
         let Some(forgotten) = forgotten else { return };
         self.power_cuts += 1;
-        // A kill during recovery may find nothing unsynced; what the cut before it took still counts.
-        if forgotten.bytes > 0 {
-            self.forgotten_last = forgotten;
-        }
         self.forgotten.files += forgotten.files;
         self.forgotten.bytes += forgotten.bytes;
         self.forgotten.names += forgotten.names;
-    }
-
-    fn rows(&self) -> Vec<(&'static str, String)> {
-        let (median, slowest) = median_and_longest(&self.restarts);
-        let (cuts, forgotten) = (self.power_cuts, self.forgotten);
-        vec![
-            ("seed", self.seed.to_string()),
-            ("kills under load", self.kills.to_string()),
-            ("kills during recovery", self.recovery_kills.to_string()),
-            ("sends and deletes acknowledged", self.acknowledged.to_string()),
-            ("of these between two kills, at least", self.acknowledged_least.unwrap_or_default().to_string()),
-            ("ready after a restart, median and slowest", format!("{median:.0?}, {slowest:.0?}")),
-            ("power cuts", cuts.to_string()),
-            (
-                "unsynced bytes lost, changes of names undone",
-                format!("{}, {}", forgotten.bytes, forgotten.names),
-            ),
-            ("drained to the end", if self.is_drained { "yes" } else { "no" }.to_owned()),
-            ("run time", format!("{:.0?}", self.elapsed)),
-            ("findings", self.findings.counts.total().to_string()),
-        ]
     }
 }
 
 impl Outcome for Report {
     fn meets(&self, expectation: Expectation) -> bool {
         match expectation {
-            Expectation::Sound => self.is_drained && self.findings.counts.total() == 0,
-            Expectation::Loss => self.findings.have_loss() || self.refused_to_serve(),
+            Expectation::Sound => self.summary.is_sound(),
+            Expectation::Loss => self.summary.findings.have_loss() || self.refused_to_serve(),
         }
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "| what | how many |")?;
-        writeln!(f, "|---|--:|")?;
-        for (name, value) in self.rows() {
-            writeln!(f, "| {name} | {value} |")?;
-        }
-        show(f, &self.totals, &self.findings)
+        let least = self.acknowledged_least.unwrap_or_default();
+        let Forgotten { bytes, names, .. } = self.forgotten;
+        writeln!(f, "| what | how many |\n|---|--:|")?;
+        writeln!(f, "| sends and deletes acknowledged | {} |", self.acknowledged)?;
+        writeln!(f, "| of these between two kills, at least | {least} |")?;
+        writeln!(f, "| power cuts | {} |", self.power_cuts)?;
+        writeln!(f, "| unsynced bytes lost, changes of names undone | {bytes}, {names} |")?;
+        writeln!(f, "| kills under load | {} |", self.kills)?;
+        write!(f, "{}", self.summary)
     }
-}
-
-/// The rows of messages and findings, and the first findings in words.
-pub(crate) fn show(f: &mut fmt::Formatter<'_>, totals: &Tally<Event>, findings: &Findings) -> fmt::Result {
-    for (event, count) in totals.iter() {
-        writeln!(f, "| messages: {event:?} | {count} |")?;
-    }
-    for (finding, count) in findings.counts.iter() {
-        writeln!(f, "| finding: {finding:?} | {count} |")?;
-    }
-    for (finding, text) in findings.shown() {
-        writeln!(f, "\n{finding:?}: {text}")?;
-    }
-    Ok(())
 }
 
 /// Median and maximum.

@@ -67,6 +67,11 @@ impl Book {
         }
     }
 
+    /// Enters a finding that is about none of its queues in particular.
+    pub fn find(&self, finding: Finding, text: String) {
+        self.queues[0].ledger().findings.add(finding, text);
+    }
+
     /// The sums of all queues.
     #[must_use]
     pub fn totals(&self) -> Tally<Event> {

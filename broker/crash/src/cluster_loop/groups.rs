@@ -94,7 +94,7 @@ impl Groups {
         self.is_closing.set(true);
         if tokio::time::timeout(DRAIN_WITHIN, tasks.join_all()).await.is_err() {
             let text = format!("{} messages of {QUEUE} did not come in time", self.record.borrow().open());
-            self.find(Finding::Lost, text);
+            self.book.find(Finding::Lost, text);
         }
         let record = self.record.borrow();
         Totals { groups: self.groups, sent: record.sent(), received: record.received }
@@ -145,7 +145,7 @@ impl Groups {
             let names: Vec<(usize, u64)> =
                 messages.iter().map(|message| read(message).unwrap_or((usize::MAX, 0))).collect();
             let wrong = self.record.borrow_mut().received(&names, Span { start, end: self.book.now() });
-            wrong.into_iter().for_each(|(finding, text)| self.find(finding, text));
+            wrong.into_iter().for_each(|(finding, text)| self.book.find(finding, text));
             if random.u8(..100) < LEFT_PERCENT {
                 continue;
             }
@@ -174,15 +174,11 @@ impl Groups {
             Err(Refusal { status, answer }) => {
                 // A lease may end before its delete arrives.
                 if status < 500 && action != "DeleteMessage" {
-                    self.find(Finding::Unexpected, format!("{action} on {QUEUE}: {status} {answer}"));
+                    self.book.find(Finding::Unexpected, format!("{action} on {QUEUE}: {status} {answer}"));
                 }
                 None
             }
         }
-    }
-
-    fn find(&self, finding: Finding, text: String) {
-        self.book.queues[0].ledger().findings.add(finding, text);
     }
 }
 

@@ -39,7 +39,7 @@ impl Run<'_> {
         if is_harmed {
             let harmed = self.random.usize(..before.len().max(count));
             tokio::time::sleep(HARMED_WITHIN.mul_f64(self.random.f64())).await;
-            self.kill(&[harmed], false).await?;
+            self.kill(&[harmed]).await?;
             self.fleet.start(&[harmed])?;
             if members.contains(&harmed) {
                 // One that has left meanwhile would wait to be invited.
@@ -57,7 +57,7 @@ impl Run<'_> {
 
     /// A broker is away for a while, and catches up by the log.
     pub(super) async fn be_away(&mut self, at: usize) -> Result<()> {
-        self.kill(&[at], false).await?;
+        self.kill(&[at]).await?;
         tokio::time::sleep(AWAY).await;
         self.fleet.start(&[at])?;
         self.fleet.ready(&[at]).await?;

@@ -98,7 +98,7 @@ impl Probe {
             }
             Ok(Err(Refusal { status: ..500, answer })) => {
                 let text = format!("SendMessage on {QUEUE}: {answer}");
-                self.book.queues[0].ledger().findings.add(Finding::Unexpected, text);
+                self.book.find(Finding::Unexpected, text);
             }
             Ok(Err(_)) | Err(_) => {}
         }
