@@ -20,12 +20,11 @@ use std::time::Duration;
 use cmq_harness::error::{Error, Result};
 use cmq_harness::history::{Call, Recorder};
 use cmq_harness::ledger::Finding;
-use cmq_harness::process::Program;
 use cmq_harness::session::Book;
 
+use crate::command::Setup;
 use crate::load::Load;
 use crate::report::acknowledged;
-use crate::volume::Loss;
 use crate::{queues, rest};
 use disk::DiskTimer;
 use fleet::Fleet;
@@ -36,6 +35,8 @@ use probe::Probe;
 use report::Gap;
 pub use report::Report;
 
+/// Visibility timeouts of the queues, in seconds.
+const VISIBILITY_S: [u64; 3] = [2, 5, 15];
 /// How long a leader is paused or cut off, or its disk in trouble, in milliseconds.
 const PAUSE_MS: std::ops::RangeInclusive<u64> = 3_000..=8_000;
 /// Of a hundred restarts after a kill so many are followed by a kill during recovery, and that one again.
@@ -59,7 +60,7 @@ pub enum Harm {
     Stop,
     /// Messages between the leader and the others get lost for a while. Needs root and the program `ip`.
     Cut(Direction),
-    /// The disk of the leader hangs for a while. Needs [`Loss::PowerCut`], as the next one does.
+    /// The disk of the leader hangs for a while. Needs a volume that can lose power, as the next one does.
     Hang,
     /// The disk of the leader is full for a while.
     Full,
@@ -114,12 +115,8 @@ impl fmt::Display for Harm {
 /// What a run does.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The broker.
-    pub program: Program,
-    /// Where its volumes are made.
-    pub root: PathBuf,
-    /// What a kill does to unsynced data.
-    pub loss: Loss,
+    /// The broker and its load.
+    pub setup: Setup,
     /// What is done to the brokers: in any order, or in this one if [`joins`](Self::joins).
     pub faults: Vec<Harm>,
     /// Whether members come and go. It begins with one broker; else there are three all the time.
@@ -128,38 +125,30 @@ pub struct Plan {
     pub down_max: Duration,
     /// By how much a fault may stop sends for longer than brokers promise.
     pub slack: Duration,
-    /// Acknowledged sends and deletes between two faults, at least.
-    pub acknowledged_min: u64,
-    /// Connections under load.
-    pub connections: usize,
-    /// The visibility timeouts of the queues, in seconds.
-    pub visibility_s: Vec<u64>,
     /// Message groups of a FIFO queue with 200 consumers beside the other load; 0: there is none.
     pub fifo_groups: usize,
     /// The file that gets every call with its answer.
     pub history: Option<PathBuf>,
-    /// Seed of all choices of the test; what brokers and the machine do is not seeded.
-    pub seed: u64,
 }
 
-/// Runs the plan; `progress` gets a line per fault.
+/// Runs the plan, and prints a line for each fault.
 ///
 /// # Errors
 /// The volumes cannot be made, or not be removed, or the history not be written.
 /// What brokers do wrong is in the report. Must run in a `LocalSet`.
-pub async fn run(plan: &Plan, mut progress: impl FnMut(&str)) -> io::Result<Report> {
-    let book = queues::book(&plan.visibility_s, LATE, plan.seed);
+pub async fn run(plan: &Plan) -> io::Result<Report> {
+    let book = queues::book(&VISIBILITY_S, LATE, plan.setup.seed);
     book.recorder.replace(plan.history.as_deref().map(Recorder::create).transpose()?);
     let mut run = Run {
         plan,
         fleet: Fleet::new(plan)?,
-        disk: DiskTimer::start(&plan.root)?,
+        disk: DiskTimer::start(&plan.setup.root)?,
         load: Rc::new(Load::new(book.clone())),
-        random: fastrand::Rng::with_seed(plan.seed),
+        random: fastrand::Rng::with_seed(plan.setup.seed),
         report: Report::default(),
         book,
     };
-    if let Err(error) = run.rounds(&mut progress).await {
+    if let Err(error) = run.rounds().await {
         // One that ended by itself may be why another did not answer.
         let errors = [Some(error), run.fleet.check().err()];
         errors.iter().flatten().for_each(|error| run.book.find(Finding::NotServing, error.to_string()));
@@ -168,7 +157,7 @@ pub async fn run(plan: &Plan, mut progress: impl FnMut(&str)) -> io::Result<Repo
     run.fleet.kill(&all).await.map_err(io::Error::other)?;
     run.fleet.close()?;
     run.book.recorder.take().map_or(Ok(()), Recorder::close)?;
-    run.report.summary.close(&run.book, plan.seed);
+    run.report.summary.close(&run.book, plan.setup.seed);
     Ok(run.report)
 }
 
@@ -183,7 +172,7 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    async fn rounds(&mut self, progress: &mut impl FnMut(&str)) -> Result<()> {
+    async fn rounds(&mut self) -> Result<()> {
         let members = self.fleet.members.clone();
         self.fleet.start(&members)?;
         if self.plan.joins {
@@ -191,7 +180,7 @@ impl Run<'_> {
         }
         let after = self.fleet.ready(&members).await?;
         self.report.summary.restarts.push(after);
-        queues::create(&self.book, &self.plan.visibility_s, self.fleet.doors[0].address).await?;
+        queues::create(&self.book, &VISIBILITY_S, self.fleet.doors[0].address).await?;
         Probe::create_queue(&self.fleet.doors[0]).await?;
         let groups = match self.plan.fifo_groups {
             0 => None,
@@ -206,7 +195,7 @@ impl Run<'_> {
             let done = self.round(fault).await;
             let findings = self.book.findings().counts.total();
             let now = self.book.now();
-            progress(&format!("{} from {began:.1?} to {now:.1?}: {fault}, {findings} findings", number + 1));
+            println!("{} from {began:.1?} to {now:.1?}: {fault}, {findings} findings", number + 1);
             done?;
         }
         let drain_groups = async {
@@ -225,7 +214,7 @@ impl Run<'_> {
 
     /// Loads the brokers, does harm to them, and often compares the counts of each with the ledgers when all are there again.
     async fn round(&mut self, fault: Harm) -> Result<()> {
-        let clients = (0..self.plan.connections).map(|number| self.fleet.client(number, ANSWER_WITHIN));
+        let clients = (0..self.plan.setup.connections).map(|number| self.fleet.client(number, ANSWER_WITHIN));
         let tasks = self.load.start(clients, &mut self.random);
         let (probe, probing) = Probe::start(&self.book, &self.fleet.doors);
         let done = self.harm_under_load(fault, &probe).await;
@@ -245,8 +234,7 @@ impl Run<'_> {
     }
 
     async fn harm_under_load(&mut self, fault: Harm, probe: &Probe) -> Result<()> {
-        let target = acknowledged(&self.book)
-            + self.random.u64(self.plan.acknowledged_min..=self.plan.acknowledged_min * 3 / 2);
+        let target = acknowledged(&self.book) + self.plan.setup.acknowledgements(&mut self.random);
         let loaded = async {
             while acknowledged(&self.book) < target {
                 tokio::time::sleep(ACKNOWLEDGED_POLL).await;

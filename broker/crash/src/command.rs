@@ -33,10 +33,10 @@ pub struct Common {
     dir: Option<PathBuf>,
     /// Acknowledged sends and deletes between two faults, at least.
     #[arg(long, default_value_t = 1_000)]
-    pub acks: u64,
+    acks: u64,
     /// Connections under load, three in five of them producers.
     #[arg(long, default_value_t = 20)]
-    pub connections: usize,
+    connections: usize,
     /// Seed of the test's choices; by default a random one, which is printed.
     #[arg(long)]
     seed: Option<u64>,
@@ -52,12 +52,32 @@ pub struct Common {
     pub expect_loss: bool,
 }
 
-impl Common {
+/// What every loop is run with.
+#[derive(Clone, Debug)]
+pub struct Setup {
     /// The broker.
-    ///
-    /// # Errors
-    /// There is none.
-    pub fn program(&self) -> io::Result<Program> {
+    pub program: Program,
+    /// Where its volumes are made.
+    pub root: PathBuf,
+    /// What a kill does to unsynced data.
+    pub loss: Loss,
+    /// Acknowledged sends and deletes between two faults, at least.
+    pub acknowledged_min: u64,
+    /// Connections under load.
+    pub connections: usize,
+    /// Seed of all choices of the test; what brokers and the machine do is not seeded.
+    pub seed: u64,
+}
+
+impl Setup {
+    /// Chooses how many acknowledgements come before the next fault.
+    pub(crate) fn acknowledgements(&self, random: &mut fastrand::Rng) -> u64 {
+        random.u64(self.acknowledged_min..=self.acknowledged_min * 3 / 2)
+    }
+}
+
+impl Common {
+    fn setup(&self, root: PathBuf) -> io::Result<Setup> {
         let path = match &self.broker {
             Some(path) => path.clone(),
             None => std::env::current_exe()?.with_file_name("cmq-broker"),
@@ -66,17 +86,14 @@ impl Common {
             let text = format!("{} does not exist; build it or name it by --broker", path.display());
             return Err(io::Error::other(text));
         }
-        Ok(Program { arguments: self.broker_args.clone(), ..Program::new(path) })
-    }
-
-    /// What a kill does to unsynced data.
-    pub fn loss(&self) -> Loss {
-        if self.forget { Loss::PowerCut(self.survival) } else { Loss::None }
-    }
-
-    /// The seed that was named, or another one at each call.
-    pub fn seed(&self) -> u64 {
-        self.seed.unwrap_or_else(|| fastrand::u64(..))
+        Ok(Setup {
+            program: Program { arguments: self.broker_args.clone(), ..Program::new(path) },
+            root,
+            loss: if self.forget { Loss::PowerCut(self.survival) } else { Loss::None },
+            acknowledged_min: self.acks,
+            connections: self.connections,
+            seed: self.seed.unwrap_or_else(|| fastrand::u64(..)),
+        })
     }
 
     fn expectation(&self) -> Expectation {
@@ -89,7 +106,7 @@ impl Common {
 pub async fn run<O: Outcome>(
     name: &str,
     common: &Common,
-    run: impl AsyncFnOnce(PathBuf) -> io::Result<O>,
+    run: impl AsyncFnOnce(Setup) -> io::Result<O>,
 ) -> ExitCode {
     match LocalSet::new().run_until(judge(name, common, run)).await {
         Ok(true) => ExitCode::SUCCESS,
@@ -104,7 +121,7 @@ pub async fn run<O: Outcome>(
 async fn judge<O: Outcome>(
     name: &str,
     common: &Common,
-    run: impl AsyncFnOnce(PathBuf) -> io::Result<O>,
+    run: impl AsyncFnOnce(Setup) -> io::Result<O>,
 ) -> io::Result<bool> {
     if let Some(reason) = forgetfs::unavailable().filter(|_| common.forget) {
         return Err(io::Error::other(format!("--forget needs FUSE: {reason}")));
@@ -120,10 +137,11 @@ async fn judge<O: Outcome>(
     if std::fs::read_dir(&root)?.next().is_some() {
         return Err(io::Error::other(format!("{} is not empty", root.display())));
     }
+    let setup = common.setup(root)?;
     let mut terminate = signal(SignalKind::terminate())?;
     // Dropping the run ends the brokers.
     let outcome = tokio::select! {
-        outcome = run(root) => outcome,
+        outcome = run(setup) => outcome,
         _ = tokio::signal::ctrl_c() => Err(io::Error::other("interrupted")),
         _ = terminate.recv() => Err(io::Error::other("interrupted")),
     };

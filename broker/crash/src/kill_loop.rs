@@ -1,21 +1,21 @@
 //! The loop: load, kill, lose what is unsynced, restart, look; at the end, drain and count.
 
 use std::io;
-use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use cmq_harness::cmq::Client;
 use cmq_harness::ledger::Finding;
-use cmq_harness::process::{Program, Server};
+use cmq_harness::process::Server;
 use cmq_harness::session::Book;
 
+use crate::command::Setup;
 use crate::forgetfs::Forgotten;
 use crate::load::Load;
 use crate::queues;
 use crate::report::{Report, acknowledged};
 use crate::rest;
-use crate::volume::{Loss, Volume};
+use crate::volume::Volume;
 
 /// Of a hundred kills so many are followed by one during recovery, and that one again.
 const RECOVERY_KILL_PERCENT: u8 = 35;
@@ -28,41 +28,31 @@ const LOAD_WITHIN: Duration = Duration::from_secs(120);
 /// What a run does.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The broker.
-    pub program: Program,
-    /// Where its volume is made.
-    pub root: PathBuf,
-    /// What a kill does to unsynced data.
-    pub loss: Loss,
+    /// The broker and its load.
+    pub setup: Setup,
     /// Kills under load.
     pub kills: u32,
-    /// Acknowledged sends and deletes between two kills, at least.
-    pub acknowledged_min: u64,
-    /// Connections under load.
-    pub connections: usize,
     /// The visibility timeouts of the queues, in seconds.
     pub visibility_s: Vec<u64>,
     /// Whether to stop loading once something acknowledged is gone.
     pub stop_at_loss: bool,
-    /// Seed of all choices of the test; what the broker and the machine do is not seeded.
-    pub seed: u64,
 }
 
-/// Runs the plan; `progress` gets a line per kill.
+/// Runs the plan, and prints a line for each kill.
 ///
 /// # Errors
 /// The test itself cannot go on: the broker cannot be run or killed, the volume not be made. What the broker
 /// does wrong is in the report. Must run in a `LocalSet`.
-pub async fn run(plan: &Plan, mut progress: impl FnMut(&str)) -> io::Result<Report> {
-    let volume = Volume::new(&plan.root, plan.loss)?;
-    let book = queues::book(&plan.visibility_s, Duration::ZERO, plan.seed);
+pub async fn run(plan: &Plan) -> io::Result<Report> {
+    let volume = Volume::new(&plan.setup.root, plan.setup.loss)?;
+    let book = queues::book(&plan.visibility_s, Duration::ZERO, plan.setup.seed);
     let load = Rc::new(Load::new(book.clone()));
-    let random = fastrand::Rng::with_seed(plan.seed);
+    let random = fastrand::Rng::with_seed(plan.setup.seed);
     let report = Report::default();
     let mut run = Run { plan, volume, book, load, random, report, is_first: true };
-    let ended = run.rounds(&mut progress).await;
+    let ended = run.rounds().await;
     let Run { volume, book, mut report, .. } = run;
-    report.summary.close(&book, plan.seed);
+    report.summary.close(&book, plan.setup.seed);
     ended?;
     volume.close()?;
     Ok(report)
@@ -79,14 +69,14 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    async fn rounds(&mut self, progress: &mut impl FnMut(&str)) -> io::Result<()> {
+    async fn rounds(&mut self) -> io::Result<()> {
         for _ in 0..self.plan.kills {
             let Some(broker) = self.start().await? else { return Ok(()) };
             if self.plan.stop_at_loss && self.has_loss() {
                 return self.drain(broker).await;
             }
             let is_alive = self.load_and_kill(broker).await?;
-            progress(&self.report.progress(&self.book));
+            println!("{}", self.report.progress(&self.book));
             if !is_alive {
                 return Ok(());
             }
@@ -101,8 +91,8 @@ impl Run<'_> {
     }
 
     fn spawn(&self) -> io::Result<Server> {
-        let mut command = self.plan.program.command(self.volume.data_dir());
-        Server::spawn("broker", &mut command, &self.plan.root.join("log")).map_err(io::Error::other)
+        let mut command = self.plan.setup.program.command(self.volume.data_dir());
+        Server::spawn("broker", &mut command, &self.plan.setup.root.join("log")).map_err(io::Error::other)
     }
 
     /// Starts the broker and looks whether everything is there. None when it does not come up.
@@ -130,9 +120,8 @@ impl Run<'_> {
     /// Loads the broker until enough is acknowledged, then kills it. False when it ended before that.
     async fn load_and_kill(&mut self, mut broker: Server) -> io::Result<bool> {
         let before = acknowledged(&self.book);
-        let target =
-            before + self.random.u64(self.plan.acknowledged_min..=self.plan.acknowledged_min * 3 / 2);
-        let clients = (0..self.plan.connections).map(|_| Client::new(broker.client));
+        let target = before + self.plan.setup.acknowledgements(&mut self.random);
+        let clients = (0..self.plan.setup.connections).map(|_| Client::new(broker.client));
         let tasks = self.load.start(clients, &mut self.random);
         let started = Instant::now();
         let mut reason = None;

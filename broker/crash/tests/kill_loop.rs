@@ -1,5 +1,6 @@
 //! The loop itself, on an honest queue and on the same queue without its sync.
 
+use cmq_crash::command::Setup;
 use cmq_crash::forgetfs::{self, Survival};
 use cmq_crash::kill_loop::{self, Plan};
 use cmq_crash::report::{Expectation, Outcome, Report};
@@ -21,21 +22,19 @@ enum Sync {
 async fn run(loss: Loss, sync: Sync, seed: u64) -> Report {
     let root = TempDir::new().expect("a temporary directory can be made");
     let value = if sync == Sync::Off { "off" } else { "on" };
-    let plan = Plan {
+    let setup = Setup {
         program: Program {
             environment: vec![("CMQ_TEST_COMMIT_SYNC".into(), value.into())],
             ..Program::new(env!("CARGO_BIN_EXE_crash-stand-in"))
         },
         root: root.path().to_owned(),
         loss,
-        kills: KILLS,
         acknowledged_min: 300,
         connections: 10,
-        visibility_s: vec![1, 4],
-        stop_at_loss: sync == Sync::Off,
         seed,
     };
-    let report = LocalSet::new().run_until(kill_loop::run(&plan, |_| {})).await.expect("the loop can be run");
+    let plan = Plan { setup, kills: KILLS, visibility_s: vec![1, 4], stop_at_loss: sync == Sync::Off };
+    let report = LocalSet::new().run_until(kill_loop::run(&plan)).await.expect("the loop can be run");
     println!("{report}");
     report
 }

@@ -6,10 +6,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use cmq_crash::cluster_loop::{self, Direction, Harm, Plan};
-use cmq_crash::command::{self, Common};
-
-/// Visibility timeouts of the queues, in seconds.
-const VISIBILITY_S: [u64; 3] = [2, 5, 15];
+use cmq_crash::command::{self, Common, Setup};
 
 /// Runs three brokers that answer as one, does harm to them under load, and proves that every acknowledged
 /// message is where it should be. Prints for how long no send was acknowledged. Exits with 0 when all is well
@@ -60,56 +57,43 @@ struct Flags {
     common: Common,
 }
 
+impl Flags {
+    fn faults(&self) -> Vec<Harm> {
+        if self.members > 0 {
+            return (0..self.members).flat_map(|way| cluster_loop::way(way % 2 == 1)).collect();
+        }
+        let one_way = self.cuts / 3;
+        let counts = [
+            (Harm::Kill, self.kills),
+            (Harm::Pause, self.pauses),
+            (Harm::Stop, self.stops),
+            (Harm::Cut(Direction::Both), self.cuts - 2 * one_way),
+            (Harm::Cut(Direction::In), one_way),
+            (Harm::Cut(Direction::Out), one_way),
+            (Harm::Hang, self.hangs),
+            (Harm::Full, self.full),
+            (Harm::Outage, self.outages),
+        ];
+        counts.into_iter().flat_map(|(fault, count)| vec![fault; count]).collect()
+    }
+}
+
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    let Flags {
-        kills,
-        pauses,
-        stops,
-        cuts,
-        hangs,
-        full,
-        outages,
-        down,
-        slack,
-        fifo_groups,
-        members,
-        history,
-        common,
-    } = Flags::parse();
-    let counts = [
-        (Harm::Kill, kills),
-        (Harm::Pause, pauses),
-        (Harm::Stop, stops),
-        (Harm::Cut(Direction::Both), cuts - 2 * (cuts / 3)),
-        (Harm::Cut(Direction::In), cuts / 3),
-        (Harm::Cut(Direction::Out), cuts / 3),
-        (Harm::Hang, hangs),
-        (Harm::Full, full),
-        (Harm::Outage, outages),
-    ];
-    let faults: Vec<Harm> = match members {
-        0 => counts.iter().flat_map(|(fault, count)| vec![*fault; *count]).collect(),
-        ways => (0..ways).flat_map(|way| cluster_loop::way(way % 2 == 1)).collect(),
-    };
-    let run = async |root| {
+    let flags = Flags::parse();
+    let run = async |setup: Setup| {
+        let faults = flags.faults();
+        println!("{} faults of {}, seed {}", faults.len(), setup.program.path.display(), setup.seed);
         let plan = Plan {
-            program: common.program()?,
-            root,
-            loss: common.loss(),
-            joins: members > 0,
+            setup,
             faults,
-            down_max: Duration::from_secs(down),
-            slack: Duration::from_secs(slack),
-            acknowledged_min: common.acks,
-            connections: common.connections,
-            visibility_s: VISIBILITY_S.to_vec(),
-            fifo_groups,
-            history,
-            seed: common.seed(),
+            joins: flags.members > 0,
+            down_max: Duration::from_secs(flags.down),
+            slack: Duration::from_secs(flags.slack),
+            fifo_groups: flags.fifo_groups,
+            history: flags.history.clone(),
         };
-        println!("{} faults of {}, seed {}", plan.faults.len(), plan.program.path.display(), plan.seed);
-        cluster_loop::run(&plan, |line| println!("{line}")).await
+        cluster_loop::run(&plan).await
     };
-    command::run("cluster-loop", &common, run).await
+    command::run("cluster-loop", &flags.common, run).await
 }

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Parser;
-use cmq_crash::command::{self, Common};
+use cmq_crash::command::{self, Common, Setup};
 use cmq_crash::kill_loop::{self, Plan};
 
 /// Kills under load by default, and with `--forget`, where each takes longer.
@@ -29,20 +29,12 @@ struct Flags {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let Flags { kills, common } = Flags::parse();
-    let run = async |root| {
-        let plan = Plan {
-            program: common.program()?,
-            root,
-            loss: common.loss(),
-            kills: kills.unwrap_or(if common.forget { KILLS_FORGET } else { KILLS }),
-            acknowledged_min: common.acks,
-            connections: common.connections,
-            visibility_s: VISIBILITY_S.to_vec(),
-            stop_at_loss: common.expect_loss,
-            seed: common.seed(),
-        };
-        println!("{} kills of {}, seed {}", plan.kills, plan.program.path.display(), plan.seed);
-        kill_loop::run(&plan, |line| println!("{line}")).await
+    let kills = kills.unwrap_or(if common.forget { KILLS_FORGET } else { KILLS });
+    let run = async |setup: Setup| {
+        println!("{kills} kills of {}, seed {}", setup.program.path.display(), setup.seed);
+        let plan =
+            Plan { setup, kills, visibility_s: VISIBILITY_S.to_vec(), stop_at_loss: common.expect_loss };
+        kill_loop::run(&plan).await
     };
     command::run("kill-loop", &common, run).await
 }

@@ -13,6 +13,7 @@ use cmq_harness::process::{Ports, Program, Server};
 
 use super::network::{Direction, Network};
 use super::{Harm, Plan};
+use crate::command::Setup;
 use crate::volume::Volume;
 
 /// Brokers that there are all the time, and at most where members come and go.
@@ -71,11 +72,11 @@ pub(super) struct Fleet {
 impl Fleet {
     /// Makes the volumes under `root`, and the networks if brokers are to be cut off; nothing is started.
     pub(super) fn new(plan: &Plan) -> io::Result<Fleet> {
-        let Plan { program, root, loss, seed, faults, .. } = plan;
+        let Setup { program, root, loss, seed, .. } = &plan.setup;
         let logs = root.join("logs");
         std::fs::create_dir_all(&logs)?;
         let brokers = if plan.joins { BROKERS_JOINING } else { BROKERS };
-        let has_cuts = faults.iter().any(|fault| matches!(fault, Harm::Cut(_)));
+        let has_cuts = plan.faults.iter().any(|fault| matches!(fault, Harm::Cut(_)));
         let network = has_cuts.then(|| Network::new(brokers)).transpose()?;
         let ports = match &network {
             Some(network) => network.ports(),
