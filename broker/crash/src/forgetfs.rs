@@ -176,17 +176,6 @@ pub fn unavailable() -> Option<String> {
     device.err().map(|error| format!("/dev/fuse: {error}"))
 }
 
-/// Takes away the mount that a forgetfs process left at `mountpoint` when it was killed; does nothing
-/// otherwise.
-///
-/// # Errors
-/// The dead mount cannot be detached.
-pub fn detach_stale(mountpoint: &Path) -> io::Result<()> {
-    let stale = std::fs::metadata(mountpoint)
-        .is_err_and(|error| error.raw_os_error() == Some(Errno::NOTCONN.raw_os_error()));
-    if stale { Ok(rustix::mount::unmount(mountpoint, UnmountFlags::DETACH)?) } else { Ok(()) }
-}
-
 impl Disk {
     fn tree(&self) -> MutexGuard<'_, Tree> {
         lock(&self.tree)

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::forgetfs::{ForgetFs, Forgotten, Survival, detach_stale};
+use crate::forgetfs::{ForgetFs, Forgotten, Survival};
 
 /// A sync takes at least this long on the forgetting file system, as on a disk: in memory it would take no time, and
 /// a kill would hardly ever meet anything unsynced.
@@ -39,7 +39,6 @@ impl Volume {
             return Ok(Self { data_dir, forgetting: None });
         };
         let (backing, mountpoint) = (root.join("durable"), root.join("volume"));
-        detach_stale(&mountpoint)?;
         fs::create_dir_all(&backing)?;
         fs::create_dir_all(&mountpoint)?;
         let fs = ForgetFs::mount(&backing, &mountpoint, SYNC_TAKES)?;
