@@ -268,8 +268,8 @@ impl Run<'_> {
             Harm::Pause => return self.fleet.pause(leader, time).await,
             Harm::Cut(direction) => return self.fleet.cut(leader, direction, time).await,
             Harm::Hang | Harm::Full => {
-                self.fleet.trouble_disk(leader, fault, time).await;
-                return Ok(());
+                let troubled = self.fleet.trouble_disk(leader, fault, time);
+                return within(troubled, "the recovery from trouble with a disk").await;
             }
             Harm::Change { to, is_harmed, .. } => return self.change_members(to, is_harmed).await,
             Harm::Absence => return self.be_away(leader).await,
