@@ -1,6 +1,6 @@
 //! kubectl, in one namespace or in none.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::command;
 use crate::failure::{Failure, Result};
@@ -35,6 +35,11 @@ impl Kubectl {
         command::output_with_input("kubectl", &arguments, manifest).map(drop)
     }
 
+    /// Applies a Queue or a Broker.
+    pub(crate) fn declare(&self, kind: &str, name: &str, spec: Value) -> Result<()> {
+        self.apply(&manifest(kind, name, spec).to_string())
+    }
+
     /// The object, if it exists.
     pub(crate) fn find(&self, kind: &str, name: &str) -> Result<Option<Value>> {
         let text = self.run(&["get", kind, name, "--ignore-not-found", "-o", "json"])?;
@@ -60,6 +65,11 @@ impl Kubectl {
     pub(crate) fn annotate(&self, kind: &str, name: &str, annotation: &str) -> Result<()> {
         self.run(&["annotate", "--overwrite", kind, name, annotation]).map(drop)
     }
+}
+
+/// A Queue or a Broker.
+pub(crate) fn manifest(kind: &str, name: &str, spec: Value) -> Value {
+    json!({ "apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": { "name": name }, "spec": spec })
 }
 
 /// The text at a JSON pointer, empty if there is none.

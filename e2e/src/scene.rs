@@ -53,18 +53,12 @@ impl<'a> Scene<'a> {
     }
 
     /// Applies the queue of the scene with a Broker of its own, and waits until both are settled.
-    pub(crate) fn queue_with(&self, broker: Value) -> Result<()> {
-        let mut broker = broker;
+    pub(crate) fn queue_with(&self, mut broker: Value) -> Result<()> {
         if broker.pointer("/storage/size").is_none() {
             broker["storage"]["size"] = json!("1Gi");
         }
-        let manifest = json!({
-            "apiVersion": "cmq.dev/v1alpha1",
-            "kind": "Queue",
-            "metadata": { "name": QUEUE },
-            "spec": { "broker": broker, "visibilityTimeoutSeconds": LEASE_SECONDS, "deletionPolicy": "Delete" },
-        });
-        self.kubectl.apply(&manifest.to_string())?;
+        let spec = json!({ "broker": broker, "visibilityTimeoutSeconds": LEASE_SECONDS, "deletionPolicy": "Delete" });
+        self.kubectl.declare("Queue", QUEUE, spec)?;
         let (took, _) = self.settle("queue", QUEUE, READY_MAX_SECONDS)?;
         check::fact(format!("Ready {:.1} s after it was applied", took.as_secs_f64()));
         Ok(())
@@ -74,6 +68,11 @@ impl<'a> Scene<'a> {
     pub(crate) fn queue_under_load(&self, broker: Value) -> Result<Load> {
         self.queue_with(broker)?;
         self.load(&[])
+    }
+
+    /// Changes these fields of the scene's Broker, in the spec of its queue.
+    pub(crate) fn change_broker(&self, broker: Value) -> Result<()> {
+        self.kubectl.patch("queue", QUEUE, &json!({ "spec": { "broker": broker } }))
     }
 
     /// Load on the queue of the scene.

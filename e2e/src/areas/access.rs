@@ -13,7 +13,7 @@ const NOT_SIGNED: i64 = 4000;
 
 pub(super) fn closed(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
-    let set = |access| kubectl.patch("queue", QUEUE, &json!({ "spec": { "broker": { "access": access } } }));
+    let set = |access| scene.change_broker(json!({ "access": access }));
     scene.queue_with(json!({}))?;
     let bodies = vec!["kept".to_owned()];
     wire::send_all(kubectl, QUEUE, QUEUE, &bodies)?;

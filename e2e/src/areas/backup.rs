@@ -21,7 +21,8 @@ pub(super) fn restored(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
     scene.queue_with(json!({}))?;
     pods::scale(scene, 3)?;
-    apply(scene, "Queue", QUIET, json!({ "brokerRef": { "name": QUEUE }, "deletionPolicy": "Delete" }))?;
+    let spec = json!({ "brokerRef": { "name": QUEUE }, "deletionPolicy": "Delete" });
+    kubectl.declare("Queue", QUIET, spec)?;
     scene.settle("queue", QUIET, 30)?;
     let bodies: Vec<String> = (0..MESSAGES).map(|number| format!("{number:04}")).collect();
     wire::send_all(kubectl, QUEUE, QUIET, &bodies)?;
@@ -39,12 +40,8 @@ pub(super) fn restored(scene: &Scene<'_>) -> Result<()> {
     wire::send(kubectl, QUEUE, QUIET)?;
     for (name, replicas, restore) in restores {
         let storage = json!({ "size": "1Gi", "deletionPolicy": "Delete" });
-        apply(
-            scene,
-            "Broker",
-            name,
-            json!({ "replicas": replicas, "storage": storage, "restore": restore }),
-        )?;
+        let spec = json!({ "replicas": replicas, "storage": storage, "restore": restore });
+        kubectl.declare("Broker", name, spec)?;
         let (took, _) = scene.settle("broker", name, 180)?;
         let mut found = wire::receive_all(kubectl, name, QUIET)?;
         found.sort();
@@ -123,11 +120,5 @@ fn last_backup(scene: &Scene<'_>) -> Result<String> {
 
 /// Changes these fields of `backup`.
 fn set(scene: &Scene<'_>, backup: Value) -> Result<()> {
-    scene.kubectl.patch("queue", QUEUE, &json!({ "spec": { "broker": { "backup": backup } } }))
-}
-
-fn apply(scene: &Scene<'_>, kind: &str, name: &str, spec: Value) -> Result<()> {
-    let object =
-        json!({ "apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": { "name": name }, "spec": spec });
-    scene.kubectl.apply(&object.to_string())
+    scene.change_broker(json!({ "backup": backup }))
 }

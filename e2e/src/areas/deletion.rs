@@ -1,6 +1,6 @@
 //! What becomes of queues, messages and volumes when objects are deleted.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::check;
 use crate::command;
@@ -15,10 +15,10 @@ const GONE_WITHIN_SECONDS: u64 = 60;
 
 pub(super) fn policies(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
-    kubectl.apply(&broker("Delete").to_string())?;
+    apply_broker(kubectl, "Delete")?;
     scene.settle("broker", "shared", 60)?;
     for (name, policy) in [("kept", "Retain"), ("deleted", "Delete"), ("emptied", "DeleteIfEmpty")] {
-        kubectl.apply(&queue(name, policy).to_string())?;
+        apply_queue(kubectl, name, policy)?;
         scene.settle("queue", name, 30)?;
         check::same("code of a send", &json!(0), &wire::send(kubectl, "shared", name)?["code"])?;
     }
@@ -55,8 +55,8 @@ pub(super) fn policies(scene: &Scene<'_>) -> Result<()> {
 /// A kept volume serves a later Broker of the name only on order.
 fn retained(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
-    kubectl.apply(&broker("Retain").to_string())?;
-    kubectl.apply(&queue("kept", "Retain").to_string())?;
+    apply_broker(kubectl, "Retain")?;
+    apply_queue(kubectl, "kept", "Retain")?;
     scene.settle("queue", "kept", 60)?;
     check::same("code of a send", &json!(0), &wire::send(kubectl, "shared", "kept")?["code"])?;
     kubectl.run(&["delete", "queue", "kept"])?;
@@ -64,7 +64,7 @@ fn retained(scene: &Scene<'_>) -> Result<()> {
     gone(kubectl, "statefulset", "shared-cmq")?;
     check::that(kubectl.find("pvc", "data-shared-cmq-0")?.is_some(), "Retain deleted the volume")?;
 
-    kubectl.apply(&broker("Delete").to_string())?;
+    apply_broker(kubectl, "Delete")?;
     scene.wait_for_reason("broker", "shared", "VolumesRetained", 30)?;
     kubectl.annotate("broker", "shared", "cmq.dev/adopt=true")?;
     scene.settle("broker", "shared", 60)?;
@@ -111,8 +111,8 @@ fn doomed(scene: &Scene<'_>) -> Result<Kubectl> {
 
 fn fill_and_delete(doomed: &Kubectl) -> Result<()> {
     let namespace = doomed.namespace();
-    doomed.apply(&broker("Retain").to_string())?;
-    doomed.apply(&queue("orders", "DeleteIfEmpty").to_string())?;
+    apply_broker(doomed, "Retain")?;
+    apply_queue(doomed, "orders", "DeleteIfEmpty")?;
     wait::until("the queue is Ready", 60, || doomed.get("queue", "orders"), kubectl::settled)?;
     check::same("code of a send", &json!(0), &wire::send(doomed, "shared", "orders")?["code"])?;
 
@@ -136,20 +136,10 @@ fn gone(kubectl: &Kubectl, kind: &str, name: &str) -> Result<()> {
     .map(drop)
 }
 
-fn broker(volumes: &str) -> Value {
-    json!({
-        "apiVersion": "cmq.dev/v1alpha1",
-        "kind": "Broker",
-        "metadata": { "name": "shared" },
-        "spec": { "storage": { "size": "1Gi", "deletionPolicy": volumes } },
-    })
+fn apply_broker(kubectl: &Kubectl, policy: &str) -> Result<()> {
+    kubectl.declare("Broker", "shared", json!({ "storage": { "size": "1Gi", "deletionPolicy": policy } }))
 }
 
-fn queue(name: &str, policy: &str) -> Value {
-    json!({
-        "apiVersion": "cmq.dev/v1alpha1",
-        "kind": "Queue",
-        "metadata": { "name": name },
-        "spec": { "brokerRef": { "name": "shared" }, "deletionPolicy": policy },
-    })
+fn apply_queue(kubectl: &Kubectl, name: &str, policy: &str) -> Result<()> {
+    kubectl.declare("Queue", name, json!({ "brokerRef": { "name": "shared" }, "deletionPolicy": policy }))
 }

@@ -1,6 +1,6 @@
 //! A Broker gets another name in another namespace, by the steps of docs/operate.md.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::check;
 use crate::failure::Result;
@@ -51,14 +51,7 @@ pub(super) fn moved(scene: &Scene<'_>) -> Result<()> {
         "spec": claim["spec"],
     });
     new.apply(&new_claim.to_string())?;
-    let queue = json!({
-        "apiVersion": "cmq.dev/v1alpha1",
-        "kind": "Queue",
-        "metadata": { "name": NEW, "annotations": { "cmq.dev/adopt": "true" } },
-        "spec": { "queueName": QUEUE, "broker": { "storage": { "size": "1Gi" } } },
-    });
-    new.apply(&queue.to_string())?;
-    there.settle("queue", NEW, 90)?;
+    adopt(&there, NEW, json!({ "queueName": QUEUE, "broker": { "storage": { "size": "1Gi" } } }))?;
     guest(&there, NEW)?;
     new.run(&["scale", "queue", NEW, "--replicas=3"])?;
     let serving = || Ok(new.get("broker", NEW)?["status"]["readyReplicas"].take());
@@ -74,12 +67,13 @@ pub(super) fn moved(scene: &Scene<'_>) -> Result<()> {
 }
 
 fn guest(scene: &Scene<'_>, broker: &str) -> Result<()> {
-    let queue = json!({
-        "apiVersion": "cmq.dev/v1alpha1",
-        "kind": "Queue",
-        "metadata": { "name": GUEST, "annotations": { "cmq.dev/adopt": "true" } },
-        "spec": { "brokerRef": { "name": broker }, "deletionPolicy": "Retain" },
-    });
+    adopt(scene, GUEST, json!({ "brokerRef": { "name": broker }, "deletionPolicy": "Retain" }))
+}
+
+/// Applies a Queue that takes over what is there, and waits until it is settled.
+fn adopt(scene: &Scene<'_>, name: &str, spec: Value) -> Result<()> {
+    let mut queue = kubectl::manifest("Queue", name, spec);
+    queue["metadata"]["annotations"] = json!({ "cmq.dev/adopt": "true" });
     scene.kubectl.apply(&queue.to_string())?;
-    scene.settle("queue", GUEST, 90).map(drop)
+    scene.settle("queue", name, 90).map(drop)
 }

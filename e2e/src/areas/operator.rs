@@ -29,12 +29,13 @@ pub(super) fn killed(scene: &Scene<'_>) -> Result<()> {
     let load = scene.queue_under_load(json!({}))?;
     let mut random = fastrand::Rng::with_seed(scene.flags.seed);
     check::fact(format!("seed {}", scene.flags.seed));
+    let second = json!({ "brokerRef": { "name": QUEUE }, "deletionPolicy": "Delete" });
     for round in 0..8 {
         // What is under way when the operator dies: a change of a queue, a roll, a second queue, one that goes.
         match round % 4 {
             0 => scene.kubectl.patch("queue", QUEUE, &retention(90_000 + round))?,
             1 => scene.kubectl.annotate("broker", QUEUE, &format!("cmq.dev/restart-at={round}"))?,
-            2 => scene.kubectl.apply(&second_queue().to_string())?,
+            2 => scene.kubectl.declare("Queue", "second", second.clone())?,
             _ => scene.kubectl.run(&["delete", "queue", "second", "--wait=false"]).map(drop)?,
         }
         sleep(Duration::from_millis(random.u64(..3_000)));
@@ -101,13 +102,7 @@ pub(super) fn upgraded(scene: &Scene<'_>) -> Result<()> {
 
 /// Another default image reaches two Brokers, the second when the first serves again.
 fn one_after_the_other(scene: &Scene<'_>) -> Result<()> {
-    let second = json!({
-        "apiVersion": "cmq.dev/v1alpha1",
-        "kind": "Broker",
-        "metadata": { "name": "second" },
-        "spec": { "storage": { "size": "1Gi" } },
-    });
-    scene.kubectl.apply(&second.to_string())?;
+    scene.kubectl.declare("Broker", "second", json!({ "storage": { "size": "1Gi" } }))?;
     scene.settle("broker", "second", READY_MAX_SECONDS)?;
     let load = scene.load(&[])?;
     let tag = &scene.flags.next_tag;
@@ -129,13 +124,4 @@ fn one_after_the_other(scene: &Scene<'_>) -> Result<()> {
 
 fn retention(seconds: u64) -> Value {
     json!({ "spec": { "retentionSeconds": seconds } })
-}
-
-fn second_queue() -> Value {
-    json!({
-        "apiVersion": "cmq.dev/v1alpha1",
-        "kind": "Queue",
-        "metadata": { "name": "second" },
-        "spec": { "brokerRef": { "name": QUEUE }, "deletionPolicy": "Delete" },
-    })
 }

@@ -22,7 +22,7 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     let uid = scene.pod_uid()?;
     let image = format!("cmq-broker:{}", scene.flags.next_tag);
     let broker = json!({ "image": image, "resources": { "requests": { "cpu": "20m" } } });
-    scene.kubectl.patch("queue", QUEUE, &json!({ "spec": { "broker": broker } }))?;
+    scene.change_broker(broker)?;
     let pod = scene.wait_for_another_pod(&uid, 90)?;
     check::same("image", &image.as_str(), &kubectl::text(&pod, "/spec/containers/0/image"))?;
     load.wait_until_sending()?;
@@ -34,9 +34,8 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
 pub(super) fn bad_image(scene: &Scene<'_>) -> Result<()> {
     let load = scene.queue_under_load(json!({}))?;
     let good = kubectl::text(&scene.pod()?, "/spec/containers/0/image").to_owned();
-    let image = |name: &str| json!({ "spec": { "broker": { "image": name } } });
 
-    scene.kubectl.patch("queue", QUEUE, &image("cmq-broker:no-such-tag"))?;
+    scene.change_broker(json!({ "image": "cmq-broker:no-such-tag" }))?;
     scene.wait_for_reason("broker", QUEUE, "RolloutStuck", 120)?;
     load.wait_until_sending()?;
     check::same("image", &good.as_str(), &kubectl::text(&scene.pod()?, "/spec/containers/0/image"))?;
@@ -46,7 +45,7 @@ pub(super) fn bad_image(scene: &Scene<'_>) -> Result<()> {
 
     let load = scene.load(&[])?;
     let uid = scene.pod_uid()?;
-    scene.kubectl.patch("queue", QUEUE, &image(&format!("cmq-broker:{}", scene.flags.next_tag)))?;
+    scene.change_broker(json!({ "image": format!("cmq-broker:{}", scene.flags.next_tag) }))?;
     scene.wait_for_another_pod(&uid, 90)?;
     load.wait_until_sending()?;
     load.finish("a good image after it")?.expect_gap_within_bound()?;

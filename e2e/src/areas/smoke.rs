@@ -45,12 +45,7 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
 
 /// Server-side apply takes over from plain apply, also where all of `broker` is defaults.
 fn server_side(scene: &Scene<'_>, quickstart: &str) -> Result<()> {
-    let least = json!({
-        "apiVersion": "cmq.dev/v1alpha1",
-        "kind": "Queue",
-        "metadata": { "name": "least" },
-        "spec": { "broker": {} },
-    });
+    let least = kubectl::manifest("Queue", "least", json!({ "broker": {} }));
     scene.kubectl.apply(&least.to_string())?;
     wait::until(
         "its Broker is there",

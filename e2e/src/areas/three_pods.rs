@@ -32,12 +32,9 @@ pub(super) fn disturbed(scene: &Scene<'_>) -> Result<()> {
     })?;
     under_load(scene, "roll", |_| leader_last(scene))?;
     under_load(scene, "bad image", |_| {
-        let set = |image: Value| {
-            scene.kubectl.patch("queue", QUEUE, &json!({ "spec": { "broker": { "image": image } } }))
-        };
-        set("cmq-broker:no-such-tag".into())?;
+        scene.change_broker(json!({ "image": "cmq-broker:no-such-tag" }))?;
         scene.wait_for_reason("broker", QUEUE, "RolloutStuck", 120)?;
-        set(Value::Null)
+        scene.change_broker(json!({ "image": null }))
     })?;
     under_load(scene, "node partitioned", |_| {
         let node = scene.spare_node()?;

@@ -23,13 +23,7 @@ pub(crate) fn run(release: &Release<'_>, before: &Inventory) -> Result<()> {
     let namespace = "cmq-e2e-last";
     command::output("kubectl", &["create", "namespace", namespace])?;
     let last = Kubectl::new(namespace);
-    let broker = json!({
-        "apiVersion": "cmq.dev/v1alpha1",
-        "kind": "Broker",
-        "metadata": { "name": "last" },
-        "spec": { "storage": { "size": "1Gi" } },
-    });
-    last.apply(&broker.to_string())?;
+    last.declare("Broker", "last", json!({ "storage": { "size": "1Gi" } }))?;
     wait::until("the Broker is Ready", 60, || last.get("broker", "last"), kubectl::settled)?;
 
     let areas = || command::output("kubectl", &["get", "namespaces", "--selector", AREAS, "--output=name"]);

@@ -1,6 +1,6 @@
 //! Volumes that grow, that cannot, and that are full.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::check;
 use crate::failure::Result;
@@ -14,7 +14,7 @@ pub(super) fn grown(scene: &Scene<'_>) -> Result<()> {
     let Some(class) = &scene.flags.growing_class else { return scene.skip(NEEDS_A_CLASS) };
     let load = scene.queue_under_load(json!({ "storage": { "storageClassName": class } }))?;
     let uid = scene.pod_uid()?;
-    scene.kubectl.patch("queue", QUEUE, &size("2Gi"))?;
+    scene.change_broker(json!({ "storage": { "size": "2Gi" } }))?;
     let (took, _) = wait::until("the volume has 2Gi", 90, || capacity(scene), |seen| seen == "2Gi")?;
     check::fact(format!("2Gi after {:.1} s", took.as_secs_f64()));
     scene.settle("broker", QUEUE, 60)?;
@@ -29,23 +29,19 @@ pub(super) fn grown(scene: &Scene<'_>) -> Result<()> {
 /// A class that cannot grow: shown, and well again when the size is taken back.
 fn refused(scene: &Scene<'_>) -> Result<()> {
     let Some(class) = &scene.flags.fixed_class else { return Ok(()) };
-    let broker = |size: &str| {
-        json!({
-            "apiVersion": "cmq.dev/v1alpha1",
-            "kind": "Broker",
-            "metadata": { "name": "fixed" },
-            "spec": { "storage": { "size": size, "storageClassName": class } },
-        })
+    let apply = |size: &str| {
+        let storage = json!({ "size": size, "storageClassName": class });
+        scene.kubectl.declare("Broker", "fixed", json!({ "storage": storage }))
     };
-    scene.kubectl.apply(&broker("1Gi").to_string())?;
+    apply("1Gi")?;
     scene.settle("broker", "fixed", 60)?;
-    scene.kubectl.apply(&broker("2Gi").to_string())?;
+    apply("2Gi")?;
     let seen = scene.wait_for_reason("broker", "fixed", "ResizeRefused", 30)?;
     check::that(
         kubectl::condition(&seen, "Ready").is_some_and(|ready| ready["status"] == "True"),
         "no longer Ready",
     )?;
-    scene.kubectl.apply(&broker("1Gi").to_string())?;
+    apply("1Gi")?;
     scene.settle("broker", "fixed", 60).map(drop)
 }
 
@@ -54,10 +50,9 @@ pub(super) fn replaced(scene: &Scene<'_>) -> Result<()> {
     let (Some(before), Some(after)) = (&scene.flags.growing_class, &scene.flags.fixed_class) else {
         return scene.skip("needs two storage classes (--growing-class, --fixed-class)");
     };
-    let class = |name: &str| json!({ "storage": { "storageClassName": name } });
     scene.queue_with(json!({ "replicas": 3, "storage": { "storageClassName": before } }))?;
     let load = scene.load(&[])?;
-    scene.kubectl.patch("queue", QUEUE, &json!({ "spec": { "broker": class(after) } }))?;
+    scene.change_broker(json!({ "storage": { "storageClassName": after } }))?;
     let look = || {
         let claims = (0..3).map(|pod| scene.kubectl.find("pvc", &format!("data-{QUEUE}-cmq-{pod}")));
         let classes = claims
@@ -82,7 +77,7 @@ pub(super) fn full(scene: &Scene<'_>, pods: usize) -> Result<()> {
     let load = scene.load(&["--hold", "--bytes", "500000", "--rate", "60", "--drain", "240"])?;
     let report = load.wait_for("sends are refused", 240, |report| report.refused > 0)?;
     check::fact(format!("full after {} messages of 500,000 bytes", report.sent));
-    scene.kubectl.patch("queue", QUEUE, &size("2Gi"))?;
+    scene.change_broker(json!({ "storage": { "size": "2Gi" } }))?;
     let sizes =
         || scene.kubectl.run(&["get", "pvc", "--output=jsonpath={.items[*].status.capacity.storage}"]);
     wait::until("every volume has 2Gi", 90, sizes, |seen| *seen == vec!["2Gi"; pods].join(" "))?;
@@ -90,10 +85,6 @@ pub(super) fn full(scene: &Scene<'_>, pods: usize) -> Result<()> {
     load.finish("volume full, then grown")?;
     scene.settle("broker", QUEUE, 60)?;
     check::same("the pods and their restarts", &before, &lives()?)
-}
-
-fn size(size: &str) -> Value {
-    json!({ "spec": { "broker": { "storage": { "size": size } } } })
 }
 
 fn capacity(scene: &Scene<'_>) -> Result<String> {
