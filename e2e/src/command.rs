@@ -15,9 +15,9 @@ pub(crate) fn output_with_input(program: &str, arguments: &[&str], input: &str) 
     output_of(Command::new(program).args(arguments).stdin(Stdio::piped()), Some(input))
 }
 
-/// Runs a line of shell with a variable set.
-pub(crate) fn shell(line: &str, variable: &str, value: &str) -> Result<String> {
-    output_of(Command::new("sh").args(["-c", line]).env(variable, value).stdin(Stdio::null()), None)
+/// Runs a line of shell that does something to the node `$NODE`.
+pub(crate) fn on_node(line: &str, node: &str) -> Result<String> {
+    output_of(Command::new("sh").args(["-c", line]).env("NODE", node).stdin(Stdio::null()), None)
 }
 
 fn output_of(command: &mut Command, input: Option<&str>) -> Result<String> {

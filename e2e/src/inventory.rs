@@ -39,13 +39,8 @@ impl Inventory {
         ))
     }
 
-    /// What is there now and was not before.
-    pub(crate) fn beyond(&self, before: &Self) -> Vec<String> {
-        self.0.difference(&before.0).cloned().collect()
-    }
-
-    /// What was there before and is not now.
-    pub(crate) fn missing_from(&self, now: &Self) -> Vec<String> {
-        self.0.difference(&now.0).cloned().collect()
+    /// What this has and the other one has not.
+    pub(crate) fn beyond(&self, other: &Self) -> Vec<String> {
+        self.0.difference(&other.0).cloned().collect()
     }
 }

@@ -82,14 +82,14 @@ pub(crate) fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> 
     object.pointer("/status/conditions")?.as_array()?.iter().find(|condition| condition["type"] == kind)
 }
 
-/// Whether the object has the condition with status True, and has looked at its newest generation.
-pub(crate) fn is_true(object: &Value, kind: &str) -> bool {
-    condition(object, kind).is_some_and(|condition| condition["status"] == "True")
-        && object.pointer("/status/observedGeneration") == object.pointer("/metadata/generation")
+/// Whether the object says that it is Ready.
+pub(crate) fn is_ready(object: &Value) -> bool {
+    condition(object, "Ready").is_some_and(|condition| condition["status"] == "True")
 }
 
 /// Ready for its newest generation, with nothing under way.
 pub(crate) fn settled(object: &Value) -> bool {
-    is_true(object, "Ready")
+    is_ready(object)
+        && object.pointer("/status/observedGeneration") == object.pointer("/metadata/generation")
         && condition(object, "Reconciling").is_none_or(|condition| condition["status"] != "True")
 }

@@ -62,12 +62,7 @@ impl<'a> Release<'a> {
     pub(crate) fn wait_for_pods(&self, replicas: u32) -> Result<()> {
         let look = || {
             let pods = self.kubectl.list("pod", PODS)?;
-            Ok((
-                pods.len(),
-                pods.iter()
-                    .filter(|pod| kubectl::condition(pod, "Ready").is_some_and(|c| c["status"] == "True"))
-                    .count(),
-            ))
+            Ok((pods.len(), pods.iter().filter(|pod| kubectl::is_ready(pod)).count()))
         };
         let wanted = replicas as usize;
         wait::until("the operator's pods", 90, look, |seen| *seen == (wanted, wanted)).map(drop)

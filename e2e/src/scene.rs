@@ -6,7 +6,7 @@ use crate::check;
 use crate::command;
 use crate::failure::{Failure, Result};
 use crate::flags::Flags;
-use crate::kubectl::{self, Kubectl};
+use crate::kubectl::{self, Kubectl, is_ready};
 use crate::load::Load;
 use crate::release::{self, Release};
 use crate::wait;
@@ -163,8 +163,4 @@ impl std::fmt::Debug for Status {
 
 fn conditions(object: &Value) -> impl Iterator<Item = &Value> {
     object.pointer("/status/conditions").and_then(Value::as_array).into_iter().flatten()
-}
-
-pub(crate) fn is_ready(pod: &Value) -> bool {
-    kubectl::condition(pod, "Ready").is_some_and(|condition| condition["status"] == "True")
 }

@@ -12,7 +12,7 @@ use crate::load::Load;
 use crate::scene::{PODS, QUEUE, Scene, nodes};
 use crate::wait;
 
-use super::nodes::{is_node_ready, placed, wait_for_node};
+use super::nodes::{placed, wait_for_loss, wait_for_node};
 use super::pods;
 
 /// Until the cluster calls the node lost, it sends some of the new connections to the dead pod, where a client waits in vain. With so
@@ -36,11 +36,11 @@ pub(super) fn replaced(scene: &Scene<'_>) -> Result<()> {
     let load = scene.load(&["--senders", CLIENTS, "--receivers", CLIENTS])?;
 
     // Off the network first: programs that are killed say good-bye to their connections, and a machine without power does not.
-    let lost = command::shell(isolate, "NODE", &node).and_then(|_| command::shell(stop, "NODE", &node));
+    let lost = command::on_node(isolate, &node).and_then(|_| command::on_node(stop, &node));
     let replaced = lost.and_then(|_| replace(scene, &load, &node));
     // Whatever was seen, other areas need the node: each step is tried, and only then the first failure counts.
-    let started = command::shell(start, "NODE", &node);
-    let rejoined = command::shell(rejoin, "NODE", &node);
+    let started = command::on_node(start, &node);
+    let rejoined = command::on_node(rejoin, &node);
     let untainted = command::output("kubectl", &["taint", "node", &node, &format!("{TAINT}-")]);
     let ready = wait_for_node(&node);
     replaced.and(started).and(rejoined).and(untainted).and(ready)?;
@@ -66,7 +66,7 @@ fn replace(scene: &Scene<'_>, load: &Load, node: &str) -> Result<()> {
         scene.kubectl.get(kind, name).map(|object| kubectl::text(&object, "/metadata/uid").to_owned())
     };
     let (old, old_pod) = (uid("pvc", &claim)?, uid("pod", pod)?);
-    wait::until("the node is not Ready", 90, || is_node_ready(node), |ready| !ready)?;
+    wait_for_loss(node)?;
     scene.wait_for_reason("broker", QUEUE, "MemberUnreachable", 60)?;
     load.wait_until_sending()?;
 

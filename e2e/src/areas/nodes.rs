@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use crate::check;
 use crate::command;
 use crate::failure::Result;
-use crate::kubectl;
-use crate::scene::{QUEUE, Scene, is_ready};
+use crate::kubectl::{self, is_ready};
+use crate::scene::{QUEUE, Scene};
 use crate::wait;
 
 /// Seconds until the cluster calls a lost node lost.
@@ -18,10 +18,7 @@ pub(super) fn drained(scene: &Scene<'_>) -> Result<()> {
         let pod = scene.pod()?;
         let (node, uid) = (kubectl::text(&pod, "/spec/nodeName"), kubectl::text(&pod, "/metadata/uid"));
         let load = scene.load(&[])?;
-        let drain = ["drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=120s"];
-        let drained = command::output("kubectl", &drain).and_then(|_| placed(scene, uid));
-        command::output("kubectl", &["uncordon", node])?;
-        if !drained? {
+        if !while_drained(node, || placed(scene, uid))? {
             check::fact(format!("the volume is on {node}: its pod waits for the node"));
         }
         scene.wait_for_another_pod(uid, 90)?;
@@ -30,6 +27,14 @@ pub(super) fn drained(scene: &Scene<'_>) -> Result<()> {
     }
     scene.release.wait_for_pods(1)?;
     scene.settle("queue", QUEUE, 60).map(drop)
+}
+
+/// Drains a node and looks. Whatever is seen, the node takes pods again afterwards.
+pub(super) fn while_drained<T>(node: &str, look: impl FnOnce() -> Result<T>) -> Result<T> {
+    let drain = ["drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=120s"];
+    let seen = command::output("kubectl", &drain).and_then(|_| look());
+    command::output("kubectl", &["uncordon", node])?;
+    seen
 }
 
 /// Waits until there is another pod than the one with this UID, and whether it found a node: with a volume that is on the node that
@@ -64,18 +69,13 @@ fn lost_and_back(scene: &Scene<'_>, scenario: &str, lose: &str, bring_back: &str
     let node = scene.spare_node()?;
     let load = scene
         .queue_under_load(json!({ "placement": { "nodeSelector": { "kubernetes.io/hostname": node } } }))?;
-    command::shell(lose, "NODE", &node)?;
-    let seen = wait::until(
-        "the node is not Ready",
-        NOT_READY_WITHIN_SECONDS,
-        || is_node_ready(&node),
-        |ready| !ready,
-    )
-    .and_then(|_| scene.wait_for_reason("broker", QUEUE, "MemberUnreachable", 30))
-    .inspect(|broker| tell("Broker", broker))
-    .and_then(|_| wait::until("the queue says so", 90, || scene.kubectl.get("queue", QUEUE), not_ready));
+    command::on_node(lose, &node)?;
+    let seen = wait_for_loss(&node)
+        .and_then(|()| scene.wait_for_reason("broker", QUEUE, "MemberUnreachable", 30))
+        .inspect(|broker| tell("Broker", broker))
+        .and_then(|_| wait::until("the queue says so", 90, || scene.kubectl.get("queue", QUEUE), not_ready));
     // Whatever was seen, the node must come back.
-    command::shell(bring_back, "NODE", &node)?;
+    command::on_node(bring_back, &node)?;
     let (_, queue) = seen?;
     tell("Queue", &queue);
     wait_for_node(&node)?;
@@ -98,7 +98,12 @@ pub(super) fn wait_for_node(node: &str) -> Result<()> {
     wait::until("the node is Ready", 120, || is_node_ready(node), |ready| *ready).map(drop)
 }
 
-pub(super) fn is_node_ready(node: &str) -> Result<bool> {
+pub(super) fn wait_for_loss(node: &str) -> Result<()> {
+    let look = || is_node_ready(node);
+    wait::until("the node is not Ready", NOT_READY_WITHIN_SECONDS, look, |ready| !ready).map(drop)
+}
+
+fn is_node_ready(node: &str) -> Result<bool> {
     let node: Value =
         serde_json::from_str(&command::output("kubectl", &["get", "node", node, "-o", "json"])?)?;
     Ok(is_ready(&node))

@@ -109,8 +109,9 @@ fn one_after_the_other(scene: &Scene<'_>) -> Result<()> {
     scene.release.upgrade(&[&format!("broker.image.tag={tag}")])?;
     let look = || -> Result<Vec<String>> {
         let pods = scene.kubectl.list("pod", scene::PODS)?;
-        let serving =
-            pods.iter().filter(|pod| scene::is_ready(pod) && pod["metadata"]["deletionTimestamp"].is_null());
+        let serving = pods
+            .iter()
+            .filter(|pod| kubectl::is_ready(pod) && pod["metadata"]["deletionTimestamp"].is_null());
         Ok(serving.map(|pod| kubectl::text(pod, "/spec/containers/0/image").into()).collect())
     };
     let new = vec![format!("cmq-broker:{tag}"); 2];

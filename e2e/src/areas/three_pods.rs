@@ -14,7 +14,7 @@ use crate::scene::{PODS, QUEUE, Scene, nodes};
 use crate::wait;
 
 use super::node_lost::CLIENTS;
-use super::nodes::{is_node_ready, wait_for_node};
+use super::nodes::{wait_for_loss, wait_for_node, while_drained};
 use super::{certificates, pods};
 
 pub(super) fn disturbed(scene: &Scene<'_>) -> Result<()> {
@@ -38,17 +38,15 @@ pub(super) fn disturbed(scene: &Scene<'_>) -> Result<()> {
     })?;
     under_load(scene, "node partitioned", |_| {
         let node = scene.spare_node()?;
-        command::shell(isolate, "NODE", &node)?;
-        let seen = wait::until("the node is not Ready", 90, || is_node_ready(&node), |ready| !ready);
-        command::shell(rejoin, "NODE", &node)?;
+        command::on_node(isolate, &node)?;
+        let seen = wait_for_loss(&node);
+        command::on_node(rejoin, &node)?;
         seen.and(wait_for_node(&node))
     })?;
     for node in nodes()? {
         under_load(scene, &format!("drain of {node}"), |load| {
-            let drain = ["drain", &node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=120s"];
-            let drained = command::output("kubectl", &drain).and_then(|_| load.wait_until_sending());
-            command::output("kubectl", &["uncordon", &node])?;
-            drained.and_then(|()| scene.release.wait_for_pods(1)).map(drop)
+            while_drained(&node, || load.wait_until_sending())?;
+            scene.release.wait_for_pods(1)
         })?;
     }
     Ok(())

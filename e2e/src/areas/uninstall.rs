@@ -44,7 +44,7 @@ pub(crate) fn run(release: &Release<'_>, before: &Inventory) -> Result<()> {
     let good = |left: &Vec<String>| left.iter().all(|object| DEFINITIONS.contains(&object.as_str()));
     let (_, left) = wait::until("nothing is left but the definitions", 120, left, good)?;
     check::fact(format!("left: {}", left.join(", ")));
-    let missing = before.missing_from(&Inventory::take()?);
+    let missing = before.beyond(&Inventory::take()?);
     check::that(missing.is_empty(), format!("gone that was there before: {missing:?}"))?;
     let definitions =
         ["delete", "crd", "brokers.cmq.dev", "queues.cmq.dev", "--ignore-not-found", "--timeout=60s"];

@@ -37,10 +37,7 @@ fn refused(scene: &Scene<'_>) -> Result<()> {
     scene.settle("broker", "fixed", 60)?;
     apply("2Gi")?;
     let seen = scene.wait_for_reason("broker", "fixed", "ResizeRefused", 30)?;
-    check::that(
-        kubectl::condition(&seen, "Ready").is_some_and(|ready| ready["status"] == "True"),
-        "no longer Ready",
-    )?;
+    check::that(kubectl::is_ready(&seen), "no longer Ready")?;
     apply("1Gi")?;
     scene.settle("broker", "fixed", 60).map(drop)
 }
