@@ -33,7 +33,11 @@ pub(crate) fn call(
 /// The attributes of a queue, if it exists.
 pub(crate) fn attributes(kubectl: &Kubectl, broker: &str, queue: &str) -> Result<Option<Value>> {
     let answer = call(kubectl, broker, "GetQueueAttributes", &[("queueName", queue)])?;
-    Ok(if answer["code"] == NO_QUEUE { None } else { Some(answer) })
+    if answer["code"] == NO_QUEUE {
+        return Ok(None);
+    }
+    check::same("code of GetQueueAttributes", &Value::from(0), &answer["code"])?;
+    Ok(Some(answer))
 }
 
 pub(crate) fn send(kubectl: &Kubectl, broker: &str, queue: &str) -> Result<Value> {
