@@ -5,14 +5,16 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use cmq_harness::cmq::BATCH_MESSAGES_MAX;
-use cmq_harness::error::Result;
-use cmq_harness::ledger::{Finding, Place};
+use cmq_harness::error::{Error, Result};
+use cmq_harness::ledger::{Counts, Finding, Place, Span};
 use cmq_harness::session::{Book, Session};
 use tokio::task::JoinSet;
 
 /// Counts may trail by this much: sums over shards are announced now and then, and an ended lease is seen
 /// when its end is applied.
 const COUNTS_WITHIN: Duration = Duration::from_secs(3);
+/// A broker that has only server errors for so long does not serve.
+const REFUSED_MAX: Duration = Duration::from_secs(30);
 const COUNTS_POLL: Duration = Duration::from_millis(50);
 /// Empty answers in a row, after all leases and delays have ended, that show that a queue is empty.
 const EMPTY_ANSWERS: u32 = 3;
@@ -23,14 +25,15 @@ const DRAIN_WITHIN: Duration = Duration::from_secs(120);
 /// Compares the counts of all queues with the ledgers.
 ///
 /// # Errors
-/// The broker gives no answer.
+/// The broker gives no answer, or only server errors.
 pub(crate) async fn check_counts(book: &Rc<Book>, address: SocketAddr) -> Result<()> {
     let mut session = Session::new(book, address);
     for (number, queue) in book.queues.iter().enumerate() {
-        let deadline = book.now() + COUNTS_WITHIN;
-        while let Some((span, counts)) = session.counts(number).await? {
+        let mut deadline = None;
+        while let Some((span, counts)) = ask_counts(book, &mut session, number).await? {
             let Some((finding, text)) = queue.ledger().check_counts(span, counts) else { break };
-            if book.now() > deadline {
+            // The time of server errors before the first counts is not part of it.
+            if book.now() > *deadline.get_or_insert(span.start + COUNTS_WITHIN) {
                 queue.ledger().findings.add(finding, format!("{}: {text}", queue.name));
                 break;
             }
@@ -38,6 +41,17 @@ pub(crate) async fn check_counts(book: &Rc<Book>, address: SocketAddr) -> Result
         }
     }
     Ok(())
+}
+
+/// As [`Session::counts`], and asks again after a server error.
+async fn ask_counts(book: &Book, session: &mut Session, queue: usize) -> Result<Option<(Span, Counts)>> {
+    let deadline = book.now() + REFUSED_MAX;
+    loop {
+        match session.counts(queue).await {
+            Err(Error::Refused { .. }) if book.now() < deadline => tokio::time::sleep(COUNTS_POLL).await,
+            answer => return answer,
+        }
+    }
 }
 
 /// Receives and deletes everything, waiting until the last lease and delay have ended; then closes the ledgers and

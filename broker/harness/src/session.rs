@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use crate::cmq::{self, Client, Reply, numbered};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::history::{Call, Deletion, Delivered, Line, Recorder, digest};
 use crate::ledger::{Answer, Counts, Event, Finding, Findings, Held, Ledger, Place, Span};
 use crate::tally::Tally;
@@ -217,15 +217,19 @@ impl Session {
         reply.map(drop)
     }
 
-    /// The counts of a queue, and when they were asked for. None when the broker refuses.
+    /// The counts of a queue, and when they were asked for. None when the broker refuses for good.
     ///
     /// # Errors
-    /// There is no answer.
+    /// There is no answer, or a server error: that is [`Error::Refused`], and may pass.
     pub async fn counts(&mut self, queue: usize) -> Result<Option<(Span, Counts)>> {
         let book = self.book.clone();
         let start = book.now();
         let none: [(&str, &str); 0] = [];
         let reply = self.call(queue, &book.queues[queue].name, "GetQueueAttributes", none).await?;
+        if reply.code == cmq::SERVER_ERROR {
+            let answer = format!("{} {}", reply.code, reply.message);
+            return Err(Error::Refused { call: "GetQueueAttributes", answer });
+        }
         let counts = Counts {
             active: reply.active_msg_num,
             in_flight: reply.inactive_msg_num,
