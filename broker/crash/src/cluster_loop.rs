@@ -298,6 +298,8 @@ impl Run<'_> {
     }
 
     async fn kill(&mut self, which: &[usize]) -> Result<()> {
+        // The kill would hide that one has ended by itself.
+        self.fleet.check()?;
         self.report.bytes_lost += self.fleet.kill(which).await?;
         Ok(())
     }

@@ -135,6 +135,7 @@ impl Run<'_> {
         }
         if reason.is_none() {
             tokio::time::sleep(Duration::from_millis(self.random.u64(0..=KILL_JITTER_MS_MAX))).await;
+            reason = broker.ended().map(|status| format!("ended with {status} under load"));
         }
         self.load.close();
         let forgotten = self.kill(&mut broker).await?;
@@ -151,6 +152,9 @@ impl Run<'_> {
         let mut broker = self.spawn()?;
         let usual = self.report.usual_restart();
         tokio::time::sleep(usual.mul_f64(self.random.f64() * 1.2)).await;
+        if let Some(status) = broker.ended() {
+            self.not_serving(&broker, &format!("ended with {status} during its recovery"));
+        }
         let forgotten = self.kill(&mut broker).await?;
         self.report.killed_in_recovery(forgotten);
         Ok(())
