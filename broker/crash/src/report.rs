@@ -64,8 +64,9 @@ impl Summary {
         self.is_drained && self.findings.counts.total() == 0
     }
 
-    pub(crate) fn was_down(&self) -> bool {
-        self.findings.counts.get(Finding::NotServing) > 0
+    /// Whether the run ended early because a broker did not serve.
+    pub(crate) fn stayed_down(&self) -> bool {
+        !self.is_drained && self.findings.counts.get(Finding::NotServing) > 0
     }
 }
 
@@ -110,10 +111,7 @@ impl Report {
 
     /// Whether the broker, once it had served, did not come up after a power cut that took something.
     fn refused_to_serve(&self) -> bool {
-        self.summary.was_down()
-            && !self.summary.is_drained
-            && self.acknowledged > 0
-            && self.forgotten.bytes > 0
+        self.summary.stayed_down() && self.acknowledged > 0 && self.forgotten.bytes > 0
     }
 
     pub(crate) fn killed(&mut self, acknowledged: u64, forgotten: Option<Forgotten>) {

@@ -42,7 +42,9 @@ impl Outcome for Report {
         match expectation {
             Expectation::Sound => summary.is_sound(),
             // Brokers that find their data gone refuse to serve.
-            Expectation::Loss => summary.findings.have_loss() || (summary.was_down() && self.bytes_lost > 0),
+            Expectation::Loss => {
+                summary.findings.have_loss() || (summary.stayed_down() && self.bytes_lost > 0)
+            }
         }
     }
 }
@@ -67,5 +69,21 @@ impl fmt::Display for Report {
             writeln!(f, "| FIFO queue: messages | {groups} |")?;
         }
         write!(f, "{}", self.summary)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cmq_harness::ledger::Finding;
+
+    use super::*;
+
+    #[test]
+    fn a_long_gap_is_no_loss() {
+        let mut report = Report { bytes_lost: 1, ..Report::default() };
+        report.summary.findings.add(Finding::NotServing, String::new());
+        assert!(report.meets(Expectation::Loss), "the brokers never served again");
+        report.summary.is_drained = true;
+        assert!(!report.meets(Expectation::Loss));
     }
 }
