@@ -1,5 +1,7 @@
 //! Clients that mean no good, against a broker with the least memory: it stays within a bound and goes on serving.
 
+use std::cell::RefCell;
+use std::collections::HashSet;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
@@ -35,6 +37,12 @@ const OTHER_FILES: u64 = 200;
 /// of which begins with what the allocator kept of those.
 const RESIDENT_MB_MAX: f64 = 250.0;
 const RESIDENT_MB_MAX_LARGE: f64 = 800.0;
+
+/// The share of the clients that must connect, or memory says nothing. The others may still wait for the broker to accept.
+const CONNECTED_SHARE_MIN: f64 = 0.5;
+
+/// The numbers of the clients that have had a connection.
+type Connected = RefCell<HashSet<u64>>;
 
 /// A kind of abuse.
 #[derive(Clone, Copy, Debug)]
@@ -111,12 +119,12 @@ pub async fn measure(bench: &Bench) -> Result<Section> {
         String::new(),
     ]);
     for abuse in Abuse::ALL {
-        let resident = under(abuse, &broker).await?;
+        let (resident, connected) = under(abuse, &broker).await?;
         let served = serve_another(broker.client).await?;
         eprintln!("abuse: {abuse:?} {resident:.0} MB, served after {served:?}");
         section.row([
             abuse.name().into(),
-            grouped(abuse.connections() as f64),
+            grouped(connected as f64),
             grouped(resident),
             grouped(served.as_secs_f64() * 1e3),
         ]);
@@ -125,19 +133,25 @@ pub async fn measure(bench: &Bench) -> Result<Section> {
             resident,
             Bound::AtMost(abuse.bound_mb()),
         );
+        section.gate(
+            &format!("connected for {}, share", abuse.name()),
+            connected as f64 / abuse.connections() as f64,
+            Bound::AtLeast(CONNECTED_SHARE_MIN),
+        );
     }
     broker.stop().await?;
     Ok(section)
 }
 
-/// Abuses the broker for a while; gives the largest resident memory in MB.
-async fn under(abuse: Abuse, broker: &Server) -> Result<f64> {
+/// Abuses the broker for a while; gives the largest resident memory in MB, and how many clients connected.
+async fn under(abuse: Abuse, broker: &Server) -> Result<(f64, usize)> {
     let mut clients = JoinSet::new();
     let request = Rc::new(request(abuse));
-    for number in 0..abuse.connections() {
-        let (address, request) = (broker.client, request.clone());
+    let connected = Rc::new(Connected::default());
+    for number in 0..abuse.connections() as u64 {
+        let (address, request, connected) = (broker.client, request.clone(), connected.clone());
         // What a client meets is its own fault: refusals and closed connections are what is expected.
-        clients.spawn_local(async move { drop(client(abuse, address, &request, number as u64).await) });
+        clients.spawn_local(async move { drop(client(abuse, address, &request, number, &connected).await) });
     }
     let start = Instant::now();
     let mut largest = 0;
@@ -145,7 +159,7 @@ async fn under(abuse: Abuse, broker: &Server) -> Result<f64> {
         tokio::time::sleep(LOOK_EVERY).await;
         largest = largest.max(broker.memory()?.resident_bytes);
     }
-    Ok(megabytes(largest))
+    Ok((megabytes(largest), connected.take().len()))
 }
 
 fn request(abuse: Abuse) -> Vec<u8> {
@@ -169,10 +183,17 @@ fn request(abuse: Abuse) -> Vec<u8> {
     }
 }
 
-async fn client(abuse: Abuse, address: SocketAddr, request: &[u8], seed: u64) -> Result<()> {
+async fn client(
+    abuse: Abuse,
+    address: SocketAddr,
+    request: &[u8],
+    number: u64,
+    connected: &Connected,
+) -> Result<()> {
     match abuse {
         Abuse::Flood => {
             let mut connection = Connection::open(address).await?;
+            connected.borrow_mut().insert(number);
             let mut flood = Noisy::with_send(Noise::Batches, QUEUE, request.to_vec(), Rc::default());
             loop {
                 flood.run(&mut connection).await?;
@@ -180,12 +201,14 @@ async fn client(abuse: Abuse, address: SocketAddr, request: &[u8], seed: u64) ->
         }
         Abuse::LargeBodies => loop {
             let mut connection = Connection::open(address).await?;
+            connected.borrow_mut().insert(number);
             while connection.call(request).await.is_ok() {}
-            tokio::time::sleep(Duration::from_millis(10 + seed % 10)).await;
+            tokio::time::sleep(Duration::from_millis(10 + number % 10)).await;
         },
         Abuse::HalfHeads | Abuse::HalfBodies | Abuse::Unread | Abuse::Waiters => {
             let failed = || Error::io("abuse");
             let mut stream = TcpStream::connect(address).await.map_err(failed())?;
+            connected.borrow_mut().insert(number);
             stream.write_all(request).await.map_err(failed())?;
             if matches!(abuse, Abuse::Unread) {
                 std::future::pending::<()>().await;
