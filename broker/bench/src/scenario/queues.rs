@@ -13,7 +13,7 @@ use cmq_harness::process::Server;
 use super::{Bench, cluster, settle};
 use crate::cmq;
 use crate::report::{Bound, Section, grouped, megabytes};
-use crate::stats::Latencies;
+use crate::stats::{Latencies, Series};
 use crate::work::Create;
 
 const QUEUES: usize = 10_000;
@@ -25,6 +25,9 @@ const PART: usize = QUEUES / PARTS;
 
 /// Rounds in which these two are made in turn.
 const ROUNDS: usize = 20;
+
+/// Starts that are timed for each number of declared queues; the median counts.
+const STARTS: usize = 5;
 
 /// Time between two scrapes of an idle broker, and the time over which its CPU share is taken.
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(30);
@@ -237,18 +240,26 @@ async fn sends(broker: &Server) -> Result<Latencies> {
     Ok(latencies)
 }
 
-/// Starts brokers that have to declare a tenth of the queues, all of them, and nothing new.
+/// Starts brokers that have to declare hardly any queues, a tenth of them, all of them, and nothing new.
 async fn declare(bench: &Bench, section: &mut Section) -> Result<()> {
-    let few = start_declared(bench, "few", PART).await?;
-    let many = start_declared(bench, "many", QUEUES).await?;
-    let again = start_declared(bench, "many", QUEUES).await?;
-    section.row([format!("start with {} declared queues, s", grouped(PART as f64)), format!("{few:.2}")]);
+    let (mut bare, mut few, mut many) = (Vec::new(), Vec::new(), Vec::new());
+    for start in 0..STARTS {
+        // One queue in each file.
+        bare.push(start_declared(bench, &format!("bare-{start}"), PARTS).await?);
+        few.push(start_declared(bench, &format!("few-{start}"), PART).await?);
+        many.push(start_declared(bench, &format!("many-{start}"), QUEUES).await?);
+    }
+    let [bare, few, many] = [bare, few, many].map(|seconds| Series::from_iter(seconds).median());
+    let again = start_declared(bench, "many-0", QUEUES).await?;
+    section.row([format!("start with {PARTS} declared queues, s"), format!("{bare:.2}")]);
+    section.row([format!("start with {} of them, s", grouped(PART as f64)), format!("{few:.2}")]);
     section.row([format!("start with {} of them, s", grouped(QUEUES as f64)), format!("{many:.2}")]);
     section.row(["the same start when they exist, s".into(), format!("{again:.2}")]);
-    let ratio = many / (few * PARTS as f64);
+    // What every start takes comes once, not once for each part.
+    let expected = bare + (few - bare).max(0.0) * PARTS as f64;
     section.gate(
-        "declared, time of all against ten times that of a tenth",
-        ratio,
+        "declared, time of all against what a tenth predicts",
+        many / expected,
         Bound::AtMost(CREATION_RATIO_MAX),
     );
     Ok(())
