@@ -259,6 +259,15 @@ fn hidden_messages() {
     assert_eq!(bench.shard.sizes().hidden, 0);
     assert_eq!(bench.shard.sizes().records, 2);
     bench.fill(STANDARD, HIDDEN_MAX / 2, delayed);
+    // With a quarter free, a queue may have half of that in flight. Then its receives are refused, and those of others are not.
+    bench.fill(FIFO, HIDDEN_MAX / 4, delayed);
+    for _ in 0..HIDDEN_MAX / 8 / 500 {
+        assert_eq!(bench.receive(STANDARD, 500), 500);
+    }
+    let receive =
+        Command::Receive { queue: STANDARD, max: 1, max_bytes: u32::MAX, visibility_ms: None, attempt: None };
+    assert_eq!(bench.apply(&receive).0, Outcome::Refused(Refusal::ShardFull));
+    assert_eq!(bench.receive(FIFO, 1), 1);
     bench.now_ms = 120_000;
     bench.expire();
     assert_eq!(bench.receive(STANDARD, 16), 16);
