@@ -206,7 +206,7 @@ impl Catalogue {
             CatalogueCommand::Patch { name, patch, labels, sources_max } => {
                 self.patch(name, patch, labels, *sources_max)
             }
-            CatalogueCommand::Delete { name, owner, unbinds } => self.delete(name, owner.as_ref(), *unbinds),
+            CatalogueCommand::Delete { name, unbinds } => self.delete(name, *unbinds),
             CatalogueCommand::Purge { name, wait_ms } => self.purge(name, *wait_ms),
             CatalogueCommand::Rewind { name, start_ms } => self.rewind(name, *start_ms),
             CatalogueCommand::Redrive { name, target, rate, shards, ended } => {
@@ -371,11 +371,9 @@ impl Catalogue {
         Ok(target.id)
     }
 
-    fn delete(&mut self, name: &str, owner: Option<&ObjectRef>, unbinds: bool) -> Applied {
+    fn delete(&mut self, name: &str, unbinds: bool) -> Applied {
         let entry = self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)?;
-        if let Some(declared) = &entry.owner
-            && owner.is_none()
-        {
+        if let Some(declared) = &entry.owner {
             return Err(CatalogueRefusal::Declared(declared.object.clone()));
         }
         if !unbinds || !self.sources.contains_key(&entry.id) {

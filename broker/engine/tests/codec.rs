@@ -193,8 +193,7 @@ fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
             patch,
             labels
         }),
-        (text(), prop::option::of(object()), any::<bool>())
-            .prop_map(|(name, owner, unbinds)| CatalogueCommand::Delete { name, owner, unbinds }),
+        (text(), any::<bool>()).prop_map(|(name, unbinds)| CatalogueCommand::Delete { name, unbinds }),
         (text(), any::<u64>()).prop_map(|(name, wait_ms)| CatalogueCommand::Purge { name, wait_ms }),
         (text(), any::<u64>()).prop_map(|(name, start_ms)| CatalogueCommand::Rewind { name, start_ms }),
         (text(), prop::option::of(text()), any::<(Option<u16>, u16)>(), prop::option::of(any::<u64>()))

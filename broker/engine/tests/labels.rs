@@ -121,9 +121,6 @@ fn all_queues_have_so_many_bytes_of_them() {
     catalogue.apply(&put("plain", PutMode::Create, Labels::default()), 0).0.unwrap();
     assert_eq!(catalogue.apply(&patch("0", None, &[("a", None)]), 0).0, DONE);
     catalogue.apply(&more, 0).0.unwrap();
-    catalogue
-        .apply(&CatalogueCommand::Delete { name: "more".into(), owner: None, unbinds: false }, 0)
-        .0
-        .unwrap();
+    catalogue.apply(&CatalogueCommand::Delete { name: "more".into(), unbinds: false }, 0).0.unwrap();
     catalogue.apply(&more, 0).0.unwrap();
 }

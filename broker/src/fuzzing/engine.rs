@@ -268,7 +268,8 @@ pub(crate) fn catalogue_commands() -> Vec<CatalogueCommand> {
         labels: [("tag:team".into(), "shop".into())].into_iter().collect(),
         dead_letter_queue: dead_letter_queue.map(Into::into),
         sources_max: 6,
-        owner: Some(Owner { object: owner(), deletion: DeletionPolicy::DeleteIfEmpty }),
+        // Only a queue that nobody declares can be deleted.
+        owner: (name != "brief").then(|| Owner { object: owner(), deletion: DeletionPolicy::DeleteIfEmpty }),
         recreate_wait_ms: 0,
     };
     let members =
@@ -310,7 +311,7 @@ pub(crate) fn catalogue_commands() -> Vec<CatalogueCommand> {
         },
         CatalogueCommand::StopRedrive { name: "orders".into() },
         CatalogueCommand::Withdraw { name: "orders".into(), owner: owner() },
-        CatalogueCommand::Delete { name: "brief".into(), owner: Some(owner()), unbinds: true },
+        CatalogueCommand::Delete { name: "brief".into(), unbinds: true },
         CatalogueCommand::ReplaceVolume { node: 3, volume: 1 << 100 },
         CatalogueCommand::Grow(Growth { shards: 3, voters: vec![1, 2, 259], learners: vec![4] }),
         CatalogueCommand::Raise(EngineVersion { number: 1, program: "0.1.0".into() }),

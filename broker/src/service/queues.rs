@@ -72,7 +72,7 @@ impl Service {
     /// # Errors
     /// Queue missing, in use as dead-letter queue, declared elsewhere, or the broker cannot take the call now.
     pub async fn delete_queue(&self, name: &str, unbinds: bool) -> Result<(), ServiceError> {
-        let command = CatalogueCommand::Delete { name: name.into(), owner: None, unbinds };
+        let command = CatalogueCommand::Delete { name: name.into(), unbinds };
         self.change_catalogue(command, name, "").await?;
         tracing::info!(queue = name, "queue deleted");
         Ok(())

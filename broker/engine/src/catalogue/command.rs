@@ -80,12 +80,10 @@ pub enum CatalogueCommand {
         /// As in [`CatalogueCommand::Put`].
         sources_max: u16,
     },
-    /// Deletes a queue and everything in it.
+    /// Deletes a queue that nobody declares, and everything in it.
     Delete {
         /// Name on the wire.
         name: Box<str>,
-        /// Who declares queues and asks for this; None: a client, which may not delete a declared queue.
-        owner: Option<ObjectRef>,
         /// Whether queues that send their dead letters here go on without; else the queue is not deleted.
         unbinds: bool,
     },
@@ -269,12 +267,7 @@ impl CatalogueCommand {
                 patch.encode(out.u8(6).blob(name.as_bytes()).int(u64::from(*sources_max)));
                 labels::encode_changes(labels, out);
             }
-            Self::Delete { name, owner, unbinds } => {
-                out.u8(3).blob(name.as_bytes()).u8(u8::from(*unbinds)).u8(u8::from(owner.is_some()));
-                if let Some(owner) = owner {
-                    owner.encode(out);
-                }
-            }
+            Self::Delete { name, unbinds } => _ = out.u8(3).blob(name.as_bytes()).u8(u8::from(*unbinds)),
             Self::Purge { name, wait_ms } => _ = out.u8(4).blob(name.as_bytes()).int(*wait_ms),
             Self::Rewind { name, start_ms } => _ = out.u8(5).blob(name.as_bytes()).int(*start_ms),
             Self::Redrive { name, target, rate, shards, ended } => {
@@ -337,11 +330,7 @@ impl CatalogueCommand {
                 labels: Labels::decode(from)?,
                 attributes: QueueAttributes::decode(from)?,
             },
-            3 => Self::Delete {
-                name: from.text()?.into(),
-                unbinds: from.flag()?,
-                owner: if from.flag()? { Some(ObjectRef::decode(from)?) } else { None },
-            },
+            3 => Self::Delete { name: from.text()?.into(), unbinds: from.flag()? },
             4 => Self::Purge { name: from.text()?.into(), wait_ms: from.int()? },
             5 => Self::Rewind { name: from.text()?.into(), start_ms: from.int()? },
             7 => Self::Withdraw { name: from.text()?.into(), owner: ObjectRef::decode(from)? },

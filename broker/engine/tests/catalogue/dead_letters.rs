@@ -101,7 +101,7 @@ fn a_dead_letter_queue_can_go_with_its_bindings() {
         catalogue.apply(&put.into(), 1).0.unwrap();
     }
     let before = catalogue.revision();
-    let unbinding = CatalogueCommand::Delete { name: "dead".into(), owner: None, unbinds: true };
+    let unbinding = CatalogueCommand::Delete { name: "dead".into(), unbinds: true };
     let (outcome, event) = catalogue.apply(&unbinding, 2);
     assert_eq!(outcome, queue(0));
     let Some(CatalogueEvent::Reloaded(left)) = event else { panic!("{event:?}") };

@@ -84,8 +84,8 @@ fn object(name: &str) -> ObjectRef {
     Realm::Cluster.object("default", name)
 }
 
-fn delete(name: &str, owner: Option<&str>) -> CatalogueCommand {
-    CatalogueCommand::Delete { name: name.into(), owner: owner.map(object), unbinds: false }
+fn delete(name: &str) -> CatalogueCommand {
+    CatalogueCommand::Delete { name: name.into(), unbinds: false }
 }
 
 fn purge(name: &str, wait_ms: u64) -> CatalogueCommand {

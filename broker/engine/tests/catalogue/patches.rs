@@ -45,7 +45,7 @@ fn patches() {
         (patch("a", AttributesPatch { retention_seconds: Some(601), ..bind("dlq", AGE) }), queue(0), true),
         (patch("a", retention(600)), Err(TimeToLiveNotBelowRetention), false),
         (patch("a", hidden(2)), queue(0), true),
-        (delete("dlq", None), Err(InUseAsDeadLetterQueue), false),
+        (delete("dlq"), Err(InUseAsDeadLetterQueue), false),
         (patch("dlq", bind("d", COUNT)), Err(DeadLetterNesting), false),
         (patch("a", bind("none", COUNT)), Err(DeadLetterQueueMissing), false),
         (patch("a", bind("a", COUNT)), Err(DeadLetterQueueMissing), false),
@@ -54,7 +54,7 @@ fn patches() {
         (patch("a", unbind()), queue(0), false),
         (patch("a", retention(60)), queue(0), true),
         (patch("a", delay(60)), Err(DelayNotBelowRetention(60)), false),
-        (delete("dlq", None), queue(1), true),
+        (delete("dlq"), queue(1), true),
     ];
     for (at, (command, expected, is_change)) in steps.into_iter().enumerate() {
         let before = catalogue.revision();

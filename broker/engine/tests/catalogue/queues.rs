@@ -19,7 +19,7 @@ fn a_broker_takes_so_many_queues() {
         catalogue.apply(&put(format!("queue-{at}")), 0).0.unwrap();
     }
     assert_eq!(catalogue.apply(&put("more".into()), 0).0, Err(CatalogueRefusal::TooManyQueues));
-    catalogue.apply(&delete("queue-7", None), 0).0.unwrap();
+    catalogue.apply(&delete("queue-7"), 0).0.unwrap();
     assert_eq!(catalogue.apply(&put("more".into()), 0).0, queue(QUEUES_MAX as u32));
 }
 
@@ -29,7 +29,7 @@ fn only_the_latest_removals_are_remembered() {
     catalogue.apply(&create("stays").into(), 0).0.unwrap();
     for _ in 0..REMOVALS_MAX + 10 {
         catalogue.apply(&create("goes").into(), 0).0.unwrap();
-        catalogue.apply(&delete("goes", None), 0).0.unwrap();
+        catalogue.apply(&delete("goes"), 0).0.unwrap();
     }
     // Machine, one queue, and the removals.
     assert_eq!(catalogue.export().len(), 2 + REMOVALS_MAX);

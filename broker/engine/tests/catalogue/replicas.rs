@@ -32,14 +32,14 @@ fn command() -> impl Strategy<Value = CatalogueCommand> {
     let name = (0..NAMES.len()).prop_map(|at| NAMES[at]);
     let mode = prop_oneof![Just(PutMode::Create), Just(PutMode::Update), Just(PutMode::Declare)];
     let kind = prop_oneof![5 => Just(QueueKind::Standard), 1 => Just(FIFO)];
-    let owner = || prop_oneof![4 => Just(None), 1 => Just(Some("one"))];
+    let owner = prop_oneof![4 => Just(None), 1 => Just(Some("one"))];
     let deletion = prop_oneof![
         Just(DeletionPolicy::Retain),
         Just(DeletionPolicy::Delete),
         Just(DeletionPolicy::DeleteIfEmpty)
     ];
     let target = prop::option::of((0..NAMES.len()).prop_map(|at| NAMES[at]));
-    let put = (name.clone(), mode, kind, (0_u32..3, 0_u32..2), target, (owner(), deletion), 0_u64..200)
+    let put = (name.clone(), mode, kind, (0_u32..3, 0_u32..2), target, (owner, deletion), 0_u64..200)
         .prop_map(
             |(
                 name,
@@ -85,7 +85,7 @@ fn command() -> impl Strategy<Value = CatalogueCommand> {
     prop_oneof![
         6 => put,
         2 => change,
-        2 => (name.clone(), owner()).prop_map(|(name, owner)| delete(name, owner)),
+        2 => name.clone().prop_map(delete),
         1 => (name.clone(), 0_u64..200).prop_map(|(name, wait_ms)| purge(name, wait_ms)),
         2 => (name.clone(), 0_u64..1_500).prop_map(|(name, start_ms)| rewind(name, start_ms)),
         1 => (name.clone(), 0_u64..2).prop_map(|(name, before)| redrive(name, None, before)),

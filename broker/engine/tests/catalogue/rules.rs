@@ -17,7 +17,7 @@ fn rules() {
         (0, Put { mode: Update, ..create("A") }.into(), Err(Missing), false),
         (0, Put { mode: Declare, ..create("A") }.into(), Err(NameTaken), false),
         (0, Put { mode: Update, ..create("b") }.into(), Err(Missing), false),
-        (0, delete("b", None), Err(Missing), false),
+        (0, delete("b"), Err(Missing), false),
         // Attributes change, but not the kind.
         (1, Put { mode: Update, delay_seconds: 5, ..create("a") }.into(), queue(0), true),
         (2, Put { mode: Update, delay_seconds: 5, ..create("a") }.into(), queue(0), false),
@@ -44,26 +44,36 @@ fn rules() {
             Err(DeadLetterQueueMissing),
             false,
         ),
-        (3, delete("dlq", None), Err(InUseAsDeadLetterQueue), false),
+        (3, delete("dlq"), Err(InUseAsDeadLetterQueue), false),
         (4, Put { mode: Update, ..create("s") }.into(), queue(3), true),
-        (4, delete("dlq", None), queue(2), true),
+        (4, delete("dlq"), queue(2), true),
         // Names that were in use a moment ago, if the caller minds.
-        (1_000, delete("a", None), queue(0), true),
+        (1_000, delete("a"), queue(0), true),
         (1_999, Put { recreate_wait_ms: 1_000, ..create("a") }.into(), Err(RecreatedTooSoon), false),
         (2_000, Put { recreate_wait_ms: 1_000, ..create("a") }.into(), queue(4), true),
-        (2_000, delete("a", None), queue(4), true),
+        (2_000, delete("a"), queue(4), true),
         (2_000, create("a").into(), queue(5), true),
         (2_000, Put { recreate_wait_ms: u64::MAX, ..create("dlq") }.into(), Err(RecreatedTooSoon), false),
         // Declared queues change only by declarations.
         (3_000, Put { mode: Declare, owner: Some("one"), ..create("d") }.into(), queue(6), true),
         (3_000, Put { mode: Declare, owner: Some("one"), ..create("d") }.into(), queue(6), false),
         (3_000, Put { mode: Update, delay_seconds: 1, ..create("d") }.into(), Err(declared()), false),
-        (3_000, delete("d", None), Err(declared()), false),
+        (3_000, delete("d"), Err(declared()), false),
         (3_000, create("d").into(), Err(NameTaken), false),
-        (3_000, Put { mode: Declare, owner: Some("two"), ..create("d") }.into(), queue(6), true),
-        (3_000, Put { mode: Declare, owner: Some("one"), ..create("a") }.into(), queue(5), true),
-        (3_000, delete("a", None), Err(declared()), false),
-        (3_000, delete("a", Some("one")), queue(5), true),
+        (
+            3_000,
+            Put { mode: Declare, owner: Some("two"), deletion: Delete, ..create("d") }.into(),
+            queue(6),
+            true,
+        ),
+        (
+            3_000,
+            Put { mode: Declare, owner: Some("one"), deletion: Delete, ..create("a") }.into(),
+            queue(5),
+            true,
+        ),
+        (3_000, delete("a"), Err(declared()), false),
+        (3_000, withdraw("a", "one"), queue(5), true),
         // Purges and rewinds are of the messages: they do not mind who declares the queue.
         (3_000, purge("x", 0), Err(Missing), false),
         (3_000, purge("d", 1_000), queue(6), true),
@@ -81,7 +91,7 @@ fn rules() {
         (5_000, rewind("r", 5_001), Err(RewindTime { earliest_ms: 4_000 }), false),
         (5_000, Put { mode: Update, ..create("r") }.into(), queue(7), true),
         (5_000, rewind("r", 5_000), Err(RewindOff), false),
-        (5_000, delete("d", Some("two")), queue(6), true),
+        (5_000, withdraw("d", "two"), queue(6), true),
         // Owners that declare a queue no more: it stays, goes, or is closed.
         (
             6_000,
@@ -92,7 +102,7 @@ fn rules() {
         (6_000, withdraw("k", "two"), Err(Declared(object("one"))), false),
         (6_000, withdraw("k", "one"), queue(8), true),
         (6_000, withdraw("k", "one"), Err(Changed), false),
-        (6_000, delete("k", None), queue(8), true),
+        (6_000, delete("k"), queue(8), true),
         (6_000, withdraw("k", "one"), Err(Missing), false),
         (
             7_000,
@@ -109,7 +119,7 @@ fn rules() {
         ),
         (8_000, withdraw("e", "one"), queue(10), true),
         (8_000, withdraw("e", "one"), queue(10), false),
-        (8_000, delete("e", None), Err(Declared(object("one"))), false),
+        (8_000, delete("e"), Err(Declared(object("one"))), false),
         (8_000, Put { mode: Update, ..create("e") }.into(), Err(Declared(object("one"))), false),
         // A dead-letter queue goes after its sources.
         (

@@ -85,7 +85,6 @@ pub(super) fn request(
         }
         Action::Remove(queue) => Request::Catalogue(CatalogueCommand::Delete {
             name: history.queues[*queue].name.as_str().into(),
-            owner: history.queues[*queue].deletion.map(|_| owner()),
             unbinds: false,
         }),
         Action::Send { queue, messages, home } => {

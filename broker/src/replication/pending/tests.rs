@@ -169,7 +169,7 @@ fn changes_of_the_catalogue_are_bounded() {
     let mut pending = Pending::default();
     let fill = |pending: &mut Pending<u64>| {
         while pending.has_room_for_change() {
-            let delete = CatalogueCommand::Delete { name: "orders".into(), owner: None, unbinds: false };
+            let delete = CatalogueCommand::Delete { name: "orders".into(), unbinds: false };
             pending.push_catalogue(Caller::Client(0), delete);
         }
     };
