@@ -96,6 +96,38 @@ pub struct DeadLetterPolicy {
     pub rule: DeadLetterRule,
 }
 
+/// Why a delay is too long.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DelayError {
+    /// A message would expire, after so many seconds, before its delay ends.
+    #[error("the messages of the queue expire after {0} seconds, so their delay must be shorter")]
+    NotBelowRetention(u32),
+    /// A message would move to the dead-letter queue, after so many seconds, before its delay ends.
+    #[error(
+        "the messages of the queue move to its dead-letter queue after {0} seconds, so their delay must be shorter"
+    )]
+    NotBelowTimeToLive(u32),
+}
+
+/// Checks the delay of a message, or of a queue.
+///
+/// # Errors
+/// When it does not end before a message expires, or moves to the dead-letter queue.
+pub fn check_delay(
+    delay_seconds: u64,
+    retention_seconds: u32,
+    rule: Option<DeadLetterRule>,
+) -> Result<(), DelayError> {
+    let ends_after = |seconds: u32| delay_seconds >= u64::from(seconds);
+    match rule {
+        Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) if ends_after(seconds) => {
+            Err(DelayError::NotBelowTimeToLive(seconds))
+        }
+        _ if ends_after(retention_seconds) => Err(DelayError::NotBelowRetention(retention_seconds)),
+        _ => Ok(()),
+    }
+}
+
 /// For how long a message waits after a receive that did not finish it: `min_seconds` after the first, twice as long after each further
 /// one, `max_seconds` at most. Both are in [`RETRY_BACKOFF_SECONDS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
-use cmq_engine::attributes::QueueKind;
+use cmq_engine::attributes::{DelayError, QueueKind};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::StaleHandle;
 use cmq_engine::head::MessageHead;
@@ -218,7 +218,9 @@ fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {
         Refusal::HeapFull => ServiceError::HeapFull,
         Refusal::TooManyInFlight | Refusal::TooManyDelayed => ServiceError::TooManyInFlightOrDelayed,
         Refusal::QueueClosed => ServiceError::QueueClosed(queue.name.to_string()),
-        Refusal::DelayTooLong => ServiceError::DelayNotBelowRetention(queue.attributes.retention_seconds),
+        Refusal::DelayTooLong => {
+            ServiceError::DelayTooLong(DelayError::NotBelowRetention(queue.attributes.retention_seconds))
+        }
         Refusal::ShardFull => ServiceError::Busy("a shard holds as much state as it may"),
     }
 }

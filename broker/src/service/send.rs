@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cmq_engine::attributes::{DeadLetterRule, DeduplicationScope, QueueKind};
+use cmq_engine::attributes::{DeduplicationScope, QueueKind, check_delay};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::NewMessage;
 use cmq_engine::faults::{self, Fault};
@@ -104,23 +104,8 @@ pub(super) fn check(entry: &QueueEntry, message: &Outgoing) -> Result<(), Servic
         return Err(ServiceError::MessageTooLarge { size: size + beside, limit });
     }
     let delay_seconds = message.delay.map_or(attributes.delay_seconds.into(), |delay| delay.as_secs());
-    check_delay(delay_seconds, attributes.retention_seconds, attributes.dead_letter.map(|policy| policy.rule))
-}
-
-/// Refuses a delay that does not end before a message expires, or moves to the dead-letter queue.
-pub(crate) fn check_delay(
-    delay_seconds: u64,
-    retention_seconds: u32,
-    rule: Option<DeadLetterRule>,
-) -> Result<(), ServiceError> {
-    let ends_after = |seconds: u32| delay_seconds >= u64::from(seconds);
-    match rule {
-        Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) if ends_after(seconds) => {
-            Err(ServiceError::DelayNotBelowTimeToLive(seconds))
-        }
-        _ if ends_after(retention_seconds) => Err(ServiceError::DelayNotBelowRetention(retention_seconds)),
-        _ => Ok(()),
-    }
+    let rule = attributes.dead_letter.map(|policy| policy.rule);
+    check_delay(delay_seconds, attributes.retention_seconds, rule).map_err(ServiceError::DelayTooLong)
 }
 
 /// The shard that a message must go to, where that is fixed.

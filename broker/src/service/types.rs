@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cmq_engine::attributes::{QueueAttributes, QueueId, VISIBILITY_TIMEOUT_SECONDS};
+use cmq_engine::attributes::{DelayError, QueueAttributes, QueueId, VISIBILITY_TIMEOUT_SECONDS};
 use cmq_engine::catalogue::{Labels, MEMBERS_MAX};
 use cmq_engine::head::{Attribute, MessageHead};
 use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX};
@@ -227,14 +227,9 @@ pub enum ServiceError {
         /// What the queue allows.
         limit: u32,
     },
-    /// A message would expire before its delay ends.
-    #[error("the messages of the queue expire after {0} seconds, so their delay must be shorter")]
-    DelayNotBelowRetention(u32),
-    /// A message would move to the dead-letter queue before its delay ends.
-    #[error(
-        "the messages of the queue move to its dead-letter queue after {0} seconds, so their delay must be shorter"
-    )]
-    DelayNotBelowTimeToLive(u32),
+    /// A message would be gone before its delay ends.
+    #[error(transparent)]
+    DelayTooLong(DelayError),
     /// The queue holds as many messages as it may.
     #[error("the queue has as many messages as allowed")]
     HeapFull,

@@ -2,7 +2,7 @@
 
 use super::labels::{self, LabelChange, Labels};
 use super::{Growth, Member, ObjectRef, Owner};
-use crate::attributes::{AttributesPatch, QueueAttributes, QueueId};
+use crate::attributes::{AttributesPatch, DelayError, QueueAttributes, QueueId};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::queue::RedriveProgress;
 use crate::version::EngineVersion;
@@ -167,10 +167,8 @@ pub enum CatalogueRefusal {
     LabelsTooLarge,
     /// Messages would expire before they are old enough for the dead-letter queue.
     TimeToLiveNotBelowRetention,
-    /// Messages would expire, after so many seconds, before their delay ends.
-    DelayNotBelowRetention(u32),
-    /// Messages would move to the dead-letter queue, after so many seconds, before their delay ends.
-    DelayNotBelowTimeToLive(u32),
+    /// Messages would be gone before their delay ends.
+    DelayTooLong(DelayError),
     /// The queue is declared by this object.
     Declared(ObjectRef),
     /// The queue serves others as dead-letter queue.

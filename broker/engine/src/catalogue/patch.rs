@@ -4,6 +4,7 @@
 use super::{Applied, Catalogue, CatalogueCommand, CatalogueRefusal, LabelChange, PutMode};
 use crate::attributes::{
     AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId,
+    check_delay,
 };
 
 impl Catalogue {
@@ -51,13 +52,9 @@ impl Catalogue {
 /// What only the merged attributes can show.
 fn check_relations(attributes: &QueueAttributes) -> Result<(), CatalogueRefusal> {
     let QueueAttributes { delay_seconds, retention_seconds, rewind_seconds, .. } = *attributes;
-    match attributes.dead_letter.map(|policy| policy.rule) {
-        Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) if delay_seconds >= seconds => {
-            Err(CatalogueRefusal::DelayNotBelowTimeToLive(seconds))
-        }
-        _ if delay_seconds >= retention_seconds => {
-            Err(CatalogueRefusal::DelayNotBelowRetention(retention_seconds))
-        }
+    let rule = attributes.dead_letter.map(|policy| policy.rule);
+    check_delay(delay_seconds.into(), retention_seconds, rule).map_err(CatalogueRefusal::DelayTooLong)?;
+    match rule {
         _ if rewind_seconds > retention_seconds => Err(CatalogueRefusal::RewindAboveRetention),
         Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) if seconds >= retention_seconds => {
             Err(CatalogueRefusal::TimeToLiveNotBelowRetention)

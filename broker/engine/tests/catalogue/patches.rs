@@ -1,5 +1,7 @@
 //! Changes of single attributes.
 
+use cmq_engine::attributes::DelayError;
+
 use super::*;
 
 /// Each patch finds what the ones before it left.
@@ -53,7 +55,7 @@ fn patches() {
         (patch("a", unbind()), queue(0), true),
         (patch("a", unbind()), queue(0), false),
         (patch("a", retention(60)), queue(0), true),
-        (patch("a", delay(60)), Err(DelayNotBelowRetention(60)), false),
+        (patch("a", delay(60)), Err(DelayTooLong(DelayError::NotBelowRetention(60))), false),
         (delete("dlq"), queue(1), true),
     ];
     for (at, (command, expected, is_change)) in steps.into_iter().enumerate() {

@@ -208,7 +208,7 @@ impl From<ServiceError> for Error {
             R::MessageTooLarge { limit, .. } => {
                 Self::MESSAGE_TOO_LARGE.because(&format_args!("the queue allows {limit} bytes"))
             }
-            R::DelayNotBelowRetention(_) | R::DelayNotBelowTimeToLive(_) => Self::DELAY.because(&refusal),
+            R::DelayTooLong(_) => Self::DELAY.because(&refusal),
             R::HeapFull => Self::HEAP_FULL,
             R::TooManyInFlightOrDelayed => Self::IN_FLIGHT_OR_DELAYED,
             R::QueueRate => Self::QUEUE_RATE,

@@ -262,8 +262,7 @@ impl From<ServiceError> for Error {
             | R::MembersWrong
             | R::NoMemberStays
             | R::NoMajorityStays
-            | R::DelayNotBelowRetention(_)
-            | R::DelayNotBelowTimeToLive(_)
+            | R::DelayTooLong(_)
             | R::HandleStale
             | R::MessageGone
             | R::HiddenTooLong => Kind::InvalidParameterValue,

@@ -1,5 +1,7 @@
 //! What callers read.
 
+use cmq_engine::attributes::DelayError;
+
 use super::*;
 
 /// One refusal of every kind, with what the caller must read.
@@ -68,7 +70,7 @@ fn refusals_have_the_codes_of_the_protocol() {
         (R::QueueRate, "4420 (10250)qps throttling"),
         (R::ManageRate, "4480 (10460)exceed interface frequency limit, please slow down"),
         (
-            R::DelayNotBelowRetention(60),
+            R::DelayTooLong(DelayError::NotBelowRetention(60)),
             "4000 (10692)delay seconds is out of range: the messages of the queue expire after 60 seconds, so their \
              delay must be shorter",
         ),

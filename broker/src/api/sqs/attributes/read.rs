@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use cmq_engine::attributes::{
     AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, DeduplicationScope, MAX_DELAYED,
-    QueueAttributes, QueueId, QueueKind,
+    QueueAttributes, QueueId, QueueKind, check_delay,
 };
 use cmq_engine::catalogue::LabelChange;
 use serde_json::Value;
@@ -13,7 +13,6 @@ use super::super::Context;
 use super::super::error::{Error, Kind};
 use super::super::redrive::{AllowPolicy, RedrivePolicy};
 use super::{ALLOW_POLICY, SSE, THROUGHPUT, Texts, VALUE_BYTES_MAX, unknown_attribute};
-use crate::service::send::check_delay;
 use crate::service::types::{QueueDescription, ServiceError};
 
 const KMS_KEY: &str = "KmsMasterKeyId";
