@@ -75,6 +75,27 @@ pub struct QueueEntry {
 }
 
 impl QueueEntry {
+    /// A queue that is created at a stamp, without labels and owner. It gets its revision when it is stored.
+    fn new(id: QueueId, name: &str, attributes: QueueAttributes, shards: u16, stamp_ms: u64) -> Self {
+        Self {
+            id,
+            name: name.into(),
+            attributes,
+            labels: Labels::default(),
+            owner: None,
+            shards,
+            created_ms: stamp_ms,
+            modified_ms: stamp_ms,
+            epoch: 0,
+            purged_ms: None,
+            rewinds: Vec::new(),
+            redrive: None,
+            past_redrives: Vec::new(),
+            rewind_floor_ms: 0,
+            revision: 0,
+        }
+    }
+
     /// Namespace of the owner; None: nobody declares the queue.
     pub fn namespace(&self) -> Option<&str> {
         self.owner.as_ref().map(|owner| &*owner.object.namespace)
@@ -292,34 +313,23 @@ impl Catalogue {
         self.check_labels(existing.as_deref(), &labels)?;
         let is_same =
             |old: &QueueEntry| old.attributes == attributes && old.labels == labels && old.owner == *owner;
-        if existing.as_deref().is_some_and(is_same) {
-            return Ok((Some(id), None));
-        }
-        self.revision += 1;
-        self.next_id = self.next_id.max(id.0.saturating_add(1));
-        let mut rewind_floor_ms = existing.as_ref().map_or(0, |existing| existing.rewind_floor_ms);
+        let mut entry = match existing.as_deref() {
+            Some(old) if is_same(old) => return Ok((Some(id), None)),
+            Some(old) => old.clone(),
+            None => QueueEntry::new(id, name, attributes.clone(), self.shards(), self.stamp_ms),
+        };
         let reach_ms = attributes.rewind_reach_ms();
-        if existing.as_ref().is_some_and(|existing| existing.attributes.rewind_reach_ms() > reach_ms) {
-            rewind_floor_ms = rewind_floor_ms.max((self.stamp_ms + 1).saturating_sub(reach_ms));
+        if entry.attributes.rewind_reach_ms() > reach_ms {
+            entry.rewind_floor_ms = entry.rewind_floor_ms.max((self.stamp_ms + 1).saturating_sub(reach_ms));
         }
-        let entry = QueueEntry {
-            id,
-            name: name.clone(),
+        self.next_id = self.next_id.max(id.0.saturating_add(1));
+        self.store(QueueEntry {
             attributes,
             labels,
             owner: owner.clone(),
-            shards: existing.as_ref().map_or(self.shards(), |existing| existing.shards),
-            created_ms: existing.as_ref().map_or(self.stamp_ms, |existing| existing.created_ms),
             modified_ms: self.stamp_ms,
-            epoch: existing.as_ref().map_or(0, |existing| existing.epoch),
-            purged_ms: existing.as_ref().and_then(|existing| existing.purged_ms),
-            rewinds: existing.as_ref().map(|existing| existing.rewinds.clone()).unwrap_or_default(),
-            redrive: existing.as_ref().and_then(|existing| existing.redrive),
-            past_redrives: existing.as_ref().map_or(Vec::new(), |existing| existing.past_redrives.clone()),
-            rewind_floor_ms,
-            revision: self.revision,
-        };
-        Ok((Some(id), Some(self.replace(existing.as_deref(), entry))))
+            ..entry
+        })
     }
 
     /// Labels may always become fewer.
@@ -332,15 +342,21 @@ impl Catalogue {
         Ok(())
     }
 
-    /// Puts an entry in the place of the one before.
-    fn replace(&mut self, old: Option<&QueueEntry>, entry: QueueEntry) -> CatalogueEvent {
-        if let Some(old) = old {
-            self.unlist(old);
+    /// The queue that a command names.
+    fn find(&self, name: &str) -> Result<Arc<QueueEntry>, CatalogueRefusal> {
+        self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)
+    }
+
+    /// Makes a new revision, in which an entry takes the place of the one of its name.
+    fn store(&mut self, entry: QueueEntry) -> Applied {
+        if let Some(old) = self.queues.get(&entry.name).cloned() {
+            self.unlist(&old);
         }
-        let entry = Arc::new(entry);
+        self.revision += 1;
+        let entry = Arc::new(QueueEntry { revision: self.revision, ..entry });
         self.list(entry.clone());
         self.dirty.mark(row_key(entry.id));
-        CatalogueEvent::Put(entry)
+        Ok((Some(entry.id), Some(CatalogueEvent::Put(entry))))
     }
 
     fn dead_letter_target(
@@ -372,7 +388,7 @@ impl Catalogue {
     }
 
     fn delete(&mut self, name: &str, unbinds: bool) -> Applied {
-        let entry = self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)?;
+        let entry = self.find(name)?;
         if let Some(declared) = &entry.owner {
             return Err(CatalogueRefusal::Declared(declared.object.clone()));
         }
@@ -393,11 +409,9 @@ impl Catalogue {
             return Err(CatalogueRefusal::Declared(declared.object.clone()));
         }
         for source in sources {
-            self.revision += 1;
             let mut entry = QueueEntry::clone(&source);
             entry.attributes.dead_letter = None;
-            (entry.revision, entry.modified_ms) = (self.revision, self.stamp_ms);
-            self.replace(Some(&source), entry);
+            self.store(QueueEntry { modified_ms: self.stamp_ms, ..entry })?;
         }
         Ok(())
     }
@@ -419,7 +433,7 @@ impl Catalogue {
 
     /// An owner declares a queue no more. Asking twice is asking once.
     fn withdraw(&mut self, name: &str, owner: &ObjectRef) -> Applied {
-        let old = self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)?;
+        let old = self.find(name)?;
         let deletion = match &old.owner {
             Some(present) if present.object == *owner => present.deletion,
             Some(other) => return Err(CatalogueRefusal::Declared(other.object.clone())),
@@ -435,14 +449,12 @@ impl Catalogue {
             DeletionPolicy::DeleteIfEmpty => entry.attributes.closed = true,
             DeletionPolicy::Retain => entry.owner = None,
         }
-        self.revision += 1;
-        (entry.revision, entry.modified_ms) = (self.revision, self.stamp_ms);
-        Ok((Some(old.id), Some(self.replace(Some(&old), entry))))
+        self.store(QueueEntry { modified_ms: self.stamp_ms, ..entry })
     }
 
     /// No shard took a message for it since it was found empty: see [`Catalogue::closing_revision`].
     fn delete_closed(&mut self, name: &str, revision: u64) -> Applied {
-        let entry = self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)?;
+        let entry = self.find(name)?;
         if !entry.attributes.closed || entry.revision != revision {
             return Err(CatalogueRefusal::Changed);
         }

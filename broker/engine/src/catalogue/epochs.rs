@@ -1,33 +1,24 @@
 //! Purge, rewind and redrive: what becomes of all messages of a queue at once, on every shard.
 
-use super::{
-    Applied, Caller, Catalogue, CatalogueEvent, CatalogueRefusal, PastRedrive, QueueEntry, Redrive, Rewind,
-};
-use crate::attributes::{QueueId, QueueKind};
+use super::{Applied, Caller, Catalogue, CatalogueRefusal, PastRedrive, QueueEntry, Redrive, Rewind};
+use crate::attributes::QueueKind;
 use crate::faults::{self, Fault};
 use crate::limits::{REDRIVES_MAX, REWINDS_MAX};
 use crate::queue::RedriveProgress;
 
 impl Catalogue {
     pub(super) fn purge(&mut self, name: &str, wait_ms: u64) -> Applied {
-        let old = self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)?;
+        let old = self.find(name)?;
         let open_ms = old.purged_ms.map_or(0, |purged_ms| purged_ms.saturating_add(wait_ms));
         if open_ms > self.stamp_ms {
             return Err(CatalogueRefusal::PurgedTooSoon);
         }
         let epoch = old.epoch.checked_add(1).ok_or(CatalogueRefusal::PurgedTooSoon)?;
-        self.revision += 1;
-        let entry = QueueEntry {
-            epoch,
-            purged_ms: Some(self.stamp_ms),
-            revision: self.revision,
-            ..QueueEntry::clone(&old)
-        };
-        Ok((Some(old.id), Some(self.replace(Some(&old), entry))))
+        self.store(QueueEntry { epoch, purged_ms: Some(self.stamp_ms), ..QueueEntry::clone(&old) })
     }
 
     pub(super) fn rewind(&mut self, name: &str, start_ms: u64) -> Applied {
-        let old = self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)?;
+        let old = self.find(name)?;
         if old.attributes.rewind_seconds == 0 {
             return Err(CatalogueRefusal::RewindOff);
         }
@@ -37,14 +28,11 @@ impl Catalogue {
         if !(earliest_ms..=self.stamp_ms).contains(&start_ms) {
             return Err(CatalogueRefusal::RewindTime { earliest_ms });
         }
-        self.revision += 1;
-        let mut entry = QueueEntry { revision: self.revision, ..QueueEntry::clone(&old) };
+        let mut entry = QueueEntry::clone(&old);
         entry.note_rewind(start_ms);
-        Ok((Some(old.id), Some(self.replace(Some(&old), entry))))
+        self.store(entry)
     }
-}
 
-impl Catalogue {
     pub(super) fn redrive(
         &mut self,
         name: &str,
@@ -53,7 +41,7 @@ impl Catalogue {
         ended: Option<&RedriveProgress>,
         caller: Caller,
     ) -> Applied {
-        let old = self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)?;
+        let old = self.find(name)?;
         let target = match target {
             None => None,
             Some(target) => {
@@ -79,28 +67,19 @@ impl Catalogue {
         let order = Redrive { number, target, to_sources_only, is_stopped: false, started_ms, rate, shards };
         let mut entry = QueueEntry::clone(&old);
         entry.note_redrive(&ended);
-        Ok(self.order_redrive(&entry, order))
+        self.store(QueueEntry { redrive: Some(order), ..entry })
     }
 
     /// Stopping twice is stopping once.
     pub(super) fn stop_redrive(&mut self, name: &str) -> Applied {
-        let old = self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)?;
+        let old = self.find(name)?;
         match old.redrive {
             Some(latest) if !latest.is_stopped => {
-                Ok(self.order_redrive(&old, Redrive { is_stopped: true, ..latest }))
+                let redrive = Some(Redrive { is_stopped: true, ..latest });
+                self.store(QueueEntry { redrive, ..QueueEntry::clone(&old) })
             }
             _ => Ok((Some(old.id), None)),
         }
-    }
-
-    fn order_redrive(
-        &mut self,
-        old: &QueueEntry,
-        redrive: Redrive,
-    ) -> (Option<QueueId>, Option<CatalogueEvent>) {
-        self.revision += 1;
-        let entry = QueueEntry { revision: self.revision, redrive: Some(redrive), ..old.clone() };
-        (Some(old.id), Some(self.replace(Some(old), entry)))
     }
 }
 

@@ -15,7 +15,7 @@ impl Catalogue {
         labels: &[LabelChange],
         sources_max: u16,
     ) -> Applied {
-        let entry = self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)?;
+        let entry = self.find(name)?;
         if let Some(declared) = &entry.owner {
             return Err(CatalogueRefusal::Declared(declared.object.clone()));
         }

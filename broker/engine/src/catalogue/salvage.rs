@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Catalogue, Labels, QueueEntry};
+use super::{Catalogue, QueueEntry};
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::message::QueueEpoch;
 use crate::row::RowKey;
@@ -34,22 +34,9 @@ impl Catalogue {
         while self.folded.contains_key(name.as_str()) {
             name.push('_');
         }
-        let entry = old.as_deref().cloned().unwrap_or_else(|| QueueEntry {
-            id,
-            name: name.into(),
-            attributes: QueueAttributes { closed: false, ..attributes.clone() },
-            labels: Labels::default(),
-            owner: None,
-            shards,
-            created_ms: self.stamp_ms,
-            modified_ms: self.stamp_ms,
-            epoch: 0,
-            purged_ms: None,
-            rewinds: Vec::new(),
-            redrive: None,
-            past_redrives: Vec::new(),
-            rewind_floor_ms: 0,
-            revision: 0,
+        let entry = old.as_deref().cloned().unwrap_or_else(|| {
+            let attributes = QueueAttributes { closed: false, ..attributes.clone() };
+            QueueEntry::new(id, &name, attributes, shards, self.stamp_ms)
         });
         old.iter().for_each(|old| self.unlist(old));
         self.revision += 1;
