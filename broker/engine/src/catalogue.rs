@@ -101,6 +101,11 @@ impl QueueEntry {
         self.owner.as_ref().map(|owner| &*owner.object.namespace)
     }
 
+    /// Whether its dead letters go to `target`.
+    pub fn is_source_of(&self, target: QueueId) -> bool {
+        self.attributes.dead_letter.is_some_and(|policy| policy.queue == target)
+    }
+
     /// The shard, 1 or more, that a message must go to; None: any. What must be one thing for a whole FIFO queue, or for a
     /// message group, stays on the shard that this names, whatever shards are added later. `group` is a hash of the
     /// message group; None: the message has none.
@@ -367,8 +372,8 @@ impl Catalogue {
         target: Option<&str>,
         sources_max: u16,
     ) -> Result<QueueId, CatalogueRefusal> {
-        let policy = existing.and_then(|existing| existing.attributes.dead_letter);
-        let is_bound = |target: &QueueEntry| policy.is_some_and(|policy| policy.queue == target.id);
+        let is_bound =
+            |target: &QueueEntry| existing.is_some_and(|existing| existing.is_source_of(target.id));
         let target = target.and_then(|name| self.queues.get(name)).filter(|target| target.id != id);
         // A closed queue that is found empty must stay so.
         let target = target.filter(|target| !target.attributes.closed || is_bound(target));
@@ -402,9 +407,8 @@ impl Catalogue {
 
     /// Takes the dead-letter policy of every queue away that has this one as dead-letter queue, or of none.
     fn unbind_sources(&mut self, target: QueueId) -> Result<(), CatalogueRefusal> {
-        let is_source =
-            |entry: &QueueEntry| entry.attributes.dead_letter.is_some_and(|policy| policy.queue == target);
-        let sources: Vec<_> = self.queues.values().filter(|entry| is_source(entry)).cloned().collect();
+        let sources: Vec<_> =
+            self.queues.values().filter(|entry| entry.is_source_of(target)).cloned().collect();
         if let Some(declared) = sources.iter().find_map(|source| source.owner.as_ref()) {
             return Err(CatalogueRefusal::Declared(declared.object.clone()));
         }

@@ -125,7 +125,9 @@ impl Directory {
 
     /// Whether a queue outside of the scope sends its dead letters to `target`.
     pub(super) fn hides_source_of(&self, target: QueueId) -> bool {
-        self.read(|queues| queues.by_id.values().any(|entry| is_source(entry, target) && !self.shows(entry)))
+        self.read(|queues| {
+            queues.by_id.values().any(|entry| entry.is_source_of(target) && !self.shows(entry))
+        })
     }
 
     /// All queues, in the order of their names.
@@ -146,7 +148,7 @@ impl Directory {
         offset: usize,
         limit: usize,
     ) -> QueuePage {
-        self.page(offset, limit, |entry| is_source(entry, target) && entry.name.contains(search))
+        self.page(offset, limit, |entry| entry.is_source_of(target) && entry.name.contains(search))
     }
 
     /// Queues that match and whose name comes behind `after`, in the order of names; and whether there are more.
@@ -192,8 +194,4 @@ impl Directory {
     fn read<R>(&self, look: impl FnOnce(&Queues) -> R) -> R {
         look(&self.shared.queues.read().unwrap_or_else(PoisonError::into_inner))
     }
-}
-
-fn is_source(entry: &QueueEntry, target: QueueId) -> bool {
-    entry.attributes.dead_letter.is_some_and(|policy| policy.queue == target)
 }

@@ -180,9 +180,7 @@ impl Service {
         limit: usize,
     ) -> Result<(Vec<String>, bool), ServiceError> {
         self.refresh().await?;
-        let is_source =
-            |entry: &QueueEntry| entry.attributes.dead_letter.is_some_and(|policy| policy.queue == queue);
-        let (entries, has_more) = self.directory.page_after(after, limit, is_source);
+        let (entries, has_more) = self.directory.page_after(after, limit, |entry| entry.is_source_of(queue));
         Ok((names(&entries), has_more))
     }
 

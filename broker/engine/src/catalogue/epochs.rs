@@ -50,7 +50,7 @@ impl Catalogue {
                 let found = found.ok_or(CatalogueRefusal::RedriveTargetMissing)?;
                 let is_standard = |entry: &QueueEntry| entry.attributes.kind == QueueKind::Standard;
                 // Only its own source has the homes of its message groups on the same shards.
-                let is_source = found.attributes.dead_letter.is_some_and(|policy| policy.queue == old.id);
+                let is_source = found.is_source_of(old.id);
                 if is_standard(found) != is_standard(&old) || !is_standard(found) && !is_source {
                     return Err(CatalogueRefusal::RedriveKind);
                 }
