@@ -173,9 +173,8 @@ impl Service {
     }
 
     async fn carry_out(&self, step: &Step) -> Result<(), ServiceError> {
-        let target = step.dead_letter_queue().unwrap_or_default();
         for command in step.commands(self.inner.rules.waits.recreate.as_millis() as u64) {
-            self.change_catalogue(command, step.queue(), target).await?;
+            self.change_catalogue(command).await?;
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ impl Service {
     /// # Errors
     /// A slot is named twice, no member with data would stay, most voters would change, or the broker cannot take the call now.
     pub async fn set_members(&self, members: Vec<Member>) -> Result<(), ServiceError> {
-        self.change_catalogue(CatalogueCommand::SetMembers { members }, "", "").await.map(drop)
+        self.change_catalogue(CatalogueCommand::SetMembers { members }).await.map(drop)
     }
 
     /// Adds shards until there are so many, up to [`SHARDS_MAX`](cmq_engine::limits::SHARDS_MAX). None is ever taken away.
@@ -33,7 +33,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub(crate) async fn grow(&self, shards: u16) -> Result<(), ServiceError> {
-        self.change_catalogue(CatalogueCommand::Grow(Growth::to(shards)), "", "").await.map(drop)
+        self.change_catalogue(CatalogueCommand::Grow(Growth::to(shards))).await.map(drop)
     }
 
     /// Has each message stored by so many members, one of [`REPLICATION_FACTORS`](cmq_engine::catalogue::REPLICATION_FACTORS).
@@ -41,7 +41,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub(crate) async fn set_replication_factor(&self, factor: u8) -> Result<(), ServiceError> {
-        self.change_catalogue(CatalogueCommand::SetReplicationFactor(factor), "", "").await.map(drop)
+        self.change_catalogue(CatalogueCommand::SetReplicationFactor(factor)).await.map(drop)
     }
 
     /// Who belongs to the cluster.

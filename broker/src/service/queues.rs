@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cmq_engine::attributes::{AttributesPatch, DeadLetterChange, QueueAttributes, QueueId};
+use cmq_engine::attributes::{AttributesPatch, QueueAttributes, QueueId};
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Labels, PutMode, QueueEntry};
 use cmq_engine::limits::LABELS_BYTES_MAX;
 
@@ -39,7 +39,7 @@ impl Service {
             owner: None,
             recreate_wait_ms: self.inner.rules.waits.recreate.as_millis() as u64,
         };
-        let id = self.change_catalogue(command, name, dead_letter_queue.unwrap_or_default()).await?;
+        let id = self.change_catalogue(command).await?;
         tracing::info!(queue = name, "queue created");
         id.ok_or_else(|| ServiceError::internal("a queue without a number"))
     }
@@ -56,13 +56,9 @@ impl Service {
         patch: AttributesPatch,
         labels: Vec<LabelChange>,
     ) -> Result<QueueId, ServiceError> {
-        let dead_letter_queue = match &patch.dead_letter {
-            DeadLetterChange::Bind { queue, .. } => queue.clone(),
-            DeadLetterChange::Keep | DeadLetterChange::Unbind => Box::default(),
-        };
         let command =
             CatalogueCommand::Patch { name: name.into(), patch, labels, sources_max: self.sources_max };
-        let id = self.change_catalogue(command, name, &dead_letter_queue).await?;
+        let id = self.change_catalogue(command).await?;
         tracing::info!(queue = name, "queue changed");
         id.ok_or_else(|| ServiceError::internal("a queue without a number"))
     }
@@ -73,7 +69,7 @@ impl Service {
     /// Queue missing, in use as dead-letter queue, declared elsewhere, or the broker cannot take the call now.
     pub async fn delete_queue(&self, name: &str, unbinds: bool) -> Result<(), ServiceError> {
         let command = CatalogueCommand::Delete { name: name.into(), unbinds };
-        self.change_catalogue(command, name, "").await?;
+        self.change_catalogue(command).await?;
         tracing::info!(queue = name, "queue deleted");
         Ok(())
     }
@@ -85,7 +81,7 @@ impl Service {
     /// Queue missing, purged a moment ago (`--purge-wait`), or the broker cannot take the call now.
     pub async fn purge_queue(&self, name: &str) -> Result<(), ServiceError> {
         let wait_ms = self.inner.rules.waits.purge.as_millis() as u64;
-        self.change_catalogue(CatalogueCommand::Purge { name: name.into(), wait_ms }, name, "").await?;
+        self.change_catalogue(CatalogueCommand::Purge { name: name.into(), wait_ms }).await?;
         tracing::info!(queue = name, "queue purged");
         Ok(())
     }
@@ -98,7 +94,7 @@ impl Service {
     /// the call now.
     pub async fn rewind_queue(&self, name: &str, start: u64) -> Result<(), ServiceError> {
         let start_ms = start.saturating_mul(1_000);
-        self.change_catalogue(CatalogueCommand::Rewind { name: name.into(), start_ms }, name, "").await?;
+        self.change_catalogue(CatalogueCommand::Rewind { name: name.into(), start_ms }).await?;
         tracing::info!(queue = name, start, "queue rewound");
         Ok(())
     }
@@ -106,18 +102,18 @@ impl Service {
     pub(super) async fn change_catalogue(
         &self,
         command: CatalogueCommand,
-        name: &str,
-        dead_letter_queue: &str,
     ) -> Result<Option<QueueId>, ServiceError> {
+        let name = command.queue().unwrap_or_default().to_owned();
+        let target = command.target().unwrap_or_default().to_owned();
         if command.label_bytes() > CHANGED_LABELS_BYTES_MAX {
-            return Err(ServiceError::LabelsTooLarge(name.into()));
+            return Err(ServiceError::LabelsTooLarge(name));
         }
         // Apart, so that calls about messages do not hold what this needs.
         let command = Box::pin(self.confine(command)).await?;
         match self.inner.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(Ok(id)) => Ok(id),
             Reply::Catalogue(Err(refusal)) => {
-                Err(catalogue_error(refusal, name, dead_letter_queue, self.inner.rules.waits))
+                Err(catalogue_error(refusal, name, target, self.inner.rules.waits))
             }
             other => Err(failure(other)),
         }
@@ -214,13 +210,7 @@ fn names(entries: &[Arc<QueueEntry>]) -> Vec<String> {
     entries.iter().map(|entry| entry.name.to_string()).collect()
 }
 
-fn catalogue_error(
-    refusal: CatalogueRefusal,
-    name: &str,
-    dead_letter_queue: &str,
-    waits: Waits,
-) -> ServiceError {
-    let (name, dead_letter_queue) = (name.to_owned(), dead_letter_queue.to_owned());
+fn catalogue_error(refusal: CatalogueRefusal, name: String, target: String, waits: Waits) -> ServiceError {
     match refusal {
         CatalogueRefusal::NameTaken => ServiceError::QueueExists(name),
         CatalogueRefusal::TooManyQueues => ServiceError::TooManyQueues(cmq_engine::limits::QUEUES_MAX),
@@ -233,19 +223,17 @@ fn catalogue_error(
         CatalogueRefusal::LabelsTooLarge => ServiceError::LabelsTooLarge(name),
         CatalogueRefusal::Declared(owner) => ServiceError::Declared(name, owner.to_string()),
         CatalogueRefusal::InUseAsDeadLetterQueue => ServiceError::InUseAsDeadLetterQueue(name),
-        CatalogueRefusal::DeadLetterQueueMissing => ServiceError::DeadLetterQueueMissing(dead_letter_queue),
-        CatalogueRefusal::DeadLetterNesting => ServiceError::DeadLetterNesting(dead_letter_queue),
-        CatalogueRefusal::DeadLetterTooManySources => {
-            ServiceError::DeadLetterTooManySources(dead_letter_queue)
-        }
-        CatalogueRefusal::DeadLetterKind => ServiceError::DeadLetterKind(dead_letter_queue),
+        CatalogueRefusal::DeadLetterQueueMissing => ServiceError::DeadLetterQueueMissing(target),
+        CatalogueRefusal::DeadLetterNesting => ServiceError::DeadLetterNesting(target),
+        CatalogueRefusal::DeadLetterTooManySources => ServiceError::DeadLetterTooManySources(target),
+        CatalogueRefusal::DeadLetterKind => ServiceError::DeadLetterKind(target),
         CatalogueRefusal::PurgedTooSoon => ServiceError::PurgedTooSoon(name, waits.purge.as_secs()),
         CatalogueRefusal::RewindOff => ServiceError::RewindOff(name),
         CatalogueRefusal::RewindTime { earliest_ms } => {
             ServiceError::RewindTime { earliest: earliest_ms / 1_000 }
         }
-        CatalogueRefusal::RedriveTargetMissing => ServiceError::RedriveTargetMissing(dead_letter_queue),
-        CatalogueRefusal::RedriveKind => ServiceError::RedriveKind(dead_letter_queue),
+        CatalogueRefusal::RedriveTargetMissing => ServiceError::RedriveTargetMissing(target),
+        CatalogueRefusal::RedriveKind => ServiceError::RedriveKind(target),
         CatalogueRefusal::RewindFifo => ServiceError::RewindFifo(name),
         CatalogueRefusal::MembersWrong => ServiceError::MembersWrong,
         CatalogueRefusal::NoMemberStays => ServiceError::NoMemberStays,

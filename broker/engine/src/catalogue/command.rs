@@ -2,7 +2,7 @@
 
 use super::labels::{self, LabelChange, Labels};
 use super::{Growth, Member, ObjectRef, Owner};
-use crate::attributes::{AttributesPatch, DelayError, QueueAttributes, QueueId};
+use crate::attributes::{AttributesPatch, DeadLetterChange, DelayError, QueueAttributes, QueueId};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::queue::RedriveProgress;
 use crate::version::EngineVersion;
@@ -215,6 +215,34 @@ impl CatalogueCommand {
         match self {
             Self::IfOwned { command, .. } => command,
             command => command,
+        }
+    }
+
+    /// Name of the queue that it is about; None: it is about the Broker.
+    pub fn queue(&self) -> Option<&str> {
+        match self.unconditional() {
+            Self::Put { name, .. }
+            | Self::Patch { name, .. }
+            | Self::Delete { name, .. }
+            | Self::Purge { name, .. }
+            | Self::Rewind { name, .. }
+            | Self::Redrive { name, .. }
+            | Self::StopRedrive { name }
+            | Self::Withdraw { name, .. }
+            | Self::DeleteClosed { name, .. } => Some(&**name),
+            _ => None,
+        }
+    }
+
+    /// Name of the queue that messages are to go to: a dead-letter queue, or the target of a redrive.
+    pub fn target(&self) -> Option<&str> {
+        match self.unconditional() {
+            Self::Put { dead_letter_queue: target, .. } | Self::Redrive { target, .. } => target.as_deref(),
+            Self::Patch { patch, .. } => match &patch.dead_letter {
+                DeadLetterChange::Bind { queue, .. } => Some(&**queue),
+                DeadLetterChange::Keep | DeadLetterChange::Unbind => None,
+            },
+            _ => None,
         }
     }
 

@@ -213,7 +213,7 @@ impl Service {
             async move {
                 let name = queue.name.clone();
                 let command = CatalogueCommand::DeleteClosed { name, revision: queue.revision };
-                let state = match service.change_catalogue(command, &queue.name, "").await {
+                let state = match service.change_catalogue(command).await {
                     Ok(_) => {
                         tracing::info!(
                             queue = &*queue.name,

@@ -54,7 +54,7 @@ impl Service {
         let (name, target) = (queue.into(), to.map(Into::into));
         let ended = Some(before).filter(|before| before.number > 0);
         let command = CatalogueCommand::Redrive { name, target, rate, shards, ended };
-        match self.change_catalogue(command, queue, to.unwrap_or_default()).await {
+        match self.change_catalogue(command).await {
             Err(ServiceError::QueueChanged(_)) => return Err(OperatorError::RedriveRunning),
             other => other?,
         };
@@ -67,7 +67,7 @@ impl Service {
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
     pub async fn stop_redrive(&self, queue: &str) -> Result<Redriven, OperatorError> {
-        self.change_catalogue(CatalogueCommand::StopRedrive { name: queue.into() }, queue, "").await?;
+        self.change_catalogue(CatalogueCommand::StopRedrive { name: queue.into() }).await?;
         tracing::info!(queue, "redrive stopped");
         self.redrive_progress(queue).await
     }

@@ -38,17 +38,6 @@ impl Step {
         }
     }
 
-    fn bound(&self) -> Option<&Bound> {
-        match self {
-            Self::Put { bound, .. } | Self::Withdraw { bound, .. } => bound.as_ref(),
-        }
-    }
-
-    /// The dead-letter queue that it names.
-    pub(in super::super) fn dead_letter_queue(&self) -> Option<&str> {
-        self.bound().map(|(target, _)| &**target)
-    }
-
     /// Why there is no use in trying it after other steps failed: a queue of its dead-letter queue's name may be
     /// somebody else's then.
     pub(in super::super) fn lacks(&self, failed: &HashMap<Box<str>, ServiceError>) -> Option<ServiceError> {
