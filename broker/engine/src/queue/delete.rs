@@ -29,7 +29,7 @@ impl Queue {
         self.finish(id.lane, id.sequence, context);
         self.let_go(record.slot, context);
         self.totals.deleted += 1;
-        self.settle(id.lane, false, context);
+        self.settle(id.lane, context);
         if self.locks_groups() || was_full {
             // The group may be unlocked now, or the queue below its limit.
             context.effects.wake(self.epoch.queue);

@@ -25,7 +25,7 @@ impl Queue {
             } else {
                 self.end_lease(id, sequence, due_ms, context);
             }
-            self.settle(id, false, context);
+            self.settle(id, context);
             context.effects.wake(self.epoch.queue);
         }
     }
@@ -108,7 +108,7 @@ impl Queue {
             self.append(id, slot, context);
         }
         if id != from {
-            self.settle(id, false, context);
+            self.settle(id, context);
         }
     }
 
@@ -165,7 +165,7 @@ impl Queue {
             }
             self.drop_fresh(id, &slot, context);
         }
-        self.settle(id, false, context);
+        self.settle(id, context);
     }
 
     /// Takes the first untouched message of a lane, which must go, out of it.

@@ -32,7 +32,7 @@ impl Queue {
             context.effects.closed_chunks.push((ChunkKey { queue: self.epoch, lane: id, number }, row));
         }
         self.rewindable += 1;
-        self.settle(id, false, context);
+        self.settle(id, context);
     }
 
     /// The segment that takes a message sent at `sent_ms`; its span is made to hold it.
@@ -91,7 +91,7 @@ impl Queue {
                 && *from_ms > start_ms
             {
                 *from_ms = start_ms;
-                self.settle(id, false, context);
+                self.settle(id, context);
             }
         }
         // Segments do not overlap, so their ends are in the order of their starts.
@@ -111,7 +111,7 @@ impl Queue {
             self.stored += count;
             self.segments.remove(&segment_ms);
             self.rewound.insert(id);
-            self.settle(id, false, context);
+            self.settle(id, context);
         }
         context.effects.wake(self.epoch.queue);
     }
@@ -127,7 +127,7 @@ impl Queue {
                 lane.role = Role::Dropped;
                 self.rewindable -= lane.tail - lane.fresh;
                 self.segments.remove(&start_ms);
-                self.settle(id, false, context);
+                self.settle(id, context);
             }
         }
     }

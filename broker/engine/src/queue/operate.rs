@@ -85,7 +85,7 @@ impl Queue {
     }
 
     fn settle_after(&mut self, message: &DeliveryId, context: &mut Context<'_>) {
-        self.settle(message.lane, false, context);
+        self.settle(message.lane, context);
         if self.locks_groups() {
             // The group may be unlocked now.
             context.effects.wake(self.epoch.queue);
@@ -158,7 +158,7 @@ impl Queue {
             return Handled::Done;
         }
         self.make_ready(id, sequence, context);
-        self.settle(id, false, context);
+        self.settle(id, context);
         context.effects.wake(self.epoch.queue);
         Handled::Done
     }

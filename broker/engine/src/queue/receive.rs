@@ -70,7 +70,10 @@ impl Queue {
             let before = answer.deliveries.len();
             let share = if is_alone { most } else { before + 1 };
             end = self.serve(id, share, &mut answer, context);
-            self.settle(id, answer.deliveries.len() > before, context);
+            if answer.deliveries.len() > before {
+                self.end_turn(id);
+            }
+            self.settle(id, context);
         }
         let Answer { deliveries, bytes_left, .. } = answer;
         if let Some(attempt) = attempt {

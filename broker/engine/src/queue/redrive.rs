@@ -172,7 +172,7 @@ impl Queue {
                 let is_leaving = lane.leaves_before > 0;
                 self.redrive.lanes = self.redrive.lanes + usize::from(is_leaving) - usize::from(was_leaving);
                 if was_leaving || is_leaving {
-                    self.settle(id, false, context);
+                    self.settle(id, context);
                 }
             }
         }
@@ -258,7 +258,7 @@ impl Queue {
     ) {
         let id = self.lane_of(group, priority, context);
         self.append(id, slot, context);
-        self.settle(id, false, context);
+        self.settle(id, context);
         self.redrive.kept += 1;
         context.dirty.mark(RowKey::Queue(self.epoch));
     }

@@ -60,6 +60,6 @@ impl Queue {
         let delay_ms = stray.delay_ms.unwrap_or(u64::from(self.attributes.delay_seconds) * 1_000);
         let left_ms = stray.slot.sent_ms.saturating_add(delay_ms).saturating_sub(context.stamp_ms);
         let id = self.store(stray.slot, (stray.group.as_deref(), stray.priority), left_ms, context);
-        self.settle(id, false, context);
+        self.settle(id, context);
     }
 }

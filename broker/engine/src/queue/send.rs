@@ -86,14 +86,14 @@ impl Queue {
             if let Some(before) = unsettled.replace(id)
                 && before != id
             {
-                self.settle(before, false, context);
+                self.settle(before, context);
             }
             self.totals.sent += 1;
             self.totals.sent_bytes += u64::from(message.bytes);
             sent.push(body);
         }
         if let Some(id) = unsettled {
-            self.settle(id, false, context);
+            self.settle(id, context);
             context.effects.wake(self.epoch.queue);
         }
         Outcome::Sent(sent)
@@ -108,7 +108,7 @@ impl Queue {
             Slot::new(body, bytes, context.stamp_ms)
         };
         let id = self.store(slot, (message.group.as_deref(), message.priority), 0, context);
-        self.settle(id, false, context);
+        self.settle(id, context);
         context.effects.wake(self.epoch.queue);
     }
 

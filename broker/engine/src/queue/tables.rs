@@ -11,7 +11,7 @@ use crate::row::RowKey;
 
 impl Queue {
     /// Brings the tables in line with a lane that was touched. One without messages ends.
-    pub(super) fn settle(&mut self, id: LaneId, was_served: bool, context: &mut Context<'_>) {
+    pub(super) fn settle(&mut self, id: LaneId, context: &mut Context<'_>) {
         context.dirty.mark(RowKey::Lane(self.epoch, id));
         let is_fifo = self.is_fifo();
         let may_lease = self.lanes.get(&id).is_some_and(|lane| self.may_lease(lane));
@@ -21,9 +21,7 @@ impl Queue {
         }
         let is_ready = lane.is_ready(is_fifo) && may_lease;
         let is_rewound = matches!(lane.role, Role::Rewound { .. });
-        // Where no other lane waits, a lane that was served needs no new place.
-        let goes_last = was_served && self.ready.len() > 1;
-        if is_ready && !is_rewound && (goes_last || lane.ready.is_none()) {
+        if is_ready && !is_rewound && lane.ready.is_none() {
             lane.ticket = self.next_ticket;
             self.next_ticket += 1;
             context.dirty.mark(RowKey::Queue(self.epoch));
@@ -44,6 +42,15 @@ impl Queue {
             }
             self.rewound.remove(&id);
             self.lanes.remove(&id);
+        }
+    }
+
+    /// Takes a lane that was served out of the line, unless no other one waits. Settling it must follow, and puts it at the end.
+    pub(super) fn end_turn(&mut self, id: LaneId) {
+        if self.ready.len() > 1
+            && let Some(key) = self.lanes.get_mut(&id).and_then(|lane| lane.ready.take())
+        {
+            self.ready.remove(&key);
         }
     }
 

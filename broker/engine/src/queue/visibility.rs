@@ -62,7 +62,7 @@ impl Queue {
             self.timers.insert((until_ms, id, sequence));
             context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
         }
-        self.settle(id, false, context);
+        self.settle(id, context);
         VisibilityChange::Done
     }
 }
