@@ -35,6 +35,7 @@ use crate::shard::Sizes;
 use attempts::Attempt;
 use redrive::Task;
 pub(crate) use send::Load;
+pub(crate) use tables::relist;
 use work::Work;
 
 pub use redrive::RedriveProgress;

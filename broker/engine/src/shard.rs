@@ -25,7 +25,7 @@ use crate::limits::{
 };
 use crate::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
 use crate::outcome::{Deleted, Digest, Effects, Handled, Moved, Outcome, Refusal, Totals, VisibilityChange};
-use crate::queue::{Cause, Context, Load, Move, Queue};
+use crate::queue::{Cause, Context, Load, Move, Queue, relist};
 use crate::row::{Dirty, RowKey};
 use crate::version::EngineVersion;
 
@@ -304,13 +304,7 @@ impl Shard {
             queue.totals = totals;
         }
         let due_ms = queue.next_due_ms();
-        if queue.registered_due_ms != due_ms {
-            if let Some(old) = queue.registered_due_ms {
-                self.due.remove(&(old, id));
-            }
-            self.due.extend(due_ms.map(|due_ms| (due_ms, id)));
-            queue.registered_due_ms = due_ms;
-        }
+        relist(&mut self.due, &mut queue.registered_due_ms, due_ms, |due_ms| (due_ms, id));
         Some(result)
     }
 

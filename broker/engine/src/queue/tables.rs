@@ -1,5 +1,7 @@
 //! The tables over all lanes of a queue, which follow from the lanes and are kept in line with them.
 
+use std::collections::BTreeSet;
+
 use super::{Queue, priority_of};
 use crate::attributes::QueueAttributes;
 use crate::faults::{self, Fault};
@@ -75,28 +77,10 @@ impl Queue {
             _ => 1 + PRIORITY_MAX - priority_of(id),
         };
         let key = is_ready.then_some((rank, lane.ticket, id));
-        if lane.ready != key {
-            if let Some(old) = lane.ready.take() {
-                self.ready.remove(&old);
-            }
-            self.ready.extend(key);
-            lane.ready = key;
-        }
-        if lane.age_timer_ms != due_ms {
-            if let Some(old) = lane.age_timer_ms.take() {
-                self.age_timers.remove(&(old, id));
-            }
-            self.age_timers.extend(due_ms.map(|due_ms| (due_ms, id)));
-            lane.age_timer_ms = due_ms;
-        }
+        relist(&mut self.ready, &mut lane.ready, key, |key| key);
+        relist(&mut self.age_timers, &mut lane.age_timer_ms, due_ms, |due_ms| (due_ms, id));
         let oldest_ms = lane.oldest_ms().filter(|_| lane.is_stored());
-        if lane.listed_oldest_ms != oldest_ms {
-            if let Some(old) = lane.listed_oldest_ms.take() {
-                self.oldest.remove(&(old, id));
-            }
-            self.oldest.extend(oldest_ms.map(|sent_ms| (sent_ms, id)));
-            lane.listed_oldest_ms = oldest_ms;
-        }
+        relist(&mut self.oldest, &mut lane.listed_oldest_ms, oldest_ms, |sent_ms| (sent_ms, id));
     }
 
     /// Takes new attributes. They hold for every message from now on, except for the delays and leases that run. What hangs
@@ -164,5 +148,20 @@ impl Queue {
             let is_ready = lane.is_ready(is_fifo) && self.may_lease(lane);
             self.index_lane(id, is_ready);
         }
+    }
+}
+
+/// Moves something in a table from the place where it is `listed` to a `new` one; None: it is not in the table.
+pub(crate) fn relist<T: Copy + PartialEq, K: Ord>(
+    table: &mut BTreeSet<K>,
+    listed: &mut Option<T>,
+    new: Option<T>,
+    key: impl Fn(T) -> K,
+) {
+    if *listed != new {
+        if let Some(old) = std::mem::replace(listed, new) {
+            table.remove(&key(old));
+        }
+        table.extend(new.map(key));
     }
 }
