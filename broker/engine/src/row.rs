@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use crate::attributes::QueueId;
 use crate::chunk::ChunkKey;
-use crate::codec::DecodeError;
+use crate::codec::{DecodeError, Reader};
 use crate::message::{LaneId, QueueEpoch};
 
 /// Names a row of a state machine. The kinds are numbered in the order in which a restore needs them; numbers never
@@ -78,29 +78,23 @@ impl RowKey {
     /// # Errors
     /// When they are none.
     pub fn decode(key: &[u8]) -> Result<Self, DecodeError> {
-        const DAMAGED: DecodeError = DecodeError { what: "a row key" };
-        fn take<const N: usize>(rest: &mut &[u8]) -> Result<[u8; N], DecodeError> {
-            let (taken, left) = rest.split_first_chunk::<N>().ok_or(DAMAGED)?;
-            *rest = left;
-            Ok(*taken)
-        }
-        let mut rest = key;
-        let [kind] = take::<1>(&mut rest)?;
+        let mut from = Reader::new(key, "a row key");
+        let kind = from.u8()?;
         if kind == 1 {
-            return if rest.is_empty() { Ok(Self::Machine) } else { Err(DAMAGED) };
+            return from.end().map(|()| Self::Machine);
         }
-        let queue = QueueId(u32::from_be_bytes(take(&mut rest)?));
-        let queue = QueueEpoch { queue, epoch: u32::from_be_bytes(take(&mut rest)?) };
-        let mut number = || take(&mut rest).map(u64::from_be_bytes);
+        let queue = QueueId(u32::from_be_bytes(from.array()?));
+        let queue = QueueEpoch { queue, epoch: u32::from_be_bytes(from.array()?) };
+        let mut number = || from.array().map(u64::from_be_bytes);
         let decoded = match kind {
             2 => Self::Queue(queue),
             3 => Self::Lane(queue, LaneId(number()?)),
             4 => Self::Records(queue, LaneId(number()?), number()?),
             5 => Self::Deduplication(queue, u128::from(number()?) << 64 | u128::from(number()?)),
             CHUNK_KIND => Self::Chunk(ChunkKey { queue, lane: LaneId(number()?), number: number()? }),
-            _ => return Err(DAMAGED),
+            _ => return Err(from.error()),
         };
-        if rest.is_empty() { Ok(decoded) } else { Err(DAMAGED) }
+        from.end().map(|()| decoded)
     }
 }
 
