@@ -223,8 +223,8 @@ impl QueueAttributes {
             QueueKind::Fifo { deduplication: DeduplicationScope::Queue } => 1,
             QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup } => 2,
         };
-        out.u8(kind).u8(u8::from(self.content_based_deduplication)).u8(u8::from(self.closed));
-        out.u8(u8::from(self.paused));
+        out.u8(kind).flag(self.content_based_deduplication).flag(self.closed);
+        out.flag(self.paused);
         for value in [
             self.delay_seconds,
             self.visibility_timeout_seconds,

@@ -27,6 +27,11 @@ impl Writer {
         self
     }
 
+    /// Appends one byte that is 0 or 1.
+    pub fn flag(&mut self, value: bool) -> &mut Self {
+        self.u8(u8::from(value))
+    }
+
     /// Appends an integer in 1 to 10 bytes, small ones first.
     pub fn int(&mut self, mut value: u64) -> &mut Self {
         while value >= 0x80 {
@@ -63,6 +68,13 @@ impl Writer {
     pub fn blob(&mut self, value: &[u8]) -> &mut Self {
         self.int(value.len() as u64);
         self.bytes.extend_from_slice(value);
+        self
+    }
+
+    /// Appends a count and as many items.
+    pub fn list<T>(&mut self, items: &[T], encode: impl Fn(&T, &mut Self)) -> &mut Self {
+        self.int(items.len() as u64);
+        items.iter().for_each(|item| encode(item, self));
         self
     }
 }

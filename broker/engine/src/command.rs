@@ -19,7 +19,7 @@ pub enum StaleHandle {
 
 impl StaleHandle {
     fn encode(self, out: &mut Writer) -> &mut Writer {
-        out.u8(u8::from(self == Self::Accept))
+        out.flag(self == Self::Accept)
     }
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
@@ -165,16 +165,10 @@ impl Command {
     pub fn encode(&self, out: &mut Writer) {
         match self {
             Self::Catalogue { revision, is_complete, changes } => {
-                out.u8(1).int(*revision).u8(u8::from(*is_complete)).int(changes.len() as u64);
-                for change in changes {
-                    change.encode(out);
-                }
+                out.u8(1).int(*revision).flag(*is_complete).list(changes, Change::encode);
             }
             Self::Send { queue, messages } => {
-                out.u8(2).int(u64::from(queue.0)).int(messages.len() as u64);
-                for message in messages {
-                    message.encode(out);
-                }
+                out.u8(2).int(u64::from(queue.0)).list(messages, NewMessage::encode);
             }
             Self::Receive { queue, max, max_bytes, visibility_ms, attempt } => {
                 out.u8(if attempt.is_some() { 12 } else { 3 });
@@ -183,17 +177,13 @@ impl Command {
                 out.bytes.extend(attempt.iter().flat_map(|attempt| attempt.to_be_bytes()));
             }
             Self::Delete { deliveries, stale } => {
-                stale.encode(out.u8(4)).int(deliveries.len() as u64);
-                for delivery in deliveries {
-                    delivery.encode(out);
-                }
+                stale.encode(out.u8(4)).list(deliveries, DeliveryId::encode);
             }
             Self::ChangeVisibility { deliveries, stale } => {
-                stale.encode(out.u8(6)).int(deliveries.len() as u64);
-                for (delivery, visibility_ms) in deliveries {
+                stale.encode(out.u8(6)).list(deliveries, |(delivery, visibility_ms), out| {
                     delivery.encode(out);
                     out.int(*visibility_ms);
-                }
+                });
             }
             Self::Follow { finished, stale, queue, message, content } => {
                 finished.encode(stale.encode(out.u8(11)).int(u64::from(queue.0)).int(*content));

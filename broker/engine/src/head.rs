@@ -88,10 +88,7 @@ impl MessageHead {
             .text_option(self.deduplication_id.as_deref())
             .text_option(self.sender.as_deref())
             .text_option(self.trace.as_deref())
-            .int(self.tags.len() as u64);
-        for tag in &self.tags {
-            out.blob(tag.as_bytes());
-        }
+            .list(&self.tags, |tag, out| _ = out.blob(tag.as_bytes()));
         out.bytes
     }
 

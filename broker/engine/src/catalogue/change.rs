@@ -48,9 +48,9 @@ impl Redrive {
         if let Some(Self { number: _, target, to_sources_only, is_stopped, started_ms, rate, shards }) =
             redrive
         {
-            out.u8(u8::from(*is_stopped)).int_option(target.map(|target| u64::from(target.0)));
+            out.flag(*is_stopped).int_option(target.map(|target| u64::from(target.0)));
             out.int(*started_ms).int_option(rate.map(u64::from)).int(u64::from(*shards));
-            out.u8(u8::from(*to_sources_only));
+            out.flag(*to_sources_only);
         }
     }
 
@@ -130,8 +130,7 @@ impl Change {
     pub(crate) fn encode(&self, out: &mut Writer) {
         match self {
             Self::Put { queue, epoch, rewinds, redrive, attributes } => {
-                out.u8(1).int(u64::from(queue.0)).int(u64::from(*epoch)).int(rewinds.len() as u64);
-                rewinds.iter().for_each(|rewind| rewind.encode(out));
+                out.u8(1).int(u64::from(queue.0)).int(u64::from(*epoch)).list(rewinds, Rewind::encode);
                 Redrive::encode(redrive.as_ref(), out);
                 attributes.encode(out);
             }

@@ -262,10 +262,9 @@ impl CatalogueCommand {
             Self::Grow(growth) => growth.encode(out.u8(16)),
             Self::Raise(version) => _ = version.encode(out.u8(13)),
             Self::IfOwned { owners, command } => {
-                out.u8(15).int(owners.len() as u64);
-                for (name, namespace) in owners {
+                out.u8(15).list(owners, |(name, namespace), out| {
                     out.blob(name.as_bytes()).blob(namespace.as_bytes());
-                }
+                });
                 command.encode(out);
             }
             Self::Put {
@@ -293,7 +292,7 @@ impl CatalogueCommand {
                 patch.encode(out.u8(6).blob(name.as_bytes()).int(u64::from(*sources_max)));
                 labels::encode_changes(labels, out);
             }
-            Self::Delete { name, unbinds } => _ = out.u8(3).blob(name.as_bytes()).u8(u8::from(*unbinds)),
+            Self::Delete { name, unbinds } => _ = out.u8(3).blob(name.as_bytes()).flag(*unbinds),
             Self::Purge { name, wait_ms } => _ = out.u8(4).blob(name.as_bytes()).int(*wait_ms),
             Self::Rewind { name, start_ms } => _ = out.u8(5).blob(name.as_bytes()).int(*start_ms),
             Self::Redrive { name, target, rate, shards, ended } => {

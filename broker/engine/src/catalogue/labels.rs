@@ -69,8 +69,7 @@ impl FromIterator<(Box<str>, Box<str>)> for Labels {
 }
 
 pub(super) fn encode_changes(changes: &[LabelChange], out: &mut Writer) {
-    out.int(changes.len() as u64);
-    changes.iter().for_each(|(name, text)| _ = out.blob(name.as_bytes()).text_option(text.as_deref()));
+    out.list(changes, |(name, text), out| _ = out.blob(name.as_bytes()).text_option(text.as_deref()));
 }
 
 pub(super) fn decode_changes(from: &mut Reader<'_>) -> Result<Vec<LabelChange>, DecodeError> {

@@ -42,8 +42,7 @@ impl Member {
     }
 
     pub(super) fn encode_all(members: &[Self], out: &mut Writer) {
-        out.int(members.len() as u64);
-        members.iter().for_each(|member| member.encode(out));
+        out.list(members, Self::encode);
     }
 
     pub(super) fn decode_all(from: &mut Reader<'_>) -> Result<Vec<Self>, DecodeError> {
@@ -94,7 +93,7 @@ impl Seat {
 
     pub(super) fn encode(&self, out: &mut Writer) {
         self.member.encode(out);
-        out.int(self.life).u8(u8::from(self.is_wanted)).u8(u8::from(self.former.is_some()));
+        out.int(self.life).flag(self.is_wanted).flag(self.former.is_some());
         if let Some((volume, life)) = self.former {
             out.bytes.extend_from_slice(&volume.to_be_bytes());
             out.int(life);

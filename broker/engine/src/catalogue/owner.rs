@@ -82,7 +82,7 @@ pub struct Owner {
 
 impl Owner {
     pub(super) fn encode(owner: Option<&Self>, out: &mut Writer) {
-        out.u8(u8::from(owner.is_some()));
+        out.flag(owner.is_some());
         if let Some(owner) = owner {
             owner.object.encode(out);
             out.u8(owner.deletion as u8);

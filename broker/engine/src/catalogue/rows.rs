@@ -44,12 +44,9 @@ impl Catalogue {
                 out.int(self.complete_below);
                 out.bytes.extend_from_slice(&self.cluster_id.to_be_bytes());
                 out.bytes.extend_from_slice(&self.handle_key);
-                out.int(self.seats.len() as u64);
-                self.seats.iter().for_each(|seat| seat.encode(&mut out));
-                out.int(self.growths.len() as u64);
-                self.growths.iter().for_each(|growth| growth.encode(&mut out));
-                out.u8(self.replication_factor.unwrap_or(0)).int(self.plan.len() as u64);
-                self.plan.iter().for_each(|slots| _ = out.blob(slots));
+                out.list(&self.seats, Seat::encode).list(&self.growths, Growth::encode);
+                out.u8(self.replication_factor.unwrap_or(0));
+                out.list(&self.plan, |slots, out| _ = out.blob(slots));
             }
             RowKey::Queue(epoch) => match self.names.get(&epoch.queue) {
                 Some(name) => {
@@ -58,17 +55,13 @@ impl Catalogue {
                     Owner::encode(entry.owner.as_ref(), &mut out);
                     out.int(u64::from(entry.shards));
                     out.int(entry.created_ms).int(entry.modified_ms);
-                    out.int(u64::from(entry.epoch))
-                        .int_option(entry.purged_ms)
-                        .int(entry.rewind_floor_ms)
-                        .int(entry.rewinds.len() as u64);
-                    entry.rewinds.iter().for_each(|rewind| rewind.encode(&mut out));
+                    out.int(u64::from(entry.epoch)).int_option(entry.purged_ms).int(entry.rewind_floor_ms);
+                    out.list(&entry.rewinds, Rewind::encode);
                     Redrive::encode(entry.redrive.as_ref(), &mut out);
                     entry.labels.encode(&mut out);
                     entry.attributes.encode(&mut out);
                     if !entry.past_redrives.is_empty() {
-                        out.int(entry.past_redrives.len() as u64);
-                        entry.past_redrives.iter().for_each(|past| past.encode(&mut out));
+                        out.list(&entry.past_redrives, PastRedrive::encode);
                     }
                 }
                 None => {

@@ -25,8 +25,7 @@ impl Growth {
     pub(super) fn encode(&self, out: &mut Writer) {
         out.int(u64::from(self.shards));
         for nodes in [&self.voters, &self.learners] {
-            out.int(nodes.len() as u64);
-            nodes.iter().for_each(|node| _ = out.int(*node));
+            out.list(nodes, |node, out| _ = out.int(*node));
         }
     }
 

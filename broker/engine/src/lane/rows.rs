@@ -15,7 +15,7 @@ impl Role {
         match *self {
             Self::Live => out.u8(0),
             Self::Kept { start_ms, end_ms, is_sorted } => {
-                out.u8(1).int(start_ms).delta(end_ms, start_ms).u8(u8::from(is_sorted))
+                out.u8(1).int(start_ms).delta(end_ms, start_ms).flag(is_sorted)
             }
             Self::Dropped => out.u8(2),
             Self::Rewound { from_ms, at_ms } => out.u8(3).int(from_ms).int(at_ms),

@@ -34,7 +34,7 @@ pub struct RedriveProgress {
 impl RedriveProgress {
     pub(crate) fn encode(&self, out: &mut Writer) {
         let Self { number, total, moved, kept, is_running, shards } = self;
-        out.int(*number).int(*total).int(*moved).int(*kept).u8(u8::from(*is_running)).int(u64::from(*shards));
+        out.int(*number).int(*total).int(*moved).int(*kept).flag(*is_running).int(u64::from(*shards));
     }
 
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
@@ -112,7 +112,7 @@ impl Task {
         out.int(self.number);
         if self.number > 0 {
             out.int_option(self.way.target.map(|target| u64::from(target.0)));
-            out.u8(u8::from(self.way.to_sources_only));
+            out.flag(self.way.to_sources_only);
             out.int(self.total).int(self.moved).int(self.kept).int(self.pause_us).int(self.open_us);
         }
     }

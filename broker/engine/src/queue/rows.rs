@@ -17,7 +17,7 @@ const FORMAT: u8 = 2;
 impl Queue {
     pub(crate) fn encode(&self, is_removed: bool) -> Vec<u8> {
         let mut out = Writer::with_format(FORMAT);
-        out.u8(u8::from(is_removed)).int(self.next_lane).int(self.next_ticket).int(self.rewinds_done);
+        out.flag(is_removed).int(self.next_lane).int(self.next_ticket).int(self.rewinds_done);
         self.redrive.encode(&mut out);
         self.attributes.encode(&mut out);
         if !self.attempts.is_empty() {
