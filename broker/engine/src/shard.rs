@@ -217,16 +217,13 @@ impl Shard {
     }
 
     fn send(&mut self, id: QueueId, messages: &[NewMessage], first_body: BodyRef) -> Outcome {
-        let refusal = self.refusal(id, messages);
-        let sent = match refusal {
-            None => self
-                .on_queue(id, &Pages::default(), |queue, context| queue.send(messages, first_body, context)),
-            Some(refusal) => {
-                let bodies = (0..messages.len()).map(|offset| first_body.later(offset));
-                self.prepared.effects.dead_bodies.extend(bodies);
-                Some(Outcome::Refused(refusal))
-            }
-        };
+        if let Some(refusal) = self.refusal(id, messages) {
+            let bodies = (0..messages.len()).map(|offset| first_body.later(offset));
+            self.prepared.effects.dead_bodies.extend(bodies);
+            return Outcome::Refused(refusal);
+        }
+        let sent =
+            self.on_queue(id, &Pages::default(), |queue, context| queue.send(messages, first_body, context));
         sent.unwrap_or(Outcome::Refused(Refusal::QueueMissing))
     }
 

@@ -144,8 +144,7 @@ impl Service {
         offset: usize,
         limit: usize,
     ) -> Result<QueuePage, ServiceError> {
-        self.refresh().await?;
-        let target = self.find(name).await?.id;
+        let target = self.find_latest(name).await?.id;
         Ok(self.directory.list_sources(target, search, offset, limit))
     }
 
@@ -185,8 +184,7 @@ impl Service {
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
     pub async fn describe_queue(&self, name: &str) -> Result<QueueDescription, ServiceError> {
-        self.refresh().await?;
-        let entry = self.find(name).await?;
+        let entry = self.find_latest(name).await?;
         let counts = match self.inner.node.request(Request::Count(entry.id)).await {
             Reply::Counted(counts) => counts,
             other => return Err(failure(other)),

@@ -75,10 +75,9 @@ impl Catalogue {
             self.removed.range(after).map(|(revision, id)| (*revision, Change::Remove { queue: *id }));
         let mut changes: Vec<(u64, Change)> = puts.take(limit).chain(removals.take(limit)).collect();
         changes.sort_unstable_by_key(|(revision, _)| *revision);
-        let is_cut = changes.len() > limit;
         changes.truncate(limit);
         let reached = match changes.last() {
-            Some((revision, _)) if is_cut || changes.len() == limit => *revision,
+            Some((revision, _)) if changes.len() == limit => *revision,
             _ => self.revision,
         };
         (reached, false, changes.into_iter().map(|(_, change)| change).collect())

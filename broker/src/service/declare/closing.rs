@@ -88,7 +88,7 @@ impl Service {
         let seen = self.look_at(&closed).await?;
         let drained = closed.into_iter().zip(seen).filter(|(_, (is_drained, _))| *is_drained);
         for (_, state) in self.delete_drained(drained.map(|(entry, _)| entry)).await {
-            if state? == Some(State::Gone) {
+            if state? == State::Gone {
                 closing.deleted += 1;
                 closing.waiting -= 1;
             }
@@ -173,13 +173,7 @@ impl Service {
                 true => behind.push(queue),
             }
         }
-        for (queue, state) in self.delete_drained(drained).await {
-            match state {
-                Ok(Some(state)) => settled.push((queue, Ok(state))),
-                Ok(None) => settled.push((queue, Ok(State::NotEmpty { messages: 0 }))),
-                Err(error) => settled.push((queue, Err(error))),
-            }
-        }
+        settled.extend(self.delete_drained(drained).await);
         (settled, behind)
     }
 
@@ -203,11 +197,11 @@ impl Service {
         Ok(seen)
     }
 
-    /// Deletes queues that are closed and were found empty. None: the queue was declared again meanwhile.
+    /// Deletes queues that are closed and were found empty.
     async fn delete_drained(
         &self,
         drained: impl IntoIterator<Item = Arc<QueueEntry>>,
-    ) -> Vec<(Arc<QueueEntry>, Result<Option<State>, ServiceError>)> {
+    ) -> Vec<(Arc<QueueEntry>, Result<State, ServiceError>)> {
         let done = in_parallel(drained, |queue: Arc<QueueEntry>| {
             let service = self.clone();
             async move {
@@ -219,11 +213,12 @@ impl Service {
                             queue = &*queue.name,
                             "queue deleted: it was empty, and nobody declares it"
                         );
-                        Ok(Some(State::Gone))
+                        Ok(State::Gone)
                     }
-                    Err(ServiceError::QueueMissing(_)) => Ok(Some(State::Gone)),
-                    Err(ServiceError::InUseAsDeadLetterQueue(_)) => Ok(Some(State::InUse { messages: 0 })),
-                    Err(ServiceError::QueueChanged(_)) => Ok(None),
+                    Err(ServiceError::QueueMissing(_)) => Ok(State::Gone),
+                    Err(ServiceError::InUseAsDeadLetterQueue(_)) => Ok(State::InUse { messages: 0 }),
+                    // It was declared again meanwhile.
+                    Err(ServiceError::QueueChanged(_)) => Ok(State::NotEmpty { messages: 0 }),
                     Err(error) => Err(error),
                 };
                 (queue, state)
