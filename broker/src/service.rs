@@ -133,7 +133,7 @@ impl Service {
 
     /// Sends clients to the other brokers with their next calls; says whether there are any.
     pub fn leave(&self) -> bool {
-        let has_others = self.directory.members() > 1;
+        let has_others = self.directory.wants_other_than(self.inner.node.id());
         self.inner.is_leaving.store(has_others, Ordering::Relaxed);
         has_others
     }

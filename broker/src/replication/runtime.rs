@@ -88,6 +88,7 @@ impl Node {
         let clock = Clock::open(config.is_clock_manual, &store)?;
         let inbox = Arc::new(Inbox::new(Share { requests: REQUESTS_MAX, bytes: inbound_bytes }));
         let world = world(&clock, &store);
+        let id = config.node;
         let (driver, first) = Driver::open(config, Arc::new(store.clone()), store.last_batch(), world)?;
         first.events.into_iter().for_each(&mut outlets.events);
         let committed = inbox.clone();
@@ -101,6 +102,7 @@ impl Node {
             }),
         )?;
         let handle = NodeHandle {
+            id,
             inbox: inbox.clone(),
             store: store.clone(),
             clock: clock.clone(),

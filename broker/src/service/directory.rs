@@ -5,12 +5,13 @@ use std::ops::Bound;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{CatalogueEvent, QueueEntry};
+use cmq_engine::catalogue::{CatalogueEvent, QueueEntry, Seat};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
 use super::Scope;
 use super::types::{QueuePage, QueueSummary};
+use crate::replication::NodeId;
 
 /// The queues by name and number, without those outside of its scope; cheap to clone.
 #[derive(Clone, Debug, Default)]
@@ -30,8 +31,8 @@ struct Shared {
 struct Queues {
     by_name: BTreeMap<Box<str>, Arc<QueueEntry>>,
     by_id: HashMap<QueueId, Arc<QueueEntry>>,
-    members: usize,
-    wanted: usize,
+    /// The members that are to stay.
+    wanted: Vec<NodeId>,
     shards: u16,
 }
 
@@ -56,8 +57,7 @@ impl Directory {
         let mut queues = self.shared.queues.write().unwrap_or_else(PoisonError::into_inner);
         match event {
             CatalogueEvent::Members(seats) => {
-                queues.members = seats.len();
-                queues.wanted = seats.iter().filter(|seat| seat.is_wanted).count();
+                queues.wanted = seats.iter().filter(|seat| seat.is_wanted).map(Seat::node).collect();
             }
             CatalogueEvent::Shards(shards) => queues.shards = shards,
             CatalogueEvent::Reloaded(entries) => {
@@ -79,14 +79,14 @@ impl Directory {
         }
     }
 
-    /// Brokers that answer as one.
-    pub(super) fn members(&self) -> usize {
-        self.read(|queues| queues.members)
+    /// Whether a broker other than this node is to stay.
+    pub(super) fn wants_other_than(&self, node: NodeId) -> bool {
+        self.read(|queues| queues.wanted.iter().any(|wanted| *wanted != node))
     }
 
-    /// Those of them that are to stay; one for a broker that runs alone.
+    /// Brokers that are to stay; one for a broker that runs alone.
     pub(super) fn wanted(&self) -> usize {
-        self.read(|queues| queues.wanted.max(1))
+        self.read(|queues| queues.wanted.len().max(1))
     }
 
     /// Shards that exist.

@@ -63,3 +63,26 @@ impl Service {
         Ok(look.await?)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use cmq_engine::catalogue::{CatalogueEvent, Member, Seat};
+
+    use crate::service::Rules;
+    use crate::testing::TestNode;
+
+    #[tokio::test]
+    async fn clients_are_sent_only_to_members_that_stay() {
+        let node = TestNode::start(1, Rules::default()).await;
+        // It has slot 1.
+        for (wanted, has_others) in [(&[1, 2, 3][..], true), (&[2], true), (&[1], false)] {
+            let seat = |slot| {
+                let member = Member { slot, volume: 1, address: "".into(), zone: "".into() };
+                Seat { member, life: 0, former: None, is_wanted: wanted.contains(&slot) }
+            };
+            node.service.directory.apply(CatalogueEvent::Members((1..=3).map(seat).collect()));
+            assert_eq!(node.service.leave(), has_others, "{wanted:?}");
+        }
+        node.end().await;
+    }
+}

@@ -113,6 +113,7 @@ impl Drop for Leaving<'_> {
 /// Handle of a running node; cheap to clone.
 #[derive(Clone)]
 pub struct NodeHandle {
+    pub(super) id: NodeId,
     pub(super) inbox: Arc<Inbox>,
     pub(super) store: DiskStore,
     pub(super) clock: Clock,
@@ -217,6 +218,11 @@ impl NodeHandle {
             self.inbox.wake(mail, Urgency::Now);
         }
         answer.await.map_err(|_| QueryError::Stopping)
+    }
+
+    /// Number of the node.
+    pub fn id(&self) -> NodeId {
+        self.id
     }
 
     /// Whether the node is cut off from the others, does not keep up with them, or is over.
@@ -349,7 +355,7 @@ mod tests {
         let options = Options::new(dir.path().join("data"), MemoryBudget::split(64 << 20).unwrap());
         let store = DiskStore::open(&options).unwrap();
         let clock = Clock::open(false, &store).unwrap();
-        NodeHandle { inbox: Arc::new(Inbox::new(max)), store, clock, lines: Lines::default() }
+        NodeHandle { id: 1, inbox: Arc::new(Inbox::new(max)), store, clock, lines: Lines::default() }
     }
 
     fn send(queue: u32, bytes: usize) -> Request {
