@@ -13,8 +13,10 @@ use super::few::Few;
 use super::value::is_word;
 
 const LABEL_CHARS_MAX: usize = 80;
-/// Accounts, and actions, of one permission at most.
-const LIST_MAX: usize = 7;
+/// Accounts of one permission at most.
+const ACCOUNTS_MAX: usize = 50;
+/// Actions of one permission at most.
+const ACTIONS_MAX: usize = 7;
 /// What tells the labels of a queue that are permissions.
 const PREFIX: &str = "permission:";
 /// What others may be allowed to do. The rest is for the owner of a queue.
@@ -36,8 +38,8 @@ pub(super) struct AddPermission {
     queue_url: Option<String>,
     label: Option<String>,
     #[serde(rename = "AWSAccountIds")]
-    accounts: Option<Few<String, LIST_MAX>>,
-    actions: Option<Few<String, LIST_MAX>>,
+    accounts: Option<Few<String, ACCOUNTS_MAX>>,
+    actions: Option<Few<String, ACTIONS_MAX>>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -141,11 +143,15 @@ async fn change(context: &Context<'_>, queue: &QueueEntry, label: LabelChange) -
 }
 
 /// The elements of a list that must have some. `parameter` is its name, `what` that of the elements.
-fn all(list: Option<Few<String, LIST_MAX>>, parameter: &str, what: &str) -> Result<Vec<String>, Error> {
+fn all<const MAX: usize>(
+    list: Option<Few<String, MAX>>,
+    parameter: &str,
+    what: &str,
+) -> Result<Vec<String>, Error> {
     match list.map(Few::all) {
         Some(Ok(elements)) if !elements.is_empty() => Ok(elements),
         Some(Err(sent)) => {
-            let text = format!("{sent} {what} were found, maximum allowed is {LIST_MAX}.");
+            let text = format!("{sent} {what} were found, maximum allowed is {MAX}.");
             Err(Error::new(Kind::OverLimit, text))
         }
         _ => Err(Error::lacking(parameter)),

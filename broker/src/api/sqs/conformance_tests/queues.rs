@@ -122,6 +122,18 @@ async fn listings_tags_and_permissions() {
 }
 
 #[tokio::test]
+async fn a_permission_is_for_up_to_fifty_accounts() {
+    let broker = Broker::open().await;
+    let queue = Queue::create(&broker, "q", json!({})).await;
+    let permission = |count: u32| {
+        let accounts: Vec<String> = (0..count).map(|number| format!("{number:012}")).collect();
+        json!({"Label": "l", "AWSAccountIds": accounts, "Actions": ["SendMessage"]})
+    };
+    assert!(queue.refused("AddPermission", permission(51)).await.starts_with("OverLimit"));
+    queue.call("AddPermission", permission(50)).await;
+}
+
+#[tokio::test]
 async fn a_deletion_ends_long_polls_whatever_else_is_deleted() {
     let broker = Broker::open().await;
     let queues =
