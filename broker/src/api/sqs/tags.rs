@@ -88,7 +88,7 @@ pub(super) fn labels(tags: GivenTags) -> Result<Vec<LabelChange>, Error> {
     let tags = tags.all().map_err(|_| too_many())?;
     let is_allowed = |text: &str| {
         text.chars().all(|character| {
-            character.is_alphanumeric() || character == ' ' || "_.:/=+-@".contains(character)
+            character.is_alphanumeric() || character.is_whitespace() || "_.:/=+-@".contains(character)
         })
     };
     let label = |(key, value): (String, String)| {

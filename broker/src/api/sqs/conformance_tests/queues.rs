@@ -111,6 +111,8 @@ async fn listings_tags_and_permissions() {
         queue.refused("TagQueue", json!({"Tags": {"aws:x": ""}})).await.starts_with("InvalidParameterValue")
     );
 
+    queue.call("TagQueue", json!({"Tags": {"owner": "山田\u{3000}太郎"}})).await;
+
     let permission = json!({"Label": "l", "AWSAccountIds": ["111122223333"], "Actions": ["SendMessage"]});
     queue.call("AddPermission", permission.clone()).await;
     let policy: Value = serde_json::from_str(queue.attribute("Policy").await.as_str().unwrap()).unwrap();
