@@ -452,21 +452,25 @@ async fn a_broker_that_cannot_serve_sends_its_clients_away() {
 
 #[tokio::test]
 async fn a_long_head_counts_while_its_body_is_waited_for() {
-    let limits = Limits { request_bytes: 50_000, ..Limits::default() };
-    let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
-    let io = TokioIo::new(TcpStream::connect(broker.address).await.unwrap());
-    let (mut sender, connection) =
-        hyper::client::conn::http2::handshake(TokioExecutor::new(), io).await.unwrap();
-    tokio::spawn(connection);
-    let mut ask = || {
-        let never = StreamBody::new(futures_util::stream::pending::<std::io::Result<Frame<Bytes>>>());
-        let request = hyper::Request::post("http://mq.test/v2/index.php").header("more", "x".repeat(30_000));
-        sender.send_request(request.body(never).unwrap())
-    };
-    let (_waits, refused) = (ask(), ask());
-    let answer =
-        timeout(BODY_WITHIN / 2, refused).await.unwrap().unwrap().into_body().collect().await.unwrap();
-    assert_eq!(serde_json::from_slice::<Value>(&answer.to_bytes()).unwrap()["code"], 6000);
+    let long = "x".repeat(30_000);
+    let long = long.as_str();
+    for (method, host, header) in [("POST", "mq.test", long), ("POST", long, "x"), (long, "mq.test", "x")] {
+        let limits = Limits { request_bytes: 50_000, ..Limits::default() };
+        let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
+        let io = TokioIo::new(TcpStream::connect(broker.address).await.unwrap());
+        let (mut sender, connection) =
+            hyper::client::conn::http2::handshake(TokioExecutor::new(), io).await.unwrap();
+        tokio::spawn(connection);
+        let mut ask = || {
+            let never = StreamBody::new(futures_util::stream::pending::<std::io::Result<Frame<Bytes>>>());
+            let request = hyper::Request::builder().method(method).uri(format!("http://{host}/v2/index.php"));
+            sender.send_request(request.header("more", header).body(never).unwrap())
+        };
+        let (_waits, refused) = (ask(), ask());
+        let answer =
+            timeout(BODY_WITHIN / 2, refused).await.unwrap().unwrap().into_body().collect().await.unwrap();
+        assert_eq!(serde_json::from_slice::<Value>(&answer.to_bytes()).unwrap()["code"], 6000);
+    }
 }
 
 #[tokio::test]

@@ -192,7 +192,9 @@ fn count_head(request: &mut Request<Incoming>, caller: &Caller) -> Result<(), Us
     const HEADER_BYTES: usize = 64;
     let headers =
         request.headers().iter().map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len());
-    let bytes = headers.sum::<usize>() + request.uri().path_and_query().map_or(0, |path| path.as_str().len());
+    let host = request.uri().authority().map_or(0, |host| host.as_str().len());
+    let path = request.uri().path_and_query().map_or(0, |path| path.as_str().len());
+    let bytes = request.method().as_str().len() + host + path + headers.sum::<usize>();
     if bytes > READ_BUFFER_BYTES {
         request.extensions_mut().insert(Arc::new(caller.take(Resource::RequestBytes, bytes)?));
     }
