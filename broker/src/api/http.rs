@@ -6,6 +6,7 @@ pub(crate) mod body;
 pub(crate) mod callers;
 mod connection;
 mod stream;
+mod unread;
 
 use std::error::Error;
 use std::future::Future;

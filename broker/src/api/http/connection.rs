@@ -6,7 +6,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use hyper::body::Incoming;
 use hyper::server::conn::{http1, http2};
@@ -32,6 +32,7 @@ use super::limits::{
     STREAM_WINDOW_BYTES, STREAMS_MAX,
 };
 use super::stream::{Guarded, Heads};
+use super::unread::Unread;
 use super::{Handler, last_words};
 use crate::metrics::PortMetrics;
 use crate::tls::PeerCertificates;
@@ -173,6 +174,7 @@ impl<H: Handler> Connection<H> {
                 form: handler.form(&request),
                 call: place.is_ok().then(|| handler.clone().handle(caller.clone(), request)),
                 _place: place.ok().flatten(),
+                http2_caller: is_http2.then(|| caller.clone()),
                 handler: handler.clone(),
                 panics: panics.clone(),
             }
@@ -247,25 +249,29 @@ pin_project! {
         #[pin]
         call: Option<F>,
         _place: Option<Taken>,
+        // None on HTTP/1, where the bound of connections bounds the number of unread answers.
+        http2_caller: Option<Caller>,
         handler: H,
         panics: IntCounter,
     }
 }
 
 impl<H: Handler, F: Future<Output = Response<H::Body>>> Future for Caught<H, F> {
-    type Output = Result<Response<H::Body>, Infallible>;
+    type Output = Result<Response<Unread<H::Body>>, Infallible>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let this = self.project();
-        let Some(call) = this.call.as_pin_mut() else {
-            return Poll::Ready(Ok(this.handler.busy(*this.form).map(Into::into)));
-        };
         // What a panic leaves half done is dropped with the call.
-        let polled = catch_unwind(AssertUnwindSafe(|| call.poll(cx)));
-        polled.map(|poll| poll.map(Ok)).unwrap_or_else(|_| {
-            this.panics.inc();
-            tracing::error!("a request made the broker panic; the caller got an internal error");
-            Poll::Ready(Ok(this.handler.panicked(*this.form).map(Into::into)))
-        })
+        let polled = this.call.as_pin_mut().map(|call| catch_unwind(AssertUnwindSafe(|| call.poll(cx))));
+        let response: Response<H::Body> = match polled {
+            None => this.handler.busy(*this.form).map(Into::into),
+            Some(Ok(poll)) => ready!(poll),
+            Some(Err(_)) => {
+                this.panics.inc();
+                tracing::error!("a request made the broker panic; the caller got an internal error");
+                this.handler.panicked(*this.form).map(Into::into)
+            }
+        };
+        Poll::Ready(Ok(response.map(|body| Unread::new(body, this.http2_caller.as_ref()))))
     }
 }
