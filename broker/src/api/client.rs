@@ -24,7 +24,7 @@ use super::http::callers::{Caller, Taken};
 use super::http::limits::{ANSWER_ALWAYS_BYTES_MAX, BODY_BYTES_MAX, BODY_WITHIN, Limits};
 use super::http::{self, Handler, Response, text};
 use super::pages;
-use super::route::{self, Protocol, Route};
+use super::route::{self, Protocol};
 use super::sqs;
 use crate::access::Access;
 use crate::metrics::{CallMetrics, Metrics};
@@ -125,7 +125,7 @@ impl Handler for Port {
     }
 
     fn form(&self, request: &hyper::Request<Incoming>) -> Protocol {
-        route::by_head(request.headers(), request.uri()).protocol()
+        route::by_head(request.headers(), request.uri()).unwrap_or(Protocol::Unclear)
     }
 
     fn busy(&self, protocol: Protocol) -> Response {
@@ -217,29 +217,26 @@ impl Port {
     }
 
     async fn read(&self, head: &Parts, body: &mut Incoming, by: Instant, caller: &Caller) -> Read {
-        let route = route::by_head(&head.headers, &head.uri);
-        if route == Route::Nowhere {
-            return Read::Nowhere;
-        }
+        let Some(protocol) = route::by_head(&head.headers, &head.uri) else { return Read::Nowhere };
         let (bytes, in_use) = match self.body(head, body, by, caller).await {
             Ok(read) => read,
             Err(refusal) => {
                 body::drain(head, body, by, caller).await;
-                return Read::Refused(self.refuse(route.protocol(), refusal));
+                return Read::Refused(self.refuse(protocol, refusal));
             }
         };
-        let form = match route {
-            Route::Known(Protocol::Sqs(form)) => form,
-            _ => {
+        let form = match protocol {
+            Protocol::Sqs(form) => form,
+            Protocol::Cmq | Protocol::Unclear => {
                 let parameters = Parameters::parse(head.uri.query().unwrap_or_default(), &bytes);
-                match (route, parameters) {
-                    (Route::Parameters, Ok(parameters))
+                match (protocol, parameters) {
+                    (Protocol::Unclear, Ok(parameters))
                         if route::by_parameters(&parameters) == Protocol::Sqs(sqs::Form::Query) =>
                     {
                         sqs::Form::Query
                     }
                     // CMQ has no call with so many.
-                    (Route::Parameters, Err(_)) => sqs::Form::Query,
+                    (Protocol::Unclear, Err(_)) => sqs::Form::Query,
                     (_, Ok(parameters)) => return self.read_cmq(head, parameters, in_use),
                     (_, Err(error)) => {
                         let refused = cmq::refuse(self.0.ids.next(), &error);

@@ -46,7 +46,7 @@ fn route(input: &[u8]) {
     let route = route::by_head(&head.headers, &head.uri);
     let body = Bytes::copy_from_slice(body);
     if let Ok(parameters) = Parameters::parse(head.uri.query().unwrap_or_default(), &body)
-        && route == route::Route::Parameters
+        && route == Some(Protocol::Unclear)
     {
         assert_ne!(route::by_parameters(&parameters), Protocol::Sqs(Form::Json));
     }

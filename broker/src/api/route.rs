@@ -20,47 +20,22 @@ pub(super) enum Protocol {
     Unclear,
 }
 
-/// What the head of a request says of its protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Route {
-    Known(Protocol),
-    /// The parameters decide.
-    Parameters,
-    /// No protocol has this path.
-    Nowhere,
-}
-
-impl Route {
-    const CMQ: Self = Self::Known(Protocol::Cmq);
-    const SQS_JSON: Self = Self::Known(Protocol::Sqs(Form::Json));
-    const SQS_QUERY: Self = Self::Known(Protocol::Sqs(Form::Query));
-
-    /// The protocol in which to answer as long as no more is known.
-    pub(super) fn protocol(self) -> Protocol {
-        match self {
-            Self::Known(protocol) => protocol,
-            Self::Parameters | Self::Nowhere => Protocol::Unclear,
-        }
-    }
-}
-
-/// Looks at headers, then at the path.
-pub(super) fn by_head(headers: &HeaderMap, uri: &Uri) -> Route {
+/// Looks at headers, then at the path. Where that is unclear, the parameters decide. None: no protocol has this path.
+pub(super) fn by_head(headers: &HeaderMap, uri: &Uri) -> Option<Protocol> {
     if headers.contains_key(sqs::TARGET) {
-        return Route::SQS_JSON;
+        return Some(Protocol::Sqs(Form::Json));
     }
     let begins = |name, prefix: &str| {
         headers.get(name).is_some_and(|value| value.as_bytes().starts_with(prefix.as_bytes()))
     };
     if begins(AUTHORIZATION, "AWS4-HMAC-SHA256") {
         let json = begins(CONTENT_TYPE, "application/x-amz-json");
-        return if json { Route::SQS_JSON } else { Route::SQS_QUERY };
+        return Some(Protocol::Sqs(if json { Form::Json } else { Form::Query }));
     }
     match uri.path() {
-        "" | "/" => Route::Parameters,
-        path if is_cmq(path) => Route::CMQ,
-        path if sqs::queue_of_path(path).is_some() => Route::SQS_QUERY,
-        _ => Route::Nowhere,
+        "" | "/" => Some(Protocol::Unclear),
+        path if is_cmq(path) => Some(Protocol::Cmq),
+        path => sqs::queue_of_path(path).map(|_| Protocol::Sqs(Form::Query)),
     }
 }
 
@@ -91,7 +66,11 @@ mod tests {
 
     use super::*;
 
-    fn check(path: &str, headers: &[(&str, &str)], route: Route) {
+    const CMQ: Option<Protocol> = Some(Protocol::Cmq);
+    const SQS_JSON: Option<Protocol> = Some(Protocol::Sqs(Form::Json));
+    const SQS_QUERY: Option<Protocol> = Some(Protocol::Sqs(Form::Query));
+
+    fn check(path: &str, headers: &[(&str, &str)], route: Option<Protocol>) {
         let mut request = Request::post(path);
         for (name, value) in headers {
             request = request.header(*name, *value);
@@ -102,47 +81,47 @@ mod tests {
 
     #[test]
     fn heads() {
-        check("/v2/index.php", &[], Route::CMQ);
-        check("/v2/index.php/", &[], Route::CMQ);
-        check("/v2/index.php?Action=ListQueue", &[], Route::CMQ);
-        check("/v2/index.php/v2/index.php", &[], Route::CMQ);
-        check("http://mq.example/v2/index.php", &[], Route::CMQ);
-        check("/v2/index.php/v2/index.php/v2/index.php", &[], Route::Nowhere);
-        check("/", &[], Route::Parameters);
-        check("/?Action=ListQueue", &[], Route::Parameters);
-        check("http://mq.example", &[], Route::Parameters);
-        check("/", &[("x-amz-target", "AmazonSQS.SendMessage")], Route::SQS_JSON);
-        check("/", &[("authorization", "AWS4-HMAC-SHA256 Credential=a")], Route::SQS_QUERY);
+        check("/v2/index.php", &[], CMQ);
+        check("/v2/index.php/", &[], CMQ);
+        check("/v2/index.php?Action=ListQueue", &[], CMQ);
+        check("/v2/index.php/v2/index.php", &[], CMQ);
+        check("http://mq.example/v2/index.php", &[], CMQ);
+        check("/v2/index.php/v2/index.php/v2/index.php", &[], None);
+        check("/", &[], Some(Protocol::Unclear));
+        check("/?Action=ListQueue", &[], Some(Protocol::Unclear));
+        check("http://mq.example", &[], Some(Protocol::Unclear));
+        check("/", &[("x-amz-target", "AmazonSQS.SendMessage")], SQS_JSON);
+        check("/", &[("authorization", "AWS4-HMAC-SHA256 Credential=a")], SQS_QUERY);
         check(
             "/",
             &[("authorization", "AWS4-HMAC-SHA256 Cred"), ("content-type", "application/x-amz-json-1.0")],
-            Route::SQS_JSON,
+            SQS_JSON,
         );
-        check("/000000000000/orders", &[], Route::SQS_QUERY);
-        check("/000000000000/orders/", &[], Route::SQS_QUERY);
-        check("/000000000000/", &[], Route::Nowhere);
-        check("/000000000000/orders/more", &[], Route::Nowhere);
-        check("/12/orders", &[], Route::Nowhere);
-        check("/favicon.ico", &[], Route::Nowhere);
-        check("//", &[], Route::Nowhere);
+        check("/000000000000/orders", &[], SQS_QUERY);
+        check("/000000000000/orders/", &[], SQS_QUERY);
+        check("/000000000000/", &[], None);
+        check("/000000000000/orders/more", &[], None);
+        check("/12/orders", &[], None);
+        check("/favicon.ico", &[], None);
+        check("//", &[], None);
     }
 
     #[test]
     fn parameters() {
         for (form, route) in [
-            ("Action=ListQueue", Route::CMQ),
-            ("Action=SendMessage&queueName=q&msgBody=m", Route::CMQ),
-            ("Action=ListQueues&Version=2012-11-05", Route::SQS_QUERY),
-            ("Action=ListQueues", Route::SQS_QUERY),
-            ("Action=ListMessageMoveTasks&SourceArn=a", Route::SQS_QUERY),
-            ("Action=CreateQueue&QueueName=q", Route::SQS_QUERY),
-            ("Action=SendMessage&QueueUrl=q&MessageBody=m", Route::SQS_QUERY),
-            ("Action=CreateQueue&queueName=q&QueueName=q", Route::CMQ),
-            ("Action=ListQueue&SecretId=AKID&Version=2012-11-05", Route::CMQ),
-            ("", Route::CMQ),
+            ("Action=ListQueue", CMQ),
+            ("Action=SendMessage&queueName=q&msgBody=m", CMQ),
+            ("Action=ListQueues&Version=2012-11-05", SQS_QUERY),
+            ("Action=ListQueues", SQS_QUERY),
+            ("Action=ListMessageMoveTasks&SourceArn=a", SQS_QUERY),
+            ("Action=CreateQueue&QueueName=q", SQS_QUERY),
+            ("Action=SendMessage&QueueUrl=q&MessageBody=m", SQS_QUERY),
+            ("Action=CreateQueue&queueName=q&QueueName=q", CMQ),
+            ("Action=ListQueue&SecretId=AKID&Version=2012-11-05", CMQ),
+            ("", CMQ),
         ] {
             let body = Bytes::from_static(form.as_bytes());
-            assert_eq!(Route::Known(by_parameters(&Parameters::parse("", &body).unwrap())), route, "{form}");
+            assert_eq!(Some(by_parameters(&Parameters::parse("", &body).unwrap())), route, "{form}");
         }
     }
 }

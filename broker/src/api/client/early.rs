@@ -62,7 +62,7 @@ impl Handler for Early {
     }
 
     fn form(&self, request: &Request<Incoming>) -> Protocol {
-        route::by_head(request.headers(), request.uri()).protocol()
+        route::by_head(request.headers(), request.uri()).unwrap_or(Protocol::Unclear)
     }
 
     fn busy(&self, protocol: Protocol) -> Response {
