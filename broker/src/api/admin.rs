@@ -209,8 +209,7 @@ async fn hold(response: Response, caller: &Caller) -> Response {
         // It may say that something was done.
         Err(_) if body.len() <= ANSWER_ALWAYS_BYTES_MAX => Response::from_parts(head, Full::new(body)),
         Err(_) => {
-            let message = "the broker is busy: answers that clients have not read yet; retry";
-            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message).response()
+            ApiError::busy("the broker is busy: answers that clients have not read yet; retry").response()
         }
     }
 }

@@ -142,9 +142,7 @@ impl Console {
     }
 
     fn opened(&self) -> Result<&Opened, ApiError> {
-        let starting =
-            || ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "starting", "the broker is starting; retry");
-        self.opened.get().ok_or_else(starting)
+        self.opened.get().ok_or_else(ApiError::starting)
     }
 
     /// Answers a call. `_in_use` is the memory of the body.
@@ -238,20 +236,16 @@ impl Console {
                 "a backup has the bodies of messages, which this broker does not show (--admin-bodies off)";
             return Err(ApiError::new(StatusCode::FORBIDDEN, "bodies_off", message));
         }
-        let alone = self.backing_up.clone().try_lock_owned().map_err(|_| {
-            let message = "another backup is being made; retry";
-            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message)
-        })?;
+        let alone = self.backing_up.clone().try_lock_owned();
+        let alone = alone.map_err(|_| ApiError::busy("another backup is being made; retry"))?;
         let backup = self.opened()?.service.begin_backup().await?;
         Ok(backup::stream(backup, alone, self.last_backup.clone()))
     }
 
     /// Declares queues, and answers for each of them. `in_use` is the memory of the body.
     async fn declare(&self, service: &Service, body: Bytes, in_use: Taken) -> Result<Response, ApiError> {
-        let alone = self.declaring.clone().try_lock_owned().map_err(|_| {
-            let message = "another declare call is under way; retry";
-            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message)
-        })?;
+        let alone = self.declaring.clone().try_lock_owned();
+        let alone = alone.map_err(|_| ApiError::busy("another declare call is under way; retry"))?;
         // By old knowledge, a queue that is there may seem to be gone.
         service.catch_up().await?;
         let service = service.clone();
@@ -314,9 +308,9 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Object<T> {
 
 /// Reads the body of a call, which has to be an object.
 pub(super) fn object_of<T: DeserializeOwned>(body: &[u8], allowed: &str) -> Result<T, ApiError> {
-    serde_json::from_slice(body).map(|Object(object)| object).map_err(|error| {
-        ApiError::new(StatusCode::BAD_REQUEST, "invalid_body", error.to_string()).allowing(allowed)
-    })
+    serde_json::from_slice(body)
+        .map(|Object(object)| object)
+        .map_err(|error| ApiError::body(error.to_string(), allowed))
 }
 
 /// What a path means as a message: its `ref`, or its number.

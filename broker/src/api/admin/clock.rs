@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::error::{ApiError, json};
 use crate::api::http::Response;
-use crate::replication::runtime::{AdvanceError, QueryError};
+use crate::replication::runtime::AdvanceError;
 use crate::service::Service;
 use crate::service::types::ServiceError;
 
@@ -65,7 +65,6 @@ impl From<AdvanceError> for ApiError {
             AdvanceError::NotManual => Self::new(StatusCode::CONFLICT, "clock_not_manual", message),
             AdvanceError::StillDue => Self::new(StatusCode::SERVICE_UNAVAILABLE, "still_due", message)
                 .allowing("advance=0s, which waits for the rest"),
-            AdvanceError::Query(QueryError::Stopping) => ServiceError::Stopping.into(),
             AdvanceError::Query(error) => ServiceError::from(error).into(),
         }
     }

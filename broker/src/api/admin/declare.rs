@@ -8,7 +8,6 @@ use std::collections::{HashMap, HashSet};
 
 use cmq_admin::{DeclareAnswer, DeclareRequest, DeclaredQueue, ProblemCode};
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
-use hyper::StatusCode;
 use serde_json::value::RawValue;
 
 use super::error::{ApiError, shortened_to};
@@ -53,14 +52,14 @@ impl Declaration {
     ) -> Result<Self, ApiError> {
         // A list would be taken for the fields in their order.
         if body.trim_ascii_start().first() != Some(&b'{') {
-            return Err(invalid_body("the body is not a JSON object".into(), FORM));
+            return Err(ApiError::body("the body is not a JSON object", FORM));
         }
         let body: DeclareRequest<&RawValue> = serde_json::from_slice(body)
-            .map_err(|error| invalid_body(shortened_to(&error.to_string(), TOLD_CHARS_MAX), FORM))?;
+            .map_err(|error| ApiError::body(shortened_to(&error.to_string(), TOLD_CHARS_MAX), FORM))?;
         for (list, count) in [("queues", body.queues.len()), ("withdraw", body.withdraw.len())] {
             if count > OBJECTS_MAX {
                 let allowed = format!("at most {OBJECTS_MAX} objects in each list");
-                return Err(invalid_body(format!("{list} has {count} objects"), allowed));
+                return Err(ApiError::body(format!("{list} has {count} objects"), allowed));
             }
         }
         let queues = body.queues.iter().map(|item| ("queues", &item.namespace, &item.name));
@@ -165,10 +164,6 @@ fn deletion(policy: cmq_admin::DeletionPolicy) -> DeletionPolicy {
     }
 }
 
-fn invalid_body(message: String, allowed: impl Into<String>) -> ApiError {
-    ApiError::new(StatusCode::BAD_REQUEST, "invalid_body", message).allowing(allowed)
-}
-
 /// Names are shown in logs and errors, and are those of a cluster.
 fn check_name(list: &str, field: &str, name: &str, max: usize) -> Result<(), ApiError> {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte);
@@ -176,7 +171,7 @@ fn check_name(list: &str, field: &str, name: &str, max: usize) -> Result<(), Api
         return Ok(());
     }
     let message = format!("{list}: {field} {:?} is not allowed", shortened_to(name, TOLD_CHARS_MAX));
-    Err(invalid_body(message, format!("1 to {max} lower-case letters, digits, - and .")))
+    Err(ApiError::body(message, format!("1 to {max} lower-case letters, digits, - and .")))
 }
 
 #[cfg(test)]

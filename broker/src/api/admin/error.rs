@@ -36,6 +36,21 @@ impl ApiError {
         Self::new(StatusCode::BAD_REQUEST, "invalid_parameter", message).allowing(allowed)
     }
 
+    /// A body that is not what it may be.
+    pub(super) fn body(message: impl Into<String>, allowed: impl Into<String>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, "invalid_body", message).allowing(allowed)
+    }
+
+    /// The same call may succeed in a moment.
+    pub(super) fn busy(message: &str) -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message)
+    }
+
+    /// The broker is not open yet.
+    pub(super) fn starting() -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, "starting", "the broker is starting; retry")
+    }
+
     pub(super) fn response(&self) -> Response {
         let (message, allowed) = (self.message.clone(), self.allowed.clone());
         let error = ErrorDetail { code: self.code.into(), message, allowed };

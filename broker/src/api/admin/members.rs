@@ -18,8 +18,7 @@ const FORM: &str = "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal
 
 /// Reads an order.
 pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
-    let invalid =
-        |message: String| ApiError::new(StatusCode::BAD_REQUEST, "invalid_body", message).allowing(FORM);
+    let invalid = |message: String| ApiError::body(message, FORM);
     let request: MembersRequest<Object<cmq_admin::Member>> = object_of(body, FORM)?;
     let member = |Object(member): Object<cmq_admin::Member>| {
         let volume = cmq_admin::long_id(&member.volume);
@@ -61,13 +60,11 @@ pub(super) async fn answer(
     service: Option<&Service>,
     order: Option<MembersRequest<Member>>,
 ) -> Result<Response, ApiError> {
-    let starting =
-        || ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "starting", "the broker is starting; retry");
     let Some(Own { members: own, wanted }) = own else {
         let message = "this broker runs alone: start it with --join to make it one of several";
         let alone = || ApiError::new(StatusCode::CONFLICT, "runs_alone", message);
         // Whether there are others is known before it serves.
-        return Err(service.map_or_else(starting, |_| alone()));
+        return Err(service.map_or_else(ApiError::starting, |_| alone()));
     };
     let identity = own.joined().borrow().clone();
     if let Some(order) = order {
@@ -81,7 +78,7 @@ pub(super) async fn answer(
                     service.grow(shards).await?;
                 }
             }
-            (None, Some(_)) => return Err(starting()),
+            (None, Some(_)) => return Err(ApiError::starting()),
             (None, None) => found(own, *wanted, &order.members)?,
         }
     }
