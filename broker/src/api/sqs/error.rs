@@ -163,7 +163,7 @@ impl Error {
     pub(super) fn invalid(value: impl Display, name: &str, reason: impl Display) -> Self {
         let value = value.to_string();
         let text = format!("Value {} for parameter {name} is invalid. Reason: {reason}", echo(&value));
-        Self::new(Kind::InvalidParameterValue, text)
+        Self::invalid_parameter(text)
     }
 
     /// A bound of the broker is reached: the same call may succeed in a moment.
@@ -228,7 +228,7 @@ impl From<ServiceError> for Error {
             R::MessageTooLarge { limit, .. } => {
                 let reason = format!("Message must be shorter than {limit} bytes.");
                 let text = format!("One or more parameters are invalid. Reason: {reason}");
-                return Self::new(Kind::InvalidParameterValue, text);
+                return Self::invalid_parameter(text);
             }
             R::Internal(_) => return Self::internal(),
             R::OutOfScope(_) => Kind::AccessDenied,
@@ -291,10 +291,9 @@ impl From<Refused> for Error {
 impl From<body::Error> for Error {
     fn from(error: body::Error) -> Self {
         match error {
-            body::Error::Busy => Self::retry(&error),
             // SDKs try again where a request broke off.
-            body::Error::Slow | body::Error::Broken => Self::retry(&error),
-            body::Error::TooLarge(_) => Self::new(Kind::InvalidParameterValue, error.to_string()),
+            body::Error::Busy | body::Error::Slow | body::Error::Broken => Self::retry(&error),
+            body::Error::TooLarge(_) => Self::invalid_parameter(error.to_string()),
         }
     }
 }

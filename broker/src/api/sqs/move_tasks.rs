@@ -85,7 +85,7 @@ impl StartMessageMoveTask {
         let source = source(context, self.source_arn).await?;
         if context.service.list_source_names(source.id, None, 1).await?.0.is_empty() {
             let text = "Source queue must be configured as a Dead Letter Queue.";
-            return Err(Error::new(Kind::InvalidParameterValue, text));
+            return Err(Error::invalid_parameter(text));
         }
         let to = match &self.destination_arn {
             None => None,
@@ -120,9 +120,8 @@ impl CancelMessageMoveTask {
         let bytes = STANDARD.decode(&given).ok().filter(|bytes| bytes.len() <= HANDLE_BYTES_MAX);
         let task: Option<Value> = bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let queue = task.as_ref().and_then(|task| names::of_arn(task["sourceArn"].as_str()?));
-        let queue = queue.ok_or_else(|| {
-            Error::new(Kind::InvalidParameterValue, "Value for parameter TaskHandle is invalid.")
-        })?;
+        let queue =
+            queue.ok_or_else(|| Error::invalid_parameter("Value for parameter TaskHandle is invalid."))?;
         let unknown = || Error::new(Kind::ResourceNotFound, "Task does not exist.");
         let known = context.service.redrives(queue).await.map_err(|error| match error {
             OperatorError::Service(ServiceError::QueueMissing(_)) => unknown(),
@@ -131,7 +130,7 @@ impl CancelMessageMoveTask {
         let is_meant = |known: &&Redriven| task.as_ref().is_some_and(|task| task["taskId"] == task_id(known));
         let meant = known.iter().find(is_meant).ok_or_else(unknown)?;
         if !meant.progress.is_running {
-            return Err(Error::new(Kind::InvalidParameterValue, "Only active tasks can be cancelled."));
+            return Err(Error::invalid_parameter("Only active tasks can be cancelled."));
         }
         let stopped = context.service.stop_redrive(queue).await.map_err(of_operator)?;
         Ok(Cancelled { approximate_number_of_messages_moved: stopped.progress.moved })
@@ -186,7 +185,7 @@ async fn source(context: &Context<'_>, arn: Option<String>) -> Result<Arc<QueueE
 fn malformed(parameter: &str) -> Error {
     let form = "arn:<partition>:<service>:<region>:<account-id>:<resource-id>";
     let text = format!("You must use this format to specify the {parameter}: {form}");
-    Error::new(Kind::InvalidParameterValue, text)
+    Error::invalid_parameter(text)
 }
 
 fn missing(error: ServiceError, parameter: &str) -> Error {
@@ -214,7 +213,7 @@ fn of_operator(error: OperatorError) -> Error {
         OperatorError::Service(error) => error.into(),
         OperatorError::RedriveRunning => {
             let text = "There is already a task running. Only one active task is allowed for a source queue arn at a given time.";
-            Error::new(Kind::InvalidParameterValue, text)
+            Error::invalid_parameter(text)
         }
         other => Error::new(Kind::UnsupportedOperation, other.to_string()),
     }

@@ -94,7 +94,7 @@ impl SendMessage {
         if self.message_deduplication_id.is_none() && !queue.attributes.content_based_deduplication {
             let text = "The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided \
                         explicitly";
-            return Err(Error::new(Kind::InvalidParameterValue, text));
+            return Err(Error::invalid_parameter(text));
         }
         Ok(())
     }
