@@ -123,11 +123,20 @@ impl ReceiveMessage {
                 }
             }
         }
-        let message = |received: ReceivedMessage| Message {
-            message_id: uuids.of(received.id),
-            attributes: shown.system_attributes(&received, is_fifo, context.service, &context.client.names),
-            md5_of_body: digest::of_body(&received.body),
-            ..shown.message(received)
+        let message = |received: ReceivedMessage| {
+            let attributes =
+                shown.system_attributes(&received, is_fifo, context.service, &context.client.names);
+            let mut own = received.head.attributes;
+            own.retain(|attribute| shown.names.iter().any(|wanted| is_meant(wanted, &attribute.name)));
+            Message {
+                message_id: uuids.of(received.id),
+                receipt_handle: received.receipt_handle,
+                md5_of_body: digest::of_body(&received.body),
+                body: received.body,
+                attributes,
+                md5_of_message_attributes: digest::of_attributes(&own),
+                message_attributes: message::shown(own),
+            }
         };
         Ok(Received { messages: received.into_iter().map(message).collect() })
     }
@@ -151,20 +160,6 @@ struct Shown {
 }
 
 impl Shown {
-    fn message(&self, received: ReceivedMessage) -> Message {
-        let mut attributes = received.head.attributes;
-        attributes.retain(|attribute| self.names.iter().any(|wanted| is_meant(wanted, &attribute.name)));
-        Message {
-            message_id: String::new(),
-            receipt_handle: received.receipt_handle,
-            md5_of_body: String::new(),
-            body: received.body,
-            attributes: BTreeMap::new(),
-            md5_of_message_attributes: digest::of_attributes(&attributes),
-            message_attributes: message::shown(attributes),
-        }
-    }
-
     fn system_attributes(
         &self,
         received: &ReceivedMessage,
