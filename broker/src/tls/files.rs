@@ -1,7 +1,7 @@
 //! The files of a TLS directory, with the names that a Secret of type `kubernetes.io/tls` gives them.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use rustls::RootCertStore;
@@ -16,29 +16,15 @@ use super::Peers;
 /// Bytes of one file at most.
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// Why a TLS directory cannot be used.
+/// Why a TLS directory cannot be used: a file cannot be read, or is not what it should be.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// A file cannot be read.
-    #[error("TLS: {}: {cause}; expected: {expected}", path.display())]
-    Unreadable {
-        /// The file.
-        path: PathBuf,
-        /// What the system says.
-        cause: io::Error,
-        /// What should be there.
-        expected: &'static str,
-    },
-    /// A file is not what it should be.
-    #[error("TLS: {}: {detail}; expected: {expected}", path.display())]
-    Wrong {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong; never shows a key.
-        detail: String,
-        /// What should be there.
-        expected: &'static str,
-    },
+#[error("TLS: {}: {detail}; expected: {expected}", path.display())]
+pub struct Error {
+    path: PathBuf,
+    /// What is wrong; never shows a key.
+    detail: String,
+    /// What should be there.
+    expected: &'static str,
 }
 
 /// One of the files.
@@ -163,19 +149,18 @@ impl Files {
     }
 
     pub(super) fn wrong(&self, part: Part, detail: String) -> Error {
-        Error::Wrong { path: part.path(&self.dir), detail, expected: part.expected() }
+        Error { path: part.path(&self.dir), detail, expected: part.expected() }
     }
 }
 
 fn read(dir: &Path, part: Part) -> Result<Vec<u8>, Error> {
     let path = part.path(dir);
     let mut bytes = Vec::new();
-    match File::open(&path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)) {
-        Err(cause) => Err(Error::Unreadable { path, cause, expected: part.expected() }),
-        Ok(_) if bytes.len() as u64 > FILE_BYTES_MAX => {
-            let detail = format!("is larger than {FILE_BYTES_MAX} bytes");
-            Err(Error::Wrong { path, detail, expected: part.expected() })
-        }
-        Ok(_) => Ok(bytes),
-    }
+    let read = File::open(&path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    let detail = match read {
+        Err(cause) => cause.to_string(),
+        Ok(length) if length as u64 > FILE_BYTES_MAX => format!("is larger than {FILE_BYTES_MAX} bytes"),
+        Ok(_) => return Ok(bytes),
+    };
+    Err(Error { path, detail, expected: part.expected() })
 }
