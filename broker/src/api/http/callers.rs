@@ -3,6 +3,9 @@
 //! One caller may use all there is: behind a proxy, thousands of clients have one address. When something is used up,
 //! connections are closed that hold it and wait for nothing but their client: first those of the address that holds most of
 //! it, and of these the one with most.
+//!
+//! What cannot be refused is taken as an *overdraft*. Only its connection is charged, not the port: else a flood of short answers
+//! would keep the port in debt, and no receive would get memory. A new overdraft closes the slow holders of earlier ones.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -24,6 +27,8 @@ const MOVES_ONE_IN: usize = 8;
 const ROOM_ONE_IN: usize = 64;
 /// Pause after a search that found no room, before the same network may cause another.
 const IN_VAIN_PAUSE: Duration = Duration::from_millis(50);
+/// Pause between two searches for slow holders of overdrafts. They look at every connection.
+const OVERDRAFT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Something that a port has a bounded amount of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -64,6 +69,8 @@ struct Open {
     next: u64,
     /// Networks that searched without finding room, and until when they pause, in milliseconds.
     paused: HashMap<(IpAddr, Resource), u64>,
+    /// Until when nobody searches for slow holders of overdrafts, in milliseconds.
+    overdrafts_paused_ms: u64,
 }
 
 impl Callers {
@@ -175,6 +182,23 @@ impl Port {
         closing.iter().for_each(|Caller(caller)| caller.close());
         true
     }
+
+    /// Closes the connections that have an overdraft and are slow, except that of `requester`.
+    fn close_overdrawn(&self, resource: Resource, requester: &Account, now_ms: u64) {
+        let mut open = self.open();
+        if now_ms < open.overdrafts_paused_ms {
+            return;
+        }
+        open.overdrafts_paused_ms = now_ms + OVERDRAFT_PAUSE.as_millis() as u64;
+        let gives_way = |caller: &Account| {
+            caller.held[resource as usize].overdraft.load(Relaxed) > 0
+                && caller.is_slow(resource, now_ms)
+                && !std::ptr::eq(caller, requester)
+        };
+        let closing: Vec<_> = open.callers.extract_if(|_, caller| gives_way(&caller.0)).collect();
+        drop(open);
+        closing.iter().for_each(|(_, Caller(caller))| caller.close());
+    }
 }
 
 /// A connection for as long as it is served.
@@ -221,15 +245,21 @@ struct Account {
 #[derive(Debug, Default)]
 struct Share {
     amount: AtomicUsize,
+    /// What is held on top of the amount, and was not taken from the port.
+    overdraft: AtomicUsize,
     moved: AtomicUsize,
     moved_ms: AtomicU64,
 }
 
 impl Share {
+    fn total(&self) -> usize {
+        self.amount.load(Relaxed) + self.overdraft.load(Relaxed)
+    }
+
     /// Takes note that so much came or went. Two at once may lose one of them, which does no harm.
     fn moved(&self, amount: usize, now_ms: u64) {
         let moved = self.moved.load(Relaxed) + amount;
-        let is_enough = moved * MOVES_ONE_IN >= self.amount.load(Relaxed);
+        let is_enough = moved * MOVES_ONE_IN >= self.total();
         self.moved.store(if is_enough { 0 } else { moved }, Relaxed);
         if is_enough {
             self.moved_ms.store(now_ms, Relaxed);
@@ -251,12 +281,25 @@ impl Caller {
 
     /// Takes some of a resource for this caller. Where it is used up, connections that have to give way are closed.
     pub(crate) fn take(&self, resource: Resource, amount: usize) -> Result<Taken, UsedUp> {
-        let mut taken = Taken { caller: self.clone(), resource, amount: 0, is_clients: true };
+        let mut taken = Taken::new(self, resource, 0);
         if resource == Resource::RequestBytes {
             self.0.receiving.fetch_add(1, Relaxed);
         }
         taken.grow(amount)?;
         Ok(taken)
+    }
+
+    /// As [`Self::take`], but where no room can be made, it is an overdraft.
+    pub(super) fn take_anyway(&self, resource: Resource, amount: usize) -> Taken {
+        let mut taken = Taken::new(self, resource, 0);
+        if taken.grow(amount).is_err() {
+            let (held, now_ms) = (&self.0.held[resource as usize], self.0.port.now_ms());
+            self.0.port.close_overdrawn(resource, &self.0, now_ms);
+            held.overdraft.fetch_add(amount, Relaxed);
+            held.moved(amount, now_ms);
+            taken.overdraft = amount;
+        }
+        taken
     }
 
     /// For an answer with messages, which takes its memory before they are handed out.
@@ -273,8 +316,7 @@ impl Caller {
         let amount = answer.len().min(set_aside);
         self.0.port.give_back(Resource::AnswerBytes, set_aside - amount);
         self.0.hold(Resource::AnswerBytes, amount);
-        let taken = Taken { caller: self.clone(), resource: Resource::AnswerBytes, amount, is_clients: true };
-        Ok(taken.hold(answer))
+        Ok(Taken::new(self, Resource::AnswerBytes, amount).hold(answer))
     }
 
     /// Takes note of bytes that came on HTTP/1. Those of a long head take memory until it is complete.
@@ -293,8 +335,9 @@ impl Caller {
 
     /// Takes note of bytes that the client has taken of its answers.
     pub(super) fn sent(&self, bytes: usize) {
-        if self.0.held(Resource::AnswerBytes) > 0 {
-            self.0.held[Resource::AnswerBytes as usize].moved(bytes, self.0.port.now_ms());
+        let answers = &self.0.held[Resource::AnswerBytes as usize];
+        if answers.total() > 0 {
+            answers.moved(bytes, self.0.port.now_ms());
         }
     }
 
@@ -338,7 +381,7 @@ impl Account {
 
     /// Whether no call is being made, so that closing the connection costs its client nothing but another one.
     fn is_idle(&self) -> bool {
-        self.held(Resource::Calls) == 0 && self.held(Resource::AnswerBytes) == 0
+        self.held(Resource::Calls) == 0 && self.held[Resource::AnswerBytes as usize].total() == 0
     }
 
     fn take(&self, resource: Resource, amount: usize) -> Result<(), UsedUp> {
@@ -420,11 +463,17 @@ pub(crate) struct Taken {
     caller: Caller,
     resource: Resource,
     amount: usize,
+    overdraft: usize,
     /// Whether it waits for the client. What the broker is working on does not give way.
     is_clients: bool,
 }
 
 impl Taken {
+    /// For an amount that the caller holds already.
+    fn new(caller: &Caller, resource: Resource, amount: usize) -> Self {
+        Self { caller: caller.clone(), resource, amount, overdraft: 0, is_clients: true }
+    }
+
     /// Takes more of the same.
     pub(crate) fn grow(&mut self, amount: usize) -> Result<(), UsedUp> {
         self.caller.0.take(self.resource, amount)?;
@@ -452,6 +501,11 @@ impl Drop for Taken {
     fn drop(&mut self) {
         self.received();
         self.caller.0.port.give_back(self.resource, self.amount);
+        if self.overdraft > 0 {
+            let held = &self.caller.0.held[self.resource as usize];
+            held.overdraft.fetch_sub(self.overdraft, Relaxed);
+            held.moved(self.overdraft, self.caller.0.port.now_ms());
+        }
     }
 }
 

@@ -303,20 +303,23 @@ async fn one_call_too_many_is_told_so_and_the_connection_stays() {
 
 #[tokio::test]
 async fn who_leaves_refusals_unread_makes_room() {
-    let server = Server::start(Limits { calls: 0, answer_bytes: 10_000, ..Limits::default() }).await;
-    let mut unread = Vec::new();
-    for _ in 0..2 {
-        let io = TokioIo::new(server.connect().await);
-        let mut builder = hyper::client::conn::http2::Builder::new(TokioExecutor::new());
-        let (mut sender, connection) = builder.initial_stream_window_size(0).handshake(io).await.unwrap();
-        tokio::spawn(connection);
-        for _ in 0..10 {
-            let request = Request::get("http://h/").body(Full::<Bytes>::default()).unwrap();
-            unread.push((sender.send_request(request).await.unwrap(), sender.clone()));
+    // With memory for some of them, and for none.
+    for answer_bytes in [10_000, 0] {
+        let server = Server::start(Limits { calls: 0, answer_bytes, ..Limits::default() }).await;
+        let mut unread = Vec::new();
+        for _ in 0..2 {
+            let io = TokioIo::new(server.connect().await);
+            let mut builder = hyper::client::conn::http2::Builder::new(TokioExecutor::new());
+            let (mut sender, connection) = builder.initial_stream_window_size(0).handshake(io).await.unwrap();
+            tokio::spawn(connection);
+            for _ in 0..10 {
+                let request = Request::get("http://h/").body(Full::<Bytes>::default()).unwrap();
+                unread.push((sender.send_request(request).await.unwrap(), sender.clone()));
+            }
+            sleep(limits::MOVES_WITHIN + Duration::from_millis(50)).await;
         }
-        sleep(limits::MOVES_WITHIN + Duration::from_millis(50)).await;
+        assert_eq!(server.metrics.closed.get(), 1, "{answer_bytes} bytes");
     }
-    assert_eq!(server.metrics.closed.get(), 1);
 }
 
 #[tokio::test]

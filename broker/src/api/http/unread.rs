@@ -25,7 +25,7 @@ pin_project! {
 impl<B> Unread<B> {
     /// Counts nothing without a caller. Where the memory is used up, the answer is sent anyway: it may confirm a change.
     pub(super) fn new(body: B, caller: Option<&Caller>) -> Self {
-        Self { body, stream: caller.and_then(|caller| caller.take(Resource::AnswerBytes, STREAM_BYTES).ok()) }
+        Self { body, stream: caller.map(|caller| caller.take_anyway(Resource::AnswerBytes, STREAM_BYTES)) }
     }
 }
 

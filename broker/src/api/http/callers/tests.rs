@@ -170,3 +170,18 @@ fn who_has_to_give_way_cannot_keep_his_neighbours_from_asking() {
     assert_eq!(stalled.grow(1), Err(UsedUp));
     assert!(entered[1].caller().take(Resource::RequestBytes, 1).is_ok());
 }
+
+#[test]
+fn an_overdraft_costs_only_who_leaves_it_unread() {
+    let callers = callers([10, 10, 0, 1_000]);
+    let open = enter(&callers, &[A, A, A, B]);
+    let overdraw = |at: usize| open[at].caller().take_anyway(Resource::AnswerBytes, 2_000);
+    let _unread = [0, 1, 2].map(overdraw);
+    drop(overdraw(3));
+    assert_eq!((closed(&callers), free(&callers)[3]), (0, 1_000), "all have just moved");
+    later();
+    open[1].caller().sent(1_000);
+    let _more = overdraw(2);
+    assert_eq!((closed(&callers), free(&callers)[3]), (1, 1_000));
+    assert!(!callers.0.open().callers.contains_key(&0), "the one that neither reads nor asks");
+}
