@@ -11,7 +11,7 @@ use hyper::header::EXPECT;
 use hyper::http::request::Parts;
 use tokio::time::{Instant, timeout_at};
 
-use super::callers::{Caller, Resource, Taken, UsedUp};
+use super::callers::{Caller, Taken, UsedUp};
 use super::limits::{BODY_WITHIN, DRAINED_BYTES_MAX};
 
 /// Bytes that are set aside at first for a body that comes in pieces; what needs more grows by doubling.
@@ -56,7 +56,7 @@ where
         return Err(Error::TooLarge(max));
     }
     // Memory is taken as bytes come: what a client only announces keeps nothing from others.
-    let mut taken = caller.take(Resource::RequestBytes, 0)?;
+    let mut taken = caller.begin_body();
     let bytes = {
         let mut collected = pin!(collect(body, max, announced, &mut taken));
         // Most bodies are there already; those need no timer.
@@ -115,7 +115,7 @@ where
     if head.headers.contains_key(EXPECT) {
         return;
     }
-    let _receiving = caller.take(Resource::RequestBytes, 0);
+    let _receiving = caller.begin_body();
     let drained = async {
         let mut left = DRAINED_BYTES_MAX;
         while let Some(Ok(frame)) = body.frame().await {

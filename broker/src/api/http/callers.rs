@@ -282,11 +282,16 @@ impl Caller {
     /// Takes some of a resource for this caller. Where it is used up, connections that have to give way are closed.
     pub(crate) fn take(&self, resource: Resource, amount: usize) -> Result<Taken, UsedUp> {
         let mut taken = Taken::new(self, resource, 0);
-        if resource == Resource::RequestBytes {
-            self.0.receiving.fetch_add(1, Relaxed);
-        }
         taken.grow(amount)?;
         Ok(taken)
+    }
+
+    /// Memory for a body, none yet. Its call waits for the client until [`Taken::received`].
+    pub(super) fn begin_body(&self) -> Taken {
+        self.0.receiving.fetch_add(1, Relaxed);
+        let mut taken = Taken::new(self, Resource::RequestBytes, 0);
+        taken.is_body = true;
+        taken
     }
 
     /// As [`Self::take`], but where no room can be made, it is an overdraft.
@@ -466,12 +471,13 @@ pub(crate) struct Taken {
     overdraft: usize,
     /// Whether it waits for the client. What the broker is working on does not give way.
     is_clients: bool,
+    is_body: bool,
 }
 
 impl Taken {
     /// For an amount that the caller holds already.
     fn new(caller: &Caller, resource: Resource, amount: usize) -> Self {
-        Self { caller: caller.clone(), resource, amount, overdraft: 0, is_clients: true }
+        Self { caller: caller.clone(), resource, amount, overdraft: 0, is_clients: true, is_body: false }
     }
 
     /// Takes more of the same.
@@ -489,7 +495,7 @@ impl Taken {
     /// The client has sent all of it, and it is the broker's turn.
     pub(crate) fn received(&mut self) {
         if std::mem::take(&mut self.is_clients) {
-            if self.resource == Resource::RequestBytes {
+            if self.is_body {
                 self.caller.0.receiving.fetch_sub(1, Relaxed);
             }
             self.caller.0.forget(self.resource, self.amount);

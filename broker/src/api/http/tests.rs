@@ -260,6 +260,20 @@ async fn one_connection_too_many_takes_the_place_of_an_idle_one() {
 }
 
 #[tokio::test]
+async fn a_call_with_a_long_head_keeps_its_connection() {
+    let server = Server::start(Limits { connections: 1, ..Limits::default() }).await;
+    let mut served = server.connect().await;
+    send(&mut served, &format!("GET /wait HTTP/1.1\r\nhost: h\r\nmore: {}\r\n\r\n", "x".repeat(10_000)))
+        .await;
+    server.waiting(1).await;
+    sleep(limits::MOVES_WITHIN + Duration::from_millis(50)).await;
+    let _other = server.connect().await;
+    sleep(Duration::from_millis(50)).await;
+    server.handler.0.release.notify_one();
+    read_until(&mut served, "waited").await;
+}
+
+#[tokio::test]
 async fn memory_and_calls_of_those_who_move_nothing_go_to_others() {
     let limits = Limits { calls: 2, request_bytes: 100_000, ..Limits::default() };
     let server = Server::start(limits).await;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use hyper::body::{Frame, SizeHint};
 use prometheus::IntCounter;
 
-use super::super::callers::{Callers, Entered};
+use super::super::callers::{Callers, Entered, Resource};
 use super::super::limits::BODY_BYTES_MAX;
 use super::*;
 
