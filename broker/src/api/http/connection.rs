@@ -11,7 +11,7 @@ use std::task::{Context, Poll, ready};
 use hyper::body::Incoming;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
-use hyper::{Request, Response, StatusCode};
+use hyper::{Request, Response, StatusCode, Uri};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::graceful::GracefulConnection;
 use pin_project_lite::pin_project;
@@ -161,6 +161,9 @@ impl<H: Handler> Connection<H> {
         let (panics, caller) = (metrics.panics, caller.clone());
         let service = service_fn(move |mut request: Request<Incoming>| {
             caller.head_ended();
+            if is_http2 && let Some(uri) = copied(request.uri()) {
+                *request.uri_mut() = uri;
+            }
             if let Some(peer) = &peer {
                 request.extensions_mut().insert(peer.clone());
             }
@@ -186,6 +189,19 @@ impl<H: Handler> Connection<H> {
             drive(Box::pin(protocols.http1.serve_connection(io, service)), stop).await;
         }
     }
+}
+
+/// The same URI in memory of its own. On HTTP/2 its parts keep the whole buffer that they came in, with a `#fragment` that
+/// [`count_head`] cannot see. Headers are copies already.
+fn copied(uri: &Uri) -> Option<Uri> {
+    let mut parts = uri.clone().into_parts();
+    if let Some(host) = &mut parts.authority {
+        *host = host.as_str().parse().ok()?;
+    }
+    if let Some(path) = &mut parts.path_and_query {
+        *path = path.as_str().parse().ok()?;
+    }
+    Uri::from_parts(parts).ok()
 }
 
 /// Has a long head take memory for as long as it is kept: its body may never come.
@@ -273,5 +289,24 @@ impl<H: Handler, F: Future<Output = Response<H::Body>>> Future for Caught<H, F> 
             }
         };
         Poll::Ready(Ok(response.map(|body| Unread::new(body, this.http2_caller.as_ref()))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+
+    #[test]
+    fn a_copied_uri_does_not_keep_its_buffer() {
+        for text in ["http://h/path?a=b#fragment", "http://h/#fragment", "/path#fragment", "h:80", "*"] {
+            let buffer = Bytes::copy_from_slice(text.as_bytes());
+            let uri = Uri::from_maybe_shared(buffer.clone()).unwrap();
+            let copy = copied(&uri).unwrap();
+            assert_eq!(copy, uri);
+            drop(uri);
+            assert!(buffer.is_unique(), "{text}");
+        }
     }
 }
