@@ -18,6 +18,7 @@ use raft::eraftpb::{
 use tokio::sync::watch;
 
 use super::*;
+use crate::replication::copy::CopyError;
 use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::log::Progress;
 use crate::replication::runtime::{Node, NodeHandle, Outlets};
@@ -294,6 +295,41 @@ fn every_damaged_row_is_named_and_what_is_left_is_saved() {
         assert_eq!(there.len() - waiting, if loses_leases { usize::from(IN_FLIGHT) } else { 0 }, "{what}");
         stop(node);
     }
+}
+
+/// How many bodies a backup gets.
+fn bodies_of_backup(node: &NodeHandle) -> Result<usize, CopyError> {
+    ask(async {
+        let mut bodies = 0;
+        for mut copy in node.copy().await.unwrap() {
+            while let Some(rows) = copy.next_page().await? {
+                bodies += rows.iter().filter(|(tree, ..)| *tree == Tree::Log).count();
+            }
+        }
+        Ok::<_, CopyError>(bodies)
+    })
+}
+
+#[test]
+fn a_backup_that_misses_bodies_succeeds_after_a_repair() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let bodies = fill(dir);
+    // In flight, at the head of the backlog, in a closed chunk, and in the open one.
+    let lost = [0, usize::from(IN_FLIGHT), 300, MESSAGES - 1];
+    edit_all(dir, lost.map(|number| Write::Delete(Tree::Log, SHARD.body(bodies[number]))).into());
+    let node = start(dir).unwrap();
+    let failed = bodies_of_backup(&node.handle());
+    assert!(matches!(failed, Err(CopyError::BodiesMissing { shard: 1, missing: 4 })), "{failed:?}");
+    stop(node);
+
+    assert_eq!(lost_lines(dir).len(), lost.len());
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+    let node = start(dir).unwrap();
+    assert_eq!(bodies_of_backup(&node.handle()).unwrap(), MESSAGES - lost.len());
+    let waiting = (usize::from(IN_FLIGHT)..MESSAGES).filter(|number| !lost.contains(number));
+    assert_eq!(drain(&node.handle()), BTreeSet::from_iter(waiting));
+    stop(node);
 }
 
 type Step = fn(&Path) -> Result<(), StoreError>;
