@@ -84,8 +84,8 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     let node = peers::node_of(dir).map_err(unreadable)?.unwrap_or(1);
     if !decides_alone(&volume, node) {
         println!(
-            "other brokers vote, and have the data: this one is not repaired. If it is one of three or more, start it, and it gets \
-             theirs. If it is one of two, give it an empty volume"
+            "other brokers vote, and have the data: this one is not repaired. If it is one of three or more, start it: it gets \
+             theirs when it meets the damage. If it goes on with its own, or is one of two, give it an empty volume"
         );
         return Ok(false);
     }
