@@ -47,8 +47,9 @@ impl<C, E: ToString> Follower<C, E> {
         if self.glance == Some(glance) && self.candidate.is_none() {
             return None;
         }
-        self.glance = Some(glance);
         let content = (self.read)();
+        // An error may pass without any change of the files.
+        self.glance = content.is_ok().then_some(glance);
         let found = self.fingerprint_of(&content);
         if found == self.taken {
             self.candidate = None;
@@ -126,6 +127,7 @@ pub async fn look<C: Send + 'static, E: ToString + Send + 'static>(
 #[cfg(test)]
 mod tests {
     use std::path::Path;
+    use std::sync::atomic::{AtomicBool, Ordering};
 
     use tempfile::TempDir;
 
@@ -178,6 +180,19 @@ mod tests {
         assert_eq!([(); 3].map(|()| found(&mut follower)), [None, None, None]);
         std::fs::write(&path, "six").unwrap();
         assert_eq!([(); 2].map(|()| found(&mut follower)), [None, Some("six".into())]);
+    }
+
+    #[test]
+    fn what_could_not_be_read_is_read_again() {
+        static FAILS: AtomicBool = AtomicBool::new(true);
+        let read = || match FAILS.load(Ordering::Relaxed) {
+            true => Err(io::Error::from(io::ErrorKind::TimedOut)),
+            false => Ok("two".to_owned()),
+        };
+        let mut follower = Follower::new(0, || Ok(Vec::new()), read, |text: &String| text.len() as u128);
+        assert_eq!([(); 3].map(|()| found(&mut follower)), [None, Some("timed out".into()), None]);
+        FAILS.store(false, Ordering::Relaxed);
+        assert_eq!([(); 3].map(|()| found(&mut follower)), [None, Some("two".into()), None]);
     }
 
     #[test]
