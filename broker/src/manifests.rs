@@ -11,10 +11,9 @@ use xxhash_rust::xxh3::Xxh3;
 
 pub use document::DEPTH_MAX;
 pub use error::{ManifestError, Problem};
-pub use sent::SentQueue;
+pub(crate) use queue::Queue;
 
 use object::{Broker, Declared, Object};
-use queue::Queue;
 
 pub mod definition;
 mod document;
@@ -25,7 +24,6 @@ pub(crate) mod fuzzing;
 mod object;
 mod queue;
 mod resolve;
-mod sent;
 #[cfg(test)]
 mod tests;
 

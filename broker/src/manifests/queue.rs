@@ -6,12 +6,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Existing;
-use super::definition::Kind;
+use super::definition::{API_VERSION, Kind};
 use super::field::FieldError;
 
-/// An object of kind Queue.
+/// An object of kind Queue that is right by itself. What it is to others is the caller's to work out.
 #[derive(Clone, Debug, Deserialize)]
-pub(super) struct Queue {
+pub(crate) struct Queue {
     metadata: Metadata,
     pub(super) spec: QueueSpec,
     /// It says more of its pods than that it has some, which means nothing to a broker that runs alone.
@@ -31,8 +31,8 @@ pub(super) struct QueueSpec {
     pub(super) broker_ref: Option<BrokerRef>,
     pub(super) queue_name: Option<String>,
     #[serde(with = "DeletionPolicyName")]
-    pub(super) deletion_policy: DeletionPolicy,
-    pub(super) dead_letter: Option<DeadLetter>,
+    deletion_policy: DeletionPolicy,
+    dead_letter: Option<DeadLetter>,
     fifo: Option<Fifo>,
     delay_seconds: u32,
     visibility_timeout_seconds: u32,
@@ -56,8 +56,8 @@ pub(super) struct BrokerRef {
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct DeadLetter {
-    pub(super) queue_ref: QueueRef,
+struct DeadLetter {
+    queue_ref: QueueRef,
     max_receive_count: Option<u32>,
     max_time_to_live_seconds: Option<u32>,
 }
@@ -76,8 +76,8 @@ struct Groups {
 }
 
 #[derive(Clone, Debug, Deserialize)]
-pub(super) struct QueueRef {
-    pub(super) name: String,
+struct QueueRef {
+    name: String,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -116,8 +116,21 @@ impl Queue {
         Ok(Self { has_placement, ..queue })
     }
 
+    /// Reads a `spec` that a call brought, as strictly as that of a file.
+    ///
+    /// # Errors
+    /// What the definition has against it.
+    pub(crate) fn read_spec(namespace: &str, name: &str, spec: Value) -> Result<Self, Vec<FieldError>> {
+        Self::read(json!({
+            "apiVersion": API_VERSION,
+            "kind": Kind::Queue.name(),
+            "metadata": { "namespace": namespace, "name": name },
+            "spec": spec,
+        }))
+    }
+
     /// The name by which clients call this queue.
-    pub(super) fn wire_name(&self) -> &str {
+    pub(crate) fn wire_name(&self) -> &str {
         self.spec.queue_name.as_deref().unwrap_or(&self.metadata.name)
     }
 
@@ -126,7 +139,7 @@ impl Queue {
     }
 
     /// The attributes, except the dead-letter queue.
-    pub(super) fn attributes(&self) -> QueueAttributes {
+    pub(crate) fn attributes(&self) -> QueueAttributes {
         let spec = &self.spec;
         QueueAttributes {
             kind: spec.fifo.map_or(QueueKind::Standard, |fifo| QueueKind::Fifo {
@@ -153,22 +166,27 @@ impl Queue {
     }
 
     /// What this object would change of a queue that exists, and may not.
-    pub(super) fn changes(&self, existing: &Existing) -> Vec<FieldError> {
+    pub(crate) fn changes(&self, existing: &Existing) -> Vec<FieldError> {
         let same_name = *existing.name == *self.wire_name();
         let name = if same_name { self.spec.queue_name.as_deref() } else { Some(&*existing.name) };
         let before = fixed(name, existing.kind);
         Kind::Queue.check_change(&before, &fixed(self.spec.queue_name.as_deref(), self.attributes().kind))
     }
-}
 
-impl DeadLetter {
-    /// When messages move.
-    pub(super) fn rule(&self) -> DeadLetterRule {
-        match (self.max_receive_count, self.max_time_to_live_seconds) {
+    /// Name of the object of the dead-letter queue, in the same namespace, and when messages move there.
+    pub(crate) fn dead_letter(&self) -> Option<(&str, DeadLetterRule)> {
+        let dead_letter = self.spec.dead_letter.as_ref()?;
+        let rule = match (dead_letter.max_receive_count, dead_letter.max_time_to_live_seconds) {
             (Some(count), _) => DeadLetterRule::MaxReceiveCount(count),
             (None, Some(seconds)) => DeadLetterRule::MaxTimeToLiveSeconds(seconds),
             (None, None) => unreachable!("the definition refuses a dead-letter queue without a rule"),
-        }
+        };
+        Some((&dead_letter.queue_ref.name, rule))
+    }
+
+    /// What becomes of the queue when the object is gone.
+    pub(crate) fn deletion(&self) -> DeletionPolicy {
+        self.spec.deletion_policy
     }
 }
 
@@ -235,7 +253,7 @@ mod tests {
     #[test]
     fn defaults_are_the_engines() {
         let least = json!({
-            "apiVersion": super::super::definition::API_VERSION, "kind": "Queue", "metadata": { "name": "least" },
+            "apiVersion": API_VERSION, "kind": "Queue", "metadata": { "name": "least" },
             "spec": { "broker": {} },
         });
         assert_eq!(Queue::read(least).unwrap().attributes(), QueueAttributes::default());

@@ -31,7 +31,7 @@ pub(super) fn problems(objects: &[Object<Queue>], brokers: &[Object<Broker>]) ->
 /// Right objects as queues, dead-letter queues first.
 pub(super) fn in_order(mut objects: Vec<Object<Queue>>, brokers: &[Object<Broker>]) -> Vec<DeclaredQueue> {
     // A dead-letter queue has none itself, so two groups are order enough; the sort keeps the order inside each.
-    objects.sort_by_key(|object| object.content.spec.dead_letter.is_some());
+    objects.sort_by_key(|object| object.content.dead_letter().is_some());
     let (index, brokers) = (index(&objects), index(brokers));
     objects.iter().map(|object| declared(object, &index, &brokers)).collect()
 }
@@ -42,24 +42,20 @@ fn index<T>(objects: &[Object<T>]) -> Index<'_, T> {
 
 /// The object of a dead-letter queue.
 fn dead_letter_queue<'a>(object: &Object<Queue>, index: &Index<'a, Queue>) -> Option<&'a Object<Queue>> {
-    let name = &object.content.spec.dead_letter.as_ref()?.queue_ref.name;
-    index.get(&(object.namespace.as_str(), name.as_str())).copied()
+    let (name, _) = object.content.dead_letter()?;
+    index.get(&(object.namespace.as_str(), name)).copied()
 }
 
 fn declared(object: &Object<Queue>, index: &Index<'_, Queue>, brokers: &Index<'_, Broker>) -> DeclaredQueue {
-    let spec = &object.content.spec;
     let target = dead_letter_queue(object, index);
+    let rule = object.content.dead_letter().map(|(_, rule)| rule);
     DeclaredQueue {
         namespace: object.namespace.clone(),
         object: object.name.clone(),
         name: object.content.wire_name().to_owned(),
         attributes: object.content.attributes(),
-        dead_letter: spec
-            .dead_letter
-            .as_ref()
-            .zip(target)
-            .map(|(dead_letter, target)| (target.content.wire_name().to_owned(), dead_letter.rule())),
-        deletion_policy: spec.deletion_policy,
+        dead_letter: target.map(|target| target.content.wire_name().to_owned()).zip(rule),
+        deletion_policy: object.content.deletion(),
         has_placement: object.content.has_placement,
         cluster_warnings: [dead_letter_elsewhere(object, target), broker_taken(object, brokers)]
             .into_iter()
@@ -143,8 +139,7 @@ fn dead_letters(objects: &[Object<Queue>]) -> Vec<Problem> {
     let mut sources: HashMap<&str, usize> = HashMap::new();
     let mut problems = Vec::new();
     for object in objects {
-        let Some(dead_letter) = &object.content.spec.dead_letter else { continue };
-        let name = &dead_letter.queue_ref.name;
+        let Some((name, _)) = object.content.dead_letter() else { continue };
         let mut refuse = |problem: String, allowed: String| {
             problems.push(object.problem(&["spec", "deadLetter", "queueRef", "name"], problem, allowed));
         };
@@ -154,7 +149,7 @@ fn dead_letters(objects: &[Object<Queue>]) -> Vec<Problem> {
             refuse(format!("{name:?} is not declared"), allowed);
             continue;
         };
-        if target.content.spec.dead_letter.is_some() {
+        if target.content.dead_letter().is_some() {
             refuse(
                 format!("{} has a dead-letter queue itself", target.source()),
                 "a queue without deadLetter".into(),

@@ -11,7 +11,7 @@ use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm}
 use serde_json::value::RawValue;
 
 use super::error::{ApiError, shortened_to};
-use crate::manifests::{Existing, SentQueue};
+use crate::manifests::{Existing, Queue};
 use crate::service::Service;
 use crate::service::declare::{Leaving, Takeover, WantedQueue, Withdrawal};
 use answer::TOLD_CHARS_MAX;
@@ -120,7 +120,7 @@ impl Declaration {
                 return self.refuse(object, ProblemCode::Invalid, &message, "the spec of a Queue");
             }
         };
-        let queue = match SentQueue::read(&item.namespace, &item.name, spec) {
+        let queue = match Queue::read_spec(&item.namespace, &item.name, spec) {
             Ok(queue) => queue,
             Err(errors) => return self.refuse_fields(object, ProblemCode::Invalid, &errors),
         };
