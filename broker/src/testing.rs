@@ -20,7 +20,7 @@ use crate::config::Cli;
 use crate::replication::answers::{ANSWERS_BYTES_MIN, AnswerMemory, AnswerShare};
 use crate::replication::driver;
 use crate::replication::runtime::{Node, NodeHandle, Outlets};
-use crate::server::node::{self, Peers};
+use crate::server::node::{self, Meeting};
 use crate::service::{Feed, Rules, Service};
 use crate::storage::budget::MemoryBudget;
 use crate::storage::disk::DiskStore;
@@ -136,7 +136,7 @@ impl TestNode {
         let flags = ["cmq-broker", "--shards", "3", "--peers", peers, "--peer-addr", &own, "--data-dir"];
         let config = Cli::parse_from(flags.map(OsStr::new).into_iter().chain([data.as_os_str()])).serve;
         let (stop, stopped) = watch::channel(false);
-        let (meeting, _talking) = Peers::meet(&config, Some(listener), None, stopped).unwrap().unwrap();
+        let (meeting, _talking) = Meeting::begin(&config, Some(listener), None, stopped).unwrap().unwrap();
         let (feed, budget) = (Feed::default(), MemoryBudget::split(MEMORY_BYTES).unwrap());
         let (recovered, mut has_recovered) = watch::channel(false);
         let peers = Some(meeting.join().await);

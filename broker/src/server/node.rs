@@ -1,5 +1,6 @@
 //! The node of this process: its volume, the other brokers, the driver.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -25,84 +26,47 @@ const FORGET_PAUSE: Duration = Duration::from_millis(100);
 /// One part in so many of a small volume is for the log that other members lack.
 const KEPT_LOG_PART: u64 = 10;
 
-/// The other brokers of a cluster, and who this one is among them.
-pub(crate) struct Peers {
-    identity: Identity,
-    members: Members,
+/// A broker that talks to others, and may not belong to a cluster yet.
+pub(crate) struct Meeting {
+    pub(crate) members: Members,
     outbox: Outbox,
     contacts: Contacts,
     /// Tells the connections of the node, once it runs.
     node: watch::Sender<Option<NodeHandle>>,
 }
 
-impl Peers {
+impl Meeting {
     /// Begins to talk to the other brokers; None: this broker runs alone.
-    pub(crate) fn meet(
+    pub(crate) fn begin(
         config: &Config,
         listener: Option<TcpListener>,
         tls: Option<Tls>,
         stop: watch::Receiver<bool>,
-    ) -> Result<Option<(Meeting, JoinHandle<()>)>, Failure> {
+    ) -> Result<Option<(Self, JoinHandle<()>)>, Failure> {
         let dir = &config.data_dir;
         let Some(listener) = listener else {
             return if is_of_cluster(dir) { Err(Failure::PeersLacking(dir.clone())) } else { Ok(None) };
         };
-        let mut different: Vec<String> = config.peers.iter().map(ToString::to_string).collect();
-        different.sort();
-        different.dedup();
-        if !config.peers.is_empty()
-            && (different.len() != config.peers.len() || !(2..=MEMBERS_MAX).contains(&different.len()))
-        {
-            return Err(Failure::PeerCount(different.len()));
-        }
-        let place = match config.peers.len() {
-            0 => None,
-            _ => Some(config.place_among_peers().ok_or(Failure::NotAmongPeers(config.peer_addr))?),
+        let list: Vec<String> = config.peers.iter().map(ToString::to_string).collect();
+        let place = if list.is_empty() {
+            None
+        } else {
+            let different = BTreeSet::from_iter(&list).len();
+            if different != list.len() || !(2..=MEMBERS_MAX).contains(&different) {
+                return Err(Failure::PeerCount(different));
+            }
+            Some(config.place_among_peers().ok_or(Failure::NotAmongPeers(config.peer_addr))?)
         };
-        let members = Members::open(
-            dir,
-            place.map(|place| (place, config.peers.len())),
-            u128::from_be_bytes(random()?),
-        )?;
+        let members =
+            Members::open(dir, place.map(|place| (place, list.len())), u128::from_be_bytes(random()?))?;
         let (outbox, contacts) = (Outbox::default(), Contacts::new(&config.peers));
         let (node, running) = watch::channel(None);
-        let list: Vec<String> = config.peers.iter().map(ToString::to_string).collect();
-        let cluster = Cluster::new(
-            place.map(|place| (place, list.join(","))),
-            members.clone(),
-            contacts.clone(),
-            tls,
-            running,
-        );
+        let place = place.map(|place| (place, list.join(",")));
+        let cluster = Cluster::new(place, members.clone(), contacts.clone(), tls, running);
         let talking = tokio::spawn(peers::run(cluster, listener, outbox.clone(), stop));
-        Ok(Some((Meeting { members, outbox, contacts, node }, talking)))
-    }
-}
-
-impl Peers {
-    fn founders(&self) -> Vec<NodeId> {
-        self.identity.founders.iter().map(|(node, _)| *node).collect()
+        Ok(Some((Self { members, outbox, contacts, node }, talking)))
     }
 
-    /// The founders as the catalogue will know them.
-    fn members(&self) -> Vec<Member> {
-        let member = |(node, volume): &(NodeId, u128)| {
-            let address = self.contacts.address(*node).unwrap_or_default();
-            Member { slot: Seat::slot_of(*node), volume: *volume, address: address.into(), zone: "".into() }
-        };
-        self.identity.founders.iter().map(member).collect()
-    }
-}
-
-/// A broker that talks to others, and may not belong to a cluster yet.
-pub(crate) struct Meeting {
-    pub(crate) members: Members,
-    outbox: Outbox,
-    contacts: Contacts,
-    node: watch::Sender<Option<NodeHandle>>,
-}
-
-impl Meeting {
     /// What this broker lacks before it can serve, and what to do about it; None: nothing.
     pub(crate) fn lacks(&self) -> Option<&'static str> {
         if self.members.is_lost() {
@@ -136,8 +100,28 @@ impl Meeting {
             // `members` has the sender.
             Err(_) => std::future::pending().await,
         };
-        let Self { members, outbox, contacts, node } = self;
-        Peers { identity, members, outbox, contacts, node }
+        Peers { identity, meeting: self }
+    }
+}
+
+/// The other brokers of a cluster, and who this one is among them.
+pub(crate) struct Peers {
+    identity: Identity,
+    meeting: Meeting,
+}
+
+impl Peers {
+    fn founders(&self) -> Vec<NodeId> {
+        self.identity.founders.iter().map(|(node, _)| *node).collect()
+    }
+
+    /// The founders as the catalogue will know them.
+    fn members(&self) -> Vec<Member> {
+        let member = |(node, volume): &(NodeId, u128)| {
+            let address = self.meeting.contacts.address(*node).unwrap_or_default();
+            Member { slot: Seat::slot_of(*node), volume: *volume, address: address.into(), zone: "".into() }
+        };
+        self.identity.founders.iter().map(member).collect()
     }
 }
 
@@ -174,7 +158,7 @@ fn open(
         members: peers.as_ref().map_or_else(|| alone.members.clone(), Peers::members),
         founds,
         upgrade_wait_ms: config.upgrade_wait * 3_600_000,
-        accepts_loss: peers.as_ref().is_some_and(|peers| peers.members.accepts_loss()),
+        accepts_loss: peers.as_ref().is_some_and(|peers| peers.meeting.members.accepts_loss()),
         seed: u64::from_be_bytes(random()?),
         body_bytes: budget.head_cache as usize,
         page_bytes: budget.pages as usize,
@@ -184,7 +168,7 @@ fn open(
     };
     let outlets = match &peers {
         None => Outlets::alone(move |event| feed.apply(event)),
-        Some(Peers { members, outbox, contacts, .. }) => {
+        Some(Peers { meeting: Meeting { members, outbox, contacts, .. }, .. }) => {
             let (members, outbox, contacts) = (members.clone(), outbox.clone(), contacts.clone());
             let events = move |event| {
                 if let CatalogueEvent::Members(seats) = &event {
@@ -201,7 +185,7 @@ fn open(
     };
     let node = Node::start(driver, store.clone(), budget.inbound as usize, outlets, recovered)?;
     if let Some(peers) = peers {
-        peers.node.send_replace(Some(node.handle()));
+        peers.meeting.node.send_replace(Some(node.handle()));
     }
     Ok((node, store))
 }

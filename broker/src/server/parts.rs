@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::failure::Failure;
-use super::node::{self, Peers};
+use super::node::{self, Meeting};
 use super::signals::Signals;
 use super::{Inputs, descriptors};
 use crate::access::{self, Access};
@@ -96,7 +96,7 @@ impl Parts {
         client_tls: &Option<Tls>,
     ) -> Result<(Node, DiskStore, Service, watch::Receiver<bool>), Failure> {
         let config = &self.config;
-        let peers = match Peers::meet(config, listener, tls, self.is_over.subscribe())? {
+        let peers = match Meeting::begin(config, listener, tls, self.is_over.subscribe())? {
             None => None,
             Some((meeting, talking)) => {
                 self.tasks.push(talking);
