@@ -148,26 +148,20 @@ fn trust_again(args: &RepairArgs) -> Result<bool, StoreError> {
 
 fn plan(volume: &Volume, losses: &losses::Losses) -> Plan {
     let findings = findings::of(volume);
-    let is_lossy = findings.iter().any(|finding| finding.is_lossy);
     let line = |finding: &Finding| format!("{}; {}", finding.what, finding.remedy);
-    let rebuilds = is_lossy || !volume.survey.log_damage.is_empty();
-    let mut plan = Plan { lines: findings.iter().map(line).collect(), rebuilds, is_lossy };
-    for block in &losses.blocks {
-        plan.rebuilds = true;
-        plan.lines.push(format!("{block}, cannot be read; what is left is written anew"));
-    }
-    if !losses.saved.is_empty() {
-        plan.rebuilds = true;
-        plan.is_lossy = true;
-        plan.lines.extend_from_slice(&losses.saved);
-    }
+    let mut lines: Vec<String> = findings.iter().map(line).collect();
+    let of_block = |block: &String| format!("{block}, cannot be read; what is left is written anew");
+    lines.extend(losses.blocks.iter().map(of_block));
+    lines.extend_from_slice(&losses.saved);
     if !losses.lines.is_empty() {
-        plan.rebuilds = true;
-        plan.is_lossy = true;
-        plan.lines
+        lines
             .push(format!("{} messages cannot be read; they are taken out of their queues", losses.messages));
     }
-    plan
+    let is_lossy = findings.iter().any(|finding| finding.is_lossy)
+        || !losses.saved.is_empty()
+        || !losses.lines.is_empty();
+    let rebuilds = is_lossy || !volume.survey.log_damage.is_empty() || !losses.blocks.is_empty();
+    Plan { lines, rebuilds, is_lossy }
 }
 
 #[cfg(test)]
