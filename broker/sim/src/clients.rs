@@ -106,7 +106,7 @@ impl Clients {
     }
 
     fn live_queue(&mut self, history: &History, suits: impl Fn(&KnownQueue) -> bool) -> Option<QueueNumber> {
-        let live = live_queues(history, suits);
+        let live = history.queues_where(|queue| queue.is_live() && suits(queue));
         if live.is_empty() { None } else { Some(*pick(&mut self.rng, &live)) }
     }
 
@@ -147,12 +147,6 @@ impl Clients {
             self.handles.take(one, is_drain, &mut self.rng);
         }
     }
-}
-
-fn live_queues(history: &History, suits: impl Fn(&KnownQueue) -> bool) -> Vec<QueueNumber> {
-    let is_live = |queue: &KnownQueue| queue.id.is_some() && queue.removal_asked_us.is_none();
-    let numbered = history.queues.iter().enumerate();
-    numbered.filter(|(_, queue)| is_live(queue) && suits(queue)).map(|(number, _)| number).collect()
 }
 
 /// What decides the shard of a message: the queue, or its message group.

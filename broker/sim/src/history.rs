@@ -59,6 +59,16 @@ impl KnownQueue {
         matches!(self.attributes.kind, QueueKind::Fifo { .. })
     }
 
+    /// Whether it was created, and nobody has asked for its removal.
+    pub fn is_live(&self) -> bool {
+        self.id.is_some() && self.removal_asked_us.is_none()
+    }
+
+    /// Whether it is the dead-letter queue of others.
+    pub fn takes_dead_letters(&self) -> bool {
+        self.name.starts_with("dead")
+    }
+
     /// Whether messages of a group wait for others of it.
     pub fn locks_groups(&self) -> bool {
         self.is_fifo() || self.attributes.group_max_in_flight.is_some()
@@ -312,6 +322,11 @@ impl History {
     /// An operation.
     pub fn operation(&self, id: OperationId) -> &Operation {
         &self.operations[id as usize]
+    }
+
+    /// The queues that suit, in their order.
+    pub fn queues_where(&self, suits: impl Fn(&KnownQueue) -> bool) -> Vec<QueueNumber> {
+        (0..self.queues.len()).filter(|number| suits(&self.queues[*number])).collect()
     }
 
     /// The message that has this body.

@@ -19,7 +19,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
         handed.sort_by_key(|one| (one.stamp_ms, one.operation, one.place));
         check_locks(&handed)?;
         // What moved here, or back, came in the order of the moves.
-        if !index.queue(queue).name.starts_with("dead") && !index.may_be_redriven(queue, u64::MAX) {
+        if !index.queue(queue).takes_dead_letters() && !index.may_be_redriven(queue, u64::MAX) {
             check_order(&handed)?;
         }
     }

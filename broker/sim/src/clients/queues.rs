@@ -113,19 +113,15 @@ pub(crate) fn population(rng: &mut Rng) -> Vec<KnownQueue> {
 
 impl Clients {
     pub(super) fn create_or_remove(&mut self, history: &mut History) -> Action {
-        let passing: Vec<QueueNumber> = {
-            let live = history.queues.iter().enumerate();
-            let is_passing = |queue: &KnownQueue| queue.name.starts_with("passing");
-            // Clients may not delete what is declared.
-            let is_free = |queue: &KnownQueue| match queue.deletion {
-                None => true,
-                Some(DeletionPolicy::Retain) => queue.withdrawn_us.is_some(),
-                Some(DeletionPolicy::Delete | DeletionPolicy::DeleteIfEmpty) => false,
-            };
-            live.filter(|(_, queue)| is_passing(queue) && is_free(queue) && queue.removal_asked_us.is_none())
-                .map(|(number, _)| number)
-                .collect()
+        // Clients may not delete what is declared.
+        let is_free = |queue: &KnownQueue| match queue.deletion {
+            None => true,
+            Some(DeletionPolicy::Retain) => queue.withdrawn_us.is_some(),
+            Some(DeletionPolicy::Delete | DeletionPolicy::DeleteIfEmpty) => false,
         };
+        let passing = history.queues_where(|queue| {
+            queue.name.starts_with("passing") && is_free(queue) && queue.removal_asked_us.is_none()
+        });
         let created: Vec<QueueNumber> =
             passing.iter().copied().filter(|number| history.queues[*number].id.is_some()).collect();
         if !created.is_empty() && (passing.len() >= PASSING_MAX || self.rng.bool()) {

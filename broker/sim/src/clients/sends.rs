@@ -15,7 +15,7 @@ const GROUPS: &[&str] = &["a", "b", "c", "d", "e"];
 impl Clients {
     pub(super) fn send(&mut self, history: &History) -> Option<Action> {
         // A dead-letter queue only gets what its sources give up.
-        let queue = self.used_queue(history, |queue| !queue.name.starts_with("dead"))?;
+        let queue = self.used_queue(history, |queue| !queue.takes_dead_letters())?;
         let known = &history.queues[queue];
         let count = match self.rng.u8(..60) {
             0 if self.has_bulk => self.rng.usize(100..=600),
@@ -45,7 +45,7 @@ impl Clients {
             }
             return again;
         }
-        let is_standard = |queue: &KnownQueue| !queue.is_fifo() && !queue.name.starts_with("dead");
+        let is_standard = |queue: &KnownQueue| !queue.is_fifo() && !queue.takes_dead_letters();
         let queue = self.live_queue(history, is_standard)?;
         let mut message = self.message(queue, &history.queues[queue], None, false);
         if history.queues[queue].attributes.group_max_in_flight.is_some() {

@@ -287,11 +287,9 @@ impl World {
 
     /// Queues that have messages to hand out, as any node sees it.
     fn stores(&self) -> Vec<QueueNumber> {
-        let live = self.history.queues.iter().enumerate();
-        let live = live.filter(|(_, queue)| queue.removal_asked_us.is_none());
         let members: Vec<&Node> = self.nodes.iter().filter(|node| self.is_member(node)).collect();
         let has_some = |id: QueueId| members.iter().any(|node| node.counts(id).active > 0);
-        live.filter(|(_, queue)| queue.id.is_some_and(has_some)).map(|(number, _)| number).collect()
+        self.history.queues_where(|queue| queue.is_live() && queue.id.is_some_and(has_some))
     }
 
     /// Messages in all queues, in whatever state, by the node that knows of the most; None while a group has no leader.

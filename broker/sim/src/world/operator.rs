@@ -37,10 +37,7 @@ impl World {
             0..10 => self.mean().map(Action::RemoveOne),
             10..20 => self.mean().map(Action::ReturnOne),
             20..28 => {
-                let declared = |queue: &KnownQueue| {
-                    queue.id.is_some() && queue.deletion.is_some() && queue.removal_asked_us.is_none()
-                };
-                let queues = self.numbers(declared);
+                let queues = self.history.queues_where(|queue| queue.is_live() && queue.deletion.is_some());
                 // The latest may be empty yet.
                 let latest = queues.last().copied().filter(|_| self.rng.bool());
                 let queue = latest.or_else(|| (!queues.is_empty()).then(|| *pick(&mut self.rng, &queues)));
@@ -54,18 +51,13 @@ impl World {
 
     /// Sends dead letters back, or ends that.
     fn redrive(&mut self) -> Option<Action> {
-        let queues = self.numbers(|queue| queue.id.is_some() && queue.name.starts_with("dead"));
+        let queues = self.history.queues_where(|queue| queue.id.is_some() && queue.takes_dead_letters());
         let queue = *pick(&mut self.rng, &queues);
         match self.rng.u8(..8) {
             0 => Some(Action::StopRedrive(queue)),
             1..5 => Some(Action::Redrive(queue)),
             _ => self.mean_of(queue).map(Action::RedriveOne),
         }
-    }
-
-    fn numbers(&self, suits: impl Fn(&KnownQueue) -> bool) -> Vec<QueueNumber> {
-        let numbered = self.history.queues.iter().enumerate();
-        numbered.filter(|(_, queue)| suits(queue)).map(|(number, _)| number).collect()
     }
 
     /// One of the messages of a queue, as a look shows it, or one that an operator meant before.
@@ -77,7 +69,7 @@ impl World {
             });
             return meant.take(5).last();
         }
-        let queues = self.numbers(|queue| queue.id.is_some() && queue.removal_asked_us.is_none());
+        let queues = self.history.queues_where(KnownQueue::is_live);
         let queue = *pick(&mut self.rng, &queues);
         self.mean_of(queue)
     }
@@ -103,7 +95,7 @@ impl World {
 
     /// Deletion of a closed queue, where one is empty on every shard.
     pub(super) fn finish_closing(&mut self) -> Option<Action> {
-        let closing = self.numbers(KnownQueue::is_closing);
+        let closing = self.history.queues_where(KnownQueue::is_closing);
         closing.into_iter().find_map(|queue| {
             let revision = self.drained_revision(queue)?;
             Some(Action::DeleteClosed { queue, revision })

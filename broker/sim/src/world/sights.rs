@@ -46,7 +46,7 @@ impl World {
                 if attempt.is_some() {
                     deeds.push(Deed::ReceiveAttempt);
                 }
-                if queue.name.starts_with("dead") {
+                if queue.takes_dead_letters() {
                     deeds.push(Deed::ReceiveDead);
                 }
             }
@@ -81,7 +81,7 @@ impl World {
         match (reply, &operation.action) {
             (Reply::Received(received), Action::Receive { queue, .. }) => {
                 let is_late = operation.asked_us + 50_000 < self.now_us;
-                let is_dead = self.history.queues[*queue].name.starts_with("dead");
+                let is_dead = self.history.queues[*queue].takes_dead_letters();
                 for one in received {
                     if one.delivery.receive_count > 1 {
                         self.tally.sight(Sight::Redelivery);
