@@ -25,6 +25,7 @@ mod upgrade;
 
 use std::collections::BTreeMap;
 
+use cmq_broker::replication::driver::Driver;
 use cmq_broker::replication::{GroupId, Input, NodeId, PeerMessage, Received};
 use cmq_engine::faults::Fault;
 use fastrand::Rng;
@@ -306,6 +307,16 @@ impl World {
 
     fn node(&mut self, id: NodeId) -> &mut Node {
         &mut self.nodes[id as usize - 1]
+    }
+
+    /// The driver of a node, while a process runs there.
+    fn driver(&self, id: NodeId) -> Option<&Driver<OperationId>> {
+        self.nodes[id as usize - 1].driver()
+    }
+
+    /// The drivers of all processes.
+    fn drivers(&self) -> impl Iterator<Item = &Driver<OperationId>> {
+        self.nodes.iter().filter_map(Node::driver)
     }
 
     /// The nodes that serve each group, by the number of the group. A leader that was cut off may still think that it leads.

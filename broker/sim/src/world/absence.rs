@@ -73,7 +73,7 @@ impl World {
 
     /// The term of each group, as a node knows it.
     fn terms(&self, node: NodeId) -> Vec<u64> {
-        let driver = self.nodes[node as usize - 1].driver();
+        let driver = self.driver(node);
         driver.into_iter().flat_map(|driver| driver.figures().groups).map(|group| group.term).collect()
     }
 

@@ -129,7 +129,7 @@ impl World {
     }
 
     pub(super) fn request_arrives(&mut self, node: NodeId, id: OperationId) {
-        let progress = |queue| Some(self.nodes[node as usize - 1].driver()?.redrive_progress(queue));
+        let progress = |queue| Some(self.driver(node)?.redrive_progress(queue));
         let request = request(&self.history, self.shards, id, progress);
         // Clients reach a newcomer when it has data.
         let is_open = !self.node(node).is_new || self.node(node).driver().is_some_and(Driver::is_ready);

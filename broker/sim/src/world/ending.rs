@@ -162,7 +162,7 @@ impl World {
         let leaders = self.leaders();
         let led = |id: &NodeId| leaders[1..].iter().filter(|leaders| leaders.contains(id)).count();
         let running = self.running();
-        let driver = running.first().and_then(|id| self.nodes[*id as usize - 1].driver());
+        let driver = running.first().and_then(|id| self.driver(*id));
         let sole =
             driver.into_iter().flat_map(Driver::replicas).filter(|replica| replica.members.voters.len() == 1);
         let sole = BTreeSet::from_iter(sole.map(|replica| replica.members.voters[0]));
@@ -326,7 +326,7 @@ impl World {
                 }
             }
         }
-        let catalogue = self.nodes.iter().filter_map(Node::driver).find_map(Driver::catalogue);
+        let catalogue = self.drivers().find_map(Driver::catalogue);
         let mut queues = catalogue.into_iter().flat_map(Catalogue::queues);
         match queues.find(|queue| queue.labels != labels(&queue.name)) {
             Some(queue) => {

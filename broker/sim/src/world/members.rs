@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cmq_broker::replication::calls::CALL_WITHIN_MS;
+use cmq_broker::replication::driver::Driver;
 use cmq_broker::replication::{GroupId, NodeId};
 use cmq_engine::catalogue::{Catalogue, Member, REPLICATION_FACTORS, Seat};
 
@@ -21,15 +22,14 @@ const ORDER_US: u64 = 2 * CALL_WITHIN_MS * 1_000;
 impl World {
     /// The members that are wanted, by the newest catalogue.
     fn seats(&self) -> Vec<Seat> {
-        let catalogues = self.nodes.iter().filter_map(Node::driver).filter_map(|driver| driver.catalogue());
-        let newest = catalogues.max_by_key(|catalogue| catalogue.revision());
+        let newest =
+            self.drivers().filter_map(Driver::catalogue).max_by_key(|catalogue| catalogue.revision());
         newest.into_iter().flat_map(Catalogue::members).cloned().collect()
     }
 
     /// Whether every group has the members that are wanted.
     pub(super) fn has_settled(&self) -> bool {
-        let drivers = || self.nodes.iter().filter_map(Node::driver);
-        (0..=self.shards).map(GroupId).all(|group| drivers().any(|driver| driver.has_settled(group)))
+        (0..=self.shards).map(GroupId).all(|group| self.drivers().any(|driver| driver.has_settled(group)))
     }
 
     /// Whether a machine runs a member that is wanted.
@@ -94,17 +94,15 @@ impl World {
 
     /// Whether a node has all data again, as far as that can be known from outside.
     fn votes_everywhere(&self, number: NodeId) -> bool {
-        let drivers = || self.nodes.iter().filter_map(Node::driver);
-        (0..=self.shards)
-            .map(GroupId)
-            .all(|group| drivers().any(|driver| driver.has_settled(group) && driver.has_vote(group, number)))
+        (0..=self.shards).map(GroupId).all(|group| {
+            self.drivers().any(|driver| driver.has_settled(group) && driver.has_vote(group, number))
+        })
     }
 
     /// Whether a group has the vote of a node, or has no leader that could say so.
     fn is_needed(&self, number: NodeId) -> bool {
-        let drivers = || self.nodes.iter().filter_map(Node::driver);
         (0..=self.shards).map(GroupId).any(|group| {
-            let mut leaders = drivers().filter(|driver| driver.serves(group)).peekable();
+            let mut leaders = self.drivers().filter(|driver| driver.serves(group)).peekable();
             leaders.peek().is_none() || leaders.any(|driver| driver.has_vote(group, number))
         })
     }
@@ -137,15 +135,11 @@ impl World {
         }
         let stays = current[self.rng.usize(..current.len())].clone();
         let known = |machine: u64| {
-            let catalogues =
-                self.nodes.iter().filter_map(Node::driver).filter_map(|driver| driver.catalogue());
-            let mut seats = catalogues.flat_map(|catalogue| catalogue.seats().to_vec());
+            let seats = self.drivers().filter_map(Driver::catalogue).flat_map(|catalogue| catalogue.seats());
             // The volume with which it left.
-            let seat = seats
-                .by_ref()
-                .filter(|seat| u64::from(seat.member.slot) == machine)
-                .max_by_key(|seat| seat.life);
-            seat.map_or(member(machine, 0), |seat| seat.member)
+            let seat =
+                seats.filter(|seat| u64::from(seat.member.slot) == machine).max_by_key(|seat| seat.life);
+            seat.map_or(member(machine, 0), |seat| seat.member.clone())
         };
         let others: Vec<Member> =
             (1..=self.plan.machines).filter(|machine| *machine != u64::from(stays.slot)).map(known).collect();

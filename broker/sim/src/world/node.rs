@@ -10,11 +10,8 @@ use cmq_engine::shard::Counts;
 use fastrand::Rng;
 
 use crate::disk::SimDisk;
-use crate::history::OperationId;
+use crate::history::{EPOCH_MS, OperationId};
 use crate::plan::{Plan, member};
-
-/// Unix milliseconds at which virtual time begins.
-pub(super) const EPOCH_MS: u64 = 1_700_000_000_000;
 
 /// How the next turn of a process ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

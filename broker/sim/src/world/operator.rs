@@ -105,11 +105,10 @@ impl World {
     /// The revision of a closed queue that is empty for good, by the word of the leaders.
     fn drained_revision(&self, queue: QueueNumber) -> Option<u64> {
         let id = self.history.queues[queue].id?;
-        let drivers = || self.nodes.iter().filter_map(Node::driver);
-        let catalogue = drivers().find(|driver| driver.serves(GroupId::CATALOGUE))?.catalogue()?;
+        let catalogue = self.drivers().find(|driver| driver.serves(GroupId::CATALOGUE))?.catalogue()?;
         let closing = catalogue.closing_revision(id)?;
         let has_drained =
-            |shard: u16| drivers().any(|driver| driver.has_drained(GroupId(shard), id, closing));
+            |shard: u16| self.drivers().any(|driver| driver.has_drained(GroupId(shard), id, closing));
         (1..=catalogue.shards()).all(has_drained).then_some(())?;
         catalogue.queues().find(|entry| entry.id == id).map(|entry| entry.revision)
     }
@@ -145,7 +144,7 @@ impl World {
     /// The last redrives of each queue are remembered, in the order in which they began.
     pub(super) fn check_redrives(&self) -> Verdict {
         let running = self.running();
-        let driver = running.first().and_then(|id| self.nodes[*id as usize - 1].driver());
+        let driver = running.first().and_then(|id| self.driver(*id));
         let Some(catalogue) = driver.and_then(Driver::catalogue) else { return Ok(()) };
         for entry in catalogue.queues() {
             let past = entry.past_redrives.iter().map(|past| past.order);

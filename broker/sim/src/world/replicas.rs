@@ -91,14 +91,15 @@ impl World {
     }
 
     pub(super) fn note_batch(&mut self, id: NodeId, batch: u64) {
-        let Some(driver) = self.nodes[id as usize - 1].driver() else { return };
-        self.replicas.batches.insert((id, batch), driver.replicas().map(|replica| replica.applied).collect());
+        let Some(driver) = self.driver(id) else { return };
+        let applied = Vec::from_iter(driver.replicas().map(|replica| replica.applied));
+        self.replicas.batches.insert((id, batch), applied);
     }
 
     /// A process knows as committed what the one before had applied at its last batch. Members change when an entry is applied,
     /// so it could otherwise be two changes behind its own log, and be elected by voters that are no majority any more.
     pub(super) fn check_start(&mut self, id: NodeId, last_batch: u64) {
-        let Some(driver) = self.nodes[id as usize - 1].driver() else { return };
+        let Some(driver) = self.driver(id) else { return };
         let committed = Vec::from_iter(driver.replicas().map(|replica| replica.committed));
         let applied = self.replicas.batches.get(&(id, last_batch)).cloned().unwrap_or_default();
         if committed.iter().zip(&applied).any(|(committed, applied)| committed < applied) {

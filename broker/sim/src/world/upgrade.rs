@@ -41,7 +41,7 @@ impl World {
     /// The others do not wait for a node that has left, as the catalogue of this one has it. Should it be ordered back before it was taken
     /// down, its program may be too old, like that of one that went back.
     pub(super) fn note_who_left(&mut self, id: NodeId) {
-        let catalogue = self.nodes[id as usize - 1].driver().and_then(|driver| driver.replicas().next());
+        let catalogue = self.driver(id).and_then(|driver| driver.replicas().next());
         let Some(members) = catalogue.filter(|_| self.plan.has_upgrade).map(|it| it.members.clone()) else {
             return;
         };
