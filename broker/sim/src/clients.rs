@@ -82,29 +82,6 @@ impl Clients {
         self.handles = Handles::default();
     }
 
-    /// Creation of a queue, for the start.
-    pub(crate) fn found(&mut self, queue: QueueNumber) -> Action {
-        Action::Create(queue)
-    }
-
-    /// Removal of a queue that was asked for before, for the end.
-    pub(crate) fn remove(&mut self, queue: QueueNumber, history: &History) -> Action {
-        let is_removal = |action: &Action| match action {
-            Action::Remove(of) | Action::Withdraw(of) | Action::DeleteClosed { queue: of, .. } => {
-                *of == queue
-            }
-            _ => false,
-        };
-        let mut asked = history.operations.iter().rev().map(|operation| &operation.action);
-        asked.find(|action| is_removal(action)).cloned().unwrap_or(Action::Remove(queue))
-    }
-
-    /// Turns rewinding off, for the end.
-    pub(crate) fn turn_off(&mut self, queue: QueueNumber, history: &History) -> Action {
-        let attributes = history.queues[queue].attributes.clone();
-        Action::Change(queue, QueueAttributes { rewind_seconds: 0, ..attributes })
-    }
-
     fn live_queue(&mut self, history: &History, suits: impl Fn(&KnownQueue) -> bool) -> Option<QueueNumber> {
         let live = history.queues_where(|queue| queue.is_live() && suits(queue));
         if live.is_empty() { None } else { Some(*pick(&mut self.rng, &live)) }
@@ -147,6 +124,22 @@ impl Clients {
             self.handles.take(one, is_drain, &mut self.rng);
         }
     }
+}
+
+/// Removal of a queue that was asked for before, for the end.
+pub(crate) fn remove_again(queue: QueueNumber, history: &History) -> Action {
+    let is_removal = |action: &Action| match action {
+        Action::Remove(of) | Action::Withdraw(of) | Action::DeleteClosed { queue: of, .. } => *of == queue,
+        _ => false,
+    };
+    let mut asked = history.operations.iter().rev().map(|operation| &operation.action);
+    asked.find(|action| is_removal(action)).cloned().unwrap_or(Action::Remove(queue))
+}
+
+/// Turns rewinding off, for the end.
+pub(crate) fn turn_off_rewinding(queue: QueueNumber, history: &History) -> Action {
+    let attributes = history.queues[queue].attributes.clone();
+    Action::Change(queue, QueueAttributes { rewind_seconds: 0, ..attributes })
 }
 
 /// What decides the shard of a message: the queue, or its message group.

@@ -25,11 +25,7 @@ impl Clients {
         let mut messages: Vec<SentMessage> = Vec::with_capacity(count);
         for _ in 0..count {
             let first_group = messages.first().and_then(|first| first.group.clone());
-            let mut message = self.message(queue, known, first_group, count > 10);
-            if known.attributes.kind == QueueKind::Standard {
-                message.deduplication = None;
-            }
-            messages.push(message);
+            messages.push(self.message(queue, known, first_group, count > 10));
         }
         let home = home_of(queue, &known.attributes, messages[0].group.as_deref());
         Some(Action::Send { queue, messages, home })

@@ -7,6 +7,7 @@ use cmq_engine::outcome::Refusal;
 
 use super::request::request;
 use super::{Event, Phase, World};
+use crate::clients::{remove_again, turn_off_rewinding};
 use crate::history::{Action, KnownQueue, Operation, OperationId};
 use crate::plan::pick;
 use crate::tally::Sight;
@@ -23,49 +24,36 @@ impl World {
             let rest_us = self.rng.u64(..=self.plan.rest_us);
             return self.at(self.silent_until_us - self.now_us + rest_us, Event::Client(client));
         }
-        let action = match self.phase {
-            Phase::Founding | Phase::Clearing | Phase::Forgetting | Phase::Closing if client > 0 => {
-                return self.at(100_000, Event::Client(client));
-            }
-            Phase::Founding => {
-                let missing = self.history.queues.iter().position(|queue| queue.id.is_none());
-                match missing {
-                    Some(queue) => self.clients.found(queue),
-                    None => return self.at(100_000, Event::Client(client)),
-                }
-            }
-            Phase::Clearing => match self.half_removed() {
-                Some(queue) => self.clients.remove(queue, &self.history),
-                None => return self.at(100_000, Event::Client(client)),
-            },
-            Phase::Storm if self.plan.changes_members() && self.rng.u8(..100) == 0 => {
-                match self.order_members() {
-                    Some(action) => action,
-                    None => return self.at(100_000, Event::Client(client)),
-                }
-            }
-            Phase::Storm | Phase::Fair | Phase::Absence => {
-                match self.order_shards().or_else(|| self.operate()) {
-                    Some(action) => action,
-                    None => self.clients.next(&mut self.history, self.now_us),
-                }
-            }
-            Phase::Drain => match self.clients.drain(&self.undrained) {
-                Some(step) => step,
-                None => return self.at(20_000, Event::Client(client)),
-            },
-            Phase::Forgetting => match self.keeping() {
-                Some(queue) => self.clients.turn_off(queue, &self.history),
-                None => return self.at(100_000, Event::Client(client)),
-            },
-            Phase::Closing => match self.finish_closing() {
-                Some(action) => action,
-                None => return self.at(100_000, Event::Client(client)),
-            },
-            Phase::Calm => return self.at(500_000, Event::Client(client)),
+        let Some(action) = self.next_action(client) else {
+            let idle_us = match self.phase {
+                Phase::Drain => 20_000,
+                Phase::Calm => 500_000,
+                _ => 100_000,
+            };
+            return self.at(idle_us, Event::Client(client));
         };
         let node = self.whom();
         self.ask(Some(client), node, action);
+    }
+
+    /// What a client asks for in this phase; None: nothing for now.
+    fn next_action(&mut self, client: usize) -> Option<Action> {
+        match self.phase {
+            Phase::Founding | Phase::Clearing | Phase::Forgetting | Phase::Closing if client > 0 => None,
+            Phase::Founding => {
+                self.history.queues.iter().position(|queue| queue.id.is_none()).map(Action::Create)
+            }
+            Phase::Clearing => self.half_removed().map(|queue| remove_again(queue, &self.history)),
+            Phase::Storm if self.plan.changes_members() && self.rng.u8(..100) == 0 => self.order_members(),
+            Phase::Storm | Phase::Fair | Phase::Absence => {
+                let order = self.order_shards().or_else(|| self.operate());
+                Some(order.unwrap_or_else(|| self.clients.next(&mut self.history, self.now_us)))
+            }
+            Phase::Drain => self.clients.drain(&self.undrained),
+            Phase::Forgetting => self.keeping().map(|queue| turn_off_rewinding(queue, &self.history)),
+            Phase::Closing => self.finish_closing(),
+            Phase::Calm => None,
+        }
     }
 
     /// Whom a client asks: any node takes any call. What is asked for the last time goes to one that runs.
