@@ -22,8 +22,8 @@ struct Options {
     #[arg(long)]
     seed: Option<u64>,
     /// Switches on a bug that was put in on purpose, by its name.
-    #[arg(long)]
-    fault: Option<String>,
+    #[arg(long, value_parser = fault_of)]
+    fault: Option<Fault>,
     /// Leaves out the seeds in which no members come and go.
     #[arg(long)]
     members: bool,
@@ -47,16 +47,9 @@ fn fault_of(name: &str) -> Result<Fault, String> {
 
 fn main() -> ExitCode {
     let options = Options::parse();
-    let fault = match options.fault.as_deref().map(fault_of).transpose() {
-        Ok(fault) => fault,
-        Err(message) => {
-            eprintln!("{message}");
-            return ExitCode::from(2);
-        }
-    };
     match options.seed {
-        Some(seed) => replay(seed, fault),
-        None => campaign(&options, fault),
+        Some(seed) => replay(seed, options.fault),
+        None => campaign(&options),
     }
 }
 
@@ -72,13 +65,13 @@ fn replay(seed: u64, fault: Option<Fault>) -> ExitCode {
     }
 }
 
-fn campaign(options: &Options, fault: Option<Fault>) -> ExitCode {
+fn campaign(options: &Options) -> ExitCode {
     let began = Instant::now();
     let threads = options.threads.or_else(|| std::thread::available_parallelism().ok().map(usize::from));
     let done = AtomicU64::new(0);
     let seeds = options.start..options.start.saturating_add(options.seeds);
     let seeds = seeds.filter(|seed| !options.members || Plan::new(*seed).changes_members());
-    let campaign = run_all(seeds, threads.unwrap_or(1), fault, |report| {
+    let campaign = run_all(seeds, threads.unwrap_or(1), options.fault, |report| {
         if let Some(finding) = &report.finding {
             println!("seed {}: {finding}", report.seed);
             println!("    replay: cargo run --release -p cmq-sim --bin campaign -- --seed {}", report.seed);

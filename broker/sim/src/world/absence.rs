@@ -48,8 +48,8 @@ impl World {
         (self.phase, self.absent) = (Phase::Absence, Some(absent));
         self.node(node).down_until_us = until_us;
         match kind {
-            Blow::Kill => _ = self.crash(node, Loss::None),
-            Blow::PowerCut => _ = self.crash(node, Loss::Unsynced),
+            Blow::Kill => self.crash(node, Loss::None),
+            Blow::PowerCut => self.crash(node, Loss::Unsynced),
             Blow::Pause => {
                 self.node(node).process().into_iter().for_each(|process| process.paused_until_us = until_us);
                 // It wakes as the leader that it was, and hears its clients first.

@@ -9,7 +9,7 @@ use cmq_engine::faults::{self, Fault};
 
 use super::node::{Process, Running};
 use super::{Event, World};
-use crate::disk::{LastBatch, Loss};
+use crate::disk::Loss;
 use crate::guard::guarded;
 use crate::history::Action;
 use crate::plan::{member, pick};
@@ -82,7 +82,7 @@ impl World {
     }
 
     /// A process ends by force.
-    pub(super) fn crash(&mut self, id: NodeId, loss: Loss) -> LastBatch {
+    pub(super) fn crash(&mut self, id: NodeId, loss: Loss) {
         let now_us = self.now_us;
         if let Some(process) = self.node(id).process() {
             // Connections break at once.
@@ -109,7 +109,6 @@ impl World {
         self.trace.note(now_us, || format!("node {id} ends ({loss:?}, last batch {last:?})"));
         let delay_us = self.rng.u64(50_000..3_000_000);
         self.at(delay_us, Event::Start(id));
-        last
     }
 
     pub(super) fn process_is_fatal(&mut self, id: NodeId, fatal: &Fatal) {

@@ -64,6 +64,7 @@ pub(super) fn request(
     progress: impl FnOnce(QueueId) -> Option<RedriveProgress>,
 ) -> Request {
     let number = |queue: usize| history.queues[queue].id.unwrap_or(QueueId(u32::MAX));
+    let name = |queue: usize| Box::<str>::from(history.queues[queue].name.as_str());
     match &history.operation(id).action {
         Action::Create(queue) => {
             let queue = &history.queues[*queue];
@@ -76,15 +77,13 @@ pub(super) fn request(
             put(history, &history.queues[*queue], PutMode::Update, attributes.clone())
         }
         Action::Purge(queue) => {
-            let name = history.queues[*queue].name.as_str().into();
-            Request::Catalogue(CatalogueCommand::Purge { name, wait_ms: 0 })
+            Request::Catalogue(CatalogueCommand::Purge { name: name(*queue), wait_ms: 0 })
         }
         Action::Rewind { queue, start_ms } => {
-            let name = history.queues[*queue].name.as_str().into();
-            Request::Catalogue(CatalogueCommand::Rewind { name, start_ms: *start_ms })
+            Request::Catalogue(CatalogueCommand::Rewind { name: name(*queue), start_ms: *start_ms })
         }
         Action::Remove(queue) => Request::Catalogue(CatalogueCommand::Delete {
-            name: history.queues[*queue].name.as_str().into(),
+            name: name(*queue),
             unbinds: false,
         }),
         Action::Send { queue, messages, home } => {
@@ -127,7 +126,6 @@ pub(super) fn request(
             Request::Redrive { shard: meant.shard, message: meant.message, target: None }
         }
         Action::Redrive(queue) => {
-            let name = history.queues[*queue].name.as_str().into();
             // Half of the queues do it slowly.
             let rate = queue.is_multiple_of(2).then_some(REDRIVE_RATE);
             // Where all dead letters are of one queue, every other order names it.
@@ -136,11 +134,10 @@ pub(super) fn request(
             let target =
                 (sources.len() == 1 && id.is_multiple_of(2)).then(|| sources[0].name.as_str().into());
             let ended = progress(number(*queue));
-            Request::Catalogue(CatalogueCommand::Redrive { name, target, rate, shards, ended })
+            Request::Catalogue(CatalogueCommand::Redrive { name: name(*queue), target, rate, shards, ended })
         }
         Action::StopRedrive(queue) => {
-            let name = history.queues[*queue].name.as_str().into();
-            Request::Catalogue(CatalogueCommand::StopRedrive { name })
+            Request::Catalogue(CatalogueCommand::StopRedrive { name: name(*queue) })
         }
         Action::Members(members) => {
             Request::Catalogue(CatalogueCommand::SetMembers { members: members.clone() })
@@ -156,13 +153,11 @@ pub(super) fn request(
         Action::Count(queue) => Request::Count(number(*queue)),
         Action::RemoveOne(meant) => Request::Remove { shard: meant.shard, message: meant.message },
         Action::ReturnOne(meant) => Request::Return { shard: meant.shard, message: meant.message },
-        Action::Withdraw(queue) => Request::Catalogue(CatalogueCommand::Withdraw {
-            name: history.queues[*queue].name.as_str().into(),
-            owner: owner(),
-        }),
-        Action::DeleteClosed { queue, revision } => Request::Catalogue(CatalogueCommand::DeleteClosed {
-            name: history.queues[*queue].name.as_str().into(),
-            revision: *revision,
-        }),
+        Action::Withdraw(queue) => {
+            Request::Catalogue(CatalogueCommand::Withdraw { name: name(*queue), owner: owner() })
+        }
+        Action::DeleteClosed { queue, revision } => {
+            Request::Catalogue(CatalogueCommand::DeleteClosed { name: name(*queue), revision: *revision })
+        }
     }
 }
