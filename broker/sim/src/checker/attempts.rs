@@ -65,9 +65,7 @@ fn holds(index: &Index<'_>, first: &Operation, later: &Operation) -> bool {
     else {
         return false;
     };
-    let is_there = index.queue(*queue).removal_asked_us.is_none()
-        && index.purges.iter().all(|purge| purge.queue != *queue);
-    is_there
+    index.is_never_cleared(*queue)
         && received.iter().all(|one| {
             let key = key(one.shard, &one.delivery.id);
             let mut touched = index.attempts(&key).iter().map(|delete| delete.asked_us);

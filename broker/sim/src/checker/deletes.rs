@@ -21,7 +21,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
 }
 
 fn check_attempt(index: &Index<'_>, key: &MessageKey, attempt: &Attempt, all: &[Attempt]) -> Verdict {
-    let handed = index.by_message.get(key).map_or(&[][..], Vec::as_slice);
+    let handed = index.of_message(key);
     let delivery = handed.iter().find(|handed| handed.delivery.id.generation == attempt.generation);
     let is_made_up = is_made_up(index, attempt);
     match attempt.verdict {

@@ -18,7 +18,7 @@ struct Ready {
 pub(super) fn check(index: &Index<'_>) -> Verdict {
     let mut ready: BTreeMap<QueueNumber, Vec<Ready>> = BTreeMap::new();
     for one in &index.acknowledged {
-        if let Some(first) = index.by_body.get(&one.body).and_then(|handed| first_of(index, one, handed)) {
+        if let Some(first) = first_of(index, one) {
             let message = Ready { from_us: one.answered_us, until_us: first.asked_us };
             ready.entry(one.queue).or_default().push(message);
         }
@@ -51,15 +51,12 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
 }
 
 /// The first delivery of a message, where nothing but receives decided when it was ready.
-pub(super) fn first_of<'a>(
-    index: &Index<'_>,
-    one: &Acknowledged,
-    handed: &'a [Handed<'a>],
-) -> Option<&'a Handed<'a>> {
+pub(super) fn first_of<'a>(index: &'a Index<'_>, one: &Acknowledged) -> Option<&'a Handed<'a>> {
     let queue = index.queue(one.queue);
     let sent = index.history.sent(one.origin)?;
     let is_delayed = sent.delay_ms.unwrap_or(u64::from(queue.attributes.delay_seconds) * 1_000) > 0;
     let is_plain = !queue.locks_groups() && !queue.is_changing() && !queue.keeps_deleted() && !is_delayed;
+    let handed = index.of_body(&one.body);
     let first = handed.iter().find(|first| first.delivery.receive_count == 1 && first.queue == one.queue)?;
     (is_plain
         && !super::purges::may_be_purged(index, one)

@@ -25,8 +25,9 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
         let (Action::Follow { queue, .. }, Some(Reply::Sent(..))) = (&first.action, &first.reply) else {
             continue;
         };
-        let is_there = index.queue(*queue).removal_asked_us.is_none()
-            && index.purges.iter().all(|purge| purge.queue != *queue);
+        if !index.is_never_cleared(*queue) {
+            continue;
+        }
         let same = || {
             follows.iter().map(|(_, other)| other).filter(|other| is_repeated(&first.action, &other.action))
         };
@@ -36,7 +37,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
         let later = same().filter(|later| {
             later.asked_us > first.answered_us && index.stamp_until(later.answered_us) < until_ms
         });
-        for later in later.filter(|_| is_there) {
+        for later in later {
             // Others say that the broker could not look.
             if matches!(later.reply, Some(Reply::Sent(..) | Reply::Deleted(_))) && later.reply != first.reply
             {

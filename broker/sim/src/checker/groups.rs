@@ -9,7 +9,7 @@ use crate::finding::{Finding, Verdict};
 pub(super) fn check(index: &Index<'_>) -> Verdict {
     let mut groups: BTreeMap<(usize, &str), Vec<&Handed<'_>>> = BTreeMap::new();
     for handed in &index.handed {
-        let sent = handed.origin.and_then(|origin| index.history.sent(origin));
+        let sent = index.sent(handed);
         if index.queue(handed.queue).attributes.group_max_in_flight.is_some()
             && let Some(group) = sent.and_then(|sent| sent.group.as_deref())
         {

@@ -9,7 +9,8 @@ use cmq_engine::message::{BodyRef, DeliveryId};
 use cmq_engine::outcome::{Deleted, Delivery, Handled, VisibilityChange};
 
 use crate::history::{
-    Action, EPOCH_MS, History, KnownQueue, Meant, Operation, OperationId, Origin, QueueNumber, origin_of,
+    Action, EPOCH_MS, History, KnownQueue, Meant, Operation, OperationId, Origin, QueueNumber, SentMessage,
+    origin_of,
 };
 
 /// What rounding to milliseconds may add up to.
@@ -73,6 +74,13 @@ pub(super) struct Attempt {
     pub(super) verdict: Option<Deleted>,
     pub(super) asked_us: u64,
     pub(super) answered_us: u64,
+}
+
+impl Attempt {
+    /// Whether it may have deleted the message.
+    pub(super) fn may_be_done(&self) -> bool {
+        matches!(self.verdict, None | Some(Deleted::Done))
+    }
 }
 
 /// What an operator asked of one message.
@@ -410,6 +418,21 @@ impl<'a> Index<'a> {
         &self.history.queues[number]
     }
 
+    /// Whether nobody ever asked to remove or to purge a queue.
+    pub(super) fn is_never_cleared(&self, queue: QueueNumber) -> bool {
+        self.queue(queue).removal_asked_us.is_none() && self.purges.iter().all(|purge| purge.queue != queue)
+    }
+
+    /// Deliveries of a message in one queue, in the order of their generations.
+    pub(super) fn of_message(&self, key: &MessageKey) -> &[Handed<'a>] {
+        self.by_message.get(key).map_or(&[], Vec::as_slice)
+    }
+
+    /// Deliveries of a body, in any queue.
+    pub(super) fn of_body(&self, body: &BodyKey) -> &[Handed<'a>] {
+        self.by_body.get(body).map_or(&[], Vec::as_slice)
+    }
+
     /// Deletes of a message.
     pub(super) fn attempts(&self, key: &MessageKey) -> &[Attempt] {
         self.attempts.get(key).map_or(&[], Vec::as_slice)
@@ -451,6 +474,11 @@ impl<'a> Index<'a> {
         !is_renewed && !self.may_be_redriven(handed.queue, handed.answered_us)
     }
 
+    /// The message of a delivery, as it was sent.
+    pub(super) fn sent(&self, handed: &Handed<'_>) -> Option<&'a SentMessage> {
+        self.history.sent(handed.origin?)
+    }
+
     /// The queue that the message of a delivery was sent to.
     pub(super) fn sent_to(&self, handed: &Handed<'_>) -> Option<QueueNumber> {
         match &self.history.operations.get(handed.origin?.operation as usize)?.action {
@@ -469,7 +497,7 @@ impl<'a> Index<'a> {
         EPOCH_MS + time_us / 1_000 + self.skew_ms + ROUNDING_MS
     }
 
-    /// Virtual milliseconds of the last answer.
+    /// Virtual microseconds of the last answer.
     pub(super) fn end_us(&self) -> u64 {
         self.history.operations.iter().map(|operation| operation.answered_us).max().unwrap_or(0)
     }

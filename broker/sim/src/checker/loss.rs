@@ -1,8 +1,6 @@
 //! Nothing acknowledged is lost: in the end every message was deleted, or its time was over, or its queue is gone.
 
-use cmq_engine::outcome::Deleted;
-
-use super::index::{Acknowledged, Index};
+use super::index::{Acknowledged, Attempt, Index};
 use crate::finding::{Finding, Verdict};
 
 pub(super) fn check(index: &Index<'_>) -> Verdict {
@@ -15,7 +13,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
         // One that goes when it is empty goes with nothing.
         let is_there = queue.removal_asked_us.is_none() || queue.goes_empty();
         if is_there && !is_exempt && !may_be_over && !is_finished(index, one) {
-            let handed = index.by_body.get(&one.body).map_or(0, Vec::len);
+            let handed = index.of_body(&one.body).len();
             let detail = format!("{one:?}, handed out {handed} times");
             return Err(Finding::new("nothing acknowledged is lost", detail));
         }
@@ -25,12 +23,6 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
 
 /// Whether a delete of the message succeeded, or may have.
 fn is_finished(index: &Index<'_>, one: &Acknowledged) -> bool {
-    let handed = index.by_body.get(&one.body).map_or(&[][..], Vec::as_slice);
-    super::operator::removals(index, one.body).next().is_some()
-        || handed.iter().any(|one| {
-            index
-                .attempts(&one.key())
-                .iter()
-                .any(|attempt| matches!(attempt.verdict, None | Some(Deleted::Done)))
-        })
+    let mut attempts = index.of_body(&one.body).iter().flat_map(|handed| index.attempts(&handed.key()));
+    super::operator::removals(index, one.body).next().is_some() || attempts.any(Attempt::may_be_done)
 }

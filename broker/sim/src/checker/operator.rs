@@ -38,7 +38,7 @@ pub(super) fn may_have_ended_delay(index: &Index<'_>, handed: &Handed<'_>) -> bo
 fn check_removal(index: &Index<'_>, removal: &Operated) -> Verdict {
     let meant = removal.meant;
     if removal.verdict == Some(Handled::Done) && !index.queue(meant.queue).keeps_deleted() {
-        let handed = index.by_body.get(&(meant.shard.0, meant.body)).map_or(&[][..], Vec::as_slice);
+        let handed = index.of_body(&(meant.shard.0, meant.body));
         if let Some(later) = handed.iter().find(|one| one.asked_us > removal.answered_us) {
             return Err(Finding::new("nothing removed comes back", format!("{removal:?}, {later:?}")));
         }
@@ -53,7 +53,7 @@ fn check_removal(index: &Index<'_>, removal: &Operated) -> Verdict {
 }
 
 fn check_return(index: &Index<'_>, key: &MessageKey, one: &Operated) -> Verdict {
-    let handed = index.by_message.get(key).map_or(&[][..], Vec::as_slice);
+    let handed = index.of_message(key);
     let generation = one.meant.message.generation;
     match one.verdict {
         Some(Handled::Done) => {
@@ -87,10 +87,7 @@ fn current<'a, 'h>(index: &'a Index<'h>, key: &MessageKey, one: &Operated) -> Op
     let lasts = index.stamp_until(one.answered_us) < handed.until_ms();
     // A call that was made later, at another broker, may be done first.
     let is_returned = index.may_be_returned(key, handed.delivery.id.generation, one.answered_us);
-    let queue = index.queue(handed.queue);
-    let is_purged = index.purges.iter().any(|purge| purge.queue == handed.queue);
-    let is_there = queue.removal_asked_us.is_none() && !is_purged;
-    (is_before && lasts && !is_returned && is_there).then_some(handed)
+    (is_before && lasts && !is_returned && index.is_never_cleared(handed.queue)).then_some(handed)
 }
 
 /// Whether nobody else may have finished the message before.

@@ -11,7 +11,7 @@ type GroupKey<'a> = (u16, usize, &'a str);
 pub(super) fn check(index: &Index<'_>) -> Verdict {
     let mut groups: BTreeMap<GroupKey<'_>, Vec<&Handed<'_>>> = BTreeMap::new();
     for handed in index.handed.iter().filter(|handed| index.queue(handed.queue).is_fifo()) {
-        let sent = handed.origin.and_then(|origin| index.history.sent(origin));
+        let sent = index.sent(handed);
         let group = sent.and_then(|sent| sent.group.as_deref()).unwrap_or_default();
         groups.entry((handed.shard.0, handed.queue, group)).or_default().push(handed);
     }

@@ -13,7 +13,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
     let priority = |origin| index.history.sent(origin).map_or(0, |sent| sent.priority);
     let mut urgent: BTreeMap<(usize, u16), Vec<Urgent<'_>>> = BTreeMap::new();
     for one in index.acknowledged.iter().filter(|one| priority(one.origin) > 0) {
-        if let Some(first) = index.by_body.get(&one.body).and_then(|handed| first_of(index, one, handed)) {
+        if let Some(first) = first_of(index, one) {
             urgent.entry((one.queue, one.body.0)).or_default().push((priority(one.origin), one, first));
         }
     }

@@ -8,7 +8,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
         let Some(done_us) = purge.answered_us else { continue };
         let sent = index.acknowledged.iter();
         for one in sent.filter(|one| one.queue == purge.queue && one.answered_us < purge.asked_us) {
-            let handed = index.by_body.get(&one.body).map_or(&[][..], Vec::as_slice);
+            let handed = index.of_body(&one.body);
             if let Some(later) = handed.iter().find(|handed| handed.asked_us > done_us) {
                 let detail = format!("{one:?}, {purge:?}, {later:?}");
                 return Err(Finding::new("nothing comes out after a purge", detail));

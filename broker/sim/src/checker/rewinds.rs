@@ -53,8 +53,7 @@ fn check_lives(index: &Index<'_>, handed: &[&Handed<'_>], tally: &mut Tally) -> 
 }
 
 fn may_be_deleted(index: &Index<'_>, key: &MessageKey, by_us: u64) -> bool {
-    let may_be = |verdict: Option<Deleted>| matches!(verdict, None | Some(Deleted::Done));
-    index.attempts(key).iter().any(|attempt| attempt.asked_us < by_us && may_be(attempt.verdict))
+    index.attempts(key).iter().any(|attempt| attempt.asked_us < by_us && attempt.may_be_done())
 }
 
 /// How many rewinds may have reached the message of a delivery before it.

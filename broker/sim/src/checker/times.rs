@@ -31,7 +31,7 @@ fn check_age(index: &Index<'_>, handed: &Handed<'_>) -> Verdict {
 }
 
 fn check_delay(index: &Index<'_>, handed: &Handed<'_>) -> Verdict {
-    let sent = handed.origin.and_then(|origin| index.history.sent(origin));
+    let sent = index.sent(handed);
     let Some((sent, queue)) = sent.zip(index.sent_to(handed)) else { return Ok(()) };
     let delay_ms = sent.delay_ms.unwrap_or(u64::from(index.queue(queue).attributes.delay_seconds) * 1_000);
     if handed.stamp_ms < handed.delivery.sent_ms + delay_ms
