@@ -153,9 +153,14 @@ fn plan(volume: &Volume, losses: &losses::Losses) -> Plan {
     let of_block = |block: &String| format!("{block}, cannot be read; what is left is written anew");
     lines.extend(losses.blocks.iter().map(of_block));
     lines.extend_from_slice(&losses.saved);
-    if !losses.lines.is_empty() {
-        lines
-            .push(format!("{} messages cannot be read; they are taken out of their queues", losses.messages));
+    let losses::Losses { messages, deleted, .. } = *losses;
+    if messages > 0 {
+        lines.push(format!("{messages} messages cannot be read; they are taken out of their queues"));
+    }
+    if deleted > 0 {
+        lines.push(format!(
+            "{deleted} deleted messages cannot be read; a rewind brings back neither them nor others of about the same time"
+        ));
     }
     let is_lossy = findings.iter().any(|finding| finding.is_lossy)
         || !losses.saved.is_empty()

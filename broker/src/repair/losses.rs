@@ -22,8 +22,10 @@ const NAMED_MAX: usize = 1_000;
 pub(super) struct Losses {
     /// One line a message.
     pub(super) lines: Vec<String>,
-    /// How many messages.
+    /// How many messages that are not deleted.
     pub(super) messages: u64,
+    /// How many deleted ones that were kept for a rewind.
+    pub(super) deleted: u64,
     /// Messages and queues that are kept, but not as they were.
     pub(super) saved: Vec<String>,
     /// Blocks of tables that cannot be read, whether or not anything that is needed lies in them.
@@ -67,7 +69,7 @@ pub(super) fn find(volume: &mut Volume) -> Result<Losses, StoreError> {
         }
     }
     if losses.lines.len() >= NAMED_MAX {
-        losses.lines.push(format!("… {} messages in all", losses.messages));
+        losses.lines.push(format!("… {} messages in all", losses.messages + losses.deleted));
     }
     Ok(losses)
 }
@@ -149,6 +151,7 @@ impl Search<'_> {
                 if is_deleted || !known.is_some_and(|known| is_outdated(known, body)) {
                     let Err(error) = group.body(image, body) else { return };
                     self.losses.messages += u64::from(!is_deleted);
+                    self.losses.deleted += u64::from(is_deleted);
                     let what =
                         if is_deleted { "what a rewind could bring back with message" } else { "message" };
                     self.lose(|search| {

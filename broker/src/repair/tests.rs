@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cmq_engine::attributes::{QueueAttributes, QueueId};
 use cmq_engine::catalogue::{CatalogueCommand, PutMode};
 use cmq_engine::chunk::ChunkKey;
-use cmq_engine::command::NewMessage;
+use cmq_engine::command::{NewMessage, StaleHandle};
 use cmq_engine::message::{BodyRef, DEFAULT_LANE, QueueEpoch};
 use cmq_engine::row::RowKey;
 use protobuf::Message as _;
@@ -86,10 +86,14 @@ fn fill(dir: &Path) -> Vec<BodyRef> {
 }
 
 fn create_queue(node: &Node) {
+    create_queue_with(node, QueueAttributes::default());
+}
+
+fn create_queue_with(node: &Node, attributes: QueueAttributes) {
     let put = CatalogueCommand::Put {
         name: "orders".into(),
         mode: PutMode::Create,
-        attributes: QueueAttributes::default(),
+        attributes,
         labels: Default::default(),
         dead_letter_queue: None,
         sources_max: 1,
@@ -295,6 +299,28 @@ fn every_damaged_row_is_named_and_what_is_left_is_saved() {
         assert_eq!(there.len() - waiting, if loses_leases { usize::from(IN_FLIGHT) } else { 0 }, "{what}");
         stop(node);
     }
+}
+
+#[test]
+fn a_lost_body_that_only_a_rewind_needs_is_told_as_such() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let node = start(dir).unwrap();
+    create_queue_with(&node, QueueAttributes { rewind_seconds: 3_600, ..QueueAttributes::default() });
+    send(&node, 0..BATCH);
+    let one = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: Some(LEASE_MS), attempt: None };
+    let Reply::Received(received) = ask(node.handle().receive(one, &mut share())) else { panic!("refused") };
+    let (id, body) = (received[0].delivery.id, received[0].delivery.body);
+    let delete = Request::Delete { shard: SHARD.group, deliveries: vec![id], stale: StaleHandle::Accept };
+    assert!(matches!(ask(node.handle().request(delete)), Reply::Deleted(_)));
+    stop(node);
+    edit(dir, Write::Delete(Tree::Log, SHARD.body(body)));
+
+    let mut volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
+    let losses = losses::find(&mut volume).unwrap();
+    let Plan { lines, is_lossy, .. } = plan(&volume, &losses);
+    assert!(is_lossy);
+    assert!(matches!(&lines[..], [line] if line.starts_with("1 deleted messages")), "{lines:?}");
 }
 
 /// How many bodies a backup gets.
