@@ -477,16 +477,21 @@ impl<T: Token> Group<T> {
     }
 
     fn step_raft(&mut self, mut message: Message, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        let last = self.raw.raft.raft_log.last_index();
-        let is_heartbeat = message.get_msg_type() == MessageType::MsgHeartbeat;
-        if is_heartbeat && message.term >= self.raw.raft.term && message.commit > last {
-            // Raft would panic: a leader names as committed only what this replica acknowledged.
-            if !shared.config.accepts_loss {
+        if message.get_msg_type() == MessageType::MsgHeartbeat && message.term >= self.raw.raft.term {
+            // A leader names as committed only what this replica acknowledged. Raft panics if that is missing, and compares no terms.
+            let log = &self.raw.raft.raft_log;
+            let last = log.last_index();
+            let is_missing = message.commit > last;
+            if is_missing && !shared.config.accepts_loss {
                 return Err(Fatal::LostTail { group: self.id.0, committed: message.commit, last });
             }
-            // The leader remembers what this replica acknowledged until its term ends. A higher term in the next answer ends it.
-            self.with_raft(shared, |raw| raw.raft.become_follower(message.term + 1, raft::INVALID_ID));
-            return Ok(());
+            // An older copy may end with entries that this leader has overwritten since.
+            let may_differ = message.commit > log.committed && log.last_term() < message.term;
+            if shared.config.accepts_loss && (is_missing || may_differ) {
+                // The leader remembers what this replica acknowledged until its term ends. A higher term in the next answer ends it.
+                self.with_raft(shared, |raw| raw.raft.become_follower(message.term + 1, raft::INVALID_ID));
+                return Ok(());
+            }
         }
         if self.is_backed_up() {
             return Ok(());

@@ -113,3 +113,26 @@ fn a_repaired_node_does_not_stand_against_one_that_has_more() {
     cluster.pass(10_000);
     assert!(!cluster.nodes.values().any(|node| node.driver.serves(SHARD)));
 }
+
+#[test]
+fn a_repaired_node_applies_no_entries_that_were_overwritten() {
+    let (mut cluster, [repaired, ..]) = Cluster::of_three();
+    // It leads, and its copy ends with entries that nobody else gets.
+    cluster.unheard = Some(repaired);
+    for _ in 0..3 {
+        assert_eq!(cluster.send_at(repaired), None);
+        cluster.pass(TICK_MS);
+    }
+    let copy = cluster.node(repaired).disk.with(|rows| rows.clone());
+    cluster.restart(repaired);
+    cluster.pass(5_000);
+    cluster.unheard = None;
+    cluster.pass(3_000);
+
+    cluster.node(repaired).disk.with(|rows| *rows = copy);
+    cluster.node(repaired).driver.shared.config.accepts_loss = true;
+    cluster.restart(repaired);
+    cluster.pass(10_000);
+    assert!(cluster.nodes.values().all(|node| node.driver.counts(QueueId(0)).active == 0));
+    assert!(matches!(cluster.send_at(repaired), Some(Reply::Sent(..))));
+}
