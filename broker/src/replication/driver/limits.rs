@@ -56,21 +56,27 @@ impl<T: Token> Driver<T> {
         claimed.map_or(available.max(1), |claimed| available.saturating_sub(*claimed))
     }
 
-    /// What a receive of up to `max` messages may take from a shard.
-    pub(super) fn claim(&self, queue: QueueId, at: usize, max: u16) -> u64 {
-        let group = &self.groups[at];
+    /// For a receive of up to `wanted` messages from a shard: how many it may ask for, and how many it is likely to take.
+    pub(super) fn claim(&self, queue: QueueId, at: usize, wanted: u16) -> (u16, u64) {
+        let (group, room) = (&self.groups[at], self.headroom(queue));
+        let max = self.leases_left(queue, room.as_ref()).clamp(1, wanted.into());
         // Of a FIFO queue, one message of each group counts as available, and a receive may get those behind it too.
-        let is_fifo = self.headroom(queue).is_some_and(|room| room.is_fifo);
+        let is_fifo = room.is_some_and(|room| room.is_fifo);
         let counts = group.machine.shard().filter(|_| is_fifo).and_then(|shard| shard.counts(queue));
         let claimed = self.shared.claims.get(&(queue, group.id)).copied().unwrap_or(0);
         let left =
             counts.map_or_else(|| self.unclaimed(queue, at), |counts| counts.active.saturating_sub(claimed));
-        left.clamp(1, max.into())
+        (max as u16, left.clamp(1, max))
     }
 
     /// How many messages the next receive may ask for.
-    pub(super) fn leases_left(&self, queue: QueueId) -> u64 {
-        self.headroom(queue).map_or(u64::MAX, |room| room.leases.saturating_sub(self.claimed(queue)))
+    fn leases_left(&self, queue: QueueId, room: Option<&Headroom>) -> u64 {
+        room.map_or(u64::MAX, |room| room.leases.saturating_sub(self.claimed(queue)))
+    }
+
+    /// Whether the next receive may ask for any.
+    pub(super) fn has_leases_left(&self, queue: QueueId) -> bool {
+        self.leases_left(queue, self.headroom(queue).as_ref()) > 0
     }
 
     /// Whether a standard queue holds messages back because as many are out as may be.

@@ -262,7 +262,7 @@ impl<T: Token> Driver<T> {
             has_groups |= next.has_groups;
         }
         let chosen = if has_groups { any } else { oldest };
-        chosen.map(|(.., at)| at).filter(|_| self.leases_left(queue) > 0)
+        chosen.map(|(.., at)| at).filter(|_| self.has_leases_left(queue))
     }
 
     /// A shard that may have messages ready, and no leader that this node knows of.
@@ -274,7 +274,7 @@ impl<T: Token> Driver<T> {
         let is_led = |group: &Group<T>| group.is_serving() || group.leader_elsewhere().is_some();
         let found =
             (1..self.groups.len()).find(|at| !is_led(&self.groups[*at]) && may_have(&self.groups[*at]));
-        found.filter(|_| self.leases_left(queue) > 0)
+        found.filter(|_| self.has_leases_left(queue))
     }
 
     fn receive(&mut self, waiter: Waiter<T>) {
@@ -413,8 +413,7 @@ impl<T: Token> Driver<T> {
         let (max, claim) = if self.shard_of_attempt(&waiter) == Some(at) {
             (waiter.max, 1)
         } else {
-            let max = self.leases_left(queue).clamp(1, u64::from(waiter.max)) as u16;
-            (max, self.claim(queue, at, max))
+            self.claim(queue, at, waiter.max)
         };
         let group = &mut self.groups[at];
         waiter.claim = Some((group.id, claim));

@@ -165,14 +165,15 @@ impl NodeHandle {
     }
 
     fn post(&self, token: Token, request: Request) -> Option<Reply> {
-        let bytes = REQUEST_BYTES + request.bytes();
+        let body_bytes = request.bytes();
+        let bytes = REQUEST_BYTES + body_bytes;
         let mut mail = self.inbox.lock();
         if mail.is_over {
             return Some(Reply::Stopping);
         }
         let (queue, total) = (request.queue(), mail.taken);
         let share = mail.shares.entry(queue).or_default();
-        if !share.may_take(request.bytes(), total, self.inbox.max) {
+        if !share.may_take(body_bytes, total, self.inbox.max) {
             self.inbox.counters.inbox_was_full();
             return Some(Reply::Busy("too many requests of this queue wait for the driver"));
         }
