@@ -240,10 +240,6 @@ impl SeenCalls {
         }
         call.number >= seen.settled && seen.numbers.insert(call.number)
     }
-
-    pub(crate) fn clear(&mut self) {
-        self.processes.clear();
-    }
 }
 
 #[cfg(test)]

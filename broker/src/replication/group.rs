@@ -74,6 +74,36 @@ struct Proposal<T> {
     data: Bytes,
 }
 
+/// What this node knows as the leader of one term. It begins anew whenever the lead is won or lost.
+#[derive(Debug, Default)]
+struct Lead {
+    /// None: this node does not lead.
+    term: Option<u64>,
+    /// Monotonic and stamp time at which this term's clock started.
+    clock: Option<(u64, u64)>,
+    last_stamp_ms: u64,
+    offers: Offers,
+    /// Since when requests wait, and none of them got into an entry.
+    stalled_ms: Option<u64>,
+    proposed: Proposed,
+    /// The newest entry that adds shards.
+    growth_index: u64,
+    /// Calls of other nodes that came.
+    seen: SeenCalls,
+    /// Those of them that know a newer catalogue than this node.
+    early: Vec<(NodeId, PeerCall, u64)>,
+}
+
+/// The leader's own operations. Where they may not come through, they are proposed again: each does nothing the second time.
+#[derive(Debug, Default)]
+struct Proposed {
+    revision: u64,
+    engine: u32,
+    founding: bool,
+    shards: u16,
+    expire: bool,
+}
+
 /// Rows of another incarnation that have to go.
 #[derive(Debug)]
 struct Remains {
@@ -99,24 +129,11 @@ pub(crate) struct Group<T> {
     /// Batches on their way, and the newest ready in each.
     persisting: VecDeque<(u64, u64)>,
     pages: PageCache,
-    /// Monotonic and stamp time at which this term's clock started.
-    clock: Option<(u64, u64)>,
-    last_stamp_ms: u64,
-    led_term: Option<u64>,
-    offers: Offers,
+    lead: Lead,
     /// Whether this node lets fitter ones stand for election first.
     holds_back: bool,
-    /// Since when requests wait, and none of them got into an entry.
-    stalled_ms: Option<u64>,
     /// Who takes requests, as the driver was last told.
     known_leader: Option<NodeId>,
-    proposed_revision: u64,
-    proposed_engine: u32,
-    founding: bool,
-    proposed_shards: u16,
-    /// The newest entry of this leader that adds shards.
-    growth_index: u64,
-    expire_in_flight: bool,
     last_expire_ms: u64,
     hashes: Hashes,
     /// When the first change since the last checkpoint was made.
@@ -155,10 +172,6 @@ pub(crate) struct Group<T> {
     level_before: u64,
     /// When followers that are stuck were last sent entries.
     probed_ms: BTreeMap<NodeId, u64>,
-    /// Calls of other nodes that came in this term.
-    seen: SeenCalls,
-    /// Those of them that know a newer catalogue than this node.
-    early: Vec<(NodeId, PeerCall, u64)>,
     /// Pages of a snapshot that wait for a batch, and who sent them.
     page_acks: VecDeque<(u64, NodeId, Ack)>,
     borrowers: Borrowers<T>,
@@ -255,19 +268,9 @@ impl<T: Token> Group<T> {
             building_syncs: false,
             persisting: VecDeque::new(),
             pages: PageCache::default(),
-            clock: None,
-            last_stamp_ms: 0,
-            led_term: None,
-            offers: Offers::default(),
+            lead: Lead::default(),
             holds_back: false,
-            stalled_ms: None,
             known_leader: None,
-            proposed_revision: 0,
-            proposed_engine: 0,
-            founding: false,
-            proposed_shards: 0,
-            growth_index: 0,
-            expire_in_flight: false,
             last_expire_ms: 0,
             hashes: Hashes::default(),
             dirty_since_ms: None,
@@ -292,8 +295,6 @@ impl<T: Token> Group<T> {
             level: None,
             level_before: 0,
             probed_ms: BTreeMap::new(),
-            seen: SeenCalls::default(),
-            early: Vec::new(),
             page_acks: VecDeque::new(),
             borrowers: Borrowers::new(),
             fill: Fill::default(),

@@ -183,7 +183,7 @@ impl<T: Token> Group<T> {
             }
             first.position += command.bodies() as u16;
             if *command == Command::Expire {
-                self.expire_in_flight = false;
+                self.lead.proposed.expire = false;
                 let due_ms = self.machine.shard().and_then(|shard| shard.next_due_ms());
                 if due_ms.is_some_and(|due_ms| due_ms <= stamp_ms) {
                     // One command does a bounded share; what it left goes on at once.

@@ -58,19 +58,19 @@ impl<T: Token> Group<T> {
     fn offer(&mut self, mut heirs: Vec<NodeId>, again_ms: u64, shared: &mut Shared<T>) {
         let (raft, now_ms, voters) = (&self.raw.raft, shared.world.monotonic_ms, self.members().voters);
         let wait_ms = if raft.lead_transferee.is_some() { HEIR_WITHIN_MS } else { again_ms };
-        if !self.offers.asked.is_empty() && now_ms < self.offers.at_ms + wait_ms {
+        if !self.lead.offers.asked.is_empty() && now_ms < self.lead.offers.at_ms + wait_ms {
             return;
         }
         match raft.lead_transferee {
-            None => self.offers.asked.clear(),
-            Some(heir) if !self.offers.asked.contains(&heir) => {
+            None => self.lead.offers.asked.clear(),
+            Some(heir) if !self.lead.offers.asked.contains(&heir) => {
                 // It was asked for another reason, and has its time too.
-                self.offers = Offers { asked: vec![heir], at_ms: now_ms };
+                self.lead.offers = Offers { asked: vec![heir], at_ms: now_ms };
                 return;
             }
             Some(_) => {}
         }
-        heirs.retain(|node| voters.contains(node) && !self.offers.asked.contains(node));
+        heirs.retain(|node| voters.contains(node) && !self.lead.offers.asked.contains(node));
         let rank = |node: NodeId| {
             let progress = raft.prs().get(node).filter(|progress| progress.recent_active)?;
             Some((
@@ -83,8 +83,8 @@ impl<T: Token> Group<T> {
             let (disk, sync_ms, is_clock_off) =
                 (shared.disk(), shared.fitness.sync_ms(), shared.fitness.is_clock_off());
             tracing::info!(group = self.id.0, heir, ?disk, sync_ms, is_clock_off, "offers the lead");
-            self.offers.asked.push(heir);
-            self.offers.at_ms = now_ms;
+            self.lead.offers.asked.push(heir);
+            self.lead.offers.at_ms = now_ms;
             self.with_raft(shared, |raw| raw.transfer_leader(heir));
         }
     }

@@ -34,7 +34,7 @@ impl<T: Token> Group<T> {
         let mut wake_ms = checkpoint_ms.into_iter().chain(self.gathers_until(now_ms)).min();
         // While the lead is handed over, Raft takes no entry.
         let takes_entries = self.is_serving() && self.raw.raft.lead_transferee.is_none();
-        if takes_entries && !self.expire_in_flight && !shared.is_stopping {
+        if takes_entries && !self.lead.proposed.expire && !shared.is_stopping {
             let stamp_ms = self.stamp_ms(shared);
             let due_ms = self.machine.shard().and_then(|shard| shard.next_due_ms());
             // A clock that is turned brings the future nearer with an input.

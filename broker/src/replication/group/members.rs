@@ -149,7 +149,7 @@ impl<T: Token> Group<T> {
             if let CatalogueCommand::Grow(growth) = command {
                 let (voters, nodes) = (self.members().voters, BTreeSet::from_iter(self.nodes()));
                 (growth.voters, growth.learners) = nodes.into_iter().partition(|node| voters.contains(node));
-                self.growth_index = self.raw.raft.raft_log.last_index() + 1;
+                self.lead.growth_index = self.raw.raft.raft_log.last_index() + 1;
             }
         }
     }
@@ -171,7 +171,7 @@ impl<T: Token> Group<T> {
         self.unstick_witnesses(shared);
         // What an older catalogue says may have been overtaken by this group's log.
         let is_informed = self.is_informed(shared);
-        if self.applied().0 < self.growth_index {
+        if self.applied().0 < self.lead.growth_index {
             // The members of the new shards are not among those that are `staying` yet.
             return Ok(());
         }

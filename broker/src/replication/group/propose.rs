@@ -10,7 +10,7 @@ use cmq_engine::limits::{CHANGES_MAX, LOG_INDEX_MAX};
 use cmq_engine::version::EngineVersion;
 use raft::StateRole;
 
-use super::{Group, Offers, Proposal, raft_failure};
+use super::{Group, Lead, Proposal, Proposed, raft_failure};
 use crate::replication::body;
 use crate::replication::calls::{CALL_WITHIN_MS, Call, CallId, PeerCall, Rejection, Work};
 use crate::replication::driver::Config;
@@ -39,11 +39,12 @@ impl<T: Token> Group<T> {
     /// The leader's stamp for now: moves with the monotonic clock during its term.
     pub(crate) fn stamp_ms(&mut self, shared: &Shared<T>) -> u64 {
         let now_ms = shared.world.monotonic_ms;
-        let floor_ms = self.machine.stamp_ms().max(self.last_stamp_ms);
+        let floor_ms = self.machine.stamp_ms().max(self.lead.last_stamp_ms);
         if shared.config.is_clock_manual {
             return floor_ms.max(shared.world.wall_ms);
         }
         let (started_ms, base_ms) = *self
+            .lead
             .clock
             .get_or_insert_with(|| (now_ms, shared.pulses.wall_ms(shared.world, floor_ms).max(floor_ms)));
         floor_ms.max(base_ms + (now_ms - started_ms))
@@ -72,12 +73,12 @@ impl<T: Token> Group<T> {
             || !is_of_term
             || !is_of_kind
             || !self.has_member(from)
-            || !self.seen.is_new(from, &call)
+            || !self.lead.seen.is_new(from, &call)
         {
             return;
         }
         if call.revision > shared.catalogue_revision && self.id != GroupId::CATALOGUE {
-            self.early.push((from, call, shared.patience_ms()));
+            self.lead.early.push((from, call, shared.patience_ms()));
             return;
         }
         self.admit_call(from, call, shared);
@@ -95,13 +96,13 @@ impl<T: Token> Group<T> {
     fn admit_early(&mut self, shared: &mut Shared<T>) {
         self.drop_late_calls(shared.world.monotonic_ms);
         let known = shared.catalogue_revision;
-        let ready = self.early.extract_if(.., |(_, call, _)| call.revision <= known).collect::<Vec<_>>();
+        let ready = self.lead.early.extract_if(.., |(_, call, _)| call.revision <= known).collect::<Vec<_>>();
         ready.into_iter().for_each(|(from, call, _)| self.admit_call(from, call, shared));
     }
 
     /// Drops those of them whose callers have given up.
     fn drop_late_calls(&mut self, now_ms: u64) {
-        self.early.retain(|(.., until_ms)| now_ms < *until_ms);
+        self.lead.early.retain(|(.., until_ms)| now_ms < *until_ms);
     }
 
     fn refusal(&self, work: &Work, shared: &Shared<T>) -> Option<Rejection> {
@@ -175,13 +176,13 @@ impl<T: Token> Group<T> {
     fn give_up_pending(&mut self, shared: &mut Shared<T>) {
         let now_ms = shared.world.monotonic_ms;
         let waits = !self.pending.is_empty() && !shared.is_alone;
-        self.stalled_ms = waits.then_some(self.stalled_ms.unwrap_or(now_ms));
-        if self.stalled_ms.take_if(|since_ms| *since_ms + CALL_WITHIN_MS <= now_ms).is_none() {
+        self.lead.stalled_ms = waits.then_some(self.lead.stalled_ms.unwrap_or(now_ms));
+        if self.lead.stalled_ms.take_if(|since_ms| *since_ms + CALL_WITHIN_MS <= now_ms).is_none() {
             return;
         }
         for (caller, _) in self.pending.drain() {
             match caller {
-                Caller::Own => self.forget_own(),
+                Caller::Own => self.lead.proposed = Proposed::default(),
                 Caller::Elsewhere(CallId { node, number }) => {
                     let (term, rejection) = (self.raw.raft.term, Rejection::Busy);
                     shared.send(node, self.id, PeerBody::Rejected { term, number, rejection });
@@ -206,17 +207,10 @@ impl<T: Token> Group<T> {
         }
         shared.leadership_changed |= is_news;
         let term = (raft.state == StateRole::Leader).then_some(raft.term);
-        if term == self.led_term {
+        if term == self.lead.term {
             return;
         }
-        self.led_term = term;
-        (self.offers, self.stalled_ms) = (Offers::default(), None);
-        self.clock = None;
-        self.last_stamp_ms = 0;
-        self.growth_index = 0;
-        self.seen.clear();
-        self.early.clear();
-        self.forget_own();
+        self.lead = Lead { term, ..Lead::default() };
         // What is proposed is decided by the log; what was not goes to the next leader.
         let until_ms = shared.patience_ms();
         for (caller, work) in self.pending.drain() {
@@ -226,15 +220,6 @@ impl<T: Token> Group<T> {
             self.sending.clear();
         }
         (shared.leadership_changed, shared.members_changed) = (true, true);
-    }
-
-    /// The leader's own operations may not come through: they are proposed again. Each does nothing the second time.
-    fn forget_own(&mut self) {
-        self.proposed_revision = 0;
-        self.proposed_engine = 0;
-        self.founding = false;
-        self.proposed_shards = 0;
-        self.expire_in_flight = false;
     }
 
     /// Makes entries of the requests that wait, and of what the leader itself has to do. A shard is told what it lacks of
@@ -269,7 +254,7 @@ impl<T: Token> Group<T> {
             }
             let stamp_ms = self.stamp_ms(shared);
             let (callers, commands, bodies) = self.next_entry(&mut allowance, shared);
-            self.stalled_ms = None;
+            self.lead.stalled_ms = None;
             if callers.is_empty() {
                 continue;
             }
@@ -286,7 +271,7 @@ impl<T: Token> Group<T> {
             shared.counters.proposed(callers.len(), data.len());
             match self.with_raft(shared, |raw| raw.propose(Vec::new(), data)) {
                 Ok(()) => {
-                    self.last_stamp_ms = stamp_ms;
+                    self.lead.last_stamp_ms = stamp_ms;
                     let proposed_ms = shared.world.monotonic_ms;
                     let data = if shared.is_alone { Bytes::new() } else { self.newest_data() };
                     let proposal = Proposal { index, term, proposed_ms, stamp_ms, commands, callers, data };
@@ -294,7 +279,7 @@ impl<T: Token> Group<T> {
                 }
                 Err(raft::Error::ProposalDropped) => {
                     callers.into_iter().for_each(|caller| shared.answer(caller, Reply::NoLeader));
-                    self.forget_own();
+                    self.lead.proposed = Proposed::default();
                     break;
                 }
                 Err(error) => return Err(raft_failure(self.id, &error)),
@@ -349,38 +334,40 @@ impl<T: Token> Group<T> {
         match &self.machine {
             Machine::Catalogue(catalogue) => {
                 if let Some(version) = next {
-                    self.proposed_engine = version.number;
+                    self.lead.proposed.engine = version.number;
                     self.pending.push_catalogue(Caller::Own, CatalogueCommand::Raise(version));
                 }
                 // A broker that ran alone has no members yet when it becomes one of several.
                 let lacks_members = catalogue.members().next().is_none() && !shared.config.members.is_empty();
                 let is_due = if catalogue.is_founded() { lacks_members } else { shared.config.founds };
-                if is_due && !self.founding {
+                if is_due && !self.lead.proposed.founding {
                     let (cluster_id, handle_key) = shared.config.entropy;
                     // Nothing else of the catalogue waits before it is founded.
                     let members = shared.config.members.clone();
                     let found = CatalogueCommand::Found { cluster_id, handle_key, members };
                     self.pending.push_catalogue(Caller::Own, found);
-                    self.founding = true;
+                    self.lead.proposed.founding = true;
                 }
-                if let Some(shards) = shared.shards_due(catalogue).filter(|due| *due > self.proposed_shards) {
-                    self.proposed_shards = shards;
+                if let Some(shards) =
+                    shared.shards_due(catalogue).filter(|due| *due > self.lead.proposed.shards)
+                {
+                    self.lead.proposed.shards = shards;
                     self.pending.push_catalogue(Caller::Own, CatalogueCommand::Grow(Growth::to(shards)));
                 }
             }
             Machine::Shard(shard) => {
                 if let Some(version) = next {
-                    self.proposed_engine = version.number;
+                    self.lead.proposed.engine = version.number;
                     self.pending.push_own(Command::Raise(version));
                 }
-                let known = shard.revision().max(self.proposed_revision);
+                let known = shard.revision().max(self.lead.proposed.revision);
                 if known < shared.catalogue_revision
                     && let Some(catalogue) = catalogue
                 {
                     // All at once: the calls behind it may name any queue.
                     let limit = if faults::is_active(Fault::CatalogueInParts) { 1 } else { CHANGES_MAX };
                     let (revision, is_complete, changes) = catalogue.changes_since(known, limit);
-                    self.proposed_revision = revision;
+                    self.lead.proposed.revision = revision;
                     self.pending.push_own(Command::Catalogue { revision, is_complete, changes });
                 }
                 // At the end there would always be more: it is done after the next start.
@@ -388,10 +375,10 @@ impl<T: Token> Group<T> {
                     !shared.is_stopping && shard.next_due_ms().is_some_and(|due_ms| due_ms <= stamp_ms);
                 let now_ms = shared.world.monotonic_ms;
                 if is_due
-                    && !self.expire_in_flight
+                    && !self.lead.proposed.expire
                     && self.last_expire_ms + expire_interval_ms(&shared.config) <= now_ms
                 {
-                    self.expire_in_flight = true;
+                    self.lead.proposed.expire = true;
                     self.last_expire_ms = now_ms;
                     self.pending.push_own(Command::Expire);
                 }
@@ -415,6 +402,6 @@ impl<T: Token> Group<T> {
                 EngineVersion { number, program: env!("CARGO_PKG_VERSION").into() }
             }
         };
-        (next.number > self.machine.engine().number.max(self.proposed_engine)).then_some(next)
+        (next.number > self.machine.engine().number.max(self.lead.proposed.engine)).then_some(next)
     }
 }
