@@ -104,6 +104,22 @@ struct Proposed {
     expire: bool,
 }
 
+/// What has changed since the last checkpoint.
+#[derive(Debug, Default)]
+struct Dirty {
+    /// When the first change was made.
+    since_ms: Option<u64>,
+    entries: u64,
+    bytes: usize,
+}
+
+impl Dirty {
+    fn add_entry(&mut self, now_ms: u64) {
+        self.since_ms.get_or_insert(now_ms);
+        self.entries += 1;
+    }
+}
+
 /// Rows of another incarnation that have to go.
 #[derive(Debug)]
 struct Remains {
@@ -136,10 +152,7 @@ pub(crate) struct Group<T> {
     known_leader: Option<NodeId>,
     last_expire_ms: u64,
     hashes: Hashes,
-    /// When the first change since the last checkpoint was made.
-    dirty_since_ms: Option<u64>,
-    bytes_since_checkpoint: usize,
-    entries_since_checkpoint: u64,
+    dirty: Dirty,
     sending: BTreeMap<NodeId, Sending>,
     /// Keys of chunk rows that stay for those, each with the entry from which on the state does without it.
     spent: VecDeque<(u64, Bytes)>,
@@ -273,9 +286,7 @@ impl<T: Token> Group<T> {
             known_leader: None,
             last_expire_ms: 0,
             hashes: Hashes::default(),
-            dirty_since_ms: None,
-            bytes_since_checkpoint: 0,
-            entries_since_checkpoint: 0,
+            dirty: Dirty::default(),
             sending: BTreeMap::new(),
             spent: VecDeque::new(),
             snapshot_log_bytes: 0,

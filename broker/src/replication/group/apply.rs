@@ -50,8 +50,7 @@ impl<T: Token> Group<T> {
         let own = self.settle_proposals(committed, shared)?;
         if committed.get_entry_type() != EntryType::EntryNormal {
             self.apply_members(committed, shared)?;
-            self.dirty_since_ms.get_or_insert(shared.world.monotonic_ms);
-            self.entries_since_checkpoint += 1;
+            self.dirty.add_entry(shared.world.monotonic_ms);
         } else if !committed.data.is_empty() {
             let (stamp_ms, commands, bodies, callers) = match own {
                 // What this node wrote it need not read again.
@@ -74,8 +73,7 @@ impl<T: Token> Group<T> {
                     self.apply_catalogue(&commands, stamp_ms, callers, shared);
                 }
             }
-            self.dirty_since_ms.get_or_insert(shared.world.monotonic_ms);
-            self.entries_since_checkpoint += 1;
+            self.dirty.add_entry(shared.world.monotonic_ms);
         }
         check_engine(self.id, self.machine.engine(), &shared.config.engines)?;
         self.raw.mut_store().set_applied(committed.index, committed.term);

@@ -7,7 +7,7 @@ use cmq_engine::faults::{self, Fault};
 use cmq_engine::row::RowKey;
 
 use super::propose::expire_interval_ms;
-use super::{Fill, Group, Remains};
+use super::{Dirty, Fill, Group, Remains};
 use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::log::Chore;
 use crate::replication::machine::Machine;
@@ -29,7 +29,7 @@ impl<T: Token> Group<T> {
     pub(crate) fn next_wake_ms(&mut self, shared: &Shared<T>) -> Option<u64> {
         let now_ms = shared.world.monotonic_ms;
         // What holds checkpoints up ends by a message or an order.
-        let since_ms = self.dirty_since_ms.filter(|_| self.may_checkpoint());
+        let since_ms = self.dirty.since_ms.filter(|_| self.may_checkpoint());
         let checkpoint_ms = since_ms.map(|since_ms| since_ms + shared.config.checkpoint_interval_ms);
         let mut wake_ms = checkpoint_ms.into_iter().chain(self.gathers_until(now_ms)).min();
         // While the lead is handed over, Raft takes no entry.
@@ -78,12 +78,12 @@ impl<T: Token> Group<T> {
             self.clean(shared)?;
             self.delete_spent(shared);
         }
-        let is_due = self.dirty_since_ms.is_some_and(|since_ms| {
+        let is_due = self.dirty.since_ms.is_some_and(|since_ms| {
             since_ms + shared.config.checkpoint_interval_ms <= shared.world.monotonic_ms || shared.is_stopping
         });
-        let is_large = self.entries_since_checkpoint >= shared.config.checkpoint_entries
-            || self.bytes_since_checkpoint >= shared.config.checkpoint_bytes;
-        if (is_due || is_large) && self.entries_since_checkpoint > 0 && self.may_checkpoint() {
+        let is_large = self.dirty.entries >= shared.config.checkpoint_entries
+            || self.dirty.bytes >= shared.config.checkpoint_bytes;
+        if (is_due || is_large) && self.dirty.entries > 0 && self.may_checkpoint() {
             self.checkpoint(shared)?;
         }
         Ok(())
@@ -134,8 +134,7 @@ impl<T: Token> Group<T> {
             }
             let effects = shard.clean_up(&pages);
             self.take_effects(effects, self.applied().0, shared);
-            self.dirty_since_ms.get_or_insert(shared.world.monotonic_ms);
-            self.entries_since_checkpoint += 1;
+            self.dirty.add_entry(shared.world.monotonic_ms);
         }
         Ok(())
     }
@@ -236,9 +235,7 @@ impl<T: Token> Group<T> {
             self.fill = Fill::begin(shared);
         }
         shared.put(Tree::Meta, keys::progress(self.id), log.progress.encode());
-        self.dirty_since_ms = None;
-        self.entries_since_checkpoint = 0;
-        self.bytes_since_checkpoint = 0;
+        self.dirty = Dirty::default();
         Ok(())
     }
 }

@@ -33,7 +33,7 @@ impl<T: Token> Group<T> {
                 self.cache_bodies(&entries, shared)?;
             }
             let entry_bytes = entries.iter().map(|entry| entry.data.len()).sum::<usize>();
-            self.bytes_since_checkpoint += entry_bytes;
+            self.dirty.bytes += entry_bytes;
             shared.entry_bytes += entry_bytes;
             if let Some(first) = entries.first() {
                 // Damage found here is this broker's own, and makes it begin anew.

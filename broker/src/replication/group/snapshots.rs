@@ -5,7 +5,7 @@ use std::mem;
 use cmq_engine::codec::{Reader, Writer};
 use raft::{SnapshotStatus, eraftpb};
 
-use super::{Fill, Group, Remains, unreadable};
+use super::{Dirty, Fill, Group, Remains, unreadable};
 use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::log::Progress;
 use crate::replication::machine::Machine;
@@ -148,9 +148,7 @@ impl<T: Token> Group<T> {
         self.pages = PageCache::default();
         self.fill = Fill::begin(shared);
         self.hashes.clear();
-        self.dirty_since_ms = None;
-        self.entries_since_checkpoint = 0;
-        self.bytes_since_checkpoint = 0;
+        self.dirty = Dirty::default();
         self.give_up(old, shared);
         // There may be messages for those that wait.
         shared.leadership_changed = true;
