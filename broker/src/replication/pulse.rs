@@ -90,7 +90,16 @@ impl Pulses {
 
     /// Whether another member was heard a moment ago.
     pub(super) fn is_present(&self, member: NodeId, now_ms: u64) -> bool {
-        self.present(now_ms, |_| true).any(|there| there == member)
+        self.says(member, now_ms, |_| true)
+    }
+
+    /// Whether another member is present, and its pulse is so.
+    pub(super) fn says(&self, member: NodeId, now_ms: u64, is_so: impl Fn(&Pulse) -> bool) -> bool {
+        self.present(now_ms, is_so).any(|there| there == member)
+    }
+
+    pub(super) fn has_disk(&self, member: NodeId, disk: DiskState, now_ms: u64) -> bool {
+        self.says(member, now_ms, |pulse| pulse.disk == disk)
     }
 
     /// Forgets those that have left.

@@ -73,11 +73,7 @@ impl<T: Token> Group<T> {
         heirs.retain(|node| voters.contains(node) && !self.lead.offers.asked.contains(node));
         let rank = |node: NodeId| {
             let progress = raft.prs().get(node).filter(|progress| progress.recent_active)?;
-            Some((
-                shared.pulses.present(now_ms, Pulse::is_fit).any(|fit| fit == node),
-                progress.matched,
-                node,
-            ))
+            Some((shared.pulses.says(node, now_ms, Pulse::is_fit), progress.matched, node))
         };
         if let Some((.., heir)) = heirs.into_iter().filter_map(rank).max() {
             let (disk, sync_ms, is_clock_off) =

@@ -187,7 +187,7 @@ impl<T: Token> Group<T> {
         for (node, progress) in self.raw.raft.prs().iter() {
             let snapshot = self.sending.get(node).map(|sending| sending.id.index);
             let has = snapshot.unwrap_or(progress.matched);
-            let is_stuck = shared.pulses.with_disk(DiskState::Stuck, now_ms).any(|stuck| stuck == *node);
+            let is_stuck = shared.pulses.has_disk(*node, DiskState::Stuck, now_ms);
             if !has_room || is_stuck && snapshot.is_some() {
                 floor = floor.min(has.max(some));
                 continue;

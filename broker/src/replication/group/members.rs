@@ -218,8 +218,7 @@ impl<T: Token> Group<T> {
             }
             if !next.contains(&raft.id) {
                 // A leader that removes itself would go on leading.
-                let is_unfit =
-                    |node: &NodeId| shared.pulses.present(now_ms, Pulse::is_fit).all(|fit| fit != *node);
+                let is_unfit = |node: &NodeId| !shared.pulses.says(*node, now_ms, Pulse::is_fit);
                 if let Some(heir) = next.intersection(&voters).copied().min_by_key(is_unfit) {
                     self.with_raft(shared, |raw| raw.transfer_leader(heir));
                 }

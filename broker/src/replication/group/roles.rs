@@ -46,7 +46,7 @@ impl<T: Token> Group<T> {
                 DiskState::Full => role == Role::Holder,
                 DiskState::Stuck => false,
             };
-            let is_unfit = is_new && pulses.present(now_ms, can_hold).all(|fit| fit != *node);
+            let is_unfit = is_new && !pulses.says(*node, now_ms, can_hold);
             let is_spared = role == Role::Witness && !planned.contains(node) && !lacks_voter;
             (is_unfit || is_spared, !planned.contains(node), is_new, role == Role::Witness)
         });
@@ -79,7 +79,7 @@ impl<T: Token> Group<T> {
             // One that stood in keeps what it has fetched until the change is over, or it might fetch it again and again.
             let may_be_needed = shared.placement.wanted().contains(node)
                 && !log.members.voters.iter().all(|voter| planned.contains(voter));
-            let has = |disk| shared.pulses.with_disk(disk, shared.world.monotonic_ms).any(|one| one == *node);
+            let has = |disk| shared.pulses.has_disk(*node, disk, shared.world.monotonic_ms);
             let next = match log.roles.since(*node) {
                 // One that fills gets the bodies of all new entries, and no send waits for it. They would use up its reserve.
                 (Role::Witness, _) if is_needed && has(DiskState::HasRoom) => Role::Filling,

@@ -72,7 +72,7 @@ impl<T: Token> Group<T> {
             && self.leads()
             && message.term == self.raw.raft.term
             && self.raw.raft.prs().get(from).is_some_and(|other| other.state == ProgressState::Probe)
-            && shared.pulses.with_disk(DiskState::Stuck, now_ms).any(|stuck| stuck == from);
+            && shared.pulses.has_disk(from, DiskState::Stuck, now_ms);
         if !would_probe {
             return self.with_raft(shared, |raw| raw.step(message));
         }
