@@ -111,8 +111,7 @@ impl Members {
                     DiskStore::check_unused(dir)?;
                     tracing::warn!("begins a cluster with the data of a broker that ran alone");
                 }
-                let memory =
-                    Memory { volume: fresh, identity, has_others: false, anew: None, accepts_loss: false };
+                let memory = Memory::new(fresh, identity);
                 memory.write(dir)?;
                 memory
             }
@@ -182,14 +181,7 @@ impl Members {
         let others = seats.iter().filter(|seat| seat.is_wanted && seat.node() != identity.node);
         let has_others = others.count() >= OTHERS_MIN;
         if has_others != state.has_others {
-            Memory {
-                volume: self.volume,
-                identity: Some(identity),
-                has_others,
-                anew: None,
-                accepts_loss: false,
-            }
-            .write(&self.dir)?;
+            Memory { has_others, ..Memory::new(self.volume, Some(identity)) }.write(&self.dir)?;
             state.has_others = has_others;
         }
         Ok(())
@@ -212,15 +204,7 @@ impl Members {
             // A group that takes this broker in without the others may need it yet.
             DiskStore::set_aside(&self.dir)?;
         }
-        let has_others = false;
-        Memory {
-            volume: self.volume,
-            identity: Some(identity.clone()),
-            has_others,
-            anew: None,
-            accepts_loss: false,
-        }
-        .write(&self.dir)?;
+        Memory::new(self.volume, Some(identity.clone())).write(&self.dir)?;
         tracing::info!(
             node = identity.node,
             founders = identity.founders.len(),

@@ -25,6 +25,11 @@ pub(super) struct Memory {
 }
 
 impl Memory {
+    /// That of a volume whose data is trusted, and that knows of no others yet.
+    pub(super) fn new(volume: u128, identity: Option<Identity>) -> Self {
+        Self { volume, identity, has_others: false, anew: None, accepts_loss: false }
+    }
+
     pub(super) fn path(dir: &Path) -> PathBuf {
         dir.join(FILE)
     }
