@@ -33,6 +33,7 @@ use super::figures::Counters;
 use super::fitness::Fitness;
 use super::group::Group;
 use super::keys;
+use super::offline::clock_row_at;
 use super::placement::Placement;
 use super::pulse::Pulses;
 use super::reads::Reads;
@@ -368,8 +369,7 @@ impl<T: Token> Driver<T> {
         {
             return;
         }
-        let row = Bytes::copy_from_slice(&shown_ms.to_be_bytes());
-        self.shared.put(Tree::Meta, Bytes::from_static(keys::CLOCK), row);
+        self.shared.writes.push(clock_row_at(shown_ms));
         self.shared.must_sync = true;
         self.clock_kept = Some((shown_ms, self.shared.building_batch()));
     }

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use cmq_engine::attributes::{QueueAttributes, QueueId};
 use cmq_engine::browse::Seen;
 use cmq_engine::chunk::{Chunk, ChunkKey, Pages};
+use cmq_engine::codec::DecodeError;
 use cmq_engine::command::{Command, StaleHandle};
 use cmq_engine::limits::SHARDS_MAX;
 use cmq_engine::message::{BodyRef, QueueEpoch};
@@ -109,13 +110,8 @@ impl GroupImage {
         attributes: &BTreeMap<QueueId, QueueAttributes>,
     ) -> Result<Self, StoreError> {
         let mut damage_found = Vec::new();
-        let progress = match image.get(Tree::Meta, &keys::progress(id)) {
-            Ok(Some(row)) => Progress::decode(&row).map_err(|error| error.to_string()).map(Some),
-            Ok(None) => Ok(None),
-            Err(error) => Err(error.to_string()),
-        };
         let place = |what: &str| format!("{what} of group {}", id.0);
-        let progress = progress.unwrap_or_else(|detail| {
+        let progress = read_meta(image, &keys::progress(id), Progress::decode).unwrap_or_else(|detail| {
             damage_found.push(Damage { place: place("progress"), detail });
             None
         });
@@ -124,15 +120,11 @@ impl GroupImage {
             incarnation: if is_new && !image.has_gaps() { 0 } else { newest_incarnation(image, id) },
             ..Progress::default()
         });
-        let hard_state = match image.get(Tree::Meta, &keys::hard_state(id)) {
-            Ok(Some(row)) => decode_hard_state(&row).map_err(|error| error.to_string()).map(Some),
-            Ok(None) => Ok(None),
-            Err(error) => Err(error.to_string()),
-        };
-        let hard_state = hard_state.unwrap_or_else(|detail| {
-            damage_found.push(Damage { place: place("hard state"), detail });
-            None
-        });
+        let hard_state =
+            read_meta(image, &keys::hard_state(id), decode_hard_state).unwrap_or_else(|detail| {
+                damage_found.push(Damage { place: place("hard state"), detail });
+                None
+            });
         let mut group = Self {
             id,
             incarnation: progress.incarnation,
@@ -339,6 +331,16 @@ impl GroupImage {
             .ok_or_else(|| StoreError::Damaged { place: place(), detail: "the row is missing".to_owned() })?;
         Ok(body::read(row, &place)?.text)
     }
+}
+
+/// A row of the meta tree if it is there, or why it cannot be read.
+fn read_meta<R>(
+    image: &Image,
+    key: &[u8],
+    decode: fn(&[u8]) -> Result<R, DecodeError>,
+) -> Result<Option<R>, String> {
+    let row = image.get(Tree::Meta, key).map_err(|error| error.to_string())?;
+    row.map(|row| decode(&row)).transpose().map_err(|error| error.to_string())
 }
 
 /// The newest copy of a group that has a state. Each snapshot makes another.
