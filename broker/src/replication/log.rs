@@ -180,7 +180,7 @@ impl GroupLog {
         read_bytes: Arc<AtomicUsize>,
     ) -> Result<Self, StoreError> {
         let damaged = |detail: String| StoreError::Damaged { place: format!("group {}", group.0), detail };
-        let progress = match store.get(Tree::Meta, &keys::progress(group))? {
+        let mut progress = match store.get(Tree::Meta, &keys::progress(group))? {
             Some(row) => Progress::decode(&row).map_err(|error| damaged(error.to_string()))?,
             None => Progress { members: first.clone(), ..Progress::default() },
         };
@@ -188,7 +188,6 @@ impl GroupLog {
             Some(row) => decode_hard_state(&row).map_err(|error| damaged(error.to_string()))?,
             None => HardState::default(),
         };
-        let mut progress = progress;
         if faults::is_active(Fault::ApplyTwice) && progress.applied.0 > progress.truncated.0 + 1 {
             progress.applied.0 -= 1;
         }

@@ -108,7 +108,7 @@ impl<T: Token> Group<T> {
         Ok(own)
     }
 
-    pub(super) fn apply_catalogue(
+    fn apply_catalogue(
         &mut self,
         commands: &[CatalogueCommand],
         stamp_ms: u64,
@@ -147,7 +147,7 @@ impl<T: Token> Group<T> {
         shared.catalogue_revision = catalogue.revision();
     }
 
-    pub(super) fn apply_shard(
+    fn apply_shard(
         &mut self,
         commands: &[Command],
         stamp_ms: u64,
@@ -198,12 +198,12 @@ impl<T: Token> Group<T> {
     }
 
     /// A body is worth its memory when it will be handed out soon.
-    pub(super) fn is_worth_caching(&self, queue: QueueId, shared: &Shared<T>) -> bool {
+    fn is_worth_caching(&self, queue: QueueId, shared: &Shared<T>) -> bool {
         let counts = self.machine.shard().and_then(|shard| shard.counts(queue));
         counts.is_some_and(|counts| counts.active <= shared.config.cached_backlog_max)
     }
 
-    pub(super) fn apply_command(
+    fn apply_command(
         &mut self,
         command: &Command,
         stamp_ms: u64,
@@ -244,12 +244,7 @@ impl<T: Token> Group<T> {
         shared.woken.extend(effects.woken);
     }
 
-    pub(super) fn answer(
-        &mut self,
-        caller: Caller<T>,
-        outcome: Outcome,
-        shared: &mut Shared<T>,
-    ) -> Result<(), Fatal> {
+    fn answer(&mut self, caller: Caller<T>, outcome: Outcome, shared: &mut Shared<T>) -> Result<(), Fatal> {
         match caller {
             Caller::Own => {}
             Caller::Elsewhere(CallId { node, .. }) => {
@@ -281,7 +276,7 @@ impl<T: Token> Group<T> {
         Ok(())
     }
 
-    pub(super) fn answer_receive(
+    fn answer_receive(
         &mut self,
         mut waiter: Waiter<T>,
         outcome: Outcome,

@@ -105,15 +105,15 @@ impl<T: Token> Group<T> {
         self.can_read_pages() && self.hold.is_none()
     }
 
-    pub(super) fn clean(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
+    fn clean(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let persisted = shared.persisted_batch;
         if let Some(remains) = self.remains.front_mut().filter(|remains| remains.after_batch <= persisted) {
-            let rows = shared.store.scan(remains.tree, &remains.from, &remains.end, CLEAN_ROWS)?;
+            let tree = remains.tree;
+            let rows = shared.store.scan(tree, &remains.from, &remains.end, CLEAN_ROWS)?;
             match rows.last() {
                 Some((last, _)) => remains.from = keys::after(last),
                 None => _ = self.remains.pop_front(),
             }
-            let tree = self.remains.front().map_or(Tree::Log, |remains| remains.tree);
             shared.writes.extend(rows.into_iter().map(|(key, _)| Write::Delete(tree, key)));
             if self.remains.is_empty() {
                 let log = self.raw.mut_store();
@@ -206,7 +206,7 @@ impl<T: Token> Group<T> {
 
     /// Writes the state machine's changed rows and the entry that they are at, and truncates the log below it. All of it
     /// is one batch with whatever else the turn writes, so that a restart finds one consistent state.
-    pub(super) fn checkpoint(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
+    fn checkpoint(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let prefix = self.prefix();
         for (key, row) in self.machine.checkpoint() {
             match (row, &key) {

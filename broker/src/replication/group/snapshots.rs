@@ -98,7 +98,7 @@ impl<T: Token> Group<T> {
     }
 
     /// Lets the rows of an incarnation be deleted, with those that are on their way to disk.
-    pub(super) fn give_up(&mut self, prefix: KeyPrefix, shared: &Shared<T>) {
+    fn give_up(&mut self, prefix: KeyPrefix, shared: &Shared<T>) {
         let after_batch = shared.building_batch();
         for tree in [Tree::Log, Tree::State] {
             self.remains.push_back(Remains { tree, from: prefix.first(), end: prefix.end(), after_batch });
