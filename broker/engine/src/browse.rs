@@ -81,7 +81,7 @@ pub struct MessageView {
     pub slot: Slot,
     /// State.
     pub state: MessageState,
-    /// Message group. A standard queue forgets it for messages that were sent with a delay.
+    /// Message group.
     pub group: Option<Box<str>>,
 }
 

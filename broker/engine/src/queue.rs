@@ -40,7 +40,7 @@ use work::Work;
 
 pub use redrive::RedriveProgress;
 
-/// Where a standard queue keeps its delayed messages, whatever their group.
+/// Where a standard queue keeps its delayed messages that have no group and no priority.
 const DELAYED_LANE: LaneId = LaneId(1);
 /// Where a standard queue puts messages that wait again, in the order in which their delays and leases ended. They cost as
 /// little there as those that were never touched. It is the last lane, so that a walk never misses one that moves there.
