@@ -42,7 +42,7 @@ macro_rules! reasons {
 }
 
 reasons! {
-    Serving: "Every pod serves what the spec asks for."
+    Serving: "The Broker serves calls. `AllReplicasReady` says whether every pod does."
         => "Nothing to do.",
     Starting: "Pods are being created, or are starting."
         => "Wait. If a pod does not start, `kubectl describe pod` says why.",

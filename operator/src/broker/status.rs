@@ -362,7 +362,9 @@ fn replicas(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
             (None, None) if outcome.roll == Some(roll::Step::Begin) => {
                 finding(State::False, Reason::RollingOut, Reason::RollingOut.meaning().into())
             }
-            (None, None) => finding(State::True, Reason::Serving, Reason::Serving.meaning().into()),
+            (None, None) => {
+                finding(State::True, Reason::Serving, "Every pod serves what the spec asks for.".into())
+            }
         };
     }
     let old = outcome.pods.iter().any(|pod| pod.ready && !is_new(pod, outcome));

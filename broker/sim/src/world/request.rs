@@ -82,10 +82,9 @@ pub(super) fn request(
         Action::Rewind { queue, start_ms } => {
             Request::Catalogue(CatalogueCommand::Rewind { name: name(*queue), start_ms: *start_ms })
         }
-        Action::Remove(queue) => Request::Catalogue(CatalogueCommand::Delete {
-            name: name(*queue),
-            unbinds: false,
-        }),
+        Action::Remove(queue) => {
+            Request::Catalogue(CatalogueCommand::Delete { name: name(*queue), unbinds: false })
+        }
         Action::Send { queue, messages, home } => {
             let kind = history.queues[*queue].attributes.kind;
             let new = |(place, message)| new_message(Origin { operation: id, place }, message, kind);
