@@ -75,8 +75,11 @@ pub async fn prepare(
         }
         Policy::Delete => {
             // Queues first, so that they can be withdrawn; what a Queue owns goes with it.
-            until(time, async || objects.delete::<Queue>().await).await?;
-            until(time, async || objects.delete::<Broker>().await).await
+            let delete = async || match objects.delete::<Queue>().await? {
+                None => objects.delete::<Broker>().await,
+                left => Ok(left),
+            };
+            until(time, delete).await
         }
     }?;
     if let Some(binding) = &installation.cleanup_binding {
