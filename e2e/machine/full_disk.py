@@ -11,6 +11,8 @@ queues, whose space must come back although there is no room to copy the other. 
 """
 
 import argparse
+import contextlib
+import http.client
 import itertools
 import os
 import subprocess
@@ -30,8 +32,6 @@ BATCH = 10
 SENDERS = 4
 VISIBILITY_S = 15
 REFUSED = 6000
-# What the foreign file leaves free at first, so that the rest is used up by the broker itself.
-FOREIGN_LEAVES_BYTES = 4 * MIB
 NOT_POSSIBLE = 3
 
 
@@ -263,32 +263,34 @@ def fill_and_drain(program, volume):
             broker.kill()
 
 
+def take_all_room(file, volume):
+    with contextlib.suppress(OSError):
+        os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, volume.free())
+
+
 def eat_the_reserve(broker, volume, ledger, program, data):
     """A foreign file takes all room; the process ends with a word, and opens again."""
     foreign = os.path.join(volume.path, "foreign")
-    with open(foreign, "wb") as file:
-        os.posix_fallocate(file.fileno(), 0, max(volume.free() - FOREIGN_LEAVES_BYTES, 1))
-    say(f"a foreign file takes the reserve, {volume.free() // MIB} MiB free")
     client = broker.client()
-    try:
-        while broker.is_alive() and ledger.open():
-            # The journals are allocated ahead: it takes a while until the broker asks for more.
-            if consume(client, ledger, 1000) == 0:
-                time.sleep(0.2)
-    except (OSError, ValueError, AssertionError) as error:
-        say(f"the call that met the full disk: {type(error).__name__} {error}"[:200])
-    if broker.is_alive() and not ledger.open():
-        say("drained before the system ran out of room: no real ENOSPC happened")
-    else:
-        code = broker.wait_end(60)
-        say(f"ended with {code}: {broker.lines[-1]}")
-        assert code == 1, broker.log()
-        assert "ERROR" in broker.lines[-1] and "panicked" not in broker.log(), broker.log()
-        say(f"{volume.free() // 1024} KiB free, ballast is there: {os.path.exists(os.path.join(data, 'ballast'))}")
-        broker = Broker(program, data).wait_ready()
-        say(f"opened again: {[line for line in broker.lines if 'ballast' in line]}")
-        check_counts(broker.client(), ledger)
-        consume(broker.client(), ledger, 50)
+    deadline = time.monotonic() + 60
+    with open(foreign, "wb", buffering=0) as file:
+        # Whatever the broker frees is taken too. Its log is allocated ahead, so it fails when it next writes a table.
+        while broker.is_alive():
+            assert time.monotonic() < deadline, f"the broker never met the full disk:\n{broker.log()}"
+            take_all_room(file, volume)
+            try:
+                consume(client, ledger, 1)
+            except (OSError, ValueError, http.client.HTTPException):
+                break
+            time.sleep(0.2)
+    code = broker.wait_end(60)
+    say(f"a foreign file takes all room; the broker ended with {code}: {broker.lines[-1]}")
+    assert code == 1 and "ERROR" in broker.lines[-1] and "panicked" not in broker.log(), broker.log()
+    assert "No space left" in broker.lines[-1], broker.log()
+    broker = Broker(program, data).wait_ready()
+    assert any("ballast" in line for line in broker.lines), broker.log()
+    check_counts(broker.client(), ledger)
+    say(f"opened again without its ballast, and {consume(broker.client(), ledger, 50)} messages came")
     os.remove(foreign)
     return broker
 
