@@ -20,7 +20,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   labels: {{- include "cmq.labels" $ | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -29,6 +29,6 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "cmq.serviceAccount" $ }}
-    namespace: {{ $.Release.Namespace }}
+    namespace: {{ $.Release.Namespace | quote }}
 {{- end }}
 {{- end }}

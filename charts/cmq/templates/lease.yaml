@@ -3,5 +3,5 @@ apiVersion: coordination.k8s.io/v1
 kind: Lease
 metadata:
   name: {{ include "cmq.lease" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "cmq.labels" . | nindent 4 }}

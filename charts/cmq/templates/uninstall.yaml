@@ -3,7 +3,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ include "cmq.operator" . }}-uninstall
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "cmq.labels" . | nindent 4 }}
   annotations:
     helm.sh/hook: pre-delete

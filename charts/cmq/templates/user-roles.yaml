@@ -33,7 +33,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "cmq.fullname" $ }}-{{ . }}
-  namespace: {{ $namespace }}
+  namespace: {{ $namespace | quote }}
   labels: {{- include "cmq.labels" $ | nindent 4 }}
 rules:
   {{- include "cmq.rules.view" $ | nindent 2 }}

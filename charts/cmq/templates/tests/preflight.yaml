@@ -3,7 +3,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "cmq.operator" . }}-preflight
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/instance: {{ .Release.Name }}
