@@ -42,7 +42,10 @@ impl Queue {
                     self.timers.remove(&(due_ms, id, sequence));
                 }
                 let until_ms = end_ms.saturating_add(backoff.after(record.slot.receive_count));
-                self.timers.insert((until_ms, id, sequence));
+                let waiting = Record { state: State::Waiting { until_ms }, ..record };
+                if let Some(due_ms) = self.timer_ms(&waiting, role) {
+                    self.timers.insert((due_ms, id, sequence));
+                }
                 if let Some(lane) = self.lanes.get_mut(&id) {
                     lane.let_wait(sequence, until_ms);
                 }
@@ -235,10 +238,13 @@ impl Queue {
 
     /// When the timer of a record is set; None for one that has none.
     pub(super) fn timer_ms(&self, record: &Record, role: Role) -> Option<u64> {
+        let too_old_ms = || self.ages().due_ms(record.slot.sent_ms, role);
         match record.state {
             State::Delayed { due_ms } => Some(due_ms),
-            State::Leased { until_ms, .. } | State::Waiting { until_ms } => Some(until_ms),
-            State::Returned => Some(self.ages().due_ms(record.slot.sent_ms, role)),
+            State::Leased { until_ms, .. } => Some(until_ms),
+            // A longer wait could end after the retention, when it is too late for the dead-letter queue.
+            State::Waiting { until_ms } => Some(until_ms.min(too_old_ms())),
+            State::Returned => Some(too_old_ms()),
             State::Finished => None,
         }
     }

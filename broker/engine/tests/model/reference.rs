@@ -97,6 +97,11 @@ impl Message {
         matches!(self.state, State::Leased(until) if until > now)
     }
 
+    /// Whether its lease has ended at `now`, and it may wait for its retry.
+    fn has_lease_ended(&self, now: u64) -> bool {
+        matches!(self.state, State::Leased(until) if until <= now)
+    }
+
     /// A dead letter that went back, at the beginning of its new life.
     fn redriven(self, to: QueueId, order: Option<Redrive>, now: u64) -> Self {
         let source = self.dead_letter.map(|dead_letter| dead_letter.source);
@@ -242,11 +247,16 @@ impl Queue {
         self.is_expired(message, now) || by_rule && self.is_dead_letter(message, now)
     }
 
-    /// Whether its delay, its lease, or its time after those has ended and waits to be noticed.
+    /// Whether it stays although it may be too old. A delay and a lease outlast its time; the wait for a retry does not.
+    fn is_sheltered(&self, message: &Message, now: u64) -> bool {
+        message.is_hidden(now) && !(message.has_lease_ended(now) && self.is_over_age(message, now))
+    }
+
+    /// Whether its delay, its lease, or its time after those has ended and may wait to be noticed.
     fn is_due(&self, message: &Message, now: u64) -> bool {
         let is_over =
             message.state != State::Ready || message.generation > 0 && self.is_over_age(message, now);
-        is_over && !message.is_hidden(now)
+        is_over && (!message.is_hidden(now) || message.has_lease_ended(now))
     }
 
     /// Must precede what notices the end of leases.
@@ -478,7 +488,7 @@ impl Model {
             }
             let (queue, message) = self.take(body);
             assert!(queue.is_expired(&message, now), "{message:?} was dropped at {now}");
-            assert!(!message.is_hidden(now), "{message:?} was dropped while it was hidden");
+            assert!(!queue.is_sheltered(&message, now), "{message:?} was dropped while it was hidden");
             assert!(self.live.remove(body), "{body:?} died twice");
         }
         let mut moved = Vec::new();
@@ -490,7 +500,7 @@ impl Model {
             }
             assert!(queue.is_dead_letter(&message, now), "{message:?} moved at {now}");
             assert!(!queue.is_expired(&message, now), "{message:?} moved when it was expired");
-            assert!(!message.is_hidden(now), "{message:?} moved while it was hidden");
+            assert!(!queue.is_sheltered(&message, now), "{message:?} moved while it was hidden");
             let line = message.line.clone().kept();
             let reason = match queue.rule() {
                 Some(DeadLetterRule::MaxReceiveCount(_)) => DeadLetterReason::ReceiveCount,
@@ -722,6 +732,8 @@ impl Model {
             queue.notice(now);
             queue.is_cut &= queue.was_deep;
             for message in &queue.messages {
+                let waits_too_long = message.is_hidden(now) && !queue.is_sheltered(message, now);
+                assert!(!waits_too_long, "{message:?} still waits for its retry at {now}");
                 // Behind one that is hidden or younger it goes when it is at the head.
                 let may_stay = message.is_hidden(now)
                     || queue.has_disorder

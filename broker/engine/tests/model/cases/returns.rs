@@ -1,5 +1,7 @@
 //! Messages that go to another queue, and those that come back: dead letters, redrives, purges and rewinds.
 
+use cmq_engine::attributes::RetryBackoff;
+
 use super::*;
 
 #[test]
@@ -418,6 +420,30 @@ fn what_waits_again_moves_at_its_own_age() {
         world.run(&Op::Wait { ms: 10_000 });
         world.quiesce();
         assert_eq!((world.counts(SOURCE).active, world.counts(target).active), (1, old));
+        world.finish();
+    }
+}
+
+#[test]
+fn what_waits_for_its_retry_moves_at_its_own_age() {
+    for slot in [SOURCE, FIFO] {
+        let mut world = World::new();
+        let target = dead_letter_slot(slot).expect("a place with one");
+        world.put(target, |attributes| attributes.retention_seconds = 4_000);
+        // The wait would end after the retention.
+        world.put(slot, |attributes| {
+            let rule = DeadLetterRule::MaxTimeToLiveSeconds(40);
+            attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule });
+            attributes.retry_backoff = Some(RetryBackoff { min_seconds: 100, max_seconds: 100 });
+        });
+        world.send(slot, in_group("a", 1));
+        assert_eq!(world.take(slot, 1), [0]);
+        for (ms, counts) in [(30_000, (1, 0)), (9_999, (1, 0)), (1, (0, 1))] {
+            world.run(&Op::Wait { ms });
+            world.quiesce();
+            world.checkpoint_and_crash();
+            assert_eq!((world.counts(slot).in_flight, world.counts(target).active), counts);
+        }
         world.finish();
     }
 }
