@@ -387,6 +387,14 @@ impl Model {
         self.live.len()
     }
 
+    /// Checks how many bodies a shard says that it needs. With one too many, its backups would fail.
+    pub(crate) fn check_bodies(&self, bodies: u64) {
+        let most = (self.live.len() - self.remains.len()) as u64;
+        let kept = self.queues.values().flat_map(|queue| &queue.kept);
+        let lost = kept.filter(|kept| kept.is_lost).count() as u64;
+        assert!((most - lost..=most).contains(&bodies), "{bodies} bodies, but {most} with {lost} lost");
+    }
+
     pub(crate) fn send(
         &mut self,
         id: QueueId,

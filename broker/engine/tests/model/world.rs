@@ -106,6 +106,7 @@ impl World {
         for queue in self.model.queues() {
             self.model.check_counts(queue, self.replica.shard.counts(queue), now);
         }
+        self.model.check_bodies(self.replica.shard.bodies());
         (outcome, effects)
     }
 
