@@ -91,7 +91,7 @@ fn start_log(format: LogFormat) {
 async fn serve(config: Config, descriptors: u64, signals: &mut Signals) -> Result<(), Failure> {
     let inputs = Inputs::read(&config)?;
     let ports = Ports::open(&config)?;
-    let mut parts = Parts::new(config.clone());
+    let mut parts = Parts::new(config.clone(), descriptors);
     // Probes are answered from here on, however long the recovery takes.
     let console = parts.serve_admin(ports.admin, &inputs);
 
@@ -116,7 +116,7 @@ async fn serve(config: Config, descriptors: u64, signals: &mut Signals) -> Resul
         }
     };
     drop(putting_off);
-    parts.serve_clients(ports.client, &service, inputs.access, inputs.client_tls, descriptors, declarer);
+    parts.serve_clients(ports.client, &service, inputs.access, inputs.client_tls, declarer);
     parts.run_until_stopped(node, &service, recovered, signals).await
 }
 

@@ -307,6 +307,24 @@ async fn clients_are_told_that_a_cluster_has_not_begun() {
 }
 
 #[tokio::test]
+async fn clients_that_are_put_off_leave_descriptors_for_the_broker() {
+    let dir = tempfile::tempdir().unwrap();
+    let ports = Ports::reserve(2).unwrap();
+    let limit = format!("ulimit -n {} && exec \"$@\"", cmq_broker::server::DESCRIPTORS_KEPT + 4);
+    let launcher = ["sh", "-c", limit.as_str(), "sh"].map(String::from).to_vec();
+    let first = spawn(dir.path(), &Program { launcher, ..one_of(&ports) }, &ports[0]);
+    members(&ports[0], None).await;
+    let mut clients = Vec::new();
+    for _ in 0..100 {
+        clients.push(Connection::open(ports[0].client).await.unwrap());
+    }
+    // When the last one is answered or turned away, the broker has seen all of them.
+    let _ = clients.last_mut().unwrap().exchange(&http::get("/")).await;
+    let handles = first.handles().unwrap();
+    assert!(handles < clients.len(), "{handles} open files");
+}
+
+#[tokio::test]
 async fn clients_are_told_that_a_broker_waits_for_the_others() {
     let dir = tempfile::tempdir().unwrap();
     let ports = start_and_kill(dir.path()).await;

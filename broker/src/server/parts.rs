@@ -44,6 +44,8 @@ const LEAVE_WITHIN: Duration = Duration::from_secs(1);
 /// What runs beside the node, and how it is told to end.
 pub(super) struct Parts {
     config: Config,
+    /// Connections of clients that the process has descriptors for.
+    connections: usize,
     metrics: Metrics,
     stop: watch::Sender<bool>,
     /// Whether the node is over: until then it talks to the others, to hand over what it leads.
@@ -55,11 +57,21 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    pub(super) fn new(config: Config) -> Self {
+    pub(super) fn new(config: Config, descriptors: u64) -> Self {
+        let connections = descriptors::connections(descriptors);
         let (stop, _) = watch::channel(false);
         let (is_over, _) = watch::channel(false);
         let (ready, _) = watch::channel(false);
-        Self { config, metrics: Metrics::new(), stop, is_over, ready, tasks: Vec::new(), admin_addr: None }
+        Self {
+            config,
+            connections,
+            metrics: Metrics::new(),
+            stop,
+            is_over,
+            ready,
+            tasks: Vec::new(),
+            admin_addr: None,
+        }
     }
 
     pub(super) fn serve_admin(&mut self, listener: TcpListener, inputs: &Inputs) -> Arc<Console> {
@@ -159,12 +171,11 @@ impl Parts {
         service: &Service,
         access: Access,
         tls: Option<Tls>,
-        descriptors: u64,
         declarer: Option<Declarer>,
     ) {
         let budget = memory(&self.config);
         let limits = Limits {
-            connections: descriptors::connections(descriptors),
+            connections: self.connections,
             request_bytes: budget.inbound as usize,
             answer_bytes: budget.inbound as usize,
             ..Limits::default()
@@ -255,10 +266,10 @@ impl Parts {
         let again = again.and_then(TcpListener::from_std);
         let again = again.map_err(|error| Failure::System("listen for clients", error))?;
         let (stop, mut stopped) = watch::channel(false);
-        let (metrics, tls) = (self.metrics.clone(), tls.clone());
+        let (metrics, connections, tls) = (self.metrics.clone(), self.connections, tls.clone());
         tokio::spawn(async move {
             if timeout(after, stopped.changed()).await.is_err() {
-                api::client::put_off(again, why, &metrics, tls, stopped).await;
+                api::client::put_off(again, why, &metrics, connections, tls, stopped).await;
             }
         });
         Ok(stop)

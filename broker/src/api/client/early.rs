@@ -20,15 +20,16 @@ use crate::metrics::Metrics;
 use crate::tls::Tls;
 
 /// Tells clients to come back, and why, until `stop` turns true or its sender is gone: the broker cannot serve before its cluster has
-/// begun, or without the others, and that may need a person.
+/// begun, or without the others, and that may need a person. It keeps at most `connections` open.
 pub async fn put_off(
     listener: TcpListener,
     why: &'static str,
     metrics: &Metrics,
+    connections: usize,
     tls: Option<Tls>,
     stop: watch::Receiver<bool>,
 ) {
-    let limits = Limits { stop_within: PUT_OFF_AFTER, ..Limits::default() };
+    let limits = Limits { connections, stop_within: PUT_OFF_AFTER, ..Limits::default() };
     let port = Early { why, ids: Arc::new(RequestIds::new()) };
     http::serve(listener, port, limits, metrics.client_port.clone(), tls, stop).await;
 }
