@@ -41,6 +41,8 @@ pub(super) struct Tables {
     trees: [Keyspace; 3],
     /// Trees that are merged as a whole now.
     compacting: [AtomicBool; 3],
+    /// Trees for which that has failed.
+    failed: [AtomicBool; 3],
     dir: PathBuf,
 }
 
@@ -79,7 +81,14 @@ impl Tables {
                 let newest = trees.iter().filter_map(|keyspace| keyspace.tree.get_highest_seqno()).max();
                 db.supervisor.seqno.fetch_max(newest.map_or(0, |newest| newest + 1));
                 let compactor = Compactor::start(trees.clone())?;
-                Ok(Self { compactor, db, trees, compacting: Default::default(), dir: dir.to_owned() })
+                Ok(Self {
+                    compactor,
+                    db,
+                    trees,
+                    compacting: Default::default(),
+                    failed: Default::default(),
+                    dir: dir.to_owned(),
+                })
             }
             Ok(Err(error)) => Err(open_error(dir, &error)),
             Err(_) => Err(damaged(dir, "fjall failed an assertion while it read it")),
@@ -156,7 +165,7 @@ impl Tables {
         }
     }
 
-    /// Merges all tables of a tree; blocks until it is done.
+    /// Merges all tables of a tree; blocks until it is done. If it fails, what it wrote stays until the next open.
     pub(super) fn compact(&self, tree: Tree) -> Result<(), StoreError> {
         let compacted = self.compactor.exclusively(tree, || {
             self.compacting[tree as usize].store(true, Ordering::Release);
@@ -164,10 +173,16 @@ impl Tables {
             self.compacting[tree as usize].store(false, Ordering::Release);
             compacted
         });
+        self.failed[tree as usize].store(compacted.is_err(), Ordering::Release);
         compacted.map_err(|error| match error {
             fjall::LsmError::Io(ref cause) if is_refusal(cause) => refused("compact a tree", &error.into()),
             error => self.read_error(tree, &error.into()),
         })
+    }
+
+    /// Whether [`Tables::compact`] has failed for a tree. It would fail at the same place again.
+    pub(super) fn has_failed_to_compact(&self, tree: Tree) -> bool {
+        self.failed[tree as usize].load(Ordering::Acquire)
     }
 
     /// Merges some of what waits for it, unless that is being done.

@@ -23,7 +23,7 @@ struct State {
 }
 
 impl Queue {
-    pub(super) fn new(last_number: u64) -> Self {
+    pub(in super::super) fn new(last_number: u64) -> Self {
         let state = State {
             batches: VecDeque::new(),
             bytes: 0,

@@ -4,7 +4,7 @@
 //! are small: gigabytes of deleted messages can stay for good. So a thread of its own frees them, in one of two ways:
 //!
 //! * A tree in which most rows are dead is compacted as a whole, once the store has gone quiet. That needs room for all of it.
-//! * Without that room, and whenever the volume gets tight, its tables are rewritten one by one.
+//! * Without that room, after that has met damage, and whenever the volume gets tight, its tables are rewritten one by one.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -136,6 +136,7 @@ impl Pass {
             let is_mostly_dead = 2 * figures.delete_marks * 100 >= figures.rows * policy.dead_percent_min;
             if is_mostly_dead
                 && !is_tight(&store)
+                && !store.tables().has_failed_to_compact(tree)
                 && store.free_bytes() >= figures.bytes + COMPACTION_BYTES_MAX
             {
                 if unless_damaged(store.tables().compact(tree))?.is_some() {
@@ -213,7 +214,12 @@ fn unless_damaged<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreEr
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+
     use super::*;
+    use crate::storage::budget::MemoryBudget;
+    use crate::storage::options::Options;
+    use crate::storage::pace::Pace;
 
     const MIB: u64 = 1 << 20;
 
@@ -243,5 +249,32 @@ mod tests {
         assert!(fits(MIB, 0));
         assert!(!fits(2 * MIB, COMPACTION_BYTES_MAX));
         assert!(fits(2 * MIB, COMPACTION_BYTES_MAX + 2 * MIB));
+    }
+
+    /// What a failed compaction wrote stays until the next open.
+    #[test]
+    fn passes_over_a_damaged_tree_do_not_fill_the_disk() {
+        let dir = tempfile::tempdir().unwrap();
+        let reclaim = ReclaimPolicy { tree_bytes_min: 1, tight_below_bytes: 0, ..ReclaimPolicy::default() };
+        let options = Options { reclaim, ..Options::new(dir.path(), MemoryBudget::split(64 * MIB).unwrap()) };
+        let store = DiskStore::open(&options).unwrap();
+        let ingest = |count: u64, value: Option<Bytes>| {
+            let mut rows = (0..count).map(|row| (Bytes::copy_from_slice(&row.to_be_bytes()), value.clone()));
+            store.tables().ingest(Tree::Log, &mut Pace::at_once(), || Ok(rows.next())).unwrap();
+        };
+        let files = || std::fs::read_dir(dir.path().join("db/trees/keyspaces/1/tables")).unwrap();
+        ingest(200, Some(vec![7; 1_000].into()));
+        let path = files().next().unwrap().unwrap().path();
+        let mut bytes = std::fs::read(&path).unwrap();
+        bytes[100_000] ^= 1;
+        std::fs::write(&path, bytes).unwrap();
+        ingest(150, None);
+
+        let queue = Arc::new(Queue::new(0));
+        let mut pass = Pass { store: store.clone(), queue, plans: Plans::new(), is_due: false };
+        pass.run(Plans::new(), false).unwrap();
+        let after_first = files().count();
+        pass.run(Plans::new(), false).unwrap();
+        assert_eq!(files().count(), after_first);
     }
 }
