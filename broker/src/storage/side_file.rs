@@ -76,7 +76,7 @@ impl SideFile {
         write_whole(path, &bytes)
     }
 
-    /// Opens it and reads the newer of the slots that are whole.
+    /// Opens it, reads the newer of the slots that are whole, and makes that durable.
     ///
     /// # Errors
     /// When there is none, and when only a newer or an older program understands the volume.
@@ -87,6 +87,8 @@ impl SideFile {
             .open(path)
             .map_err(|error| missing_or_unreadable(path, &error))?;
         let (round, durable, _) = newest_slot(&file, path)?;
+        // A killed process may have left a start that was never synced, and the files of lives before it are about to be used again.
+        file.sync_data().map_err(|error| io_error("sync the file of what is durable", path, &error))?;
         Ok(Self { file, round, durable })
     }
 
