@@ -38,6 +38,12 @@ impl Folder for Directory {
     }
 
     fn create(&self, name: &str, cluster: u128) -> io::Result<Box<dyn Draft>> {
+        let path = self.0.join(name);
+        if fs::metadata(&path).is_ok_and(|found| !found.is_file()) {
+            return Err(io::Error::other(
+                "it is not a regular file; for a pipe or a device, use --to - and redirect the output",
+            ));
+        }
         let missing: Vec<_> = self.0.ancestors().take_while(|dir| !dir.exists()).collect();
         fs::create_dir_all(&self.0)?;
         missing.into_iter().try_for_each(sync_name)?;
@@ -47,7 +53,7 @@ impl Folder for Directory {
         // It has all messages, which are not for every user of the machine.
         let permissions = Permissions::from_mode(0o640);
         let file = tempfile::Builder::new().prefix(&prefix).permissions(permissions).tempfile_in(&self.0)?;
-        Ok(Box::new(Unfinished { file, path: self.0.join(name) }))
+        Ok(Box::new(Unfinished { file, path }))
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Read>> {
@@ -88,4 +94,22 @@ impl Draft for Unfinished {
 /// Makes it durable that a path exists.
 fn sync_name(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), |dir| File::open(dir)?.sync_all())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixListener;
+
+    use super::*;
+
+    /// Such as `/dev/null`, for root.
+    #[test]
+    fn a_special_file_is_not_replaced() {
+        let dir = tempfile::tempdir().unwrap();
+        let _socket = UnixListener::bind(dir.path().join("special")).unwrap();
+        fs::write(dir.path().join("regular"), "old").unwrap();
+        let folder = Directory(dir.path().to_owned());
+        assert!(folder.create("special", 7).is_err());
+        assert!(folder.create("regular", 7).is_ok());
+    }
 }
