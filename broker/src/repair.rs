@@ -150,7 +150,7 @@ fn plan(volume: &Volume, losses: &losses::Losses) -> Plan {
     let findings = findings::of(volume);
     let line = |finding: &Finding| format!("{}; {}", finding.what, finding.remedy);
     let mut lines: Vec<String> = findings.iter().map(line).collect();
-    let of_block = |block: &String| format!("{block}, cannot be read; what is left is written anew");
+    let of_block = |block: &String| format!("{block} cannot be read; what is left is written anew");
     lines.extend(losses.blocks.iter().map(of_block));
     lines.extend_from_slice(&losses.saved);
     let losses::Losses { messages, deleted, .. } = *losses;

@@ -12,6 +12,7 @@ use cmq_engine::message::{BodyRef, LaneId, QueueEpoch};
 use crate::inspect::volume::Volume;
 use crate::replication::offline::{GroupImage, QUEUE_IDS_SKIPPED};
 use crate::storage::offline::Image;
+use crate::storage::options::KEY_BYTES_MAX;
 use crate::storage::{StoreError, Tree};
 
 /// Lost messages that are named one by one; beyond, they are only counted.
@@ -58,15 +59,11 @@ pub(super) fn find(volume: &mut Volume) -> Result<Losses, StoreError> {
         }
     }
     let mut losses = search.losses;
-    for group in groups.iter() {
-        let prefix = group.prefix();
-        for (tree, from) in [(Tree::Log, prefix.first()), (Tree::State, prefix.chunks())] {
-            let gaps = image.salvage(tree, &from, &prefix.end(), |_, _| ());
-            let blocks = gaps.iter().filter(|gap| gap.row().is_none());
-            losses
-                .blocks
-                .extend(blocks.map(|_| format!("a block of a table of {tree:?}, group {}", group.id.0)));
-        }
+    // Also where no group has its rows: a merge of tables reads them all.
+    for tree in [Tree::Log, Tree::State] {
+        let gaps = image.salvage(tree, &[0], &[0xff; KEY_BYTES_MAX], |_, _| ());
+        let blocks = gaps.iter().filter(|gap| gap.row().is_none());
+        losses.blocks.extend(blocks.map(|_| format!("a block of a table of {tree:?}")));
     }
     if losses.lines.len() >= NAMED_MAX {
         losses.lines.push(format!("… {} messages in all", losses.messages + losses.deleted));
