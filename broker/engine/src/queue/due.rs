@@ -23,25 +23,30 @@ impl Queue {
                 self.finish(id, sequence, context);
                 self.age_out(id, record.slot, context);
             } else {
-                self.end_lease(id, sequence, due_ms, context);
+                self.end_lease(id, sequence, context);
             }
             self.settle(id, context);
             context.effects.wake(self.epoch.queue);
         }
     }
 
-    /// Ends a delay, or a lease at a stamp. Where the queue has a retry back-off, a message waits after a lease, unless its next
+    /// Ends a delay or a lease. Where the queue has a retry back-off, a message waits after a lease, unless its next
     /// receive would move it to the dead-letter queue. The lane has to be settled afterwards.
-    pub(super) fn end_lease(&mut self, id: LaneId, sequence: u64, end_ms: u64, context: &mut Context<'_>) {
+    pub(super) fn end_lease(&mut self, id: LaneId, sequence: u64, context: &mut Context<'_>) {
         let Some(lane) = self.lanes.get(&id) else { return };
         let (role, Some(record)) = (lane.role, lane.records.get(&sequence).copied()) else { return };
         let backoff = self.attributes.retry_backoff.filter(|_| !faults::is_active(Fault::BackoffIgnored));
         match (backoff, record.state) {
-            (Some(backoff), State::Leased { .. }) if !self.is_received_too_often(&record.slot) => {
+            (Some(backoff), State::Leased { until_ms, .. }) if !self.is_received_too_often(&record.slot) => {
+                // The lease may have ended before anybody noticed.
+                let until_ms =
+                    until_ms.min(context.stamp_ms).saturating_add(backoff.after(record.slot.receive_count));
+                if until_ms <= context.stamp_ms {
+                    return self.make_ready(id, sequence, context);
+                }
                 if let Some(due_ms) = self.timer_ms(&record, role) {
                     self.timers.remove(&(due_ms, id, sequence));
                 }
-                let until_ms = end_ms.saturating_add(backoff.after(record.slot.receive_count));
                 let waiting = Record { state: State::Waiting { until_ms }, ..record };
                 if let Some(due_ms) = self.timer_ms(&waiting, role) {
                     self.timers.insert((due_ms, id, sequence));

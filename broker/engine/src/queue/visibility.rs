@@ -51,7 +51,7 @@ impl Queue {
             return VisibilityChange::Done;
         }
         if visibility_ms == 0 {
-            self.end_lease(id, sequence, context.stamp_ms, context);
+            self.end_lease(id, sequence, context);
             context.effects.wake(self.epoch.queue);
         } else if let Some(lane) = self.lanes.get_mut(&id) {
             lane.hide(sequence, since_ms, until_ms);

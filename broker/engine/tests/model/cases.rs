@@ -450,6 +450,45 @@ fn a_message_waits_longer_after_each_receive() {
 }
 
 #[test]
+fn a_wait_counts_from_the_end_of_the_lease() {
+    let mut world = World::new();
+    world.put(6, |attributes| attributes.retry_backoff = retry_backoff(6));
+    world.send(6, plain(1));
+    assert_eq!(world.take(6, 1), [0]);
+    world.now_ms += 32_999;
+    world.run(&Op::ChangeVisibility { back: 0, count: 1, visibility_ms: 0, stale: StaleHandle::Accept });
+    world.walk_at_rest(6);
+    assert!(world.take(6, 1).is_empty());
+    world.now_ms += 1;
+    assert_eq!(world.take(6, 1), [0]);
+    world.finish();
+}
+
+#[test]
+fn a_message_does_not_wait_for_its_move() {
+    for is_noticed in [false, true] {
+        let mut world = World::new();
+        let target = dead_letter_slot(6).expect("a place with one");
+        world.put_plain(target);
+        world.put(6, |attributes| {
+            let rule = DeadLetterRule::MaxReceiveCount(1);
+            attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule });
+            attributes.retry_backoff = retry_backoff(6);
+        });
+        world.send(6, plain(1));
+        assert_eq!(world.take(6, 1), [0]);
+        world.now_ms += 30_000;
+        if is_noticed {
+            world.quiesce();
+        }
+        // Now it cannot move, and so waits, unless it is ready already.
+        world.run(&Op::Remove { slot: target });
+        assert_eq!(world.take(6, 1).len(), usize::from(is_noticed));
+        world.finish();
+    }
+}
+
+#[test]
 fn one_message_ends_and_the_next_begins() {
     let mut world = World::new();
     world.put(PLAIN, |attributes| attributes.max_messages = 2);

@@ -63,6 +63,7 @@ fn each_fault_is_found() {
         Fault::FollowsStale,
         Fault::FollowerForgotten,
         Fault::AttemptForgotten,
+        Fault::BackoffIgnored,
     ] {
         activate(Some(fault));
         let config = ProptestConfig { max_shrink_iters: 0, ..config(1_000) };

@@ -7,8 +7,8 @@ mod operator;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueId, QueueKind, RetryBackoff};
-use cmq_engine::browse::Place;
+use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueId, QueueKind};
+use cmq_engine::browse::{MessageState, MessageView, Place};
 use cmq_engine::catalogue::{Redrive, Rewind};
 use cmq_engine::command::{NewMessage, StaleHandle};
 use cmq_engine::limits::{DEDUPLICATION_WINDOW_MS, RETURNED_MAX, STEPS_MAX};
@@ -207,6 +207,14 @@ impl Queue {
         }
     }
 
+    /// How long a message waits after its lease. One whose next receive moves it does not.
+    fn waits_ms(&self, receive_count: u32) -> u64 {
+        let is_last =
+            matches!(self.rule(), Some(DeadLetterRule::MaxReceiveCount(max)) if receive_count >= max);
+        let Some(backoff) = self.attributes.retry_backoff.filter(|_| !is_last) else { return 0 };
+        u64::from((backoff.min_seconds << (receive_count - 1).min(16)).min(backoff.max_seconds)) * 1_000
+    }
+
     /// Milliseconds after the send for which a deleted message is kept.
     fn reach_ms(&self) -> u64 {
         let seconds = self.attributes.rewind_seconds.min(self.attributes.retention_seconds);
@@ -364,6 +372,21 @@ impl Model {
         for queue in self.queues.values_mut() {
             let target = queue.attributes.dead_letter.map(|policy| policy.queue);
             queue.has_dead_letter_queue = target.is_some_and(|target| ids.contains(&target));
+        }
+    }
+
+    /// A message waits as the rules say when the end of its lease is noticed. So after a change they hold for the leases
+    /// that the shard still shows.
+    pub(crate) fn renew_waits(&mut self, id: QueueId, in_flight: &[MessageView]) {
+        let Some(queue) = self.queues.get_mut(&id) else { return };
+        let shown: BTreeMap<_, _> = in_flight.iter().map(|view| (view.slot.body, &view.state)).collect();
+        for at in 0..queue.messages.len() {
+            let Message { body, state, receive_count, .. } = queue.messages[at];
+            if let State::Leased(until_ms) = state
+                && shown.get(&body).is_some_and(|shown| **shown == MessageState::InFlight { until_ms })
+            {
+                queue.messages[at].waits_ms = queue.waits_ms(receive_count);
+            }
         }
     }
 
@@ -724,6 +747,10 @@ impl Model {
                 _ if is_live && message.waits_ms > 0 => State::Leased(now),
                 _ => State::Ready,
             };
+            if *visibility_ms > 0 {
+                // The rule may have changed since its last lease ended.
+                queue.messages[at].waits_ms = queue.waits_ms(queue.messages[at].receive_count);
+            }
         }
     }
 
@@ -853,6 +880,7 @@ impl Queue {
         assert!(!self.is_over_age(message, now), "{message:?} is too old at {now}");
         let is_by_count = matches!(self.rule(), Some(DeadLetterRule::MaxReceiveCount(_)));
         assert!(!is_by_count || !self.is_dead_letter(message, now), "{message:?} went out too often");
+        let waits_ms = self.waits_ms(message.receive_count + 1);
         let message = self.messages.iter_mut().find(|message| message.body == delivery.body);
         let message = message.expect("it was found above");
         message.state = State::Leased(until);
@@ -863,11 +891,7 @@ impl Queue {
             message.generation = delivery.id.generation;
         }
         message.receive_count += 1;
-        let doubled = |backoff: RetryBackoff| backoff.min_seconds << (message.receive_count - 1).min(16);
-        message.waits_ms = self
-            .attributes
-            .retry_backoff
-            .map_or(0, |backoff| u64::from(doubled(backoff).min(backoff.max_seconds)) * 1_000);
+        message.waits_ms = waits_ms;
         message.delivery = Some(delivery.id);
         if message.receive_count == 1 {
             message.first_received_ms = now;

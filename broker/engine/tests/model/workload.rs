@@ -9,14 +9,14 @@ use proptest::prelude::*;
 /// Places of queues; each holds a queue of its kind, or none.
 pub(crate) const SLOTS: usize = 8;
 
-/// Whether messages of a place wait before they are tried again. That never changes, so that each has one time to come back.
+/// Whether messages of a place wait before they are tried again.
 pub(crate) fn retry_backoff(slot: usize) -> Option<RetryBackoff> {
     (slot >= 6).then_some(RetryBackoff { min_seconds: 3, max_seconds: 20 })
 }
 
 /// The place of the dead-letter queue of a place.
 pub(crate) fn dead_letter_slot(slot: usize) -> Option<usize> {
-    [None, Some(2), None, Some(4), None, Some(2), None, None][slot]
+    [None, Some(2), None, Some(4), None, Some(2), Some(2), Some(4)][slot]
 }
 
 pub(crate) fn is_fifo(slot: usize) -> bool {
@@ -160,7 +160,10 @@ fn slot() -> impl Strategy<Value = usize> {
         Just(3),
         Just(3),
         Just(4),
-        Just(5)
+        Just(5),
+        Just(6),
+        Just(6),
+        Just(7)
     ]
 }
 

@@ -1,6 +1,7 @@
 //! Two replicas and the model, run in lock-step.
 
 use cmq_engine::attributes::QueueId;
+use cmq_engine::browse::{BrowseBounds, Visited};
 use cmq_engine::catalogue::{Change, Redrive, Rewind};
 use cmq_engine::command::{Command, StaleHandle};
 use cmq_engine::limits::{PRIORITY_MAX, REWINDS_MAX};
@@ -124,6 +125,12 @@ impl World {
                 }
                 Change::Remove { queue } => self.model.remove(*queue),
             }
+        }
+        let in_flight = Visited { ready: false, in_flight: true, delayed: false, deleted: false };
+        let bounds = BrowseBounds { found_max: 300, looks_max: 700, pages_max: 2, lane: None };
+        for slot in 0..SLOTS {
+            let seen = self.walk(slot, in_flight, bounds, |_| ());
+            self.model.renew_waits(self.queue(slot), &seen);
         }
     }
 

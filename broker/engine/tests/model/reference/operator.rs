@@ -113,7 +113,13 @@ impl Message {
             State::Leased(until_ms) => MessageState::InFlight { until_ms },
         };
         let was_noticed = view.state == MessageState::Ready && !self.is_hidden(now);
-        assert!(view.state == state || was_noticed, "{view:?} of {self:?}");
+        let waits = match (self.state, view.state) {
+            (State::Leased(end_ms), MessageState::InFlight { until_ms }) => {
+                end_ms <= now && until_ms == end_ms + self.waits_ms
+            }
+            _ => false,
+        };
+        assert!(view.state == state || was_noticed || waits, "{view:?} of {self:?}");
         let group = match &self.line {
             Line::Group(group) => Some(group.as_str()),
             Line::Ungrouped | Line::Delayed | Line::Urgent(_) | Line::Rewound => None,
