@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter};
+use tokio::net::lookup_host;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::hello::{self, Answer, Card, Hello};
 use super::outbox::{Open, Outbox};
 use super::stream::{self, Stream};
-use super::{Cluster, Contact, PeerAddress, wire};
+use super::{Cluster, Contact, wire};
 use crate::replication::NodeId;
 use crate::tls::Tls;
 
@@ -44,13 +45,19 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
             continue;
         };
         let address = &addresses[at];
-        let greet = || async {
-            let greeted = timeout(GREETING_WITHIN, connect(&cluster, own, &contact, address)).await;
+        let connect = || async {
+            // The resolver has time limits of its own, and needs five seconds if its first server is down.
+            let found: Vec<_> = lookup_host((address.host.as_str(), address.port)).await?.collect();
+            let greeted = timeout(GREETING_WITHIN, async {
+                let stream = stream::connect(&cluster, &address.host, &found).await?;
+                greet(&cluster, own, &contact, stream).await
+            });
+            let greeted = greeted.await;
             greeted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
         };
         let new_files = || stream::if_ever(cluster.tls.as_ref().map(Tls::replaced));
         let mut replaced = new_files();
-        let greeted = greet().await;
+        let greeted = connect().await;
         // Another broker may be there now.
         let has_failed = matches!(greeted, Err(_) | Ok((_, Answer::Refused(_))));
         let (pause, what, reason) = match greeted {
@@ -61,7 +68,7 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
                     let renewed = async {
                         replaced.await;
                         let replaced = new_files();
-                        match greet().await? {
+                        match connect().await? {
                             (stream, Answer::Welcome(_)) => Ok((stream, replaced)),
                             _ => Err(invalid("not welcome with the new certificate")),
                         }
@@ -107,13 +114,12 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
     }
 }
 
-async fn connect(
+async fn greet(
     cluster: &Cluster,
     from: NodeId,
     contact: &Contact,
-    address: &PeerAddress,
+    mut stream: Box<dyn Stream>,
 ) -> io::Result<(Box<dyn Stream>, Answer)> {
-    let mut stream = stream::connect(cluster, address).await?;
     let card = cluster.members.card();
     let peers = cluster.place.as_ref().map(|(_, peers)| peers.clone()).unwrap_or_default();
     let is_founding = card.founders.is_empty();

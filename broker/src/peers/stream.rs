@@ -1,6 +1,7 @@
 //! Connections as they are used: plain, or by TLS in which both sides show a certificate of the same authority.
 
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use rustix::net::sockopt;
@@ -9,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::{Cluster, PeerAddress};
+use super::Cluster;
 use crate::tls::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates, dns_names};
 
 /// Either kind.
@@ -35,14 +36,18 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
     Ok(())
 }
 
-/// Connects to another broker.
-pub(super) async fn connect(cluster: &Cluster, address: &PeerAddress) -> io::Result<Box<dyn Stream>> {
-    let stream = TcpStream::connect((address.host.as_str(), address.port)).await?;
+/// Connects to another broker, at one of the addresses of `host`.
+pub(super) async fn connect(
+    cluster: &Cluster,
+    host: &str,
+    addresses: &[SocketAddr],
+) -> io::Result<Box<dyn Stream>> {
+    let stream = TcpStream::connect(addresses).await?;
     prepare(&stream)?;
     let Some(config) = cluster.tls.as_ref().and_then(|tls| tls.client_config()) else {
         return Ok(Box::new(stream));
     };
-    let name = ServerName::try_from(address.host.clone()).map_err(super::link::invalid)?;
+    let name = ServerName::try_from(host.to_owned()).map_err(super::link::invalid)?;
     Ok(Box::new(TlsConnector::from(config).connect(name, stream).await?))
 }
 
