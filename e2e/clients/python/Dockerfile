@@ -4,3 +4,5 @@ WORKDIR /client
 COPY requirements.txt load.py ./
 RUN pip install --no-cache-dir --requirement requirements.txt
 USER 65532:65532
+# The SDK opens its log in the working directory.
+WORKDIR /tmp
