@@ -33,7 +33,7 @@ pub(crate) struct Flags {
     /// What runs `load.py` of `e2e/clients/python` in the cluster's network: a command by words, which gets its arguments.
     #[arg(long, value_name = "CMD", default_value = "")]
     pub(crate) client: String,
-    /// The node that is never crashed, partitioned or drained, for the client runs there.
+    /// The node that is never crashed or partitioned, for the client runs there.
     #[arg(long, value_name = "NAME", default_value = "")]
     pub(crate) client_node: String,
     /// Shell command that cuts the power of node $NODE.

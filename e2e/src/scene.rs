@@ -125,7 +125,7 @@ impl<'a> Scene<'a> {
         wait::until("a new pod is Ready", seconds, look, good).map(|(_, seen)| seen.0)
     }
 
-    /// A node that may be crashed, partitioned and drained. Not that of the operator either: Kubernetes leaves a pod on a lost node for
+    /// A node that may be crashed and partitioned. Not that of the operator either: Kubernetes leaves a pod on a lost node for
     /// five minutes, and meanwhile nobody would write a status.
     pub(crate) fn spare_node(&self) -> Result<String> {
         let operators = self.release.kubectl.list("pod", release::PODS)?;

@@ -31,7 +31,9 @@ pub(super) fn drained(scene: &Scene<'_>) -> Result<()> {
 
 /// Drains a node and looks. Whatever is seen, the node takes pods again afterwards.
 pub(super) fn while_drained<T>(node: &str, look: impl FnOnce() -> Result<T>) -> Result<T> {
-    let drain = ["drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=120s"];
+    // The load program and the pods of the cluster itself stay where they are.
+    let ours = "--pod-selector=app.kubernetes.io/part-of=cmq";
+    let drain = ["drain", node, ours, "--delete-emptydir-data", "--timeout=120s"];
     let seen = command::output("kubectl", &drain).and_then(|_| look());
     command::output("kubectl", &["uncordon", node])?;
     seen
