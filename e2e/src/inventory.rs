@@ -9,13 +9,14 @@ use crate::failure::Result;
 use crate::kubectl;
 
 /// Kinds that come and go by themselves.
-const RESTLESS: [&str; 6] = [
+const RESTLESS: [&str; 7] = [
     "events",
     "events.events.k8s.io",
     "leases.coordination.k8s.io",
     "endpoints",
     "componentstatuses",
     "ipaddresses.networking.k8s.io",
+    "certificatesigningrequests.certificates.k8s.io",
 ];
 
 /// Objects as `kind namespace/name`.
