@@ -59,7 +59,7 @@ groups:
       - alert: CmqQueueOldestMessage
         expr: >-
           max by (namespace, job, queue)
-          (cmq_queue_oldest_message_age_seconds{queue!~".*-(dead|dlq|dead-letter)"}) > 3600
+          (cmq_queue_oldest_message_age_seconds{queue!~".*-(dead|dlq|dead-letter)([.]fifo)?"}) > 3600
         for: 5m
         labels:
           severity: warning

@@ -123,6 +123,8 @@ tests:
         values: 3500+60x20
       - series: cmq_queue_oldest_message_age_seconds{namespace="n", job="cmq", instance="a", queue="orders-dead"}
         values: 90000+60x20
+      - series: cmq_queue_oldest_message_age_seconds{namespace="n", job="cmq", instance="a", queue="orders-dead.fifo"}
+        values: 90000+60x20
     alert_rule_test:
       - {eval_time: 6m, alertname: CmqQueueOldestMessage, exp_alerts: []}
       - eval_time: 7m
