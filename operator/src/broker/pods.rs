@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
 
 use super::build::pod::RESTORE;
 use crate::names;
@@ -17,6 +17,8 @@ const ZONE: &str = "topology.kubernetes.io/zone";
 const RESTARTS_MAX: i32 = 2;
 /// What a broker says on a volume that is not the one it should have.
 const FOREIGN_VOLUME: &str = "--cluster-id asks for";
+/// Reasons that a node gives for a pod that is not ready, though its main containers are: a sidecar, or a readiness gate.
+const REPORTED: [&str; 2] = ["ContainersNotReady", "ReadinessGatesNotReady"];
 /// Bytes of a container's last words that are shown.
 const WORDS_MAX: usize = 400;
 
@@ -65,7 +67,7 @@ pub(super) fn view(broker: &str, pod: &Pod) -> Option<PodView> {
     let name = pod.metadata.name.clone()?;
     let ordinal = names::pod_ordinal(broker, &name)?;
     let ending = pod.metadata.deletion_timestamp.is_some();
-    let ready = !ending && condition(pod, "Ready").is_some_and(|(status, _)| status == "True");
+    let ready = !ending && condition(pod, "Ready").is_some_and(|ready| ready.status == "True");
     let mut containers = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
     let broker = containers.find(|container| container.name == names::CONTAINER);
     let started = broker.is_some_and(|broker| broker.started == Some(true));
@@ -109,13 +111,12 @@ fn startup(pod: &Pod) -> Duration {
 
 /// A node that is lost says no more of its containers, and the cluster calls the pod not ready in its place.
 fn unreachable(pod: &Pod) -> Option<Trouble> {
-    let spec = pod.spec.as_ref()?;
-    let node = spec.node_name.as_ref()?;
+    let node = pod.spec.as_ref()?.node_name.as_ref()?;
     let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
-    let gated = spec.readiness_gates.as_ref().is_some_and(|gates| !gates.is_empty());
     let well = !containers.is_empty() && containers.iter().all(|container| container.ready);
-    let called_not_ready = condition(pod, "Ready").is_some_and(|(status, _)| status == "False");
-    (well && called_not_ready && !gated).then(|| Trouble {
+    let ready = condition(pod, "Ready")?;
+    let is_reported = ready.reason.as_deref().is_some_and(|reason| REPORTED.contains(&reason));
+    (well && ready.status == "False" && !is_reported).then(|| Trouble {
         reason: Reason::MemberUnreachable,
         message: format!(
             "its node {node} does not report; the pod stays with its volume until the node is back"
@@ -124,17 +125,16 @@ fn unreachable(pod: &Pod) -> Option<Trouble> {
     })
 }
 
-/// Status and message of a condition.
-fn condition<'a>(pod: &'a Pod, type_: &str) -> Option<(&'a str, &'a str)> {
+fn condition<'a>(pod: &'a Pod, type_: &str) -> Option<&'a PodCondition> {
     let conditions = pod.status.as_ref()?.conditions.as_ref()?;
-    let condition = conditions.iter().find(|condition| condition.type_ == type_)?;
-    Some((&condition.status, condition.message.as_deref().unwrap_or_default()))
+    conditions.iter().find(|condition| condition.type_ == type_)
 }
 
 /// What keeps a pod from running, or ended it.
 pub(super) fn trouble(pod: &Pod) -> Option<Trouble> {
-    if let Some(("False", message)) = condition(pod, "PodScheduled") {
-        return Some(Trouble { reason: Reason::Unschedulable, message: message.into(), hard: false });
+    if let Some(scheduled) = condition(pod, "PodScheduled").filter(|scheduled| scheduled.status == "False") {
+        let message = scheduled.message.clone().unwrap_or_default();
+        return Some(Trouble { reason: Reason::Unschedulable, message, hard: false });
     }
     let status = pod.status.as_ref()?;
     let containers = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
@@ -319,9 +319,30 @@ mod tests {
             assert_eq!(seen(&node, "False", false, ending), None);
         }
         assert_eq!(seen(&node, "True", true, false), None);
-        let gated =
-            json!({ "containers": [], "nodeName": "node-7", "readinessGates": [{ "conditionType": "x" }] });
-        assert_eq!(seen(&gated, "False", true, false), None);
+    }
+
+    #[test]
+    fn a_node_that_says_why_a_pod_is_not_ready_reports() {
+        let gates = json!([{ "conditionType": "x" }]);
+        for (what, gates, why, expected) in [
+            ("a sidecar is not ready", json!([]), Some("ContainersNotReady"), None),
+            ("a gate is closed", gates.clone(), Some("ReadinessGatesNotReady"), None),
+            ("the gate was open", gates, None, Some(Reason::MemberUnreachable)),
+        ] {
+            let pod = json!({
+                "metadata": { "name": "orders-cmq-0" },
+                "spec": { "containers": [], "nodeName": "node-7", "readinessGates": gates },
+                "status": {
+                    "conditions": [{ "type": "Ready", "status": "False", "reason": why }],
+                    "containerStatuses": [{
+                        "name": "broker", "image": "", "imageID": "", "restartCount": 0, "ready": true,
+                        "state": { "running": {} },
+                    }],
+                },
+            });
+            let trouble = view("orders", &serde_json::from_value(pod).unwrap()).unwrap().trouble;
+            assert_eq!(trouble.map(|trouble| trouble.reason), expected, "{what}");
+        }
     }
 
     #[test]
