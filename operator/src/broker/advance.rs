@@ -404,7 +404,7 @@ async fn grow(
                 context.metrics.resize("refused");
                 return Ok(if refusal.message.contains(NEVER_GROWS) {
                     match volumes::growth(&wanted, template, &observed.claims, |_| Some(false)) {
-                        growth @ (Growth::Replace(_) | Growth::Recreate) => growth,
+                        growth @ (Growth::Replace(_) | Growth::Recreate | Growth::Settled) => growth,
                         _ => Growth::Refused(Refusal { reason: Reason::ResizeRefused, ..refusal }),
                     }
                 } else {

@@ -187,6 +187,8 @@ pub(super) fn growth(
     let fits = |claim: &&ClaimView| !misfits.iter().any(|(misfit, _)| misfit.ordinal == claim.ordinal);
     let due = claims.iter().filter(fits).filter(|claim| claim.is_to_ask_for(wanted.bytes));
     let due = due.filter(|claim| claim.bound && !claim.ending && !claim.would_shrink(wanted.bytes));
+    // Where it cannot ask for more, it is enough that its volume has the size.
+    let due = due.filter(|claim| claim.capacity < wanted.bytes || grows(claim) != Some(false));
     let due: Vec<_> = due.map(|claim| claim.name.clone()).collect();
     if !due.is_empty() {
         return Growth::Claims(due);
@@ -251,7 +253,7 @@ fn misfit(wanted: &Wanted<'_>, claim: &ClaimView, grows: Option<bool>) -> Option
             format!("{name} has {capacity_text}, and volumes never shrink: set spec.storage.size back to it");
         return Some((Reason::ShrinkRefused, message));
     }
-    if claim.bound && claim.request < wanted.bytes && grows == Some(false) {
+    if claim.bound && claim.request.max(claim.capacity) < wanted.bytes && grows == Some(false) {
         let message = format!(
             "storage class {class} of {name} cannot grow volumes: set spec.storage.size back to {capacity_text}"
         );
@@ -348,6 +350,17 @@ mod tests {
         assert_eq!(growth(&fast, ready(None), &claims, |_| None), Growth::Recreate, "for the new claims");
         let stopped = Wanted { pods: 0, ..fast };
         assert_eq!(growth(&stopped, ready(Some("fast")), &claims, |_| None), Growth::Settled, "stopped");
+    }
+
+    #[test]
+    fn a_volume_that_cannot_grow_may_be_large_enough() {
+        let claims = [claim(0, 2, 4), claim(1, 2, 4), claim(2, 2, 4)];
+        for pods in [0, 1, 3] {
+            for (asked, expected) in [(2, Growth::Recreate), (4, Growth::Settled)] {
+                let next = growth(&wanted(pods, 4), template(asked, None), &claims, |_| Some(false));
+                assert_eq!(next, expected, "{pods} pods");
+            }
+        }
     }
 
     #[test]
