@@ -65,7 +65,10 @@ pub(super) fn view(broker: &str, claim: &PersistentVolumeClaim) -> Option<ClaimV
         version: claim.resource_version().unwrap_or_default(),
         broker_uid: claim.labels().get(BROKER_UID).cloned(),
         adopted: claim.labels().get(VOLUME).is_some_and(|state| state == ADOPTED),
-        is_new: spec.volume_name.is_none() && spec.data_source.is_none() && spec.data_source_ref.is_none(),
+        is_new: spec.volume_name.is_none()
+            && spec.selector.is_none()
+            && spec.data_source.is_none()
+            && spec.data_source_ref.is_none(),
         asked_bytes: claim.annotations().get(ASKED_BYTES).and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
         asked_class: claim.annotations().get(ASKED_CLASS).cloned(),
         bound: status.phase.as_deref() == Some("Bound"),
@@ -264,6 +267,8 @@ fn misfit(wanted: &Wanted<'_>, claim: &ClaimView, grows: Option<bool>) -> Option
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     const GI: u64 = 1 << 30;
@@ -385,6 +390,19 @@ mod tests {
             let (seen, message) = refusal(&wanted, claim);
             assert_eq!(seen, reason);
             assert!(message.contains(help), "{message}");
+        }
+    }
+
+    #[test]
+    fn a_claim_that_selects_a_volume_may_get_data() {
+        for (spec, is_new) in [
+            (json!({}), true),
+            (json!({ "volumeName": "kept" }), false),
+            (json!({ "selector": { "matchLabels": { "of": "orders" } } }), false),
+        ] {
+            let claim = json!({ "metadata": { "name": "data-orders-cmq-0" }, "spec": spec });
+            let seen = view("orders", &serde_json::from_value(claim).unwrap()).unwrap();
+            assert_eq!(seen.is_new, is_new, "{spec}");
         }
     }
 
