@@ -42,8 +42,7 @@ fn children(broker: &Broker) -> String {
         pods: broker.spec.replicas,
         template: pod::template(&model).unwrap(),
         open: false,
-        claim_size: broker.spec.storage.size.clone(),
-        claim_class: broker.spec.storage.storage_class_name.clone(),
+        claim: stateful_set::claim(&model),
         annotations: Default::default(),
     };
     let all = build::children(&model);

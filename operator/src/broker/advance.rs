@@ -385,9 +385,7 @@ async fn grow(
         let message = format!("storage class {class} does not exist");
         return Ok(Growth::Refused(Refusal::new(Reason::ClassMissing, message)));
     }
-    let class = observed.set.as_ref().and_then(set::claim_class);
-    let template =
-        observed.set.as_ref().map(|set| Template { bytes: set::claim_size(set).1, class: class.as_deref() });
+    let template = observed.set.as_ref().and_then(set::claim).map(Template::asked);
     let classes = growing_classes(context, wanted.bytes, &observed.claims).await?;
     let grows = |claim: &ClaimView| classes.get(claim.class.as_ref()?).copied();
     let growth = volumes::growth(&wanted, template, &observed.claims, grows);

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cmq_admin::byte_size;
 use cmq_crds::broker::Broker;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
-use k8s_openapi::api::core::v1::{Container, LocalObjectReference, PodTemplateSpec};
+use k8s_openapi::api::core::v1::{Container, LocalObjectReference, PersistentVolumeClaim, PodTemplateSpec};
 use kube::ResourceExt;
 use kube::api::ListParams;
 use serde::Serialize;
@@ -244,8 +243,7 @@ impl Roller<'_> {
             pods: self.pods,
             template: if has_wanted { self.template.clone() } else { live(self.set) },
             open: roll::is_open_after(step, &self.view, &self.staying, self.pods),
-            claim_size: claim_size(self.set).0,
-            claim_class: claim_class(self.set),
+            claim: claim(self.set).cloned().unwrap_or_default(),
             annotations: BTreeMap::new(),
         };
         match step {
@@ -428,8 +426,7 @@ async fn create(
         pods,
         template,
         open: false,
-        claim_size: model.spec.storage.size.clone(),
-        claim_class: model.spec.storage.storage_class_name.clone(),
+        claim: stateful_set::claim(model),
         annotations: memory.annotations(),
     };
     apply::child(&context.client, broker, stateful_set::stateful_set(model, form)).await?;
@@ -485,17 +482,7 @@ fn keep_restarted_at(template: &mut PodTemplateSpec, set: &StatefulSet) {
     }
 }
 
-/// The size that a StatefulSet's claim template asks for, as text and in bytes.
-pub(super) fn claim_size(set: &StatefulSet) -> (String, u64) {
-    let claim =
-        set.spec.as_ref().and_then(|spec| spec.volume_claim_templates.as_ref()?.first()?.spec.clone());
-    let size = claim.and_then(|claim| claim.resources?.requests?.remove("storage"));
-    let text = size.map(|size| size.0).unwrap_or_default();
-    let bytes = byte_size(&text).unwrap_or_default();
-    (text, bytes)
-}
-
-/// The storage class that a StatefulSet's claim template asks for.
-pub(super) fn claim_class(set: &StatefulSet) -> Option<String> {
-    set.spec.as_ref()?.volume_claim_templates.as_ref()?.first()?.spec.as_ref()?.storage_class_name.clone()
+/// The claim template of a StatefulSet.
+pub(super) fn claim(set: &StatefulSet) -> Option<&PersistentVolumeClaim> {
+    set.spec.as_ref()?.volume_claim_templates.as_ref()?.first()
 }

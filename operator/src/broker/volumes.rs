@@ -58,6 +58,7 @@ pub(super) fn view(broker: &str, claim: &PersistentVolumeClaim) -> Option<ClaimV
     let capacity = status.capacity.unwrap_or_default();
     let bytes = |text: Option<&str>| text.and_then(byte_size).unwrap_or(0);
     let capacity_text = capacity.get("storage").map(|quantity| quantity.0.clone()).unwrap_or_default();
+    let asked = Template::asked(claim);
     Some(ClaimView {
         ordinal,
         name,
@@ -69,8 +70,8 @@ pub(super) fn view(broker: &str, claim: &PersistentVolumeClaim) -> Option<ClaimV
             && spec.selector.is_none()
             && spec.data_source.is_none()
             && spec.data_source_ref.is_none(),
-        asked_bytes: claim.annotations().get(ASKED_BYTES).and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
-        asked_class: claim.annotations().get(ASKED_CLASS).cloned(),
+        asked_bytes: asked.bytes,
+        asked_class: asked.class.map(str::to_owned),
         bound: status.phase.as_deref() == Some("Bound"),
         ending: claim.metadata.deletion_timestamp.is_some(),
         request: bytes(request.get("storage").map(|quantity| quantity.0.as_str())),
@@ -132,6 +133,15 @@ pub(super) struct Template<'a> {
     pub(super) bytes: u64,
     /// The storage class.
     pub(super) class: Option<&'a str>,
+}
+
+impl<'a> Template<'a> {
+    /// What the operator asked for in a claim or its template. A policy may have changed the spec, and would do so again.
+    pub(super) fn asked(claim: &'a PersistentVolumeClaim) -> Self {
+        let note = |key: &str| claim.annotations().get(key).map(String::as_str);
+        let bytes = note(ASKED_BYTES).and_then(|bytes| bytes.parse().ok()).unwrap_or(0);
+        Self { bytes, class: note(ASKED_CLASS) }
+    }
 }
 
 /// The next step towards the volumes that are wanted.

@@ -32,10 +32,8 @@ pub struct Form {
     pub template: PodTemplateSpec,
     /// Whether pods are created from this template, and not from the last one that all pods served with.
     pub open: bool,
-    /// Size in the claim template, which cannot be changed.
-    pub claim_size: String,
-    /// Storage class in the claim template, which cannot be changed.
-    pub claim_class: Option<String>,
+    /// The claim template, which cannot be changed.
+    pub claim: PersistentVolumeClaim,
     /// What is remembered of the change.
     pub annotations: BTreeMap<String, String>,
 }
@@ -62,7 +60,7 @@ pub fn stateful_set(model: &Model<'_>, form: Form) -> StatefulSet {
             service_name: Some(names::pods_service(model.name)),
             template: form.template,
             update_strategy: Some(strategy),
-            volume_claim_templates: Some(vec![claim(model, form.claim_size, form.claim_class)]),
+            volume_claim_templates: Some(vec![form.claim]),
             ..StatefulSetSpec::default()
         }),
         status: None,
@@ -78,7 +76,10 @@ fn strategy(form: &Form) -> StatefulSetUpdateStrategy {
     StatefulSetUpdateStrategy { type_: Some("RollingUpdate".into()), rolling_update: Some(none) }
 }
 
-fn claim(model: &Model<'_>, size: String, class: Option<String>) -> PersistentVolumeClaim {
+/// The claim template of a new StatefulSet.
+pub fn claim(model: &Model<'_>) -> PersistentVolumeClaim {
+    let storage = &model.spec.storage;
+    let (size, class) = (storage.size.clone(), storage.storage_class_name.clone());
     let mut labels = labels::of_children(model.name);
     labels.insert(labels::BROKER_UID.into(), model.uid.into());
     let bytes = cmq_admin::byte_size(&size).unwrap_or_default();

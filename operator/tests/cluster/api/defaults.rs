@@ -67,6 +67,8 @@ fn each<'a>(object: &'a mut Value, field: &str) -> impl Iterator<Item = &'a mut 
 }
 
 fn stateful_set(object: &mut Value) {
+    // For the Broker of this name a policy fills in the storage class.
+    let is_policed = object["metadata"]["name"] == "policed-cmq";
     let spec = &mut object["spec"];
     default(spec, "podManagementPolicy", json!("OrderedReady"));
     default(spec, "revisionHistoryLimit", json!(10));
@@ -86,6 +88,9 @@ fn stateful_set(object: &mut Value) {
         default(template, "kind", json!("PersistentVolumeClaim"));
         default(&mut template["spec"], "volumeMode", json!("Filesystem"));
         default(template, "status", json!({ "phase": "Pending" }));
+        if is_policed {
+            default(&mut template["spec"], "storageClassName", json!("grows"));
+        }
     }
     pod_spec(&mut spec["template"]["spec"]);
 }

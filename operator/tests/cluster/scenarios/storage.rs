@@ -186,6 +186,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[|world| broker(world, "bus", json!({ "storage": { "storageClassName": "fixed" } })), remember_pods]),
     Scenario::new(
+        "a policy puts a storage class into the claim template",
+        &[|world| broker(world, "policed", json!({}))],
+        |world| ready(world, "Broker", &["policed"]),
+    ),
+    Scenario::new(
         "volumes of another storage class",
         &[|world| set(world, "Broker", "bus", "/spec/storage/storageClassName", json!("fixed"))],
         |world| {
