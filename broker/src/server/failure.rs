@@ -50,6 +50,9 @@ pub(crate) enum Failure {
          queues by the admin API (docs/admin.md)"
     )]
     ManifestsOfMany,
+    /// The node itself says why, when it is joined.
+    #[error("the broker ended before it could serve")]
+    NodeEnded,
     #[error(transparent)]
     Members(#[from] MembersError),
     #[error(transparent)]

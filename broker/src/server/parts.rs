@@ -142,11 +142,11 @@ impl Parts {
         mut recovered: watch::Receiver<bool>,
         console: &Console,
     ) -> Result<Option<Declarer>, Failure> {
-        // A sender that is gone belongs to a node that failed, which the calls below will say.
-        let _ = recovered.wait_for(|recovered| *recovered).await;
+        recovered.wait_for(|recovered| *recovered).await.map_err(|_| Failure::NodeEnded)?;
         if !self.config.is_alone() {
             // A newcomer hears of the others before it has what they have.
-            while let Err(ServiceError::Busy(_)) = service.catch_up().await {
+            while let Err(error) = service.catch_up().await {
+                let ServiceError::Busy(_) = error else { return Err(Failure::NodeEnded) };
                 sleep(CATCH_UP_PAUSE).await;
             }
         }
@@ -301,8 +301,7 @@ async fn check_cluster(service: &Service, dir: &Path, wanted: u128) -> Result<()
         Ok(Some(found)) if found == wanted => Ok(()),
         Ok(Some(found)) => Err(Failure::OtherCluster { dir: dir.to_owned(), found, wanted }),
         Ok(None) => Err(Failure::NoCluster { dir: dir.to_owned(), wanted }),
-        // The node is over, and knows better why.
-        Err(ServiceError::Stopping) => Ok(()),
+        Err(ServiceError::Stopping) => Err(Failure::NodeEnded),
         Err(error) => Err(Failure::UnknownCluster { dir: dir.to_owned(), error }),
     }
 }
@@ -319,4 +318,32 @@ fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_m
             Some(figures)
         })
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+    use crate::config::Cli;
+    use crate::service::Rules;
+    use crate::storage::options::Options;
+    use crate::testing::TestNode;
+
+    #[tokio::test]
+    async fn a_node_that_ends_before_it_has_caught_up_is_not_served() {
+        let node = TestNode::start(1, Rules::default()).await;
+        let service = node.service.clone();
+        node.end().await;
+        let dir = tempfile::tempdir().unwrap();
+        let options = Options::new(dir.path(), MemoryBudget::split(64 << 20).unwrap());
+        let store = DiskStore::open(&options).unwrap();
+        let console = Console::new(Settings::default());
+        for (flags, has_recovered) in [(vec!["cmq-broker"], false), (vec!["cmq-broker", "--join"], true)] {
+            let parts = Parts::new(Cli::parse_from(flags).serve, 65_536);
+            let recovered = watch::channel(has_recovered).1;
+            let declared = parts.declare(None, &service, store.clone(), recovered, &console).await;
+            assert!(declared.is_err(), "has recovered: {has_recovered}");
+        }
+    }
 }
