@@ -184,6 +184,14 @@ impl Shard {
         self.is_counting = is_counting;
     }
 
+    /// Goes on with the totals of the shard whose place this one takes, so that none of them goes back.
+    pub fn inherit_totals(&mut self, replaced: &Self) {
+        self.totals = replaced.totals;
+        for (id, queue) in &mut self.queues {
+            queue.totals = replaced.totals(*id).unwrap_or_default();
+        }
+    }
+
     /// Counts a receive that was answered without a message, which leaves no trace in the log.
     pub fn count_empty_receive(&mut self, queue: QueueId) {
         if let Some(queue) = self.queues.get_mut(&queue) {

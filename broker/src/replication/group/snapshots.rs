@@ -144,7 +144,10 @@ impl<T: Token> Group<T> {
         shared.put(Tree::Meta, keys::progress(self.id), progress.encode());
         self.raw.mut_store().install(progress);
         shared.members_changed = true;
-        self.machine = receiving.machine;
+        let replaced = mem::replace(&mut self.machine, receiving.machine);
+        if let (Some(shard), Some(replaced)) = (self.machine.shard_mut(), replaced.shard()) {
+            shard.inherit_totals(replaced);
+        }
         self.pages = PageCache::default();
         self.fill = Fill::begin(shared);
         self.hashes.clear();

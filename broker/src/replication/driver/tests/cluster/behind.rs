@@ -118,6 +118,20 @@ fn pages_go_ahead_and_are_acknowledged_when_they_are_durable() {
 }
 
 #[test]
+fn a_snapshot_does_not_set_counters_back() {
+    let mut cluster = Cluster::with_snapshot();
+    cluster.node(BEHIND).driver.groups[1].machine.shard_mut().unwrap().count_empty_receive(QUEUE);
+    let counted = |driver: &Driver<u64>| {
+        let of_queue = driver.groups[1].machine.shard().unwrap().totals(QUEUE).unwrap();
+        (of_queue.empty_receives, driver.figures().totals.empty_receives)
+    };
+    assert_eq!(counted(&cluster.node(BEHIND).driver), (1, 1));
+    let first = cluster.carry().remove(0);
+    cluster.finish(&first);
+    assert_eq!(counted(&cluster.node(BEHIND).driver), (1, 1));
+}
+
+#[test]
 fn a_snapshot_goes_on_after_each_broken_connection_however_long_it_takes() {
     let mut cluster = Cluster::with_snapshot();
     let first = cluster.carry().remove(0);
