@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId};
 use cmq_engine::command::StaleHandle;
+use futures_util::future::join_all;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use serde_json::{Value, json};
@@ -207,6 +208,28 @@ async fn single_messages_are_deleted_and_returned() {
     );
     let survey = broker.node.query(|driver| driver.survey(SurveyCursor::default())).await.unwrap();
     assert_eq!(survey.queues[0].2.deleted, 4);
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn a_search_for_an_id_ends_when_the_message_is_found_or_gone() {
+    let broker = Broker::start(1, true).await;
+    broker.queue("q", |_| ()).await;
+    broker.send("q", &[b"gone", b"here"], None).await;
+    let listed = broker.messages("q", "").await;
+    let [gone, here] = [0_usize, 1].map(|at| listed[at]["id"].as_str().unwrap());
+    let path = format!("queues/q/messages/{gone}");
+    assert_eq!(broker.ask("DELETE", &format!("/api/v1/{path}"), BY).await.0, 200);
+    // More than one call looks at.
+    let bodies = [&b"x"[..]; 16];
+    for _ in 0..=CALL_LOOKS_MAX / (100 * bodies.len()) {
+        join_all((0..100).map(|_| broker.send("q", &bodies, None))).await;
+    }
+    assert_eq!(broker.refused("DELETE", &path, BY).await, "404 message_not_found");
+    for (id, found) in [(gone, 0), (here, 1)] {
+        let page = broker.get(&format!("queues/q/messages?id={id}")).await;
+        assert_eq!((page["messages"].as_array().unwrap().len(), &page["cursor"]), (found, &Value::Null));
+    }
     broker.end().await;
 }
 

@@ -88,13 +88,13 @@ impl Service {
                 page.looked_at += stretch.looked_at;
                 next = stretch.next;
                 let full_at = self.take(shard, &stretch, page).await?;
-                let is_spent = page.looked_at >= CALL_LOOKS_MAX || page.is_searched_enough();
-                if let Some(place) = full_at.or(next.filter(|_| is_spent)) {
-                    return Ok(Some(cursor(shard, epoch, place)));
-                }
                 let is_found = wanted.is_some() && !page.messages.is_empty();
                 if is_found || wanted.is_some() && self.is_gone(&stretch, wanted).await? {
                     return Ok(None);
+                }
+                let is_spent = page.looked_at >= CALL_LOOKS_MAX || page.is_searched_enough();
+                if let Some(place) = full_at.or(next.filter(|_| is_spent)) {
+                    return Ok(Some(cursor(shard, epoch, place)));
                 }
             }
         }
