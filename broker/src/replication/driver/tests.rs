@@ -176,6 +176,20 @@ fn a_stop_does_not_wait_for_what_falls_due() {
     }
 }
 
+#[test]
+fn a_sync_that_ends_late_brings_the_outcome() {
+    let mut bench = Bench::new(1);
+    let queue = bench.create("q");
+    bench.send(queue, 1, 0);
+    let receive = Receive { queue, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+    let output = bench.turn(vec![Input::Request(0, Request::Receive { ticket: 1, receive })]);
+    // Nothing wakes a broker that is alone meanwhile.
+    bench.world.monotonic_ms += 5_000;
+    let persisted = bench.write(output.batch.unwrap().0);
+    let replies = bench.settle(vec![persisted]);
+    assert!(matches!(&replies[..], [Reply::Received(one)] if one.len() == 1), "{replies:?}");
+}
+
 /// A driver on a disk, with a program that knows these engine versions.
 fn open(disk: &Arc<Memory>, engines: RangeInclusive<u32>) -> Result<Bench, Fatal> {
     open_waiting(disk, engines, 60_000)

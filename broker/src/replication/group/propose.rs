@@ -158,8 +158,13 @@ impl<T: Token> Group<T> {
 
     /// Clients whose entry waits for other nodes for too long are told that nobody knows what comes of it.
     pub(crate) fn give_up_waiting(&mut self, shared: &mut Shared<T>) {
+        let log = &self.raw.raft.raft_log;
+        // Entries up to this one are applied later in this turn, which tells their outcome.
+        let decided = if shared.is_batch_full() { 0 } else { log.committed.min(log.persisted) };
         let is_late = |proposal: &&mut Proposal<T>| {
-            proposal.proposed_ms + CALL_WITHIN_MS <= shared.world.monotonic_ms && !proposal.callers.is_empty()
+            proposal.proposed_ms + CALL_WITHIN_MS <= shared.world.monotonic_ms
+                && proposal.index > decided
+                && !proposal.callers.is_empty()
         };
         let late: Vec<Caller<T>> = self
             .proposals
