@@ -24,10 +24,14 @@ impl<T: Token> Driver<T> {
     ) -> Result<usize, Refusal> {
         let refusal = |at: usize| {
             let shard = self.groups[at].machine.shard()?;
-            // A queue that the shard does not know yet, or not as open again, comes with the catalogue's changes, before the send.
+            // A new queue, one that is open again, or a longer retention comes with the catalogue's changes, before the send.
             let is_behind = shard.revision() < self.shared.catalogue_revision;
             let stays = |refusal: &Refusal| {
-                !is_behind || !matches!(refusal, Refusal::QueueMissing | Refusal::QueueClosed)
+                !is_behind
+                    || !matches!(
+                        refusal,
+                        Refusal::QueueMissing | Refusal::QueueClosed | Refusal::DelayTooLong
+                    )
             };
             shard.refusal(queue, messages).filter(stays)
         };

@@ -127,6 +127,18 @@ impl Bench {
         replies.remove(0)
     }
 
+    /// Turns only until a change of the catalogue is answered; gives the batch that is on its way then.
+    fn change(&mut self, command: CatalogueCommand) -> Option<Batch> {
+        let mut output = self.turn(vec![Input::Request(0, Request::Catalogue(command))]);
+        while output.replies.is_empty() {
+            let (batch, _) = output.batch.take().expect("it waits for the disk");
+            let persisted = self.write(batch);
+            output = self.turn(vec![persisted]);
+        }
+        assert!(matches!(&output.replies[..], [(_, Reply::Catalogue(Ok(_)))]), "{:?}", output.replies);
+        output.batch.map(|(batch, _)| batch)
+    }
+
     fn create(&mut self, name: &str) -> QueueId {
         let created = self.ask(Request::Catalogue(creation(name)));
         let Reply::Catalogue(Ok(Some(queue))) = created else { panic!("{created:?}") };

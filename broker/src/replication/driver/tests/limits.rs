@@ -104,3 +104,17 @@ fn a_receive_from_a_fifo_queue_claims_no_more_than_its_shard_has() {
     bench.settle((1..=3).map(|ticket| receive(ticket, 0)).collect());
     assert_eq!(bench.driver.counts(QUEUE).in_flight, 3);
 }
+
+#[test]
+fn a_send_goes_by_the_retention_that_was_set_a_moment_ago() {
+    let mut bench = with_queue(QueueAttributes { retention_seconds: 60, ..QueueAttributes::default() });
+    assert_eq!(bench.ask(send(120_000, None)), Reply::Refused(Refusal::DelayTooLong));
+    let mut longer = creation("q");
+    if let CatalogueCommand::Put { mode, .. } = &mut longer {
+        *mode = PutMode::Update;
+    }
+    let batch = bench.change(longer).expect("the shards have yet to write the change");
+    let persisted = bench.write(batch);
+    let replies = bench.settle(vec![Input::Request(0, send(120_000, None)), persisted]);
+    assert!(matches!(&replies[..], [Reply::Sent(..)]), "{replies:?}");
+}
