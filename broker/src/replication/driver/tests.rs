@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use cmq_engine::attributes::{QueueAttributes, QueueId};
-use cmq_engine::catalogue::{CatalogueCommand, PutMode};
+use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Owner, PutMode, Realm};
 use cmq_engine::command::{NewMessage, StaleHandle};
 use raft::eraftpb::{Entry, Message, MessageType};
 
@@ -200,6 +200,21 @@ fn a_sync_that_ends_late_brings_the_outcome() {
     let persisted = bench.write(output.batch.unwrap().0);
     let replies = bench.settle(vec![persisted]);
     assert!(matches!(&replies[..], [Reply::Received(one)] if one.len() == 1), "{replies:?}");
+}
+
+#[test]
+fn no_shard_has_a_queue_once_its_owner_hears_that_it_is_deleted() {
+    let (mut bench, mut declaration) = (Bench::new(2), creation("q"));
+    let object = Realm::Cluster.object("shop", "q");
+    if let CatalogueCommand::Put { mode, owner, .. } = &mut declaration {
+        *mode = PutMode::Declare;
+        *owner = Some(Owner { object: object.clone(), deletion: DeletionPolicy::Delete });
+    }
+    bench.ask(Request::Catalogue(declaration));
+    let queues = |bench: &Bench| bench.driver.shard_machines().flat_map(|shard| shard.queues()).count();
+    assert_eq!(queues(&bench), 2);
+    bench.change(CatalogueCommand::Withdraw { name: "q".into(), owner: object });
+    assert_eq!(queues(&bench), 0);
 }
 
 /// A driver on a disk, with a program that knows these engine versions.

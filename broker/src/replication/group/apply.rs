@@ -126,22 +126,24 @@ impl<T: Token> Group<T> {
                 Some(CatalogueEvent::Reloaded(_)) => shared.woken.extend(shared.waiters.queues()),
                 _ => {}
             }
+            let waits_for_shards = match command.unconditional() {
+                // A send to the old queue must not be taken once there may be a new one of its name.
+                CatalogueCommand::Delete { .. } => true,
+                CatalogueCommand::Withdraw { .. } => matches!(event, Some(CatalogueEvent::Removed(_))),
+                CatalogueCommand::Purge { .. }
+                | CatalogueCommand::Rewind { .. }
+                | CatalogueCommand::Redrive { .. }
+                | CatalogueCommand::StopRedrive { .. } => true,
+                _ => false,
+            };
             shared.out.events.extend(event);
             let Some(Caller::Client(token)) = callers.next() else { continue };
-            match (command.unconditional(), outcome) {
-                // A send to the old queue must not be taken once there may be a new one of its name.
-                (
-                    CatalogueCommand::Delete { .. }
-                    | CatalogueCommand::Purge { .. }
-                    | CatalogueCommand::Rewind { .. }
-                    | CatalogueCommand::Redrive { .. }
-                    | CatalogueCommand::StopRedrive { .. },
-                    Ok(queue),
-                ) if !faults::is_active(Fault::PurgeAnsweredEarly) => {
+            match outcome {
+                Ok(queue) if waits_for_shards && !faults::is_active(Fault::PurgeAnsweredEarly) => {
                     let (revision, until_ms) = (catalogue.revision(), shared.patience_ms());
                     shared.epochs_waiting.push_back(EpochWaiting { revision, token, queue, until_ms });
                 }
-                (_, outcome) => shared.out.replies.push((token, Reply::Catalogue(outcome))),
+                outcome => shared.out.replies.push((token, Reply::Catalogue(outcome))),
             }
         }
         shared.catalogue_revision = catalogue.revision();
