@@ -165,7 +165,8 @@ pub struct Driver<T> {
     left_ms: u64,
     /// When the oldest row that nobody waits for was written into the batch.
     lazy_since_ms: Option<u64>,
-    next_shard: usize,
+    /// The shard that was chosen last for a send, counted from 0.
+    last_shard: usize,
     /// The round of the catalogue that belongs to the newest round of the shards.
     catalogue_round: u64,
     leads: Leads,
@@ -250,7 +251,7 @@ impl<T: Token> Driver<T> {
             next_tick_ms,
             left_ms: 0,
             lazy_since_ms: None,
-            next_shard: 0,
+            last_shard: 0,
             catalogue_round: first_round,
             leads: Leads::default(),
             clock_kept: None,

@@ -201,8 +201,7 @@ impl<T: Token> Driver<T> {
     /// those that others lead.
     fn choose_for_send(&mut self) -> usize {
         let shards = self.groups.len() - 1;
-        self.next_shard = (self.next_shard + 1) % shards;
-        let start = self.next_shard;
+        let start = (self.last_shard + 1) % shards;
         let in_turn = || (0..shards).map(|offset| 1 + (start + offset) % shards);
         let find = |is_so: &dyn Fn(&Group<T>) -> bool| in_turn().find(|at| is_so(&self.groups[*at]));
         let has_room = |group: &Group<T>| group.may_have_room(&self.shared);
@@ -210,7 +209,8 @@ impl<T: Token> Driver<T> {
             .or_else(|| find(&|group| group.leader_elsewhere().is_some() && has_room(group)))
             .or_else(|| find(&Group::is_serving))
             .or_else(|| find(&|group| group.leader_elsewhere().is_some()));
-        chosen.unwrap_or(1 + start)
+        self.last_shard = chosen.map_or(start, |at| at - 1);
+        1 + self.last_shard
     }
 
     /// The shard that has the messages of an earlier receive, which one with the same attempt id repeats. An id may have been

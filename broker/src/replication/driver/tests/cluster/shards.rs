@@ -139,3 +139,21 @@ fn a_receive_that_others_always_beat_at_one_shard_goes_to_another() {
         cluster.replies
     );
 }
+
+#[test]
+fn the_shards_that_a_node_leads_get_equal_parts_of_its_sends() {
+    const SHARDS: u16 = 7;
+    let mut cluster = Cluster::new(3, &[SHARDS; 3]);
+    assert!(cluster.takes(creation("q")));
+    cluster.pass(2_500);
+    for node in 1..=3 {
+        let driver = &cluster.node(node).driver;
+        let led = Vec::from_iter((1..=SHARDS).map(GroupId).filter(|shard| driver.serves(*shard)));
+        let mut parts = BTreeMap::new();
+        for _ in 0..usize::from(SHARDS) * led.len() {
+            let Some(Reply::Sent(shard, _)) = cluster.send_at(node) else { panic!() };
+            *parts.entry(shard).or_insert(0) += 1;
+        }
+        assert_eq!(parts, BTreeMap::from_iter(led.into_iter().map(|shard| (shard, SHARDS))));
+    }
+}
