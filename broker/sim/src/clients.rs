@@ -126,14 +126,16 @@ impl Clients {
     }
 }
 
-/// Removal of a queue that was asked for before, for the end.
-pub(crate) fn remove_again(queue: QueueNumber, history: &History) -> Action {
-    let is_removal = |action: &Action| match action {
-        Action::Remove(of) | Action::Withdraw(of) | Action::DeleteClosed { queue: of, .. } => *of == queue,
+/// A removal that was asked for and not answered, for the end. A queue whose creation was answered too late stays unused.
+pub(crate) fn remove_again(history: &History) -> Option<Action> {
+    let is_open = |action: &&Action| match action {
+        Action::Remove(queue) | Action::Withdraw(queue) | Action::DeleteClosed { queue, .. } => {
+            let queue = &history.queues[*queue];
+            queue.removal_asked_us.is_some() && !queue.is_removed
+        }
         _ => false,
     };
-    let mut asked = history.operations.iter().rev().map(|operation| &operation.action);
-    asked.find(|action| is_removal(action)).cloned().unwrap_or(Action::Remove(queue))
+    history.operations.iter().rev().map(|operation| &operation.action).find(is_open).cloned()
 }
 
 /// Turns rewinding off, for the end.

@@ -8,7 +8,7 @@ use cmq_engine::outcome::Refusal;
 use super::request::request;
 use super::{Event, Phase, World};
 use crate::clients::{remove_again, turn_off_rewinding};
-use crate::history::{Action, KnownQueue, Operation, OperationId};
+use crate::history::{Action, Operation, OperationId};
 use crate::plan::pick;
 use crate::tally::Sight;
 
@@ -43,7 +43,7 @@ impl World {
             Phase::Founding => {
                 self.history.queues.iter().position(|queue| queue.id.is_none()).map(Action::Create)
             }
-            Phase::Clearing => self.half_removed().map(|queue| remove_again(queue, &self.history)),
+            Phase::Clearing => remove_again(&self.history),
             Phase::Storm if self.plan.changes_members() && self.rng.u8(..100) == 0 => self.order_members(),
             Phase::Storm | Phase::Fair | Phase::Absence => {
                 let order = self.order_shards().or_else(|| self.operate());
@@ -64,13 +64,6 @@ impl World {
             return *pick(&mut self.rng, &running);
         }
         self.rng.u64(1..=self.plan.replicas)
-    }
-
-    /// A queue whose removal was asked for, and not answered.
-    pub(super) fn half_removed(&self) -> Option<usize> {
-        let is_half_removed =
-            |queue: &KnownQueue| queue.id.is_some() && queue.removal_asked_us.is_some() && !queue.is_removed;
-        self.history.queues.iter().position(is_half_removed)
     }
 
     /// A queue with rewinding that was not turned off.

@@ -15,6 +15,7 @@ use super::node::Node;
 use super::request::labels;
 use super::turn::machine;
 use super::{Event, Phase, World};
+use crate::clients::remove_again;
 use crate::finding::{Finding, Verdict};
 use crate::history::{Action, KnownQueue, QueueNumber};
 use crate::tally::Sight;
@@ -43,7 +44,7 @@ impl World {
         self.roll_back()?;
         self.create_many();
         self.phase = Phase::Clearing;
-        self.run_until("queues are removed", |world| world.half_removed().is_none())?;
+        self.run_until("queues are removed", |world| remove_again(&world.history).is_none())?;
         self.phase = Phase::Calm;
         self.run_for(REST_US)?;
         self.come_level()?;
