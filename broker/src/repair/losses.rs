@@ -60,7 +60,7 @@ pub(super) fn find(volume: &mut Volume) -> Result<Losses, StoreError> {
     }
     let mut losses = search.losses;
     // Also where no group has its rows: a merge of tables reads them all.
-    for tree in [Tree::Log, Tree::State] {
+    for tree in [Tree::Log, Tree::State, Tree::Meta] {
         let gaps = image.salvage(tree, &[0], &[0xff; KEY_BYTES_MAX], |_, _| ());
         let blocks = gaps.iter().filter(|gap| gap.row().is_none());
         losses.blocks.extend(blocks.map(|_| format!("a block of a table of {tree:?}")));

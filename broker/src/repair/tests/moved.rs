@@ -161,14 +161,19 @@ fn messages_of_which_no_row_tells_go_to_a_new_queue() {
 /// A merge of the tables meets it all the same, and the broker then names the repair.
 #[test]
 fn a_damaged_block_of_rows_that_nobody_needs_is_repaired() {
+    repairs_a_block_that_nobody_needs(Tree::Log, "trees/keyspaces/1/tables");
+    repairs_a_block_that_nobody_needs(Tree::Meta, "trees/keyspaces/3/tables");
+}
+
+fn repairs_a_block_that_nobody_needs(tree: Tree, tables: &str) {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     fill(dir);
     let former = KeyPrefix { incarnation: 7, ..SHARD };
     let value = |index| if index == 100 { MARK.into() } else { Bytes::from(vec![7; 1_000]) };
-    edit_all(dir, (0..200).map(|index| Write::Put(Tree::Log, former.header(index), value(index))).collect());
+    edit_all(dir, (0..200).map(|index| Write::Put(tree, former.header(index), value(index))).collect());
     move_oldest(dir);
-    for table in std::fs::read_dir(database(dir).join("trees/keyspaces/1/tables")).unwrap() {
+    for table in std::fs::read_dir(database(dir).join(tables)).unwrap() {
         let path = table.unwrap().path();
         let mut bytes = std::fs::read(&path).unwrap();
         if let Some(at) = memchr::memmem::find(&bytes, MARK) {
@@ -177,7 +182,7 @@ fn a_damaged_block_of_rows_that_nobody_needs_is_repaired() {
         }
     }
 
-    assert!(!repair(&arguments(dir, false, false)).unwrap(), "it found nothing");
+    assert!(!repair(&arguments(dir, false, false)).unwrap(), "it found nothing in {tree:?}");
     assert!(repair(&arguments(dir, true, false)).unwrap());
     assert!(repair(&arguments(dir, false, false)).unwrap(), "something is left");
     run(dir, |node| assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT)));
