@@ -21,7 +21,7 @@ use super::key::Key;
 use super::options::KEEPER_INTERVAL;
 use super::pace::{Pace, Step};
 use super::recent::{Newest, Place};
-use super::tables::ALL_TREES;
+use super::tables::{ALL_TREES, FullCompaction};
 use super::{PREFIX_BYTES, Room, StoreError, Tree};
 
 /// Lives that are moved together at most.
@@ -117,7 +117,9 @@ impl DiskStore {
 
     fn write_run(&self, tree: Tree, run: &[(Key, Newest)], pace: &mut Pace<'_>) -> Result<(), StoreError> {
         // While all of a tree is merged, runs may pile up: waiting for the end of it would stop commits.
-        while self.tables().runs(tree) >= RUNS_MAX && !self.tables().is_compacting(tree) {
+        while self.tables().runs(tree) >= RUNS_MAX
+            && self.tables().full_compaction(tree) != FullCompaction::Running
+        {
             self.tables().merge(tree)?;
             // The compactor may be merging them already.
             std::thread::sleep(MERGE_PAUSE);

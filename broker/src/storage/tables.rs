@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use fjall::{AbstractTree, Database, Keyspace, Slice};
@@ -39,11 +39,19 @@ pub(super) struct Tables {
     db: Database,
     /// In the order of [`ALL_TREES`].
     trees: [Keyspace; 3],
-    /// Trees that are merged as a whole now.
-    compacting: [AtomicBool; 3],
-    /// Trees for which that has failed.
-    failed: [AtomicBool; 3],
+    full_compactions: [Mutex<FullCompaction>; 3],
     dir: PathBuf,
+}
+
+/// How it stands with [`Tables::compact`] for a tree.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum FullCompaction {
+    #[default]
+    Idle,
+    /// [`Tables::merge`] does nothing until the end of it.
+    Running,
+    /// It would fail at the same place again.
+    Failed,
 }
 
 /// Figures of a tree.
@@ -81,14 +89,7 @@ impl Tables {
                 let newest = trees.iter().filter_map(|keyspace| keyspace.tree.get_highest_seqno()).max();
                 db.supervisor.seqno.fetch_max(newest.map_or(0, |newest| newest + 1));
                 let compactor = Compactor::start(trees.clone())?;
-                Ok(Self {
-                    compactor,
-                    db,
-                    trees,
-                    compacting: Default::default(),
-                    failed: Default::default(),
-                    dir: dir.to_owned(),
-                })
+                Ok(Self { compactor, db, trees, full_compactions: Default::default(), dir: dir.to_owned() })
             }
             Ok(Err(error)) => Err(open_error(dir, &error)),
             Err(_) => Err(damaged(dir, "fjall failed an assertion while it read it")),
@@ -168,31 +169,28 @@ impl Tables {
     /// Merges all tables of a tree; blocks until it is done. If it fails, what it wrote stays until the next open.
     pub(super) fn compact(&self, tree: Tree) -> Result<(), StoreError> {
         let compacted = self.compactor.exclusively(tree, || {
-            self.compacting[tree as usize].store(true, Ordering::Release);
+            *self.state(tree) = FullCompaction::Running;
             let compacted = self.tree(tree).tree.major_compact(COMPACTED_TABLE_BYTES, KEEP_FROM);
-            self.compacting[tree as usize].store(false, Ordering::Release);
+            *self.state(tree) = if compacted.is_ok() { FullCompaction::Idle } else { FullCompaction::Failed };
             compacted
         });
-        self.failed[tree as usize].store(compacted.is_err(), Ordering::Release);
         compacted.map_err(|error| match error {
             fjall::LsmError::Io(ref cause) if is_refusal(cause) => refused("compact a tree", &error.into()),
             error => self.read_error(tree, &error.into()),
         })
     }
 
-    /// Whether [`Tables::compact`] has failed for a tree. It would fail at the same place again.
-    pub(super) fn has_failed_to_compact(&self, tree: Tree) -> bool {
-        self.failed[tree as usize].load(Ordering::Acquire)
+    pub(super) fn full_compaction(&self, tree: Tree) -> FullCompaction {
+        *self.state(tree)
+    }
+
+    fn state(&self, tree: Tree) -> MutexGuard<'_, FullCompaction> {
+        self.full_compactions[tree as usize].lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Merges some of what waits for it, unless that is being done.
     pub(super) fn merge(&self, tree: Tree) -> Result<(), StoreError> {
         self.compactor.step(tree)
-    }
-
-    /// Whether all tables of a tree are being merged; [`Tables::merge`] does nothing until the end of it.
-    pub(super) fn is_compacting(&self, tree: Tree) -> bool {
-        self.compacting[tree as usize].load(Ordering::Acquire)
     }
 
     /// The last key of each prefix of [`PREFIX_BYTES`] that a tree has. Deleted rows and marks count too: to find the first row that

@@ -14,6 +14,7 @@ use std::time::Instant;
 use super::super::committer::Queue;
 use super::super::disk::DiskStore;
 use super::super::options::{COMPACTION_BYTES_MAX, ReclaimPolicy};
+use super::super::tables::FullCompaction;
 use super::super::tables::rewrite::Rewrite;
 use super::super::{Room, StoreError, Tree};
 
@@ -136,7 +137,7 @@ impl Pass {
             let is_mostly_dead = 2 * figures.delete_marks * 100 >= figures.rows * policy.dead_percent_min;
             if is_mostly_dead
                 && !is_tight(&store)
-                && !store.tables().has_failed_to_compact(tree)
+                && store.tables().full_compaction(tree) != FullCompaction::Failed
                 && store.free_bytes() >= figures.bytes + COMPACTION_BYTES_MAX
             {
                 if unless_damaged(store.tables().compact(tree))?.is_some() {
