@@ -9,7 +9,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::super::committer::Queue;
 use super::super::disk::DiskStore;
@@ -28,6 +28,8 @@ const FREED_PERCENT_MIN_SHORT: u64 = 20;
 const FEW_BYTES: u64 = 1 << 20;
 /// While sends are taken, the pause after a pass is at least so many times as long as the pass.
 const PAUSE_FACTOR: u32 = 4;
+/// Pause between two looks at a pass that is to end.
+const END_PAUSE: Duration = Duration::from_millis(1);
 
 /// Decides when a pass is due, and runs the thread.
 pub(super) struct Reclaimer {
@@ -107,6 +109,23 @@ impl Reclaimer {
     }
 }
 
+/// Waits for the pass, which keeps the volume open. But not for a full compaction: that cannot be stopped and may take minutes, and
+/// the end of the process cuts it off without harm.
+impl Drop for Reclaimer {
+    fn drop(&mut self) {
+        let Some(run) = self.running.take() else { return };
+        while !run.is_finished() {
+            if TREES.iter().any(|tree| self.store.tables().full_compaction(*tree) == FullCompaction::Running)
+            {
+                return;
+            }
+            std::thread::sleep(END_PAUSE);
+        }
+        // A panic has lost nothing.
+        let _ = run.join();
+    }
+}
+
 fn is_tight(store: &DiskStore) -> bool {
     let free_later = store.free_bytes().saturating_sub(store.tables().disk_bytes() / 2);
     store.room() == Room::BelowReserve || free_later < store.reclaim_policy().tight_below_bytes
@@ -132,6 +151,9 @@ impl Pass {
         }
         self.is_due = !moves_log;
         for tree in TREES.into_iter().filter(is_large) {
+            if self.queue.is_over() {
+                break;
+            }
             let (figures, started) = (store.tree_figures(tree), Instant::now());
             // A mark and the row that it hides. How many bytes are dead cannot be told from that.
             let is_mostly_dead = 2 * figures.delete_marks * 100 >= figures.rows * policy.dead_percent_min;
@@ -250,6 +272,32 @@ mod tests {
         assert!(fits(MIB, 0));
         assert!(!fits(2 * MIB, COMPACTION_BYTES_MAX));
         assert!(fits(2 * MIB, COMPACTION_BYTES_MAX + 2 * MIB));
+    }
+
+    /// A member that begins anew, and a restore, go on with the directory in the same process.
+    #[test]
+    fn no_pass_keeps_the_volume_open() {
+        let dir = tempfile::tempdir().unwrap();
+        let reclaim = ReclaimPolicy {
+            short_interval: Duration::ZERO,
+            tree_bytes_min: 0,
+            tight_below_bytes: u64::MAX,
+            ..ReclaimPolicy::default()
+        };
+        let options = Options { reclaim, ..Options::new(dir.path(), MemoryBudget::split(64 * MIB).unwrap()) };
+        let store = DiskStore::open(&options).unwrap();
+        let mut reclaimer = Reclaimer::new(store.clone(), Arc::new(Queue::new(0)));
+        // The pass waits for this until a moment after the close has begun.
+        let moving = store.moving();
+        reclaimer.tick();
+        assert!(reclaimer.running.is_some());
+        let closing = std::thread::spawn(move || drop(reclaimer));
+        std::thread::sleep(Duration::from_millis(100));
+        assert!(!closing.is_finished(), "the pass was left running");
+        drop(moving);
+        closing.join().unwrap();
+        drop(store);
+        DiskStore::check_unused(dir.path()).unwrap();
     }
 
     /// What a failed compaction wrote stays until the next open.
