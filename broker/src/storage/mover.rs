@@ -120,7 +120,10 @@ impl DiskStore {
         while self.tables().runs(tree) >= RUNS_MAX
             && self.tables().full_compaction(tree) != FullCompaction::Running
         {
-            self.tables().merge(tree)?;
+            // So they may without room for a merge: only deletes make room, and their marks come this way.
+            if !self.tables().merge(tree)? {
+                break;
+            }
             // The compactor may be merging them already.
             std::thread::sleep(MERGE_PAUSE);
         }

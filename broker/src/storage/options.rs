@@ -112,7 +112,7 @@ const _: () = assert!(VALUE_BYTES_MAX as u64 + 2 * 4096 < SEGMENT_BYTES);
 /// Size of a table on disk, in bytes. Small tables keep compactions small.
 pub(super) const TABLE_BYTES: u64 = 16 * MIB;
 /// What the largest ordinary compaction writes before it can free its inputs, in bytes: one table with what it overlaps
-/// of the next level, which is ten times as large, and one of slack.
+/// of the next level, which is ten times as large, and one of slack. A larger one waits until there is room for it.
 pub const COMPACTION_BYTES_MAX: u64 = 12 * TABLE_BYTES;
 
 /// Below this much free space sends are refused, in bytes: all of the log may have to be moved to the tables, and the largest

@@ -188,8 +188,8 @@ impl Tables {
         self.full_compactions[tree as usize].lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Merges some of what waits for it, unless that is being done.
-    pub(super) fn merge(&self, tree: Tree) -> Result<(), StoreError> {
+    /// Merges some of what waits for it, unless that is being done. False: the volume has no room for it.
+    pub(super) fn merge(&self, tree: Tree) -> Result<bool, StoreError> {
         self.compactor.step(tree)
     }
 

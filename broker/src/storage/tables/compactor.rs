@@ -9,8 +9,10 @@ use std::thread::JoinHandle;
 
 use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Keyspace, SeqNo};
+use lsm_tree::compaction::{Choice, CompactionStrategy};
 
-use super::super::options::TABLE_BYTES;
+use super::super::options::{COMPACTION_BYTES_MAX, LOG_BYTES_MAX, TABLE_BYTES};
+use super::super::space::Volume;
 use super::super::{StoreError, Tree};
 use super::{damaged, refused};
 
@@ -33,15 +35,17 @@ struct Shared {
 }
 
 impl Shared {
-    fn step(&self, tree: Tree) -> Result<(), StoreError> {
+    fn step(&self, tree: Tree) -> Result<bool, StoreError> {
         let turn = self.turns[tree as usize].try_lock();
         if matches!(turn, Err(TryLockError::WouldBlock)) {
-            return Ok(());
+            return Ok(true);
         }
-        let strategy = Arc::new(Leveled::default().with_table_target_size(TABLE_BYTES));
         let keyspace = &self.trees[tree as usize];
-        let merged = self.counted(|| keyspace.tree.compact(strategy, KEEP_FROM));
-        merged.map_err(|error| match error {
+        if !fits(next_merge_bytes(keyspace), Volume::of(keyspace.path())?.free) {
+            return Ok(false);
+        }
+        let merged = self.counted(|| keyspace.tree.compact(Arc::new(strategy()), KEEP_FROM));
+        merged.map(|()| true).map_err(|error| match error {
             fjall::LsmError::Io(_) => refused("compact a tree", &error.into()),
             error => damaged(keyspace.path(), &format!("tables cannot be merged: {error}")),
         })
@@ -53,6 +57,28 @@ impl Shared {
         self.active.fetch_sub(1, Ordering::Relaxed);
         result
     }
+}
+
+fn strategy() -> Leveled {
+    Leveled::default().with_table_target_size(TABLE_BYTES)
+}
+
+/// Bytes of the tables that the next step merges: it writes about as many at most. The caller has the turn of the tree.
+///
+/// fjall chooses again, and takes no strategy of ours. So a run that comes just between the two choices is not counted.
+pub(super) fn next_merge_bytes(keyspace: &Keyspace) -> u64 {
+    let version = keyspace.tree.current_version();
+    // The last argument says which tables other compactions have taken.
+    let choice = strategy().choose(&version, keyspace.tree.tree_config(), &Default::default());
+    let Choice::Merge(input) = choice else { return 0 };
+    let merged = version.iter_tables().filter(|table| input.table_ids.contains(&table.id()));
+    merged.map(|table| table.metadata.file_size).sum()
+}
+
+/// Whether there is room for a merge. One that is larger than its part of the reserve must leave the part of the log.
+pub(super) fn fits(bytes: u64, free_bytes: u64) -> bool {
+    let left = if bytes > COMPACTION_BYTES_MAX { LOG_BYTES_MAX } else { 0 };
+    bytes + left <= free_bytes
 }
 
 impl Compactor {
@@ -68,7 +94,7 @@ impl Compactor {
         let own = shared.clone();
         let run = move || {
             let mut trees = woken.iter().take_while(|_| !own.is_over.load(Ordering::Acquire));
-            if let Err(error) = trees.try_for_each(|tree| own.step(tree)) {
+            if let Err(error) = trees.try_for_each(|tree| own.step(tree).map(drop)) {
                 own.failure.get_or_init(|| error);
             }
         };
@@ -87,8 +113,8 @@ impl Compactor {
         }
     }
 
-    /// Does a step on the caller's thread, unless the tree is somebody else's just now.
-    pub(super) fn step(&self, tree: Tree) -> Result<(), StoreError> {
+    /// Does a step on the caller's thread, unless the tree is somebody else's just now. False: the volume has no room for it.
+    pub(super) fn step(&self, tree: Tree) -> Result<bool, StoreError> {
         self.shared.step(tree)
     }
 

@@ -1,5 +1,6 @@
 use std::time::{Duration, Instant};
 
+use super::super::options::{COMPACTION_BYTES_MAX, LOG_BYTES_MAX};
 use super::*;
 
 fn key(prefix: u8, number: u32) -> Bytes {
@@ -48,6 +49,31 @@ fn a_merge_that_meets_a_damaged_block_reports_damage() {
     }
     let error = tables.check_health().unwrap_err();
     assert!(error.is_damage(), "{error}");
+}
+
+#[test]
+fn the_size_of_a_merge_is_known_before_it_begins() {
+    let dir = tempfile::tempdir().unwrap();
+    let tables = Tables::open(dir.path(), 1 << 20).unwrap();
+    // The compactor leaves the tree alone meanwhile.
+    tables.compactor.exclusively(Tree::Log, || {
+        for _ in 0..4 {
+            assert_eq!(compactor::next_merge_bytes(tables.tree(Tree::Log)), 0);
+            ingest(&tables, [key(1, 1)], Some(1_000));
+        }
+        assert_eq!(compactor::next_merge_bytes(tables.tree(Tree::Log)), tables.figures(Tree::Log).bytes);
+    });
+}
+
+#[test]
+fn a_merge_needs_room_and_a_large_one_leaves_room_for_the_log() {
+    let large = COMPACTION_BYTES_MAX + 1;
+    for (bytes, needed) in
+        [(1, 1), (COMPACTION_BYTES_MAX, COMPACTION_BYTES_MAX), (large, large + LOG_BYTES_MAX)]
+    {
+        assert!(compactor::fits(bytes, needed) && !compactor::fits(bytes, needed - 1), "{bytes} bytes");
+    }
+    assert!(compactor::fits(0, 0), "tables that only move to another level need no room");
 }
 
 /// A start must not read the part of a backlog that was deleted.
