@@ -30,9 +30,9 @@ const BUFFER_BYTES: usize = 64 << 10;
 pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
     let mut greetings: VecDeque<oneshot::Sender<()>> = VecDeque::with_capacity(GREETINGS_MAX);
     let mut connections = JoinSet::new();
-    // The task of the newest connection of each broker. The end of one that was replaced says nothing of the broker.
-    let newest = Arc::new(Mutex::new(BTreeMap::new()));
-    loop {
+    // The number of the newest connection of each broker. The end of one that was replaced says nothing of the broker.
+    let newest = Arc::new(Mutex::new(BTreeMap::<NodeId, u64>::new()));
+    for number in 0_u64.. {
         while connections.try_join_next().is_some() {}
         let Ok((stream, _)) = listener.accept().await else {
             // Most likely there is no descriptor left.
@@ -52,15 +52,19 @@ pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
                 _ = ended => return,
             };
             let Ok(Ok(Some((stream, shown, peer, node)))) = greeted else { return };
-            let task = tokio::task::id();
-            newest.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, task);
+            {
+                // Greetings end in any order.
+                let mut newest = newest.lock().unwrap_or_else(PoisonError::into_inner);
+                let known = newest.entry(peer).or_default();
+                *known = number.max(*known);
+            }
             let disowned = stream::if_ever(cluster.tls.as_ref().map(|tls| tls.disowned(&shown)));
             let end = tokio::select! {
                 end = receive(stream, peer, &node) => end,
                 () = disowned => Err(invalid("its certificate is not trusted any more")),
             };
             let mut newest = newest.lock().unwrap_or_else(PoisonError::into_inner);
-            if newest.get(&peer) == Some(&task) {
+            if newest.get(&peer) == Some(&number) {
                 newest.remove(&peer);
                 tracing::debug!(peer, reason = ?end, "another broker is gone");
                 node.lost(peer);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cmq_engine::catalogue::Member;
 use proptest::prelude::*;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -12,6 +13,7 @@ use super::fuzzing::{frame, messages};
 use super::hello::Card;
 use super::wire::HEAD_BYTES;
 use super::*;
+use crate::replication::Input;
 use crate::tls::testing::{self, Authority};
 
 #[test]
@@ -324,6 +326,35 @@ async fn silent_connections_keep_nobody_waiting() {
     serving.abort();
 }
 
+#[tokio::test]
+async fn a_broker_is_gone_when_the_connection_ends_that_it_opened_last() {
+    let dir = tempfile::tempdir().unwrap();
+    let members = Members::open(dir.path(), None, 7).unwrap();
+    members.found(1).unwrap();
+    let (card, node) = (members.card(), NodeHandle::without_driver());
+    let cluster = Cluster::new(None, members, Contacts::new(&[]), None, watch::channel(Some(node.clone())).1);
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let serving = tokio::spawn(accept::serve(Arc::new(cluster), listener));
+    let mut older = TcpStream::connect(address).await.unwrap();
+    let mut newer = TcpStream::connect(address).await.unwrap();
+    let hello =
+        hello::Hello { from: 2, to: 1, volume: 7, address: String::new(), peers: String::new(), card };
+    // After a pause, the greetings that waited are read in any order.
+    for stream in [&mut newer, &mut older] {
+        hello::write(stream, &hello.encode()).await.unwrap();
+        let answer = hello::Answer::decode(&hello::read(stream).await.unwrap()).unwrap();
+        assert!(matches!(answer, hello::Answer::Welcome(_)), "{answer:?}");
+    }
+    for (mut stream, is_gone) in [(older, false), (newer, true)] {
+        stream.shutdown().await.unwrap();
+        assert!(stream.read_u8().await.is_err(), "the other side closes it too");
+        let inputs = node.take_inputs();
+        assert_eq!(matches!(&inputs[..], [Input::Lost(2)]), is_gone, "{inputs:?}");
+    }
+    serving.abort();
+}
+
 #[test]
 fn a_broker_is_looked_for_where_catalogue_and_flag_say() {
     let at = |text: &str| text.parse::<PeerAddress>().unwrap();
@@ -359,7 +390,6 @@ async fn a_broker_is_found_although_another_has_its_old_address() {
 #[tokio::test]
 async fn connections_do_not_outlive_their_certificates() {
     use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
-    use tokio::io::AsyncReadExt;
 
     let (dir, old, new) = (tempfile::tempdir().unwrap(), Authority::new("old"), Authority::new("new"));
     let (client_dir, server_dir) = (dir.path().join("client"), dir.path().join("server"));

@@ -359,6 +359,18 @@ mod tests {
         NodeHandle { id: 1, inbox: Arc::new(Inbox::new(max)), store, clock, lines: Lines::default() }
     }
 
+    impl NodeHandle {
+        /// For tests of what hands inputs to a node.
+        pub(crate) fn without_driver() -> Self {
+            handle(Share { requests: 1, bytes: 1 << 20 })
+        }
+
+        /// Takes what the driver would get.
+        pub(crate) fn take_inputs(&self) -> Vec<Input<Token>> {
+            std::mem::take(&mut self.inbox.lock().inputs)
+        }
+    }
+
     fn send(queue: u32, bytes: usize) -> Request {
         Request::Send {
             queue: QueueId(queue),
