@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::hello::{self, Answer, Card, Hello};
 use super::outbox::{Open, Outbox};
 use super::stream::{self, Stream};
-use super::{Cluster, Contact, wire};
+use super::{Cluster, Contact, PeerAddress, wire};
 use crate::replication::NodeId;
 use crate::tls::Tls;
 
@@ -45,19 +45,9 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
             continue;
         };
         let address = &addresses[at];
-        let connect = || async {
-            // The resolver has time limits of its own, and needs five seconds if its first server is down.
-            let found: Vec<_> = lookup_host((address.host.as_str(), address.port)).await?.collect();
-            let greeted = timeout(GREETING_WITHIN, async {
-                let stream = stream::connect(&cluster, &address.host, &found).await?;
-                greet(&cluster, own, &contact, stream).await
-            });
-            let greeted = greeted.await;
-            greeted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
-        };
         let new_files = || stream::if_ever(cluster.tls.as_ref().map(Tls::replaced));
         let mut replaced = new_files();
-        let greeted = connect().await;
+        let greeted = connect(&cluster, own, &contact, address).await;
         // Another broker may be there now.
         let has_failed = matches!(greeted, Err(_) | Ok((_, Answer::Refused(_))));
         let (pause, what, reason) = match greeted {
@@ -68,7 +58,7 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
                     let renewed = async {
                         replaced.await;
                         let replaced = new_files();
-                        match connect().await? {
+                        match connect(&cluster, own, &contact, address).await? {
                             (stream, Answer::Welcome(_)) => Ok((stream, replaced)),
                             _ => Err(invalid("not welcome with the new certificate")),
                         }
@@ -112,6 +102,22 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
         }
         sleep(pause).await;
     }
+}
+
+/// Connects to a broker at one of its addresses, and greets it.
+async fn connect(
+    cluster: &Cluster,
+    from: NodeId,
+    contact: &Contact,
+    address: &PeerAddress,
+) -> io::Result<(Box<dyn Stream>, Answer)> {
+    // The resolver has time limits of its own, and needs five seconds if its first server is down.
+    let found: Vec<_> = lookup_host((address.host.as_str(), address.port)).await?.collect();
+    let greeting = async {
+        let stream = stream::connect(cluster, &address.host, &found).await?;
+        greet(cluster, from, contact, stream).await
+    };
+    timeout(GREETING_WITHIN, greeting).await?
 }
 
 async fn greet(
@@ -171,11 +177,7 @@ async fn send<Next>(
                 }
                 writing.flush().await
             };
-            match timeout(WRITTEN_WITHIN, write).await {
-                Ok(Ok(())) => {}
-                Ok(Err(error)) => return Err(error),
-                Err(_) => return Err(io::ErrorKind::TimedOut.into()),
-            }
+            timeout(WRITTEN_WITHIN, write).await??;
         }
     };
     tokio::select! {
