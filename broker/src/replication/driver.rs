@@ -218,7 +218,7 @@ impl<T: Token> Driver<T> {
             refreshes: Reads::new(first_round),
             catalogue_revision: 0,
             shards: 0,
-            epochs_waiting: VecDeque::new(),
+            waiting_changes: VecDeque::new(),
             emptied: Vec::new(),
             upgrade: Upgrade::default(),
             counters: Counters::default(),
@@ -332,7 +332,7 @@ impl<T: Token> Driver<T> {
         for call in std::mem::take(&mut self.shared.returned) {
             self.place(call);
         }
-        self.answer_epochs();
+        self.answer_changes();
         self.answer_reads();
         self.wake();
         let fresh = self.shared.calls.take_fresh();

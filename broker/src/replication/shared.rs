@@ -45,9 +45,9 @@ pub(crate) struct Refresh<T> {
     pub(crate) otherwise: Reply,
 }
 
-/// A purge or a rewind that the catalogue did.
+/// A change that the catalogue did, and that is answered when the shards have it too: a delete, purge, rewind or redrive.
 #[derive(Debug)]
-pub(crate) struct EpochWaiting<T> {
+pub(crate) struct WaitingChange<T> {
     pub(crate) revision: u64,
     pub(crate) token: T,
     pub(crate) queue: Option<QueueId>,
@@ -93,8 +93,8 @@ pub(crate) struct Shared<T> {
     pub(crate) catalogue_revision: u64,
     /// Shards that this node has.
     pub(crate) shards: u16,
-    /// Purges and rewinds that the catalogue did, to be answered when the shards did them, too.
-    pub(super) epochs_waiting: VecDeque<EpochWaiting<T>>,
+    /// Changes of the catalogue whose answers wait for the shards, oldest first.
+    pub(super) waiting_changes: VecDeque<WaitingChange<T>>,
     /// Queues of receives that were answered empty in this turn.
     pub(super) emptied: Vec<QueueId>,
     pub(crate) upgrade: Upgrade,

@@ -13,7 +13,7 @@ use super::Driver;
 use crate::replication::calls::{Call, Work};
 use crate::replication::group::Group;
 use crate::replication::pending::{Caller, Operation};
-use crate::replication::shared::{EpochWaiting, Read, Refresh};
+use crate::replication::shared::{Read, Refresh, WaitingChange};
 use crate::replication::waiters::Waiter;
 use crate::replication::{GroupId, PeerBody, Receive, Reply, Request, Token};
 
@@ -436,18 +436,18 @@ impl<T: Token> Driver<T> {
         }
     }
 
-    /// Answers purges and rewinds that the shards have done, so that the next call sees them.
-    pub(super) fn answer_epochs(&mut self) {
-        if self.shared.epochs_waiting.is_empty() {
+    /// Answers changes of the catalogue that the shards have done, so that the next call sees them.
+    pub(super) fn answer_changes(&mut self) {
+        if self.shared.waiting_changes.is_empty() {
             return;
         }
         let reached = self.shard_machines().map(Shard::revision).min().unwrap_or(u64::MAX);
         let (now_ms, is_stopping) = (self.shared.world.monotonic_ms, self.shared.is_stopping);
-        let is_over = |first: &mut EpochWaiting<T>| {
+        let is_over = |first: &mut WaitingChange<T>| {
             first.revision <= reached || first.until_ms <= now_ms || is_stopping
         };
-        while let Some(EpochWaiting { revision, token, queue, .. }) =
-            self.shared.epochs_waiting.pop_front_if(is_over)
+        while let Some(WaitingChange { revision, token, queue, .. }) =
+            self.shared.waiting_changes.pop_front_if(is_over)
         {
             // The change is certain; when the shards do it is not.
             let reply = if revision <= reached { Reply::Catalogue(Ok(queue)) } else { Reply::Unknown };

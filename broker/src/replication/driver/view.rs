@@ -74,7 +74,7 @@ impl<T: Token> Driver<T> {
     fn has_answered(&self) -> bool {
         let shared = &self.shared;
         !self.shared.is_writing()
-            && shared.epochs_waiting.is_empty()
+            && shared.waiting_changes.is_empty()
             && shared.calls.is_empty()
             && shared.returned.is_empty()
             && shared.reads.is_empty()

@@ -20,7 +20,7 @@ use crate::replication::machine::Machine;
 use crate::replication::pending::Caller;
 use crate::replication::placement::Placement;
 use crate::replication::roles::Role;
-use crate::replication::shared::{EpochWaiting, Shared};
+use crate::replication::shared::{Shared, WaitingChange};
 use crate::replication::upgrade::check_engine;
 use crate::replication::waiters::Waiter;
 use crate::replication::{Fatal, Received, Reply, Token};
@@ -141,7 +141,7 @@ impl<T: Token> Group<T> {
             match outcome {
                 Ok(queue) if waits_for_shards && !faults::is_active(Fault::PurgeAnsweredEarly) => {
                     let (revision, until_ms) = (catalogue.revision(), shared.patience_ms());
-                    shared.epochs_waiting.push_back(EpochWaiting { revision, token, queue, until_ms });
+                    shared.waiting_changes.push_back(WaitingChange { revision, token, queue, until_ms });
                 }
                 outcome => shared.out.replies.push((token, Reply::Catalogue(outcome))),
             }
