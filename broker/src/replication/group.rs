@@ -21,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use cmq_engine::chunk::ChunkKey;
+use cmq_engine::codec::DecodeError;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::row::RowKey;
 use cmq_engine::version::EngineVersion;
@@ -59,6 +60,8 @@ const HEARTBEAT_TICKS: usize = 2;
 /// Committed entries that a replica may have yet to apply when it stands for election. Raft reads them all at once, and there is no
 /// checkpoint during a backup.
 pub(super) const UNAPPLIED_MAX: u64 = 16_384;
+/// Rows of a checkpoint that are read at once at a start.
+const RESTORED_AT_ONCE: ScanLimit = ScanLimit { rows: 4_096, bytes: 4 << 20 };
 
 /// An entry that this node proposed as leader.
 #[derive(Debug)]
@@ -222,40 +225,12 @@ impl<T: Token> Group<T> {
             shared.read_bytes.clone(),
         )?;
         let prefix = log.prefix();
-        let progress = log.progress.clone();
-        let mut machine = Machine::new(id);
-        let mut from = prefix.first();
-        loop {
-            let rows = shared.store.scan(
-                Tree::State,
-                &from,
-                &prefix.chunks(),
-                ScanLimit { rows: 4_096, bytes: 4 << 20 },
-            )?;
-            let Some((last, _)) = rows.last() else { break };
-            from = keys::after(last);
-            for (key, row) in &rows {
-                let damaged = |what: String, error: &cmq_engine::codec::DecodeError| StoreError::Damaged {
-                    place: format!("state of group {}, {what}", id.0),
-                    detail: error.to_string(),
-                };
-                let key = RowKey::decode(KeyPrefix::strip(key))
-                    .map_err(|error| damaged("a row without a proper key".to_owned(), &error))?;
-                if key == RowKey::Machine {
-                    // The others may be ones that cannot be read.
-                    let ruling =
-                        EngineVersion::of_row(row).map_err(|error| damaged(row_name(&key), &error))?;
-                    check_engine(id, &ruling, &shared.config.engines)?;
-                }
-                machine.restore(&key, row).map_err(|error| damaged(row_name(&key), &error))?;
-            }
-        }
-        machine.finish_restore();
+        let machine = read_machine(prefix, shared)?;
         let config = raft::Config {
             id: shared.config.node,
             election_tick: ELECTION_TICKS,
             heartbeat_tick: HEARTBEAT_TICKS,
-            applied: progress.applied.0,
+            applied: log.progress.applied.0,
             max_size_per_msg: 1 << 20,
             max_inflight_msgs: 64,
             check_quorum: true,
@@ -565,6 +540,34 @@ impl<T: Token> Group<T> {
     pub(crate) fn leads(&self) -> bool {
         self.raw.raft.state == StateRole::Leader
     }
+}
+
+/// The state machine of a group as its last checkpoint has it.
+fn read_machine<T>(prefix: KeyPrefix, shared: &Shared<T>) -> Result<Machine, StoreError> {
+    let id = prefix.group;
+    let mut machine = Machine::new(id);
+    let mut from = prefix.first();
+    loop {
+        let rows = shared.store.scan(Tree::State, &from, &prefix.chunks(), RESTORED_AT_ONCE)?;
+        let Some((last, _)) = rows.last() else { break };
+        from = keys::after(last);
+        for (key, row) in &rows {
+            let damaged = |what: String, error: &DecodeError| StoreError::Damaged {
+                place: format!("state of group {}, {what}", id.0),
+                detail: error.to_string(),
+            };
+            let key = RowKey::decode(KeyPrefix::strip(key))
+                .map_err(|error| damaged("a row without a proper key".to_owned(), &error))?;
+            if key == RowKey::Machine {
+                // The others may be ones that cannot be read.
+                let ruling = EngineVersion::of_row(row).map_err(|error| damaged(row_name(&key), &error))?;
+                check_engine(id, &ruling, &shared.config.engines)?;
+            }
+            machine.restore(&key, row).map_err(|error| damaged(row_name(&key), &error))?;
+        }
+    }
+    machine.finish_restore();
+    Ok(machine)
 }
 
 /// What names a round of reads to the Raft protocol: no two nodes may use the same.
