@@ -2,6 +2,7 @@
 
 mod member;
 
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -167,7 +168,7 @@ impl Broker {
     }
 
     /// Asks for an action of SQS in JSON. An error is its old code and its text, as `Code: text`.
-    pub(crate) async fn sqs(&self, action: &str, asked: Value) -> Result<Value, String> {
+    pub(crate) async fn sqs(&self, action: &str, asked: impl Display) -> Result<Value, String> {
         let asked = asked.to_string();
         let request = format!(
             "POST / HTTP/1.1\r\nhost: {}\r\nconnection: close\r\nx-amz-target: AmazonSQS.{action}\r\n\

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::error::Error;
 use super::few::FewByName;
-use super::value::{Binary, is_allowed};
+use super::value::{Binary, is_allowed, unchecked_text};
 
 const NAME_CHARS_MAX: usize = 256;
 const TYPE_CHARS_MAX: usize = 256;
@@ -19,7 +19,7 @@ const NUMBERS: std::ops::RangeInclusive<f64> = 1e-128..=1e126;
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct Value {
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "unchecked_text")]
     string_value: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     binary_value: Option<Binary>,

@@ -11,7 +11,7 @@ use super::batch::{self, BatchAnswer, Entries};
 use super::error::{Error, Kind};
 use super::extra::Extra;
 use super::message::{self, GivenValues};
-use super::value::{Integer, is_allowed};
+use super::value::{Integer, is_allowed, unchecked_text};
 use super::{Client, Context, TRACE_BYTES_MAX, digest, follow};
 use crate::service::send::content_id;
 use crate::service::types::{MessageId, Outgoing, ServiceError};
@@ -30,6 +30,7 @@ const NOT_FOR_THIS_KIND: &str = "The request includes a parameter that is not va
 pub(super) struct SendMessage {
     queue_url: Option<String>,
     id: Option<String>,
+    #[serde(deserialize_with = "unchecked_text")]
     message_body: Option<String>,
     delay_seconds: Option<Integer>,
     message_attributes: Option<GivenValues>,

@@ -59,6 +59,41 @@ impl Serialize for Binary {
     }
 }
 
+/// Reads a text that [`is_allowed`] checks later. JSON may have half of a surrogate pair, which no `String` holds. That must
+/// not fail a whole batch, so such a text is read as a character that is not allowed.
+pub(super) fn unchecked_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
+    const NOT_ALLOWED: &str = "\u{ffff}";
+    struct Text;
+    impl<'de> Visitor<'de> for Text {
+        type Value = Option<String>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a string")
+        }
+
+        fn visit_none<E: de::Error>(self) -> Result<Self::Value, E> {
+            Ok(None)
+        }
+
+        fn visit_some<D: Deserializer<'de>>(self, from: D) -> Result<Self::Value, D::Error> {
+            from.deserialize_bytes(self)
+        }
+
+        fn visit_bytes<E: de::Error>(self, bytes: &[u8]) -> Result<Self::Value, E> {
+            Ok(Some(simdutf8::basic::from_utf8(bytes).unwrap_or(NOT_ALLOWED).to_owned()))
+        }
+
+        fn visit_str<E: de::Error>(self, text: &str) -> Result<Self::Value, E> {
+            self.visit_string(text.to_owned())
+        }
+
+        fn visit_string<E: de::Error>(self, text: String) -> Result<Self::Value, E> {
+            Ok(Some(text))
+        }
+    }
+    from.deserialize_option(Text)
+}
+
 /// Whether a text is 1 to `chars_max` letters, digits, hyphens and underscores.
 pub(super) fn is_word(text: &str, chars_max: usize) -> bool {
     let is_allowed = |character: u8| character.is_ascii_alphanumeric() || matches!(character, b'-' | b'_');

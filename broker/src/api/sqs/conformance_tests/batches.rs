@@ -65,6 +65,23 @@ async fn batches_fail_by_entry() {
     }
 }
 
+/// JavaScript and Python write such JSON for a text that was cut inside of a character.
+#[tokio::test]
+async fn half_a_surrogate_pair_fails_only_its_entry() {
+    let broker = Broker::open().await;
+    let queue = Queue::create(&broker, "q", json!({})).await;
+    let asked = r#"{"QueueUrl": "q", "Entries": [
+        {"Id": "a", "MessageBody": "cut \ud83e"},
+        {"Id": "b", "MessageBody": "m", "MessageAttributes": {"n": {"DataType": "String", "StringValue": "\udd80"}}},
+        {"Id": "c", "MessageBody": null},
+        {"Id": "d", "MessageBody": "whole \ud83e\udd80"}
+    ]}"#;
+    let sent = broker.sqs("SendMessageBatch", asked).await.unwrap();
+    let codes = Vec::from_iter(sent["Failed"].as_array().unwrap().iter().map(|entry| entry["Code"].clone()));
+    assert_eq!(codes, ["InvalidMessageContents", "InvalidParameterValue", "MissingParameter"]);
+    assert_eq!(queue.next().await["Body"], "whole \u{1f980}");
+}
+
 #[tokio::test]
 async fn a_batch_that_the_broker_cannot_take_fails_as_a_whole() {
     let broker = Broker::start_bounded(Setup::default(), Bounds::default()).await;
