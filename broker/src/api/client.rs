@@ -110,12 +110,13 @@ impl Handler for Port {
                 Read::Refused(answer) => answer,
                 Read::Nowhere => return text(StatusCode::NOT_FOUND, NOWHERE),
             };
-            self.record(&answer, started.elapsed());
+            let action = answer.action();
             // Who reads that a stored message was not taken sends it again.
             if !answer.hold(share, counted_from, &caller) && !brings_messages {
                 let unread = "the broker is busy: answers that their clients have not read yet; retry";
                 answer = self.refuse(answer.protocol(), Refusal::Busy(&unread));
             }
+            self.record(action, &answer, started.elapsed());
             let mut response = answer.response();
             if self.0.service.sends_clients_away() && !is_http2 {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -131,7 +132,7 @@ impl Handler for Port {
     fn busy(&self, protocol: Protocol) -> Response {
         let answer =
             self.refuse(protocol, Refusal::Busy(&"the broker is busy: too many calls at once; retry"));
-        self.record(&answer, Duration::ZERO);
+        self.record(None, &answer, Duration::ZERO);
         answer.response()
     }
 
@@ -179,6 +180,14 @@ impl Answer {
         held.map(|held| *body = held).is_ok() || body.len() <= ANSWER_ALWAYS_BYTES_MAX
     }
 
+    /// The number of the action in the list of its protocol.
+    fn action(&self) -> Option<usize> {
+        match self {
+            Self::Cmq(answer, _) => answer.action.map(|action| action as usize),
+            Self::Sqs(answer) => answer.action.map(|action| action as usize),
+        }
+    }
+
     fn protocol(&self) -> Protocol {
         match self {
             Self::Cmq(..) => Protocol::Cmq,
@@ -205,14 +214,10 @@ impl Port {
         refusal.answer(protocol, self.0.ids.next())
     }
 
-    fn record(&self, answer: &Answer, took: Duration) {
+    fn record(&self, action: Option<usize>, answer: &Answer, took: Duration) {
         match answer {
-            Answer::Cmq(answer, _) => {
-                self.0.cmq_calls.record(answer.action.map(|action| action as usize), answer.code, took);
-            }
-            Answer::Sqs(answer) => {
-                self.0.sqs_calls.record(answer.action.map(|action| action as usize), answer.code, took);
-            }
+            Answer::Cmq(answer, _) => self.0.cmq_calls.record(action, answer.code, took),
+            Answer::Sqs(answer) => self.0.sqs_calls.record(action, answer.code, took),
         }
     }
 

@@ -64,6 +64,7 @@ pub(crate) struct Broker {
     pub(crate) serving: JoinHandle<()>,
     pub(crate) address: SocketAddr,
     pub(crate) access: Access,
+    pub(crate) metrics: Metrics,
     /// How its clients call it: a name that only signed calls may use, where calls are signed.
     host: &'static str,
     /// The others of its cluster.
@@ -109,17 +110,30 @@ impl Broker {
     async fn serve(node: TestNode, setup: Setup, Bounds { limits, policy, .. }: Bounds) -> Self {
         let access = setup.keys.map_or_else(Access::open, |keys| Access::signed(keys_in(keys), policy));
         let host = if access.is_open() { "mq.test" } else { "mq.example" };
-        let (service, served) = (node.service.clone(), (node.service.clone(), access.clone()));
+        let (service, metrics) = (node.service.clone(), Metrics::new());
+        let served = (service.clone(), access.clone(), metrics.clone());
 
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (stop, stopped) = watch::channel(false);
         let serving = tokio::spawn(async move {
-            let (service, access) = served;
-            client::serve(listener, service, access, &Metrics::new(), limits, None, stopped).await;
+            let (service, access, metrics) = served;
+            client::serve(listener, service, access, &metrics, limits, None, stopped).await;
         });
         let (others, posted) = (Vec::new(), AtomicUsize::new(0));
-        Self { service, node, stop, serving, address, access, host, others, is_spread: false, posted }
+        Self {
+            service,
+            node,
+            stop,
+            serving,
+            address,
+            access,
+            metrics,
+            host,
+            others,
+            is_spread: false,
+            posted,
+        }
     }
 
     /// Receives that wait in the whole cluster.

@@ -421,6 +421,26 @@ async fn what_was_done_is_said_without_memory_for_answers() {
 }
 
 #[tokio::test]
+async fn a_call_is_counted_with_the_answer_that_is_sent() {
+    let limits = Limits { answer_bytes: 0, ..Limits::default() };
+    let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
+    for number in 0..30 {
+        assert_eq!(broker.said(&format!("Action=CreateQueue&queueName=q{number:060}")).await, OK);
+    }
+    let io = TokioIo::new(TcpStream::connect(broker.address).await.unwrap());
+    let (mut sender, connection) =
+        hyper::client::conn::http2::handshake(TokioExecutor::new(), io).await.unwrap();
+    tokio::spawn(connection);
+    let form = Full::new(Bytes::from("Action=ListQueue&limit=30"));
+    let request = hyper::Request::post("http://mq.test/v2/index.php").body(form).unwrap();
+    let answer = timeout(SOON, sender.send_request(request)).await.unwrap().unwrap();
+    let answer = answer.into_body().collect().await.unwrap().to_bytes();
+    assert_eq!(serde_json::from_slice::<Value>(&answer).unwrap()["code"], 6000, "{answer:?}");
+    let page = prometheus::TextEncoder::new().encode_to_string(&broker.metrics.registry().gather()).unwrap();
+    assert!(page.contains(r#"cmq_api_requests_total{action="ListQueue",api="cmq",code="6000"} 1"#), "{page}");
+}
+
+#[tokio::test]
 async fn the_stop_answers_long_polls_at_once() {
     let broker = Broker::open().await;
     broker.post("Action=CreateQueue&queueName=q").await;
