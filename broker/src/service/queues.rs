@@ -39,8 +39,7 @@ impl Service {
             owner: None,
             recreate_wait_ms: self.inner.rules.waits.recreate.as_millis() as u64,
         };
-        let id = self.change_catalogue(command).await?;
-        tracing::info!(queue = name, "queue created");
+        let id = self.change_and_log(command, |queue| tracing::info!(queue, "queue created")).await?;
         id.ok_or_else(|| ServiceError::internal("a queue without a number"))
     }
 
@@ -58,8 +57,7 @@ impl Service {
     ) -> Result<QueueId, ServiceError> {
         let command =
             CatalogueCommand::Patch { name: name.into(), patch, labels, sources_max: self.sources_max };
-        let id = self.change_catalogue(command).await?;
-        tracing::info!(queue = name, "queue changed");
+        let id = self.change_and_log(command, |queue| tracing::info!(queue, "queue changed")).await?;
         id.ok_or_else(|| ServiceError::internal("a queue without a number"))
     }
 
@@ -69,8 +67,7 @@ impl Service {
     /// Queue missing, in use as dead-letter queue, declared elsewhere, or the broker cannot take the call now.
     pub async fn delete_queue(&self, name: &str, unbinds: bool) -> Result<(), ServiceError> {
         let command = CatalogueCommand::Delete { name: name.into(), unbinds };
-        self.change_catalogue(command).await?;
-        tracing::info!(queue = name, "queue deleted");
+        self.change_and_log(command, |queue| tracing::info!(queue, "queue deleted")).await?;
         Ok(())
     }
 
@@ -81,8 +78,8 @@ impl Service {
     /// Queue missing, purged a moment ago (`--purge-wait`), or the broker cannot take the call now.
     pub async fn purge_queue(&self, name: &str) -> Result<(), ServiceError> {
         let wait_ms = self.inner.rules.waits.purge.as_millis() as u64;
-        self.change_catalogue(CatalogueCommand::Purge { name: name.into(), wait_ms }).await?;
-        tracing::info!(queue = name, "queue purged");
+        let command = CatalogueCommand::Purge { name: name.into(), wait_ms };
+        self.change_and_log(command, |queue| tracing::info!(queue, "queue purged")).await?;
         Ok(())
     }
 
@@ -93,10 +90,20 @@ impl Service {
     /// Queue missing, rewinding off, a start before the reach of rewinding or in the future, or the broker cannot take
     /// the call now.
     pub async fn rewind_queue(&self, name: &str, start: u64) -> Result<(), ServiceError> {
-        let start_ms = start.saturating_mul(1_000);
-        self.change_catalogue(CatalogueCommand::Rewind { name: name.into(), start_ms }).await?;
-        tracing::info!(queue = name, start, "queue rewound");
+        let command = CatalogueCommand::Rewind { name: name.into(), start_ms: start.saturating_mul(1_000) };
+        self.change_and_log(command, move |queue| tracing::info!(queue, start, "queue rewound")).await?;
         Ok(())
+    }
+
+    /// Changes a queue, and then calls `log` with its name. Both go on when the caller leaves: a command cannot be taken back.
+    pub(super) async fn change_and_log(
+        &self,
+        command: CatalogueCommand,
+        log: impl FnOnce(&str) + Send + 'static,
+    ) -> Result<Option<QueueId>, ServiceError> {
+        let (service, queue) = (self.clone(), command.queue().unwrap_or_default().to_owned());
+        let change = async move { service.change_catalogue(command).await.inspect(|_| log(&queue)) };
+        tokio::spawn(change).await.map_err(|error| ServiceError::internal(error.to_string()))?
     }
 
     pub(super) async fn change_catalogue(
@@ -237,5 +244,27 @@ fn catalogue_error(refusal: CatalogueRefusal, name: String, target: String, wait
         CatalogueRefusal::NoMemberStays => ServiceError::NoMemberStays,
         CatalogueRefusal::NoMajorityStays => ServiceError::NoMajorityStays,
         CatalogueRefusal::Changed => ServiceError::QueueChanged(name),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use crate::service::Rules;
+    use crate::testing::{TestNode, until};
+
+    #[tokio::test]
+    async fn a_change_is_logged_when_its_caller_has_left() {
+        let node = TestNode::start(1, Rules::default()).await;
+        node.service.create_queue("q", Default::default(), Default::default(), None).await.unwrap();
+        // Another test that came to the log line first would switch it off for this one too.
+        node.service.purge_queue("q").await.unwrap();
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let subscriber = tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).finish();
+        let _logging = tracing::subscriber::set_default(subscriber);
+        assert_eq!(node.service.purge_queue("q").now_or_never(), None);
+        until("the line", || std::fs::read_to_string(log.path()).unwrap().contains("queue purged")).await;
+        node.end().await;
     }
 }

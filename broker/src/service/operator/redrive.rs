@@ -54,11 +54,12 @@ impl Service {
         let (name, target) = (queue.into(), to.map(Into::into));
         let ended = Some(before).filter(|before| before.number > 0);
         let command = CatalogueCommand::Redrive { name, target, rate, shards, ended };
-        match self.change_catalogue(command).await {
+        let to = to.map(str::to_owned);
+        let log = move |queue: &str| tracing::info!(queue, to = to.as_deref(), "redrive begun");
+        match self.change_and_log(command, log).await {
             Err(ServiceError::QueueChanged(_)) => return Err(OperatorError::RedriveRunning),
             other => other?,
         };
-        tracing::info!(queue, to, "redrive begun");
         self.redrive_progress(queue).await
     }
 
@@ -67,8 +68,8 @@ impl Service {
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
     pub async fn stop_redrive(&self, queue: &str) -> Result<Redriven, OperatorError> {
-        self.change_catalogue(CatalogueCommand::StopRedrive { name: queue.into() }).await?;
-        tracing::info!(queue, "redrive stopped");
+        let command = CatalogueCommand::StopRedrive { name: queue.into() };
+        self.change_and_log(command, |queue| tracing::info!(queue, "redrive stopped")).await?;
         self.redrive_progress(queue).await
     }
 
