@@ -36,13 +36,18 @@ impl Changes {
     pub(super) fn read(given: &Texts, is_fifo: bool) -> Result<Self, Error> {
         let mut changes = Self::default();
         given.iter().try_for_each(|(name, value)| changes.set(name, value, is_fifo))?;
-        if given.get(KMS_KEY).is_some_and(|key| !key.is_empty()) {
-            if given.get(SSE).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+        let sets_kms = given.get(KMS_KEY).is_some_and(|key| !key.is_empty());
+        let sets_sse = given.get(SSE).is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        // One kind of encryption takes the place of the other.
+        match (sets_kms, sets_sse) {
+            (true, true) => {
                 let text = "You can use one type of server-side encryption (SSE) at one time. You can either enable KMS SSE or SQS \
                             SSE.";
                 return Err(Error::new(Kind::InvalidAttributeName, text));
             }
-            changes.keep(SSE, "false", "false");
+            (true, false) => changes.keep(SSE, "false", "false"),
+            (false, true) => changes.keep(KMS_KEY, "", ""),
+            (false, false) => {}
         }
         Ok(changes)
     }

@@ -53,6 +53,9 @@ async fn attributes_come_back_as_they_were_set() {
         queue.call("SetQueueAttributes", json!({"Attributes": {name: value}})).await;
         assert_eq!(queue.attribute(name).await, shown, "{name}");
     }
+    queue.call("SetQueueAttributes", json!({"Attributes": {"SqsManagedSseEnabled": "true"}})).await;
+    assert_eq!(queue.attribute("SqsManagedSseEnabled").await, "true");
+    assert_eq!(queue.attribute("KmsMasterKeyId").await, Value::Null, "one kind of encryption at a time");
     dead.call(
         "SetQueueAttributes",
         json!({"Attributes": {"RedriveAllowPolicy": "{\"redrivePermission\":\"denyAll\"}"}}),
