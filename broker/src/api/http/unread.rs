@@ -11,7 +11,7 @@ use pin_project_lite::pin_project;
 use super::callers::{Caller, Resource, Taken};
 
 /// What a stream takes of the memory for answers, about.
-const STREAM_BYTES: usize = 2 << 10;
+const STREAM_BYTES: usize = 5 << 10;
 
 pin_project! {
     /// The body of an answer. Its stream is counted until the client has read the first chunk, which is all of most answers.
