@@ -247,7 +247,13 @@ impl Shard {
     /// Why a send would be refused now; the leader asks before it writes bodies for nothing.
     pub fn refusal(&self, queue: QueueId, messages: &[NewMessage]) -> Option<Refusal> {
         let Some(queue) = self.queues.get(&queue) else { return Some(Refusal::QueueMissing) };
-        self.refusal_of(queue, &queue.load(messages))
+        self.refusal_of(queue, &queue.load(messages, self.stamp_ms))
+    }
+
+    /// How many of these messages a send would store now at most: duplicates of earlier sends do not count.
+    pub fn would_store(&self, queue: QueueId, messages: &[NewMessage]) -> u64 {
+        let queue = self.queues.get(&queue);
+        queue.map_or(messages.len() as u64, |queue| queue.load(messages, self.stamp_ms).messages)
     }
 
     fn refusal_of(&self, queue: &Queue, load: &Load) -> Option<Refusal> {

@@ -9,8 +9,8 @@ use cmq_engine::catalogue::Change;
 use cmq_engine::chunk::{Chunk, Pages};
 use cmq_engine::command::{Command, NewMessage, StaleHandle};
 use cmq_engine::limits::{
-    ATTEMPTS_MAX, DEDUPLICATION_IDS_MAX, HIDDEN_MAX, LANES_MAX, OUT_MAX, RECORDS_CROWDED, RETURNED_MAX,
-    STEPS_MAX,
+    ATTEMPTS_MAX, DEDUPLICATION_IDS_MAX, DEDUPLICATION_WINDOW_MS, HIDDEN_MAX, LANES_MAX, OUT_MAX,
+    RECORDS_CROWDED, RETURNED_MAX, STEPS_MAX,
 };
 use cmq_engine::message::{BodyRef, DeliveryId};
 use cmq_engine::outcome::{Deleted, Effects, Outcome, Refusal};
@@ -331,6 +331,35 @@ fn messages_of_a_queue() {
     assert_eq!(bench.send(STANDARD, vec![PLAIN]), Outcome::Refused(Refusal::HeapFull));
     assert_eq!(bench.receive(STANDARD, 16), 2);
     assert_eq!(bench.receive(STANDARD, 16), 0);
+}
+
+#[test]
+fn a_repeated_send_needs_no_room() {
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
+    let fifo = QueueAttributes { kind, delay_seconds: 900, ..QueueAttributes::default() };
+    let message = |id| NewMessage { deduplication: Some(id), ..PLAIN };
+    for (attributes, refusal) in [
+        (QueueAttributes { max_messages: 2, ..fifo.clone() }, Refusal::HeapFull),
+        (QueueAttributes { max_delayed: 2, ..fifo.clone() }, Refusal::TooManyDelayed),
+    ] {
+        let mut bench = Bench::new();
+        let put = |revision, attributes| {
+            let change =
+                Change::Put { queue: FIFO, epoch: 0, attributes, rewinds: Vec::new(), redrive: None };
+            Command::Catalogue { revision, is_complete: false, changes: vec![change] }
+        };
+        bench.apply(&put(2, attributes));
+        let first = bench.send(FIFO, vec![message(1)]);
+        assert!(matches!(bench.send(FIFO, vec![message(1), message(2)]), Outcome::Sent(_)));
+        assert_eq!(bench.send(FIFO, vec![message(1)]), first);
+        assert_eq!(bench.send(FIFO, vec![message(1), message(3)]), Outcome::Refused(refusal));
+        bench.apply(&put(3, QueueAttributes { max_messages: 1, ..fifo.clone() }));
+        assert_eq!(bench.send(FIFO, vec![message(1)]), first, "it holds more than it may");
+        // After its window the id is that of a new message.
+        bench.now_ms += DEDUPLICATION_WINDOW_MS;
+        bench.apply(&Command::Expire);
+        assert_eq!(bench.send(FIFO, vec![message(1)]), Outcome::Refused(Refusal::HeapFull));
+    }
 }
 
 #[test]

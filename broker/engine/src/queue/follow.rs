@@ -15,10 +15,14 @@ impl Queue {
     }
 
     /// What a message adds at most that follows another, which may be of the same queue.
-    pub(crate) fn load_of_follower(&self, message: &NewMessage, finished: &DeliveryId) -> Load {
-        let load = self.load(std::slice::from_ref(message));
-        let takes_its_place = finished.queue == self.epoch;
-        Load { messages: load.messages - u64::from(takes_its_place), ..load }
+    pub(crate) fn load_of_follower(
+        &self,
+        message: &NewMessage,
+        finished: &DeliveryId,
+        stamp_ms: u64,
+    ) -> Load {
+        let load = self.load(std::slice::from_ref(message), stamp_ms);
+        Load { replaced: u64::from(finished.queue == self.epoch), ..load }
     }
 
     /// Stores the message that follows a delivery, and remembers that it does by `id`, its [`DeliveryId::follower_id`].

@@ -14,6 +14,8 @@ use crate::row::RowKey;
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Load {
     pub(crate) messages: u64,
+    /// Messages of the queue that are finished in the same step.
+    pub(crate) replaced: u64,
     pub(crate) delayed: u64,
     pub(crate) longest_delay_ms: u64,
     pub(crate) groups: usize,
@@ -21,13 +23,17 @@ pub(crate) struct Load {
 }
 
 impl Queue {
-    /// What `messages` add at most.
-    pub(crate) fn load(&self, messages: &[NewMessage]) -> Load {
-        let mut load = Load { messages: messages.len() as u64, ..Load::default() };
+    /// What `messages` add at most. Duplicates of earlier sends add nothing.
+    pub(crate) fn load(&self, messages: &[NewMessage], stamp_ms: u64) -> Load {
+        let mut load = Load::default();
         for message in messages {
             let delay_ms = self.delay_ms(message);
-            load.delayed += u64::from(delay_ms > 0);
             load.longest_delay_ms = load.longest_delay_ms.max(delay_ms);
+            if message.deduplication.is_some_and(|hash| self.deduplication.find(hash, stamp_ms).is_some()) {
+                continue;
+            }
+            load.messages += 1;
+            load.delayed += u64::from(delay_ms > 0);
             load.groups +=
                 usize::from(message.group.as_ref().is_some_and(|group| !self.groups.contains_key(group)));
             load.deduplication_ids +=
@@ -42,7 +48,9 @@ impl Queue {
             Some(Refusal::DelayTooLong)
         } else if self.attributes.closed && !faults::is_active(Fault::ClosedTakes) {
             Some(Refusal::QueueClosed)
-        } else if self.stored + load.messages > self.attributes.max_messages {
+        } else if load.messages > 0
+            && self.stored + load.messages - load.replaced > self.attributes.max_messages
+        {
             Some(Refusal::HeapFull)
         } else if load.delayed > 0 && self.delayed + load.delayed > u64::from(self.attributes.max_delayed) {
             Some(Refusal::TooManyDelayed)

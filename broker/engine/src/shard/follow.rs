@@ -56,6 +56,7 @@ impl Shard {
             }
             return Some(Outcome::Deleted(vec![verdict]));
         }
-        self.refusal_of(target, &target.load_of_follower(message, finished)).map(Outcome::Refused)
+        let load = target.load_of_follower(message, finished, self.stamp_ms);
+        self.refusal_of(target, &load).map(Outcome::Refused)
     }
 }

@@ -215,6 +215,12 @@ impl Queue {
         u64::from((backoff.min_seconds << (receive_count - 1).min(16)).min(backoff.max_seconds)) * 1_000
     }
 
+    /// The message of which a new one is a duplicate.
+    fn original(&self, new: &NewMessage, now: u64) -> Option<BodyRef> {
+        let hash = new.deduplication?;
+        self.seen.iter().find(|(seen, until, _)| *seen == hash && *until > now).map(|(.., body)| *body)
+    }
+
     /// Milliseconds after the send for which a deleted message is kept.
     fn reach_ms(&self) -> u64 {
         let seconds = self.attributes.rewind_seconds.min(self.attributes.retention_seconds);
@@ -435,11 +441,14 @@ impl Model {
         };
         let own_delay_ms = u64::from(queue.attributes.delay_seconds) * 1_000;
         let delays = messages.iter().map(|new| new.delay_ms.unwrap_or(own_delay_ms));
-        let delayed = delays.clone().filter(|delay_ms| *delay_ms > 0).count() as u64;
+        // A duplicate of an earlier send needs no room.
+        let added = Vec::from_iter(messages.iter().filter(|new| queue.original(new, now).is_none()));
+        let delayed = added.iter().filter(|new| new.delay_ms.unwrap_or(own_delay_ms) > 0).count() as u64;
         let expires_first = |delay_ms| delay_ms >= u64::from(queue.attributes.retention_seconds) * 1_000;
         let is_too_long = delays.max().is_some_and(expires_first);
         assert_eq!(*outcome == Outcome::Refused(Refusal::DelayTooLong), is_too_long);
-        let heap = queue.messages.len() as u64 + messages.len() as u64;
+        let heap = (queue.messages.len() + added.len()) as u64;
+        let has_room = added.is_empty() || heap <= queue.attributes.max_messages;
         let delayed_before = (
             queue.count(|message| matches!(message.state, State::Delayed(until) if until > now)),
             queue.count(|message| matches!(message.state, State::Delayed(_))),
@@ -447,21 +456,18 @@ impl Model {
         let max_delayed = u64::from(queue.attributes.max_delayed);
         match outcome {
             Outcome::Refused(Refusal::DelayTooLong) => {}
-            Outcome::Refused(Refusal::HeapFull) => assert!(heap > queue.attributes.max_messages),
+            Outcome::Refused(Refusal::HeapFull) => assert!(!has_room),
             Outcome::Refused(Refusal::TooManyDelayed) => {
                 assert!(delayed > 0 && delayed_before.1 + delayed > max_delayed);
             }
             Outcome::Sent(sent) => {
-                assert!(heap <= queue.attributes.max_messages);
+                assert!(has_room);
                 assert!(delayed == 0 || delayed_before.0 + delayed <= max_delayed);
                 let mut duplicates = Vec::new();
                 let mut expected = Vec::new();
                 for (new, body) in messages.iter().zip(&bodies) {
-                    let original = new.deduplication.and_then(|hash| {
-                        queue.seen.iter().find(|(seen, until, _)| *seen == hash && *until > now)
-                    });
-                    if let Some((_, _, original)) = original {
-                        expected.push(*original);
+                    if let Some(original) = queue.original(new, now) {
+                        expected.push(original);
                         duplicates.push(*body);
                         continue;
                     }

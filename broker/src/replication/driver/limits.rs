@@ -42,7 +42,11 @@ impl<T: Token> Driver<T> {
             }
             Some(refusal) => return Err(refusal),
         };
-        let fits = self.headroom(queue).is_none_or(|room| messages.len() as u64 <= room.messages);
+        let shard = self.groups[at].machine.shard();
+        let fits = self.headroom(queue).is_none_or(|room| {
+            messages.len() as u64 <= room.messages
+                || shard.is_some_and(|shard| shard.would_store(queue, messages) <= room.messages)
+        });
         if fits { Ok(at) } else { Err(Refusal::HeapFull) }
     }
 

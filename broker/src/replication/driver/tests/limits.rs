@@ -43,6 +43,22 @@ fn stored_messages_count_over_all_shards() {
 }
 
 #[test]
+fn a_repeated_send_to_a_full_queue_gets_the_first_answer() {
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    let mut bench = with_queue(QueueAttributes { kind, max_messages: 2, ..QueueAttributes::default() });
+    let send = |id, shard| {
+        let messages = vec![NewMessage { deduplication: Some(id), ..MESSAGE }];
+        let bodies = vec![Bytes::from_static(b"x")];
+        Request::Send { queue: QUEUE, messages, bodies, home: Some(GroupId(shard)) }
+    };
+    bench.ask(send(1, 1));
+    let first = bench.ask(send(2, 2));
+    assert!(matches!(first, Reply::Sent(..)), "{first:?}");
+    assert_eq!(bench.ask(send(2, 2)), first);
+    assert_eq!(bench.ask(send(3, 2)), Reply::Refused(Refusal::HeapFull));
+}
+
+#[test]
 fn messages_in_flight_count_over_all_shards() {
     let mut bench = with_queue(QueueAttributes { max_in_flight: 3, ..QueueAttributes::default() });
     (0..3).for_each(|_| bench.send(QUEUE, 2, 0));
