@@ -153,6 +153,29 @@ fn dead_letters_go_back() {
 }
 
 #[test]
+fn a_fifo_group_goes_back_to_a_full_queue_in_its_order() {
+    let mut world = World::new();
+    world.put_with_dead_letters(FIFO, DeadLetterRule::MaxReceiveCount(1));
+    let target = dead_letter_slot(FIFO).expect("a place with one");
+    world.send(FIFO, in_group("a", 3));
+    world.run(&Op::Receive { slot: FIFO, max: 16, max_bytes: u32::MAX, visibility_ms: Some(0) });
+    assert!(world.drain(FIFO, 16).is_empty());
+    // The second finds the queue full, and a consumer makes room before the third.
+    world.put(FIFO, |attributes| attributes.max_messages = 1);
+    world.run(&Op::Redrive { slot: target, to: None, rate: Some(30) });
+    let mut bodies = Vec::new();
+    for _ in 0..3 {
+        world.run(&Op::Wait { ms: 100 });
+        world.quiesce();
+        let found = world.drain(FIFO, 16);
+        world.delete(&found, StaleHandle::Refuse);
+        bodies.extend(found.iter().map(|delivery| delivery.body));
+    }
+    assert!(bodies.len() == 3 && bodies.is_sorted(), "{bodies:?}");
+    world.finish();
+}
+
+#[test]
 fn a_redrive_keeps_its_rate() {
     const COUNT: u64 = 60;
     let mut world = World::new();
