@@ -1,0 +1,88 @@
+//! Queues come, change and go.
+
+use std::collections::BTreeMap;
+
+use cmq_engine::attributes::{QueueAttributes, QueueId};
+use cmq_engine::browse::{MessageState, MessageView};
+use cmq_engine::catalogue::Rewind;
+
+use super::{Message, Model, Queue, State};
+
+impl Model {
+    /// A queue is as given; a higher epoch than before purges it.
+    pub(crate) fn put(
+        &mut self,
+        id: QueueId,
+        epoch: u32,
+        rewinds: &[Rewind],
+        attributes: &QueueAttributes,
+        now: u64,
+    ) {
+        if self.queues.get(&id).is_some_and(|queue| queue.epoch < epoch) {
+            self.remove(id);
+        }
+        let queue = self.queues.entry(id).or_insert_with(|| Queue {
+            epoch,
+            attributes: attributes.clone(),
+            messages: Vec::new(),
+            kept: Vec::new(),
+            has_dead_letter_queue: false,
+            rewinds: rewinds.last().map_or(0, |rewind| rewind.number),
+            redrive: None,
+            is_cut: false,
+            is_mixed: false,
+            was_hurried: false,
+            was_crowded: false,
+            seen: Vec::new(),
+            attempts: Vec::new(),
+            followed: Vec::new(),
+            had_delays: false,
+            has_disorder: false,
+            was_deep: false,
+        });
+        for rewind in
+            rewinds.iter().filter(|rewind| rewind.number > queue.rewinds).copied().collect::<Vec<_>>()
+        {
+            queue.rewind(rewind.start_ms, now);
+            queue.rewinds = rewind.number;
+        }
+        let reach_ms = queue.reach_ms();
+        queue.attributes = attributes.clone();
+        let lower_ms = queue.reach_ms();
+        if lower_ms < reach_ms {
+            queue.kept.iter_mut().for_each(|kept| kept.is_lost |= kept.sent_ms + lower_ms <= now);
+        }
+        self.bind();
+    }
+
+    /// As long as the dead-letter queue is not there, messages stay where they are.
+    fn bind(&mut self) {
+        let ids: Vec<QueueId> = self.queues();
+        for queue in self.queues.values_mut() {
+            let target = queue.attributes.dead_letter.map(|policy| policy.queue);
+            queue.has_dead_letter_queue = target.is_some_and(|target| ids.contains(&target));
+        }
+    }
+
+    /// A message waits as the rules say when the end of its lease is noticed. So after a change they hold for the leases
+    /// that the shard still shows.
+    pub(crate) fn renew_waits(&mut self, id: QueueId, in_flight: &[MessageView]) {
+        let Some(queue) = self.queues.get_mut(&id) else { return };
+        let shown: BTreeMap<_, _> = in_flight.iter().map(|view| (view.slot.body, &view.state)).collect();
+        for at in 0..queue.messages.len() {
+            let Message { body, state, receive_count, .. } = queue.messages[at];
+            if let State::Leased(until_ms) = state
+                && shown.get(&body).is_some_and(|shown| **shown == MessageState::InFlight { until_ms })
+            {
+                queue.messages[at].waits_ms = queue.waits_ms(receive_count);
+            }
+        }
+    }
+
+    pub(crate) fn remove(&mut self, id: QueueId) {
+        let Some(queue) = self.queues.remove(&id) else { return };
+        self.remains.extend(queue.messages.iter().map(|message| message.body));
+        self.remains.extend(queue.kept.iter().map(|kept| kept.body));
+        self.bind();
+    }
+}
