@@ -89,6 +89,26 @@ struct Message {
 }
 
 impl Message {
+    /// One that is ready, and to which nothing has happened yet.
+    fn new(body: BodyRef, bytes: u32, sent_ms: u64, line: Line) -> Self {
+        Self {
+            body,
+            bytes,
+            sent_ms,
+            line,
+            state: State::Ready,
+            due_ms: 0,
+            generation: 0,
+            receive_count: 0,
+            first_received_ms: 0,
+            dead_letter: None,
+            delivery: None,
+            leased_ms: 0,
+            waits_ms: 0,
+            rewound_ms: 0,
+        }
+    }
+
     /// Whether it is hidden at `now`, whatever was noticed.
     fn is_hidden(&self, now: u64) -> bool {
         self.is_leased(now)
@@ -112,22 +132,7 @@ impl Message {
         let target = order.and_then(|order| order.target);
         assert!([source, target].contains(&Some(to)), "{self:?} went to {to:?}");
         assert!(!self.is_hidden(now), "{self:?} went while it was hidden");
-        let line = self.line.kept();
-        Self {
-            line,
-            sent_ms: now,
-            state: State::Ready,
-            due_ms: 0,
-            generation: 0,
-            receive_count: 0,
-            first_received_ms: 0,
-            dead_letter: None,
-            delivery: None,
-            leased_ms: 0,
-            waits_ms: 0,
-            rewound_ms: 0,
-            ..self
-        }
+        Self::new(self.body, self.bytes, now, self.line.kept())
     }
 
     fn to_kept(&self) -> Kept {
@@ -136,7 +141,7 @@ impl Message {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Queue {
     epoch: u32,
     attributes: QueueAttributes,
@@ -239,22 +244,7 @@ impl Queue {
         self.is_mixed = self.is_cut || self.count(|message| message.line == Line::Rewound) > 0;
         self.is_cut |= !self.kept.is_empty();
         self.messages.extend(back.into_iter().map(|Kept { body, bytes, sent_ms, dead_letter, .. }| {
-            Message {
-                body,
-                bytes,
-                sent_ms,
-                line: Line::Rewound,
-                state: State::Ready,
-                due_ms: 0,
-                generation: 0,
-                receive_count: 0,
-                first_received_ms: 0,
-                dead_letter,
-                delivery: None,
-                leased_ms: 0,
-                waits_ms: 0,
-                rewound_ms: now,
-            }
+            Message { dead_letter, rewound_ms: now, ..Message::new(body, bytes, sent_ms, Line::Rewound) }
         }));
         self.was_deep |= self.messages.len() > 500;
         self.has_disorder |= self.was_deep;

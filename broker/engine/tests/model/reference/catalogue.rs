@@ -24,21 +24,8 @@ impl Model {
         let queue = self.queues.entry(id).or_insert_with(|| Queue {
             epoch,
             attributes: attributes.clone(),
-            messages: Vec::new(),
-            kept: Vec::new(),
-            has_dead_letter_queue: false,
             rewinds: rewinds.last().map_or(0, |rewind| rewind.number),
-            redrive: None,
-            is_cut: false,
-            is_mixed: false,
-            was_hurried: false,
-            was_crowded: false,
-            seen: Vec::new(),
-            attempts: Vec::new(),
-            followed: Vec::new(),
-            had_delays: false,
-            has_disorder: false,
-            was_deep: false,
+            ..Queue::default()
         });
         for rewind in
             rewinds.iter().filter(|rewind| rewind.number > queue.rewinds).copied().collect::<Vec<_>>()

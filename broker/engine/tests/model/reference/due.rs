@@ -4,7 +4,7 @@ use cmq_engine::attributes::{DeadLetterRule, QueueId};
 use cmq_engine::message::{BodyRef, DeadLetter, DeadLetterReason};
 use cmq_engine::outcome::Effects;
 
-use super::{Message, Model, Queue, State};
+use super::{Message, Model, Queue};
 
 impl Model {
     /// What an `Expire` did.
@@ -68,18 +68,12 @@ impl Model {
                 Some(DeadLetterRule::MaxReceiveCount(_)) => DeadLetterReason::ReceiveCount,
                 _ => DeadLetterReason::TimeToLive,
             };
+            let sent_ms = if queue.is_fifo() { now } else { message.sent_ms };
             let fresh = Message {
-                line,
-                sent_ms: if queue.is_fifo() { now } else { message.sent_ms },
-                state: State::Ready,
-                due_ms: 0,
-                generation: 0,
+                receive_count: message.receive_count,
+                first_received_ms: message.first_received_ms,
                 dead_letter: Some(DeadLetter { source: entry.from, reason, moved_ms: now }),
-                delivery: None,
-                leased_ms: 0,
-                waits_ms: 0,
-                rewound_ms: 0,
-                ..message
+                ..Message::new(message.body, message.bytes, sent_ms, line)
             };
             moved.push((entry.to, fresh));
         }

@@ -70,20 +70,9 @@ impl Model {
                         None => Line::Ungrouped,
                     };
                     queue.messages.push(Message {
-                        body: *body,
-                        bytes: new.bytes,
-                        sent_ms: now,
-                        line,
                         state: if delay_ms > 0 { State::Delayed(now + delay_ms) } else { State::Ready },
                         due_ms: if delay_ms > 0 { now + delay_ms } else { 0 },
-                        generation: 0,
-                        receive_count: 0,
-                        first_received_ms: 0,
-                        dead_letter: None,
-                        delivery: None,
-                        leased_ms: 0,
-                        waits_ms: 0,
-                        rewound_ms: 0,
+                        ..Message::new(*body, new.bytes, now, line)
                     });
                 }
                 queue.was_deep |= queue.messages.len() > 500;
