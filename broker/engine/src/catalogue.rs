@@ -14,7 +14,7 @@ mod salvage;
 mod shards;
 mod tables;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use crate::attributes::{
@@ -157,7 +157,7 @@ pub struct Catalogue {
     queues: BTreeMap<Box<str>, Arc<QueueEntry>>,
     names: BTreeMap<QueueId, Box<str>>,
     /// Names in lower case.
-    folded: HashMap<Box<str>, Box<str>>,
+    folded: HashSet<Box<str>>,
     /// How many queues have this one as dead-letter queue.
     sources: HashMap<QueueId, usize>,
     /// Bytes of the labels of all queues.
@@ -284,7 +284,7 @@ impl Catalogue {
                 }
             }
             (None, _) => {
-                if self.folded.contains_key(name.to_lowercase().as_str()) {
+                if self.folded.contains(name.to_lowercase().as_str()) {
                     return Err(CatalogueRefusal::NameTaken);
                 }
                 if self.queues.len() >= QUEUES_MAX || self.next_id == u32::MAX {

@@ -31,7 +31,7 @@ impl Catalogue {
             return false;
         }
         let mut name = format!("recovered-{}", id.0);
-        while self.folded.contains_key(name.as_str()) {
+        while self.folded.contains(name.as_str()) {
             name.push('_');
         }
         let entry = old.as_deref().cloned().unwrap_or_else(|| {

@@ -13,7 +13,7 @@ impl Catalogue {
         }
         self.label_bytes += entry.labels.bytes();
         self.names.insert(entry.id, entry.name.clone());
-        self.folded.insert(entry.name.to_lowercase().into(), entry.name.clone());
+        self.folded.insert(entry.name.to_lowercase().into());
         self.changed.insert(entry.revision, entry.id);
         self.queues.insert(entry.name.clone(), entry);
     }
