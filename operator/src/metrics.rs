@@ -31,10 +31,11 @@ pub struct Metrics {
     broker_calls: IntCounterVec,
     rollout_steps: IntCounterVec,
     resizes: IntCounterVec,
+    missing_pods: IntGaugeVec,
     backup_failing: IntGaugeVec,
     backup_last_success: IntGaugeVec,
-    /// The labels that these two have.
-    backed_up: Mutex<BTreeSet<[String; 2]>>,
+    /// The labels that these three may have.
+    brokers: Mutex<BTreeSet<[String; 2]>>,
 }
 
 impl Metrics {
@@ -85,6 +86,12 @@ impl Metrics {
                 &["result"],
             ),
             resizes: counters(&registry, "resize_total", "Growths of volumes.", &["result"]),
+            missing_pods: gauges(
+                &registry,
+                "missing_pods",
+                "Pods of a Broker that should serve, and do not.",
+                &of_broker,
+            ),
             backup_failing: gauges(
                 &registry,
                 "backup_failing",
@@ -97,7 +104,7 @@ impl Metrics {
                 "Unix time at which the last backup of a Broker was stored.",
                 &of_broker,
             ),
-            backed_up: Mutex::default(),
+            brokers: Mutex::default(),
             registry,
         }
     }
@@ -129,23 +136,35 @@ impl Metrics {
         self.objects.with_label_values(&[kind]).set(i64::try_from(objects).unwrap_or(i64::MAX));
     }
 
-    /// These are all Brokers that ask for backups. No scrape misses one that stays, which would begin the wait of its alert anew.
-    pub fn set_backups(&self, brokers: &[Arc<Broker>]) {
-        let mut shown = self.backed_up.lock().unwrap_or_else(PoisonError::into_inner);
+    /// These are all Brokers. No scrape misses one that stays, which would begin the wait of its alerts anew.
+    pub fn set_brokers(&self, brokers: &[Arc<Broker>]) {
+        let mut shown = self.brokers.lock().unwrap_or_else(PoisonError::into_inner);
         let before = std::mem::take(&mut *shown);
         for broker in brokers {
             let labels = [broker.namespace().unwrap_or_default(), broker.name_any()];
-            let last = broker.status.as_ref().and_then(|status| status.last_backup_time.as_ref());
-            self.backup_last_success
-                .with_label_values(&labels)
-                .set(last.map_or(0, |time| time.0.as_second()));
-            self.backup_failing.with_label_values(&labels).set(backup_trouble(broker).is_some().into());
+            self.missing_pods.with_label_values(&labels).set(missing_pods(broker).into());
+            if broker.spec.backup.is_some() {
+                self.set_backups(&labels, broker);
+            } else {
+                self.forget_backups(&labels);
+            }
             shown.insert(labels);
         }
         for gone in before.difference(&shown) {
-            _ = self.backup_last_success.remove_label_values(gone);
-            _ = self.backup_failing.remove_label_values(gone);
+            _ = self.missing_pods.remove_label_values(gone);
+            self.forget_backups(gone);
         }
+    }
+
+    fn set_backups(&self, labels: &[String; 2], broker: &Broker) {
+        let last = broker.status.as_ref().and_then(|status| status.last_backup_time.as_ref());
+        self.backup_last_success.with_label_values(labels).set(last.map_or(0, |time| time.0.as_second()));
+        self.backup_failing.with_label_values(labels).set(backup_trouble(broker).is_some().into());
+    }
+
+    fn forget_backups(&self, labels: &[String; 2]) {
+        _ = self.backup_last_success.remove_label_values(labels);
+        _ = self.backup_failing.remove_label_values(labels);
     }
 
     /// Whether this process leads.
@@ -206,6 +225,17 @@ impl Drop for Reconcile {
         self.metrics.reconciles.with_label_values(&[self.kind, self.result]).inc();
         self.metrics.durations.with_label_values(&[self.kind]).observe(self.took().as_secs_f64());
     }
+}
+
+/// Pods that should serve and do not, by the status. Those that are to leave count too: they may still have messages.
+fn missing_pods(broker: &Broker) -> i32 {
+    if broker.spec.stopped {
+        return 0;
+    }
+    let status = broker.status.as_ref();
+    let there = status.and_then(|status| status.replicas).unwrap_or(0);
+    let ready = status.and_then(|status| status.ready_replicas).unwrap_or(0);
+    broker.spec.replicas.max(there) - ready
 }
 
 fn options(name: &str, help: &str) -> Opts {

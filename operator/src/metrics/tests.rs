@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use cmq_crds::broker::{BrokerSpec, BrokerStatus};
+
 use super::*;
 
 type Families = BTreeMap<String, (String, BTreeSet<String>)>;
@@ -32,7 +34,7 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
     metrics.broker_called("declare", "ok");
     metrics.rollout("step");
     metrics.resize("done");
-    metrics.set_backups(&[backed_up("BackupScheduled")]);
+    metrics.set_brokers(&[backed_up("BackupScheduled")]);
     let family = |family: &prometheus::proto::MetricFamily| {
         let labels = family.get_metric()[0].get_label().iter().map(|label| label.name().to_owned()).collect();
         (family.name().to_owned(), (format!("{:?}", family.get_field_type()).to_lowercase(), labels))
@@ -59,20 +61,48 @@ fn backed_up(reason: &str) -> Arc<Broker> {
     let condition =
         serde_json::json!({ "type": "BackupReady", "reason": reason, "lastTransitionTime": time });
     let status = serde_json::json!({ "conditions": [condition], "lastBackupTime": time });
-    Arc::new(Broker {
-        status: serde_json::from_value(status).unwrap(),
-        ..Broker::new("bus", Default::default())
-    })
+    let backup = serde_json::json!({ "schedule": "0 3 * * *", "volumeClaimName": "backup" });
+    let spec = BrokerSpec { backup: serde_json::from_value(backup).unwrap(), ..BrokerSpec::default() };
+    Arc::new(Broker { status: serde_json::from_value(status).unwrap(), ..Broker::new("bus", spec) })
 }
 
 #[test]
 fn backups_are_shown_as_long_as_their_broker_is_there() {
     let metrics = Metrics::new();
     for (reason, failing) in [("BackupFailed", 1), ("BackupSuspended", 0), ("SecretMissing", 1)] {
-        metrics.set_backups(&[backed_up(reason)]);
+        metrics.set_brokers(&[backed_up(reason)]);
         assert_eq!(metrics.backup_failing.with_label_values(&["", "bus"]).get(), failing, "{reason}");
     }
     assert_eq!(metrics.backup_last_success.with_label_values(&["", "bus"]).get(), 60);
-    metrics.set_backups(&[]);
+    metrics.set_brokers(&[]);
     assert!(metrics.registry().gather().iter().all(|family| !family.name().contains("backup")));
+}
+
+#[test]
+fn backups_are_shown_only_while_they_are_asked_for() {
+    let metrics = Metrics::new();
+    metrics.set_brokers(&[backed_up("BackupFailed")]);
+    metrics.set_brokers(&[Arc::new(Broker::new("bus", BrokerSpec::default()))]);
+    assert!(metrics.registry().gather().iter().all(|family| !family.name().contains("backup")));
+}
+
+#[test]
+fn pods_that_should_serve_and_do_not_are_counted() {
+    let metrics = Metrics::new();
+    for (what, stopped, there, ready, missing) in [
+        ("all serve", false, Some(3), Some(3), 0),
+        ("one has no node", false, Some(3), Some(2), 1),
+        ("one is not created", false, Some(2), Some(2), 1),
+        ("nothing is known yet", false, None, None, 3),
+        ("two are to leave", false, Some(5), Some(5), 0),
+        ("two are to leave, and one has no node", false, Some(5), Some(4), 1),
+        ("stopped", true, Some(0), Some(0), 0),
+    ] {
+        let spec = BrokerSpec { replicas: 3, stopped, ..BrokerSpec::default() };
+        let status = BrokerStatus { replicas: there, ready_replicas: ready, ..BrokerStatus::default() };
+        metrics.set_brokers(&[Arc::new(Broker { status: Some(status), ..Broker::new("bus", spec) })]);
+        assert_eq!(metrics.missing_pods.with_label_values(&["", "bus"]).get(), missing, "{what}");
+    }
+    metrics.set_brokers(&[]);
+    assert!(metrics.registry().gather().iter().all(|family| !family.name().contains("missing_pods")));
 }

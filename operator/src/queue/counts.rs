@@ -76,7 +76,7 @@ pub async fn keep(context: Arc<Context>) {
         ticks.tick().await;
         context.metrics.set_objects("queue", context.queues.len());
         context.metrics.set_objects("broker", context.brokers.len());
-        context.metrics.set_backups(&context.brokers.filter(|broker| broker.spec.backup.is_some()));
+        context.metrics.set_brokers(&context.brokers.filter(|_| true));
         let due = context.counts.due(&context.neighbours.brokers(), Instant::now());
         let in_time = |broker: Key| {
             let context = &context;

@@ -257,6 +257,17 @@ groups:
             taken; the one before it stays in use.
           runbook_url: docs/metrics.md#cmqcertificatenotapplied
 
+      # A pod without an address is no target of Prometheus. The wait leaves time for a new node to start.
+      - alert: CmqPodsMissing
+        expr: max by (broker_namespace, broker) (cmq_operator_missing_pods) > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: Pods of Broker {{ $labels.broker_namespace }}/{{ $labels.broker }} do not serve.
+          description: For 10 minutes too few pods have served; {{ $value }} missing now. The conditions of the Broker say why.
+          runbook_url: docs/metrics.md#cmqpodsmissing
+
       - alert: CmqBackupFailing
         expr: max by (broker_namespace, broker) (cmq_operator_backup_failing) == 1
         for: 15m

@@ -416,6 +416,27 @@ tests:
               description: The certificate of the admin port of a (cmq) changed and could not be taken; the one before it stays in use.
               runbook_url: docs/metrics.md#cmqcertificatenotapplied
 
+  - name: a pod that finds no node while another operator takes over, and pods that restart one by one
+    interval: 1m
+    input_series:
+      - series: cmq_operator_missing_pods{instance="a", broker_namespace="shop", broker="orders"}
+        values: 0 1x4 stale
+      - series: cmq_operator_missing_pods{instance="b", broker_namespace="shop", broker="orders"}
+        values: _x6 1x9 0x3
+      - series: cmq_operator_missing_pods{instance="b", broker_namespace="shop", broker="bus"}
+        values: _x6 1x2 0 1x2 0 1x2 0x1
+    alert_rule_test:
+      - {eval_time: 10m, alertname: CmqPodsMissing, exp_alerts: []}
+      - eval_time: 12m
+        alertname: CmqPodsMissing
+        exp_alerts:
+          - exp_labels: {severity: critical, broker_namespace: shop, broker: orders}
+            exp_annotations:
+              summary: Pods of Broker shop/orders do not serve.
+              description: For 10 minutes too few pods have served; 1 missing now. The conditions of the Broker say why.
+              runbook_url: docs/metrics.md#cmqpodsmissing
+      - {eval_time: 16m, alertname: CmqPodsMissing, exp_alerts: []}
+
   - name: backups that fail while another operator takes over, and one that succeeds at its next attempt
     interval: 1m
     input_series:
