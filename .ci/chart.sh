@@ -17,10 +17,20 @@ step_chart() {
 
 # Cargo builds nothing unless it can read every member of the workspace.
 members_are_in_the_build_context() {
-    local member
-    for member in $(sed -n 's/^members = //p' Cargo.toml | tr -d '[]",'); do
+    local members member
+    members="$(workspace_members)"
+    [[ -n $members ]] || fail "cargo names no member of the workspace"
+    for member in $members; do
         grep -qxF "!${member%%/*}" .dockerignore || fail ".dockerignore leaves out $member, a member of the workspace"
     done
+}
+
+# Prints their folders, one a line.
+workspace_members() {
+    cargo metadata --no-deps --format-version 1 | python3 -c '
+import json, os, sys
+for package in json.load(sys.stdin)["packages"]:
+    print(os.path.relpath(os.path.dirname(package["manifest_path"])))'
 }
 
 # Sets HELM: on PATH, from the test cluster's programs, or built.
