@@ -91,6 +91,8 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("replication::tails::HEARD_MAX", number(tails::HEARD_MAX)),
         ("replication::snapshot::PAGES_AHEAD", number(snapshot::PAGES_AHEAD)),
         ("replication::snapshot::SILENCE_MS", time(Duration::from_millis(snapshot::SILENCE_MS))),
+        ("replication::snapshot::PAUSE_MS_MIN", time(Duration::from_millis(snapshot::PAUSE_MS_MIN))),
+        ("replication::snapshot::PAUSE_MS_MAX", time(Duration::from_millis(snapshot::PAUSE_MS_MAX))),
         ("replication::runtime::PEER_BYTES_MAX", bytes(runtime::PEER_BYTES_MAX)),
         ("replication::fitness::DISK_HANGS_MS", time(Duration::from_millis(fitness::DISK_HANGS_MS))),
         ("replication::fitness::SLOW_SYNC_MS", format!("{} ms", fitness::SLOW_SYNC_MS)),

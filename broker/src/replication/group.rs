@@ -133,6 +133,14 @@ struct Remains {
     after_batch: u64,
 }
 
+/// The time after a snapshot that did not fit. Deleting it makes room, which the next one would fill again.
+#[derive(Debug, Default)]
+struct Pause {
+    length_ms: u64,
+    /// Monotonic milliseconds before which no snapshot with bodies is begun.
+    until_ms: u64,
+}
+
 pub(crate) struct Group<T> {
     pub(crate) id: GroupId,
     raw: RawNode<GroupLog>,
@@ -164,8 +172,9 @@ pub(crate) struct Group<T> {
     /// The entry up to which the leader has cut its log off.
     leader_floor: u64,
     receiving: Option<Receiving>,
-    /// The latest snapshot for which there was no room.
+    /// The latest snapshot for which there was no room, until a page is taken again.
     refused: Option<SnapshotId>,
+    pause: Pause,
     /// Bytes that came by snapshots and by fetching, since this process started.
     copied_bytes: usize,
     /// From this entry on, the state has the bodies of all its messages. Those that others had finished before came without.
@@ -268,6 +277,7 @@ impl<T: Token> Group<T> {
             leader_floor: 0,
             receiving: None,
             refused: None,
+            pause: Pause::default(),
             copied_bytes: 0,
             whole_from,
             hold: None,

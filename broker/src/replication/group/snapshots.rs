@@ -5,7 +5,7 @@ use std::mem;
 use cmq_engine::codec::{Reader, Writer};
 use raft::{SnapshotStatus, eraftpb};
 
-use super::{Dirty, Fill, Group, Remains, unreadable};
+use super::{Dirty, Fill, Group, Pause, Remains, unreadable};
 use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::log::Progress;
 use crate::replication::machine::Machine;
@@ -14,7 +14,7 @@ use crate::replication::pulse::DiskState;
 use crate::replication::roles::{Role, Roles};
 use crate::replication::shared::Shared;
 use crate::replication::snapshot::{
-    Ack, PAGES_AHEAD, Page, Receipt, Receiving, Sending, SnapshotId, Source, Step,
+    Ack, PAGES_AHEAD, PAUSE_MS_MAX, PAUSE_MS_MIN, Page, Receipt, Receiving, Sending, SnapshotId, Source, Step,
 };
 use crate::replication::{Fatal, GroupId, NodeId, PeerBody, Reply, Token};
 use crate::storage::Tree;
@@ -61,13 +61,15 @@ impl<T: Token> Group<T> {
                 return Ok(());
             }
             self.abandon_receiving(shared);
-            if !self.remains.is_empty() {
+            let is_paused = shared.world.monotonic_ms < self.pause.until_ms && !page.is_for_witness;
+            if is_paused || !self.remains.is_empty() {
                 return Ok(());
             }
             self.receiving = Some(Receiving::new(self.id, self.next_incarnation, from, id));
             self.next_incarnation += 1;
         }
         let Some(receiving) = &mut self.receiving else { return Ok(()) };
+        self.refused = None;
         self.copied_bytes += page.bytes();
         let taken =
             receiving.take(page, shared.world.monotonic_ms, &shared.config.engines, &mut shared.writes);
@@ -92,8 +94,16 @@ impl<T: Token> Group<T> {
     }
 
     pub(super) fn abandon_receiving(&mut self, shared: &Shared<T>) {
-        if let Some(receiving) = self.receiving.take() {
-            self.give_up(receiving.prefix, shared);
+        let Some(receiving) = self.receiving.take() else { return };
+        self.give_up(receiving.prefix, shared);
+        if self.refused.is_some() {
+            let length_ms = (2 * self.pause.length_ms).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX);
+            tracing::warn!(
+                group = self.id.0,
+                pause_ms = length_ms,
+                "gave up a snapshot that did not fit: the next one begins after a pause"
+            );
+            self.pause = Pause { length_ms, until_ms: shared.world.monotonic_ms + length_ms };
         }
     }
 
@@ -152,6 +162,7 @@ impl<T: Token> Group<T> {
         self.fill = Fill::begin(shared);
         self.hashes.clear();
         self.dirty = Dirty::default();
+        self.pause = Pause::default();
         self.give_up(old, shared);
         // There may be messages for those that wait.
         shared.leadership_changed = true;

@@ -153,6 +153,30 @@ fn a_snapshot_goes_on_after_each_broken_connection_however_long_it_takes() {
 }
 
 #[test]
+fn a_snapshot_that_did_not_fit_begins_again_after_a_pause_that_doubles() {
+    let mut cluster = Cluster::with_snapshot();
+    cluster.carry();
+    for pause_ms in [10, 20, 40, 80, 160, 320, 600].map(|seconds| seconds * 1_000) {
+        cluster.set_free(BEHIND, Free::Reserve);
+        assert!(!cluster.carry().is_empty());
+        cluster.pass(SILENCE_MS);
+        cluster.take_pages();
+        // What it had received is deleted.
+        cluster.set_free(BEHIND, Free::AboveReserve);
+        let mut waited_ms = 0;
+        while cluster.pages.iter().flatten().all(|page| page.number == 0) {
+            assert!(waited_ms < pause_ms + 3_000 && cluster.node(BEHIND).driver.is_held_up());
+            cluster.pass(TICK_MS);
+            cluster.carry();
+            waited_ms += TICK_MS;
+        }
+        assert!(waited_ms >= pause_ms, "after {waited_ms} of {pause_ms} ms");
+    }
+    let first = cluster.carry().remove(0);
+    cluster.finish(&first);
+}
+
+#[test]
 fn checkpoints_go_on_during_a_snapshot_and_deletes_of_chunks_wait() {
     let mut cluster = Cluster::with_snapshot();
     cluster.consume();
