@@ -259,6 +259,13 @@ impl From<QueryError> for ServiceError {
     }
 }
 
+/// Runs a change with its log line to the end, also when the caller leaves: a command cannot be taken back.
+async fn run_to_end<T: Send + 'static>(
+    change: impl Future<Output = T> + Send + 'static,
+) -> Result<T, ServiceError> {
+    tokio::spawn(change).await.map_err(|error| ServiceError::internal(error.to_string()))
+}
+
 /// What an answer means that fits every request.
 fn failure(reply: Reply) -> ServiceError {
     match reply {

@@ -8,7 +8,7 @@ use cmq_engine::shard::Counts;
 
 use super::reference::{Cursor, MessageRef};
 use super::types::{MessageId, ServiceError};
-use super::{Service, failure};
+use super::{Service, failure, run_to_end};
 use crate::replication::browse::{BrowseError, LookedUp};
 use crate::replication::{GroupId, Reply, Request};
 
@@ -240,8 +240,10 @@ impl Service {
     /// Queue or message missing, or the broker cannot take the call now.
     pub async fn remove_message(&self, queue: &str, name: MessageName) -> Result<MessageRef, OperatorError> {
         let found = self.locate(queue, name).await?;
-        self.operate(queue, Request::Remove { shard: found.shard, message: found.delivery }).await?;
-        tracing::info!(queue, message = %found.encode(), "message deleted by an operator");
+        let log = move |queue: &str| {
+            tracing::info!(queue, message = %found.encode(), "message deleted by an operator");
+        };
+        self.operate(queue, Request::Remove { shard: found.shard, message: found.delivery }, log).await?;
         Ok(found)
     }
 
@@ -251,13 +253,29 @@ impl Service {
     /// Queue or message missing, the message is in another state, or the broker cannot take the call now.
     pub async fn return_message(&self, queue: &str, name: MessageName) -> Result<MessageRef, OperatorError> {
         let found = self.locate(queue, name).await?;
-        self.operate(queue, Request::Return { shard: found.shard, message: found.delivery }).await?;
-        tracing::info!(queue, message = %found.encode(), "message returned by an operator");
+        let log = move |queue: &str| {
+            tracing::info!(queue, message = %found.encode(), "message returned by an operator");
+        };
+        self.operate(queue, Request::Return { shard: found.shard, message: found.delivery }, log).await?;
         Ok(found)
     }
 
-    async fn operate(&self, queue: &str, request: Request) -> Result<(), OperatorError> {
-        match self.inner.node.request(request).await {
+    /// Changes a message, and then calls `log` with the name of its queue. Both go on when the caller leaves.
+    async fn operate(
+        &self,
+        queue: &str,
+        request: Request,
+        log: impl FnOnce(&str) + Send + 'static,
+    ) -> Result<(), OperatorError> {
+        let (node, name) = (self.inner.node.clone(), queue.to_owned());
+        let change = async move {
+            let reply = node.request(request).await;
+            if matches!(reply, Reply::Handled(Handled::Done)) {
+                log(&name);
+            }
+            reply
+        };
+        match run_to_end(change).await? {
             Reply::Handled(Handled::Done) => Ok(()),
             Reply::Handled(Handled::Missing) => Err(OperatorError::MessageMissing),
             Reply::Handled(Handled::Unsuited) => Err(OperatorError::WrongState),

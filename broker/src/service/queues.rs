@@ -7,7 +7,7 @@ use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Lab
 use cmq_engine::limits::LABELS_BYTES_MAX;
 
 use super::types::{QueueDescription, QueuePage, ServiceError};
-use super::{Service, Waits, failure};
+use super::{Service, Waits, failure, run_to_end};
 use crate::replication::{Reply, Request};
 
 /// Bytes of the labels in one call: all that a queue has may go, and as many come.
@@ -95,7 +95,7 @@ impl Service {
         Ok(())
     }
 
-    /// Changes a queue, and then calls `log` with its name. Both go on when the caller leaves: a command cannot be taken back.
+    /// Changes a queue, and then calls `log` with its name. Both go on when the caller leaves.
     pub(super) async fn change_and_log(
         &self,
         command: CatalogueCommand,
@@ -103,7 +103,7 @@ impl Service {
     ) -> Result<Option<QueueId>, ServiceError> {
         let (service, queue) = (self.clone(), command.queue().unwrap_or_default().to_owned());
         let change = async move { service.change_catalogue(command).await.inspect(|_| log(&queue)) };
-        tokio::spawn(change).await.map_err(|error| ServiceError::internal(error.to_string()))?
+        run_to_end(change).await?
     }
 
     pub(super) async fn change_catalogue(
@@ -252,19 +252,28 @@ mod tests {
     use futures_util::FutureExt;
 
     use crate::service::Rules;
+    use crate::service::operator::{MessageName, MessageQuery};
+    use crate::service::types::Outgoing;
     use crate::testing::{TestNode, until};
 
     #[tokio::test]
     async fn a_change_is_logged_when_its_caller_has_left() {
         let node = TestNode::start(1, Rules::default()).await;
         node.service.create_queue("q", Default::default(), Default::default(), None).await.unwrap();
-        // Another test that came to the log line first would switch it off for this one too.
+        // Another test that came to the log lines first would switch them off for this one too.
         node.service.purge_queue("q").await.unwrap();
+        node.service.send("q", vec![Outgoing::text(vec![b'a']), Outgoing::text(vec![b'b'])]).await.unwrap();
+        let page = node.service.messages("q", MessageQuery::all(2)).await.unwrap();
+        let [first, second] = [0, 1].map(|at: usize| MessageName::Reference(page.messages[at].reference));
+        node.service.remove_message("q", first).await.unwrap();
         let log = tempfile::NamedTempFile::new().unwrap();
         let subscriber = tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).finish();
         let _logging = tracing::subscriber::set_default(subscriber);
+        let logged = || std::fs::read_to_string(log.path()).unwrap();
+        assert!(node.service.remove_message("q", second).now_or_never().is_none());
+        until("the line of the delete", || logged().contains("message deleted by an operator")).await;
         assert_eq!(node.service.purge_queue("q").now_or_never(), None);
-        until("the line", || std::fs::read_to_string(log.path()).unwrap().contains("queue purged")).await;
+        until("the line of the purge", || logged().contains("queue purged")).await;
         node.end().await;
     }
 }

@@ -140,12 +140,14 @@ impl Service {
         let found = self.locate(queue, name).await?;
         let target = target.map(|entry| entry.id);
         let request = Request::Redrive { shard: found.shard, message: found.delivery, target };
-        match self.operate(queue, request).await {
-            Err(OperatorError::WrongState) => return Err(OperatorError::CannotGo),
-            other => other?,
+        let to = to.map(str::to_owned);
+        let log = move |queue: &str| {
+            tracing::info!(queue, to = to.as_deref(), message = %found.encode(), "dead letter sent back by an operator");
+        };
+        match self.operate(queue, request, log).await {
+            Err(OperatorError::WrongState) => Err(OperatorError::CannotGo),
+            other => other.map(|()| found),
         }
-        tracing::info!(queue, to, message = %found.encode(), "dead letter sent back by an operator");
-        Ok(found)
     }
 
     /// Name of the queue that gave a dead letter up; None: it is gone.
