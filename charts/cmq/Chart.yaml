@@ -1,6 +1,6 @@
 apiVersion: v2
 name: cmq
-description: Operator of CMQ brokers and queues, message queues that speak the protocol of Tencent Cloud's CMQ
+description: Operator of CMQ brokers and queues, message queues that speak the protocols of Amazon SQS and Tencent Cloud CMQ
 type: application
 version: 0.1.0
 appVersion: 0.1.0
