@@ -291,9 +291,9 @@ fn log_change(queue: &Queue, before: &QueueStatus, after: &QueueStatus) {
     if ready(before) != ready(after)
         && let Some((state, reason)) = ready(after)
     {
-        let message = after.conditions.first().map(|ready| ready.message.as_str()).unwrap_or_default();
+        let detail = after.conditions.first().map(|ready| ready.message.as_str()).unwrap_or_default();
         let is_ready = state == State::True.as_str();
-        tracing::info!(queue = %Key::of(queue), ready = is_ready, reason, message, "the state of a queue changed");
+        tracing::info!(queue = %Key::of(queue), ready = is_ready, reason, detail, "the state of a queue changed");
     }
 }
 

@@ -241,7 +241,7 @@ impl Service {
     pub async fn remove_message(&self, queue: &str, name: MessageName) -> Result<MessageRef, OperatorError> {
         let found = self.locate(queue, name).await?;
         let log = move |queue: &str| {
-            tracing::info!(queue, message = %found.encode(), "message deleted by an operator");
+            tracing::info!(queue, reference = %found.encode(), "message deleted by an operator");
         };
         self.operate(queue, Request::Remove { shard: found.shard, message: found.delivery }, log).await?;
         Ok(found)
@@ -254,7 +254,7 @@ impl Service {
     pub async fn return_message(&self, queue: &str, name: MessageName) -> Result<MessageRef, OperatorError> {
         let found = self.locate(queue, name).await?;
         let log = move |queue: &str| {
-            tracing::info!(queue, message = %found.encode(), "message returned by an operator");
+            tracing::info!(queue, reference = %found.encode(), "message returned by an operator");
         };
         self.operate(queue, Request::Return { shard: found.shard, message: found.delivery }, log).await?;
         Ok(found)

@@ -142,7 +142,7 @@ impl Service {
         let request = Request::Redrive { shard: found.shard, message: found.delivery, target };
         let to = to.map(str::to_owned);
         let log = move |queue: &str| {
-            tracing::info!(queue, to = to.as_deref(), message = %found.encode(), "dead letter sent back by an operator");
+            tracing::info!(queue, to = to.as_deref(), reference = %found.encode(), "dead letter sent back by an operator");
         };
         match self.operate(queue, request, log).await {
             Err(OperatorError::WrongState) => Err(OperatorError::CannotGo),
