@@ -40,6 +40,9 @@ pub struct Withdrawal {
     /// What becomes of the messages; left out, what the queue was last declared with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,
+    /// The [`DeclareAnswer::revision`] of an earlier call. A queue that was created or changed since is left alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u64>,
 }
 
 /// What becomes of a queue when its object is deleted.
@@ -65,6 +68,8 @@ pub struct DeclareAnswer {
     pub problems: Vec<Problem>,
     /// What became of each withdrawal.
     pub withdrawn: Vec<Withdrawn>,
+    /// Revision of the queue that changed last, for [`Withdrawal::revision`]; None: the broker takes none there.
+    pub revision: Option<u64>,
 }
 
 /// A queue that a declare call changed.

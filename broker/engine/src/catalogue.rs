@@ -239,7 +239,7 @@ impl Catalogue {
                 self.redrive(name, target.as_deref(), (*rate, *shards), ended.as_ref(), caller)
             }
             CatalogueCommand::StopRedrive { name } => self.stop_redrive(name),
-            CatalogueCommand::Withdraw { name, owner } => self.withdraw(name, owner),
+            CatalogueCommand::Withdraw { name, owner, revision } => self.withdraw(name, owner, *revision),
             CatalogueCommand::Raise(version) => {
                 self.engine.raise(version);
                 Ok((None, None))
@@ -435,23 +435,27 @@ impl Catalogue {
         Ok((Some(entry.id), Some(CatalogueEvent::Removed(entry))))
     }
 
-    /// An owner declares a queue no more. Asking twice is asking once.
-    fn withdraw(&mut self, name: &str, owner: &ObjectRef) -> Applied {
+    /// An owner declares a queue no more.
+    fn withdraw(&mut self, name: &str, owner: &Owner, revision: u64) -> Applied {
         let old = self.find(name)?;
-        let deletion = match &old.owner {
-            Some(present) if present.object == *owner => present.deletion,
-            Some(other) => return Err(CatalogueRefusal::Declared(other.object.clone())),
-            None => return Err(CatalogueRefusal::Changed),
-        };
+        match &old.owner {
+            Some(other) if other.object != owner.object => {
+                return Err(CatalogueRefusal::Declared(other.object.clone()));
+            }
+            Some(_) if old.revision <= revision => {}
+            _ => return Err(CatalogueRefusal::Changed),
+        }
         let mut entry = QueueEntry::clone(&old);
         // Nobody could end the pause any more.
         entry.attributes.paused = false;
-        match deletion {
+        match owner.deletion {
             DeletionPolicy::Delete => return self.remove(old),
             DeletionPolicy::Retain if faults::is_active(Fault::RetainDeletes) => return self.remove(old),
             DeletionPolicy::DeleteIfEmpty if old.attributes.closed => return Ok((Some(old.id), None)),
-            DeletionPolicy::DeleteIfEmpty => entry.attributes.closed = true,
-            DeletionPolicy::Retain => entry.owner = None,
+            DeletionPolicy::DeleteIfEmpty => {
+                (entry.attributes.closed, entry.owner) = (true, Some(owner.clone()));
+            }
+            DeletionPolicy::Retain => (entry.attributes.closed, entry.owner) = (false, None),
         }
         self.store(QueueEntry { modified_ms: self.stamp_ms, ..entry })
     }

@@ -142,15 +142,17 @@ fn object() -> impl Strategy<Value = ObjectRef> {
     (realm, text(), text()).prop_map(|(realm, namespace, name)| ObjectRef { realm, namespace, name })
 }
 
-fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
-    let mode = prop_oneof![Just(PutMode::Create), Just(PutMode::Update), Just(PutMode::Declare)];
+fn owner() -> impl Strategy<Value = Owner> {
     let deletion = prop_oneof![
         Just(DeletionPolicy::Retain),
         Just(DeletionPolicy::Delete),
         Just(DeletionPolicy::DeleteIfEmpty)
     ];
-    let owner =
-        prop::option::of((object(), deletion).prop_map(|(object, deletion)| Owner { object, deletion }));
+    (object(), deletion).prop_map(|(object, deletion)| Owner { object, deletion })
+}
+
+fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
+    let mode = prop_oneof![Just(PutMode::Create), Just(PutMode::Update), Just(PutMode::Declare)];
     let member = || {
         (any::<(u8, u128)>(), text(), text()).prop_map(|((slot, volume), address, zone)| Member {
             slot,
@@ -162,7 +164,15 @@ fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
     let members = || prop::collection::vec(member(), 0..4);
     let labels = prop::collection::vec((text(), text()), 0..4).prop_map(Labels::from_iter);
     let changes = prop::collection::vec((text(), prop::option::of(text())), 0..4);
-    let put = (text(), mode, attributes(), labels, prop::option::of(text()), owner, any::<u64>());
+    let put = (
+        text(),
+        mode,
+        attributes(),
+        labels,
+        prop::option::of(text()),
+        prop::option::of(owner()),
+        any::<u64>(),
+    );
     prop_oneof![
         engine_version().prop_map(CatalogueCommand::Raise),
         (any::<(u128, [u8; 32])>(), members()).prop_map(|((cluster_id, handle_key), members)| {
@@ -205,7 +215,11 @@ fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
                 ended: ended.map(|moved| RedriveProgress { moved, ..RedriveProgress::default() }),
             }),
         text().prop_map(|name| CatalogueCommand::StopRedrive { name }),
-        (text(), object()).prop_map(|(name, owner)| CatalogueCommand::Withdraw { name, owner }),
+        (text(), owner(), any::<u64>()).prop_map(|(name, owner, revision)| CatalogueCommand::Withdraw {
+            name,
+            owner,
+            revision
+        }),
         (text(), any::<u64>()).prop_map(|(name, revision)| CatalogueCommand::DeleteClosed { name, revision }),
     ]
 }

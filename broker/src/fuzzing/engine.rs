@@ -255,7 +255,10 @@ fn shard_after(commands: &[Command]) -> (Shard, Vec<Vec<u8>>) {
 }
 
 pub(crate) fn catalogue_commands() -> Vec<CatalogueCommand> {
-    let owner = || Realm::Manifests.object("default", "orders");
+    let owner = || Owner {
+        object: Realm::Manifests.object("default", "orders"),
+        deletion: DeletionPolicy::DeleteIfEmpty,
+    };
     let put = |name: &str, dead_letter_queue: Option<&str>| CatalogueCommand::Put {
         name: name.into(),
         mode: PutMode::Create,
@@ -269,7 +272,7 @@ pub(crate) fn catalogue_commands() -> Vec<CatalogueCommand> {
         dead_letter_queue: dead_letter_queue.map(Into::into),
         sources_max: 6,
         // Only a queue that nobody declares can be deleted.
-        owner: (name != "brief").then(|| Owner { object: owner(), deletion: DeletionPolicy::DeleteIfEmpty }),
+        owner: (name != "brief").then(owner),
         recreate_wait_ms: 0,
     };
     let members =
@@ -310,7 +313,7 @@ pub(crate) fn catalogue_commands() -> Vec<CatalogueCommand> {
             }),
         },
         CatalogueCommand::StopRedrive { name: "orders".into() },
-        CatalogueCommand::Withdraw { name: "orders".into(), owner: owner() },
+        CatalogueCommand::Withdraw { name: "orders".into(), owner: owner(), revision: 100 },
         CatalogueCommand::Delete { name: "brief".into(), unbinds: true },
         CatalogueCommand::ReplaceVolume { node: 3, volume: 1 << 100 },
         CatalogueCommand::Grow(Growth { shards: 3, voters: vec![1, 2, 259], learners: vec![4] }),

@@ -66,6 +66,8 @@ pub struct Withdrawal {
     pub owner: ObjectRef,
     /// What becomes of the queue; None: what its last declaration said.
     pub deletion: Option<DeletionPolicy>,
+    /// A queue that was created or changed after this revision is left alone; None: the revision of now.
+    pub revision: Option<u64>,
 }
 
 /// What became of declarations.
@@ -173,10 +175,8 @@ impl Service {
     }
 
     async fn carry_out(&self, step: &Step) -> Result<(), ServiceError> {
-        for command in step.commands(self.inner.rules.waits.recreate.as_millis() as u64) {
-            self.change_catalogue(command).await?;
-        }
-        Ok(())
+        let command = step.command(self.inner.rules.waits.recreate.as_millis() as u64);
+        self.change_catalogue(command).await.map(drop)
     }
 }
 

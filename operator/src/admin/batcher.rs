@@ -210,7 +210,7 @@ impl Inner {
         let pods = batch.last().map_or(&[][..], |request| &request.pods);
         let mut result = Err(resting("", "it has no pods"));
         for pod in pods {
-            result = self.connector.declare(pod, &body).await;
+            result = self.ask_pod(pod, &mut body).await;
             if !matches!(
                 result,
                 Err(CallError::Unreachable { .. } | CallError::Refused { status: 500.., .. })
@@ -219,6 +219,18 @@ impl Inner {
             }
         }
         result
+    }
+
+    /// A pod that does not answer may still carry out the call much later, when a new object has a queue of the same name. So
+    /// withdrawals name the revision of now, which an empty call tells.
+    async fn ask_pod(&self, pod: &PodAddress, body: &mut DeclareRequest) -> Result<DeclareAnswer, CallError> {
+        if !body.withdraw.is_empty() {
+            let revision = self.connector.declare(pod, &DeclareRequest::default()).await?.revision;
+            for withdrawal in &mut body.withdraw {
+                withdrawal.revision = revision;
+            }
+        }
+        self.connector.declare(pod, body).await
     }
 }
 

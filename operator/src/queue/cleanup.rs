@@ -239,6 +239,8 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
         namespace: facts.key.namespace.to_string(),
         name: facts.key.name.to_string(),
         deletion_policy: Some(policy),
+        // The batcher puts it in.
+        revision: None,
     };
     let answer = context.batcher.withdraw(&pods, ask(facts.policy)).await;
     let answer = match answer {

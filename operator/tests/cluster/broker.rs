@@ -280,10 +280,12 @@ impl Brokers {
     ) -> Result<DeclareAnswer, CallError> {
         let (_, id) = self.serving(address)?;
         let queues = &mut self.clusters.get_mut(&id).expect("it serves").queues;
+        // No call is late here, so the revision refuses none.
+        assert!(request.withdraw.iter().all(|item| item.revision.is_some()), "{request:?}");
         let before = queues.clone();
         let answer = declare::declare(queues, request, &mut self.lost);
         self.revision += u64::from(*queues != before);
-        Ok(answer)
+        Ok(DeclareAnswer { revision: Some(self.revision), ..answer })
     }
 
     pub(crate) fn queues(

@@ -120,13 +120,16 @@ pub enum CatalogueCommand {
         /// Name on the wire.
         name: Box<str>,
     },
-    /// The owner does not declare the queue any more: its deletion policy is carried out, or, for
+    /// The owner does not declare the queue any more: a deletion policy is carried out, or, for
     /// `DeleteIfEmpty`, begins.
     Withdraw {
         /// Name on the wire.
         name: Box<str>,
-        /// The owner.
-        owner: ObjectRef,
+        /// The owner, with the policy that holds. That may be another one than the queue was declared with.
+        owner: Owner,
+        /// A revision that the caller saw. A queue that was created or changed after it is left alone: the command may be
+        /// late, and the queue that of a new object of the same name.
+        revision: u64,
     },
     /// Deletes a closed queue, which the caller found empty on every shard.
     DeleteClosed {
@@ -305,8 +308,8 @@ impl CatalogueCommand {
                 }
             }
             Self::StopRedrive { name } => _ = out.u8(10).blob(name.as_bytes()),
-            Self::Withdraw { name, owner } => {
-                owner.encode(out.u8(7).blob(name.as_bytes()));
+            Self::Withdraw { name, owner, revision } => {
+                Owner::encode(Some(owner), out.u8(7).blob(name.as_bytes()).int(*revision));
             }
             Self::DeleteClosed { name, revision } => {
                 out.u8(8).blob(name.as_bytes()).int(*revision);
@@ -358,7 +361,11 @@ impl CatalogueCommand {
             3 => Self::Delete { name: from.text()?.into(), unbinds: from.flag()? },
             4 => Self::Purge { name: from.text()?.into(), wait_ms: from.int()? },
             5 => Self::Rewind { name: from.text()?.into(), start_ms: from.int()? },
-            7 => Self::Withdraw { name: from.text()?.into(), owner: ObjectRef::decode(from)? },
+            7 => Self::Withdraw {
+                name: from.text()?.into(),
+                revision: from.int()?,
+                owner: Owner::decode(from)?.ok_or(from.error())?,
+            },
             8 => Self::DeleteClosed { name: from.text()?.into(), revision: from.int()? },
             9 | 14 => Self::Redrive {
                 name: from.text()?.into(),

@@ -110,8 +110,10 @@ fn stop_redrive(name: &str) -> CatalogueCommand {
     CatalogueCommand::StopRedrive { name: name.into() }
 }
 
-fn withdraw(name: &str, owner: &str) -> CatalogueCommand {
-    CatalogueCommand::Withdraw { name: name.into(), owner: object(owner) }
+/// A withdrawal that is not late.
+fn withdraw(name: &str, owner: &str, deletion: DeletionPolicy) -> CatalogueCommand {
+    let owner = Owner { object: object(owner), deletion };
+    CatalogueCommand::Withdraw { name: name.into(), owner, revision: u64::MAX }
 }
 
 fn delete_closed(name: &str, revision: u64) -> CatalogueCommand {

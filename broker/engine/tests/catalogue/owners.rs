@@ -12,7 +12,7 @@ fn a_pause_ends_with_its_declaration() {
         if let CatalogueCommand::Put { attributes, .. } = &mut put {
             attributes.paused = true;
         }
-        for (command, is_paused) in [(put, true), (withdraw("e", "one"), false)] {
+        for (command, is_paused) in [(put, true), (withdraw("e", "one", deletion), false)] {
             assert_eq!(catalogue.apply(&command, 0).0, queue(0));
             assert_eq!(restored(&catalogue).queues().any(|entry| entry.attributes.paused), is_paused);
         }
@@ -23,8 +23,8 @@ fn a_pause_ends_with_its_declaration() {
 #[test]
 fn a_closed_queue_goes_as_it_was_seen() {
     let mut catalogue = Catalogue::default();
+    let deletion = DeletionPolicy::DeleteIfEmpty;
     let declared = || -> CatalogueCommand {
-        let deletion = DeletionPolicy::DeleteIfEmpty;
         Put { mode: PutMode::Declare, owner: Some("one"), deletion, ..create("e") }.into()
     };
     let is_closed = |catalogue: &Catalogue| catalogue.queues().any(|entry| entry.attributes.closed);
@@ -32,7 +32,7 @@ fn a_closed_queue_goes_as_it_was_seen() {
     assert_eq!(catalogue.apply(&declared(), 0).0, queue(0));
     let open = catalogue.revision();
     assert_eq!(catalogue.apply(&delete_closed("e", open), 0).0, changed);
-    assert_eq!(catalogue.apply(&withdraw("e", "one"), 0).0, queue(0));
+    assert_eq!(catalogue.apply(&withdraw("e", "one", deletion), 0).0, queue(0));
     let closed = catalogue.revision();
     assert!(is_closed(&catalogue));
     assert_eq!(catalogue.apply(&delete_closed("e", open), 0).0, changed);
@@ -40,7 +40,7 @@ fn a_closed_queue_goes_as_it_was_seen() {
     assert_eq!(catalogue.apply(&declared(), 0).0, queue(0));
     assert!(!is_closed(&catalogue));
     assert_eq!(catalogue.apply(&delete_closed("e", closed), 0).0, changed);
-    assert_eq!(catalogue.apply(&withdraw("e", "one"), 0).0, queue(0));
+    assert_eq!(catalogue.apply(&withdraw("e", "one", deletion), 0).0, queue(0));
     assert_eq!(catalogue.apply(&delete_closed("e", closed), 0).0, changed);
     let seen = catalogue.revision();
     assert_same(&catalogue, &restored(&catalogue));
@@ -59,7 +59,7 @@ fn a_closed_queue_gets_no_new_sources() {
     assert_eq!(catalogue.apply(&declared.into(), 0).0, queue(0));
     assert_eq!(catalogue.apply(&source.clone().into(), 0).0, queue(1));
     assert_eq!(catalogue.closing_revision(QueueId(0)), None);
-    assert_eq!(catalogue.apply(&withdraw("e", "one"), 0).0, queue(0));
+    assert_eq!(catalogue.apply(&withdraw("e", "one", deletion), 0).0, queue(0));
     assert_eq!(catalogue.closing_revision(QueueId(0)), None);
     // The source that it has may change otherwise.
     let bound = Put { mode: PutMode::Update, delay_seconds: 1, ..source.clone() };

@@ -39,7 +39,7 @@ fn command() -> impl Strategy<Value = CatalogueCommand> {
         Just(DeletionPolicy::DeleteIfEmpty)
     ];
     let target = prop::option::of((0..NAMES.len()).prop_map(|at| NAMES[at]));
-    let put = (name.clone(), mode, kind, (0_u32..3, 0_u32..2), target, (owner, deletion), 0_u64..200)
+    let put = (name.clone(), mode, kind, (0_u32..3, 0_u32..2), target, (owner, deletion.clone()), 0_u64..200)
         .prop_map(
             |(
                 name,
@@ -90,7 +90,7 @@ fn command() -> impl Strategy<Value = CatalogueCommand> {
         2 => (name.clone(), 0_u64..1_500).prop_map(|(name, start_ms)| rewind(name, start_ms)),
         1 => (name.clone(), 0_u64..2).prop_map(|(name, before)| redrive(name, None, before)),
         1 => name.clone().prop_map(stop_redrive),
-        1 => name.clone().prop_map(|name| withdraw(name, "one")),
+        1 => (name.clone(), deletion).prop_map(|(name, deletion)| withdraw(name, "one", deletion)),
         1 => (name, 0_u64..40).prop_map(|(name, revision)| delete_closed(name, revision)),
     ]
 }

@@ -73,7 +73,7 @@ fn rules() {
             true,
         ),
         (3_000, delete("a"), Err(declared()), false),
-        (3_000, withdraw("a", "one"), queue(5), true),
+        (3_000, withdraw("a", "one", Delete), queue(5), true),
         // Purges and rewinds are of the messages: they do not mind who declares the queue.
         (3_000, purge("x", 0), Err(Missing), false),
         (3_000, purge("d", 1_000), queue(6), true),
@@ -91,7 +91,7 @@ fn rules() {
         (5_000, rewind("r", 5_001), Err(RewindTime { earliest_ms: 4_000 }), false),
         (5_000, Put { mode: Update, ..create("r") }.into(), queue(7), true),
         (5_000, rewind("r", 5_000), Err(RewindOff), false),
-        (5_000, withdraw("d", "two"), queue(6), true),
+        (5_000, withdraw("d", "two", Delete), queue(6), true),
         // Owners that declare a queue no more: it stays, goes, or is closed.
         (
             6_000,
@@ -99,26 +99,26 @@ fn rules() {
             queue(8),
             true,
         ),
-        (6_000, withdraw("k", "two"), Err(Declared(object("one"))), false),
-        (6_000, withdraw("k", "one"), queue(8), true),
-        (6_000, withdraw("k", "one"), Err(Changed), false),
+        (6_000, withdraw("k", "two", Retain), Err(Declared(object("one"))), false),
+        (6_000, withdraw("k", "one", Retain), queue(8), true),
+        (6_000, withdraw("k", "one", Retain), Err(Changed), false),
         (6_000, delete("k"), queue(8), true),
-        (6_000, withdraw("k", "one"), Err(Missing), false),
+        (6_000, withdraw("k", "one", Retain), Err(Missing), false),
         (
             7_000,
             Put { mode: Declare, owner: Some("one"), deletion: Delete, ..create("g") }.into(),
             queue(9),
             true,
         ),
-        (7_000, withdraw("g", "one"), queue(9), true),
+        (7_000, withdraw("g", "one", Delete), queue(9), true),
         (
             8_000,
             Put { mode: Declare, owner: Some("one"), deletion: DeleteIfEmpty, ..create("e") }.into(),
             queue(10),
             true,
         ),
-        (8_000, withdraw("e", "one"), queue(10), true),
-        (8_000, withdraw("e", "one"), queue(10), false),
+        (8_000, withdraw("e", "one", DeleteIfEmpty), queue(10), true),
+        (8_000, withdraw("e", "one", DeleteIfEmpty), queue(10), false),
         (8_000, delete("e"), Err(Declared(object("one"))), false),
         (8_000, Put { mode: Update, ..create("e") }.into(), Err(Declared(object("one"))), false),
         // A dead-letter queue goes after its sources.
@@ -141,9 +141,9 @@ fn rules() {
             queue(12),
             true,
         ),
-        (9_000, withdraw("dl", "one"), Err(InUseAsDeadLetterQueue), false),
-        (9_000, withdraw("so", "one"), queue(12), true),
-        (9_000, withdraw("dl", "one"), queue(11), true),
+        (9_000, withdraw("dl", "one", Delete), Err(InUseAsDeadLetterQueue), false),
+        (9_000, withdraw("so", "one", Delete), queue(12), true),
+        (9_000, withdraw("dl", "one", Delete), queue(11), true),
     ];
     let mut catalogue = Catalogue::default();
     for (at, (stamp_ms, command, expected, is_change)) in steps.into_iter().enumerate() {

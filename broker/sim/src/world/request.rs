@@ -5,15 +5,15 @@ use cmq_broker::replication::body::Message;
 use cmq_broker::replication::{GroupId, Receive, Request};
 use cmq_broker::service::send::in_scope;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueAttributes, QueueId, QueueKind};
-use cmq_engine::catalogue::{CatalogueCommand, Growth, Labels, ObjectRef, Owner, PutMode, Realm};
+use cmq_engine::catalogue::{CatalogueCommand, Growth, Labels, Owner, PutMode, Realm};
 use cmq_engine::command::NewMessage;
 use cmq_engine::shard::RedriveProgress;
 
 use crate::history::{Action, History, KnownQueue, OperationId, Origin, SentMessage, body, head};
 
-/// Who declares queues.
-fn owner() -> ObjectRef {
-    Realm::Cluster.object("default", "queue")
+/// Who declares a queue; None: nobody.
+fn owner(queue: &KnownQueue) -> Option<Owner> {
+    queue.deletion.map(|deletion| Owner { object: Realm::Cluster.object("default", "queue"), deletion })
 }
 
 /// Messages a second of a slow redrive: all go before a run ends.
@@ -32,7 +32,7 @@ fn put(history: &History, queue: &KnownQueue, mode: PutMode, attributes: QueueAt
         labels: labels(&queue.name),
         dead_letter_queue: queue.dead_letter.map(|dead| history.queues[dead].name.as_str().into()),
         sources_max: DEAD_LETTER_SOURCES_MAX,
-        owner: queue.deletion.map(|deletion| Owner { object: owner(), deletion }),
+        owner: owner(queue),
         recreate_wait_ms: 0,
     })
 }
@@ -153,7 +153,9 @@ pub(super) fn request(
         Action::RemoveOne(meant) => Request::Remove { shard: meant.shard, message: meant.message },
         Action::ReturnOne(meant) => Request::Return { shard: meant.shard, message: meant.message },
         Action::Withdraw(queue) => {
-            Request::Catalogue(CatalogueCommand::Withdraw { name: name(*queue), owner: owner() })
+            let owner = owner(&history.queues[*queue]).expect("only declared queues are withdrawn");
+            // It holds whatever has changed since.
+            Request::Catalogue(CatalogueCommand::Withdraw { name: name(*queue), owner, revision: u64::MAX })
         }
         Action::DeleteClosed { queue, revision } => {
             Request::Catalogue(CatalogueCommand::DeleteClosed { name: name(*queue), revision: *revision })

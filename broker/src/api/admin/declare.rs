@@ -30,7 +30,7 @@ const NAME_LENGTH_MAX: usize = 253;
 const REALM: Realm = Realm::Cluster;
 
 /// What is allowed as a body.
-const FORM: &str = "{\"queues\": [{\"namespace\", \"name\", \"adopt\", \"spec\"}], \"withdraw\": [{\"namespace\", \"name\", \"deletionPolicy\"}]}";
+const FORM: &str = "{\"queues\": [{\"namespace\", \"name\", \"adopt\", \"spec\"}], \"withdraw\": [{\"namespace\", \"name\", \"deletionPolicy\", \"revision\"}]}";
 
 /// What is declared, and what is not any more.
 #[derive(Debug, Default)]
@@ -98,7 +98,7 @@ impl Declaration {
             let owner = REALM.object(&item.namespace, &item.name);
             if settled.insert(owner.clone()) {
                 let deletion = item.deletion_policy.map(deletion);
-                declaration.withdrawals.push(Withdrawal { owner, deletion });
+                declaration.withdrawals.push(Withdrawal { owner, deletion, revision: item.revision });
             }
         }
         Ok(declaration)
@@ -152,6 +152,8 @@ impl Declaration {
     pub(super) async fn carry_out(mut self, service: &Service) -> DeclareAnswer {
         let declared = service.declare(REALM, &self.wanted, Leaving::Named(&self.withdrawals)).await;
         self.add_outcome(declared);
+        // Every later change gets a higher one.
+        self.answer.revision = Some(service.queues().iter().map(|entry| entry.revision).max().unwrap_or(0));
         self.answer
     }
 }

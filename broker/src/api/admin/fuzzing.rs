@@ -21,7 +21,7 @@ const CALLS: [&str; 4] = [
 
 const DECLARATIONS: [&str; 3] = [
     r#"{"queues":[{"namespace":"shop","name":"orders","spec":{"broker":{},"deadLetter":{"queueRef":{"name":"dead"},"maxReceiveCount":5}}},{"namespace":"shop","name":"dead","adopt":true,"spec":{"broker":{}}}]}"#,
-    r#"{"withdraw":[{"namespace":"shop","name":"orders","deletionPolicy":"Delete"},{"namespace":"shop","name":"dead"}]}"#,
+    r#"{"withdraw":[{"namespace":"shop","name":"orders","deletionPolicy":"Delete","revision":7},{"namespace":"shop","name":"dead"}]}"#,
     r#"{"queues":[{"namespace":"shop","name":"f","spec":{"brokerRef":{"name":"b"},"queueName":"f.fifo","fifo":{"deduplicationScope":"MessageGroup"},"delaySeconds":-1}}],"withdraw":[]}"#,
 ];
 

@@ -205,15 +205,15 @@ fn a_sync_that_ends_late_brings_the_outcome() {
 #[test]
 fn no_shard_has_a_queue_once_its_owner_hears_that_it_is_deleted() {
     let (mut bench, mut declaration) = (Bench::new(2), creation("q"));
-    let object = Realm::Cluster.object("shop", "q");
+    let declarer = Owner { object: Realm::Cluster.object("shop", "q"), deletion: DeletionPolicy::Delete };
     if let CatalogueCommand::Put { mode, owner, .. } = &mut declaration {
         *mode = PutMode::Declare;
-        *owner = Some(Owner { object: object.clone(), deletion: DeletionPolicy::Delete });
+        *owner = Some(declarer.clone());
     }
     bench.ask(Request::Catalogue(declaration));
     let queues = |bench: &Bench| bench.driver.shard_machines().flat_map(|shard| shard.queues()).count();
     assert_eq!(queues(&bench), 2);
-    bench.change(CatalogueCommand::Withdraw { name: "q".into(), owner: object });
+    bench.change(CatalogueCommand::Withdraw { name: "q".into(), owner: declarer, revision: u64::MAX });
     assert_eq!(queues(&bench), 0);
 }
 

@@ -93,9 +93,9 @@ pub(super) fn steps(
     let present = Present::new(present);
     let [early, without, with, late] = &mut steps.stages;
 
-    for (entry, owner) in leaving_queues(realm, &present, wanted, leaving) {
+    for (entry, owner, revision) in leaving_queues(realm, &present, wanted, leaving) {
         let stage = if present.sources.contains_key(&entry.id) { &mut *late } else { &mut *early };
-        stage.push(Step::Withdraw { entry: entry.clone(), owner, bound: present.bound(entry) });
+        stage.push(Step::Withdraw { entry: entry.clone(), owner, revision });
     }
 
     let has_its_queue = |queue: &&WantedQueue| {
@@ -169,16 +169,17 @@ pub(super) fn steps(
     steps
 }
 
-/// The queues that are not declared any more, each with the owner that it has, and the policy that holds.
+/// The queues that are not declared any more, each with the owner that it has, the policy that holds, and the revision
+/// after which it must not have changed.
 fn leaving_queues<'a>(
     realm: Realm,
     present: &Present<'a>,
     wanted: &[WantedQueue],
     leaving: Leaving<'_>,
-) -> Vec<(&'a Arc<QueueEntry>, Owner)> {
+) -> Vec<(&'a Arc<QueueEntry>, Owner, u64)> {
     let owned = |entry: &'a Arc<QueueEntry>| {
         let owner = entry.owner.as_ref().filter(|owner| owner.object.realm == realm)?;
-        Some((entry, owner.clone()))
+        Some((entry, owner.clone(), entry.revision))
     };
     match leaving {
         Leaving::Others => {
@@ -188,9 +189,10 @@ fn leaving_queues<'a>(
         }
         Leaving::Named(withdrawals) => {
             let queue = |withdrawal: &super::Withdrawal| {
-                let (entry, owner) = owned(present.by_owner.get(&withdrawal.owner)?)?;
+                let (entry, owner, revision) = owned(present.by_owner.get(&withdrawal.owner)?)?;
                 let deletion = withdrawal.deletion.unwrap_or(owner.deletion);
-                Some((entry, Owner { deletion, ..owner }))
+                let revision = withdrawal.revision.map_or(revision, |seen| seen.min(revision));
+                Some((entry, Owner { deletion, ..owner }, revision))
             };
             withdrawals.iter().filter_map(queue).collect()
         }

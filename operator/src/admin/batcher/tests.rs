@@ -78,6 +78,7 @@ impl BrokerConnector for Broker {
                 changed: changed.map(|queue| changed_queue(&queue.name)).collect(),
                 problems: problems.map(|queue| problem(&queue.name)).collect(),
                 withdrawn: withdrawn.map(|withdrawal| gone(&withdrawal.name)).collect(),
+                revision: Some(self.sizes().len() as u64),
             })
         }
         .boxed()
@@ -128,7 +129,7 @@ fn queue(name: &str) -> DeclaredQueue {
 }
 
 fn withdrawal(name: &str) -> Withdrawal {
-    Withdrawal { namespace: "shop".into(), name: name.into(), deletion_policy: None }
+    Withdrawal { namespace: "shop".into(), name: name.into(), deletion_policy: None, revision: None }
 }
 
 #[tokio::test(start_paused = true)]
@@ -151,7 +152,7 @@ async fn requests_that_are_there_together_are_one_call_and_each_gets_its_answer(
     assert_eq!(first, [created.clone(), Declared::Unchanged, Declared::Refused(problem("bad"))]);
     assert_eq!(later, [created, Declared::Unchanged]);
     assert_eq!(withdrawn.unwrap(), gone("x"));
-    assert_eq!(broker.sizes(), [3, 3]);
+    assert_eq!(broker.sizes(), [3, 0, 3]);
     assert!(batcher.0.lock().is_empty(), "nothing is kept of a Broker that nobody asks for");
 }
 
@@ -187,6 +188,17 @@ async fn the_next_pod_is_asked_when_one_does_not_answer() {
     assert_eq!(batcher.declare(&pods("orders", 3), queue("old")).await, Ok(Declared::Unchanged));
     let asked: Vec<_> = broker.calls.lock().unwrap().iter().map(|(ordinal, _)| *ordinal).collect();
     assert_eq!(asked, [0, 1, 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_withdrawal_names_the_revision_that_its_pod_has_just_told() {
+    let broker = Arc::new(Broker { dead_pods: vec![0], ..Broker::default() });
+    let batcher = Batcher::new(broker.clone());
+    assert_eq!(batcher.withdraw(&pods("orders", 2), withdrawal("x")).await, Ok(gone("x")));
+    let calls = broker.calls.lock().unwrap();
+    let asked: Vec<_> = calls.iter().map(|(ordinal, call)| (*ordinal, call.withdraw.clone())).collect();
+    let named = Withdrawal { revision: Some(2), ..withdrawal("x") };
+    assert_eq!(asked, [(0, vec![]), (1, vec![]), (1, vec![named])]);
 }
 
 #[tokio::test(start_paused = true)]

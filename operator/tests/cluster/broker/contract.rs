@@ -23,7 +23,7 @@ fn source(name: &str, target: &str) -> DeclaredQueue {
 }
 
 fn withdraw(name: &str, policy: Option<DeletionPolicy>) -> Withdrawal {
-    Withdrawal { namespace: "shop".into(), name: name.into(), deletion_policy: policy }
+    Withdrawal { namespace: "shop".into(), name: name.into(), deletion_policy: policy, revision: None }
 }
 
 /// What the operator decides by, in one order: not the words.

@@ -100,10 +100,11 @@ async fn queues_are_created_changed_and_left_alone() {
         "plain by Queue shop/plain (cluster)",
     ];
     assert_eq!(broker.shown(), shown);
+    let revision = answer["revision"].as_u64().unwrap();
     // Again, and nothing is to be done; less, and what is not named stays.
     for body in [&all, &queues(&[source("a", "dead")]), &json!({})] {
         let answer = broker.declare(body).await;
-        assert_eq!(answer, json!({ "changed": [], "problems": [], "withdrawn": [] }));
+        assert_eq!(answer, json!({ "changed": [], "problems": [], "withdrawn": [], "revision": revision }));
         assert_eq!(broker.shown(), shown);
     }
     // A dead-letter queue that was declared before; a relation that is turned round.
@@ -326,6 +327,34 @@ async fn another_policy_than_the_declared_one_can_be_asked_for() {
     let answer = broker.declare(&both).await;
     assert_eq!((problems(&answer), withdrawn(&answer)), (vec!["e: invalid".to_owned()], vec![]));
     assert_eq!(broker.shown()[2], "e by Queue shop/e (cluster)");
+    broker.end().await;
+}
+
+/// A broker that was frozen reads a call that its sender has given up. The name may have a new queue by then, or the old one
+/// a new object.
+#[tokio::test]
+async fn a_late_withdrawal_leaves_the_queue_of_a_later_object() {
+    let broker = Broker::start(1, true).await;
+    for (name, instead, state) in [("a", "Delete", "a: gone 0 null"), ("b", "Retain", "b: kept 0 null")] {
+        let mut wanted = queue(name, json!({}));
+        wanted["adopt"] = json!(true);
+        let wanted = queues(&[wanted]);
+        assert_eq!(problems(&broker.declare(&wanted).await), NOTHING);
+        let seen = broker.declare(&json!({})).await;
+        let by = |policy: &str| {
+            let item = json!({ "namespace": "shop", "name": name, "deletionPolicy": policy, "revision": seen["revision"] });
+            json!({ "withdraw": [item] })
+        };
+        assert_eq!(withdrawn(&broker.declare(&by(instead)).await), [state]);
+        assert_eq!(problems(&broker.declare(&wanted).await), NOTHING);
+        broker.send(name, &[b"1"], None).await;
+        let before = broker.service.queues();
+        for policy in ["Delete", "DeleteIfEmpty", "Retain"] {
+            let answer = broker.declare(&by(policy)).await;
+            assert_eq!(broker.service.queues(), before, "{policy}");
+            assert_eq!(problems(&answer), [format!("{name}: busy")]);
+        }
+    }
     broker.end().await;
 }
 

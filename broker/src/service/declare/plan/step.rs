@@ -1,4 +1,4 @@
-//! One step on the way to what is wanted, and the commands that it takes.
+//! One step on the way to what is wanted, and the command that it takes.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,8 +19,8 @@ pub(super) type Bound = (Box<str>, DeadLetterRule);
 pub(in super::super) enum Step {
     /// The queue as it is wanted.
     Put { queue: Box<str>, owner: Owner, attributes: QueueAttributes, bound: Option<Bound>, change: Change },
-    /// The queue is not declared any more.
-    Withdraw { entry: Arc<QueueEntry>, owner: Owner, bound: Option<Bound> },
+    /// The queue is not declared any more, unless it changed after `revision`.
+    Withdraw { entry: Arc<QueueEntry>, owner: Owner, revision: u64 },
 }
 
 impl Step {
@@ -51,28 +51,31 @@ impl Step {
         })
     }
 
-    /// What is asked of the catalogue, one after the other.
-    pub(in super::super) fn commands(&self, recreate_wait_ms: u64) -> Vec<CatalogueCommand> {
+    /// What is asked of the catalogue.
+    pub(in super::super) fn command(&self, recreate_wait_ms: u64) -> CatalogueCommand {
         match self {
             Self::Put { queue, owner, attributes, bound, change } => {
                 // Who creates a queue takes none that a client made a moment ago.
                 let mode = if *change == Change::Created { PutMode::Create } else { PutMode::Declare };
-                vec![put(queue, mode, owner, attributes.clone(), bound.as_ref(), recreate_wait_ms)]
-            }
-            Self::Withdraw { entry, owner, bound } => {
-                let withdraw =
-                    CatalogueCommand::Withdraw { name: entry.name.clone(), owner: owner.object.clone() };
-                if entry.owner.as_ref() == Some(owner) {
-                    return vec![withdraw];
+                // The catalogue puts in the number that belongs to the name.
+                let dead_letter =
+                    bound.as_ref().map(|(_, rule)| DeadLetterPolicy { queue: QueueId(0), rule: *rule });
+                CatalogueCommand::Put {
+                    name: queue.clone(),
+                    mode,
+                    attributes: QueueAttributes { dead_letter, ..attributes.clone() },
+                    labels: Labels::default(),
+                    dead_letter_queue: bound.as_ref().map(|(target, _)| target.clone()),
+                    sources_max: DEAD_LETTER_SOURCES_MAX,
+                    owner: Some(owner.clone()),
+                    recreate_wait_ms,
                 }
-                // Another policy than the queue was declared with: declared with it first, and a queue that is to stay is
-                // open again.
-                let closed = entry.attributes.closed && owner.deletion != DeletionPolicy::Retain;
-                let attributes = QueueAttributes { closed, ..entry.attributes.clone() };
-                let declare =
-                    put(&entry.name, PutMode::Declare, owner, attributes, bound.as_ref(), recreate_wait_ms);
-                vec![declare, withdraw]
             }
+            Self::Withdraw { entry, owner, revision } => CatalogueCommand::Withdraw {
+                name: entry.name.clone(),
+                owner: owner.clone(),
+                revision: *revision,
+            },
         }
     }
 
@@ -119,27 +122,5 @@ impl Step {
                 );
             }
         }
-    }
-}
-
-fn put(
-    queue: &str,
-    mode: PutMode,
-    owner: &Owner,
-    attributes: QueueAttributes,
-    bound: Option<&Bound>,
-    recreate_wait_ms: u64,
-) -> CatalogueCommand {
-    // The catalogue puts in the number that belongs to the name.
-    let dead_letter = bound.map(|(_, rule)| DeadLetterPolicy { queue: QueueId(0), rule: *rule });
-    CatalogueCommand::Put {
-        name: queue.into(),
-        mode,
-        attributes: QueueAttributes { dead_letter, ..attributes },
-        labels: Labels::default(),
-        dead_letter_queue: bound.map(|(target, _)| target.clone()),
-        sources_max: DEAD_LETTER_SOURCES_MAX,
-        owner: Some(owner.clone()),
-        recreate_wait_ms,
     }
 }

@@ -33,10 +33,8 @@ fn declare(catalogue: &mut Catalogue, wanted: &[WantedQueue]) -> Vec<String> {
 fn carry_out(catalogue: &mut Catalogue, steps: &Steps) -> Vec<String> {
     let mut refused: Vec<String> = steps.refused.iter().map(|problem| problem.error.to_string()).collect();
     for step in steps.stages.iter().flatten() {
-        for command in step.commands(0) {
-            if let (Err(refusal), _) = catalogue.apply(&command, 0) {
-                refused.push(format!("{}: {refusal:?}", step.queue()));
-            }
+        if let (Err(refusal), _) = catalogue.apply(&step.command(0), 0) {
+            refused.push(format!("{}: {refusal:?}", step.queue()));
         }
     }
     refused
@@ -125,6 +123,20 @@ fn a_dead_letter_queue_in_use_waits() {
     catalogue.apply(&drained, 0).0.unwrap();
     assert!(declare(&mut catalogue, &[]).is_empty());
     assert!(state(&catalogue).is_empty());
+}
+
+/// A broker freezes with its plan, and another one does the work.
+#[test]
+fn a_late_withdrawal_leaves_a_later_queue() {
+    let mut catalogue = Catalogue::default();
+    let all = [queue("q", None, DeletionPolicy::Delete)];
+    assert!(declare(&mut catalogue, &all).is_empty());
+    let late = steps(REALM, &present(&catalogue), &[], Leaving::Others);
+    assert!(declare(&mut catalogue, &[]).is_empty());
+    assert!(declare(&mut catalogue, &all).is_empty());
+    let before = present(&catalogue);
+    assert_eq!(carry_out(&mut catalogue, &late), ["q: Changed"]);
+    assert_eq!(present(&catalogue), before);
 }
 
 #[test]
