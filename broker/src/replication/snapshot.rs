@@ -33,8 +33,8 @@ const RESEND_MS: u64 = 1_000;
 pub const SILENCE_MS: u64 = 30_000;
 /// Milliseconds for which a receiver begins no snapshot after one that did not fit. They double with each further one.
 pub const PAUSE_MS_MIN: u64 = 10_000;
-/// The longest such pause. A receiver that has got room meanwhile stays behind until it is over.
-pub const PAUSE_MS_MAX: u64 = 600_000;
+/// The longest such pause. A receiver that has got room meanwhile stays behind until it is over, even if its shard needs its vote.
+pub const PAUSE_MS_MAX: u64 = 120_000;
 /// Pages that wait for their acknowledgement. The snapshots of a node share them; each has one at least.
 pub const PAGES_AHEAD: usize = 4;
 /// Bytes of header rows that are passed over for one page. They lie between the bodies.

@@ -156,7 +156,7 @@ fn a_snapshot_goes_on_after_each_broken_connection_however_long_it_takes() {
 fn a_snapshot_that_did_not_fit_begins_again_after_a_pause_that_doubles() {
     let mut cluster = Cluster::with_snapshot();
     cluster.carry();
-    for pause_ms in [10, 20, 40, 80, 160, 320, 600].map(|seconds| seconds * 1_000) {
+    for pause_ms in [10, 20, 40, 80, 120, 120].map(|seconds| seconds * 1_000) {
         cluster.set_free(BEHIND, Free::Reserve);
         assert!(!cluster.carry().is_empty());
         cluster.pass(SILENCE_MS);
