@@ -21,7 +21,7 @@ use super::key::Key;
 use super::options::KEEPER_INTERVAL;
 use super::pace::{Pace, Step};
 use super::recent::{Newest, Place};
-use super::tables::{ALL_TREES, FullCompaction};
+use super::tables::{ALL_TREES, FullCompaction, PILED_RUNS_MAX};
 use super::{PREFIX_BYTES, Room, StoreError, Tree};
 
 /// Lives that are moved together at most.
@@ -117,9 +117,11 @@ impl DiskStore {
 
     fn write_run(&self, tree: Tree, run: &[(Key, Newest)], pace: &mut Pace<'_>) -> Result<(), StoreError> {
         // While all of a tree is merged, runs may pile up: waiting for the end of it would stop commits.
-        while self.tables().runs(tree) >= RUNS_MAX
-            && self.tables().full_compaction(tree) != FullCompaction::Running
-        {
+        let runs_max = || match self.tables().full_compaction(tree) {
+            FullCompaction::Running => PILED_RUNS_MAX,
+            FullCompaction::Idle | FullCompaction::Failed => RUNS_MAX,
+        };
+        while self.tables().runs(tree) >= runs_max() {
             // So they may without room for a merge: only deletes make room, and their marks come this way.
             if !self.tables().merge(tree)? {
                 break;

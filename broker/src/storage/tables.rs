@@ -31,6 +31,11 @@ pub(super) const FJALL_MARKER: &str = "version";
 pub(super) const TABLES_DIR: &str = "tables";
 /// Target size of a table of a forced compaction, in bytes: as large as those of the mover, so that it can be rewritten.
 const COMPACTED_TABLE_BYTES: u64 = 32 << 20;
+/// Runs of a tree that fjall can list. It stores their number in one byte, unchecked: with more, the tree would not open again.
+const LISTED_RUNS_MAX: usize = u8::MAX as usize;
+/// Runs that may pile up while they cannot be merged. Then the mover waits in any case, and a merge is tried even without room for a
+/// copy: it writes less if rows are deleted.
+pub(super) const PILED_RUNS_MAX: usize = 240;
 
 /// The three trees.
 pub(super) struct Tables {
@@ -125,6 +130,9 @@ impl Tables {
         pace: &mut Pace<'_>,
         mut next: impl FnMut() -> Result<Option<(Bytes, Option<Bytes>)>, StoreError>,
     ) -> Result<(), StoreError> {
+        if self.runs(tree) >= LISTED_RUNS_MAX {
+            return Err(StoreError::Io("write a table", "too many runs wait to be merged".to_owned()));
+        }
         let refused = |error: fjall::Error| refused("write a table", &error);
         let keyspace = self.tree(tree);
         let path = keyspace.path().join(TABLES_DIR).join(keyspace.tree.next_table_id().to_string());

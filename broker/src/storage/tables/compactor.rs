@@ -14,7 +14,7 @@ use lsm_tree::compaction::{Choice, CompactionStrategy};
 use super::super::options::{COMPACTION_BYTES_MAX, LOG_BYTES_MAX, TABLE_BYTES};
 use super::super::space::Volume;
 use super::super::{StoreError, Tree};
-use super::{damaged, refused};
+use super::{PILED_RUNS_MAX, damaged, refused};
 
 /// Nobody reads as of an earlier time, so only the newest version of a row is kept, and only the newest list of tables.
 pub(super) const KEEP_FROM: SeqNo = SeqNo::MAX;
@@ -41,7 +41,8 @@ impl Shared {
             return Ok(true);
         }
         let keyspace = &self.trees[tree as usize];
-        if !fits(next_merge_bytes(keyspace), Volume::of(keyspace.path())?.free) {
+        let may_wait = keyspace.tree.l0_run_count() < PILED_RUNS_MAX;
+        if may_wait && !fits(next_merge_bytes(keyspace), Volume::of(keyspace.path())?.free) {
             return Ok(false);
         }
         let merged = self.counted(|| keyspace.tree.compact(Arc::new(strategy()), KEEP_FROM));

@@ -76,6 +76,25 @@ fn a_merge_needs_room_and_a_large_one_leaves_room_for_the_log() {
     assert!(compactor::fits(0, 0), "tables that only move to another level need no room");
 }
 
+/// fjall stores the number of runs of a level in one byte.
+#[test]
+fn no_more_runs_are_written_than_a_start_can_read() {
+    let dir = tempfile::tempdir().unwrap();
+    let tables = Tables::open(dir.path(), 1 << 20).unwrap();
+    tables.compactor.exclusively(Tree::Log, || {
+        for _ in 0..255 {
+            ingest(&tables, [key(1, 1)], Some(10));
+        }
+        let mut mark = Some((key(1, 1), None));
+        let error = tables.ingest(Tree::Log, &mut Pace::at_once(), || Ok(mark.take())).unwrap_err();
+        assert!(!error.is_damage(), "{error}");
+    });
+    drop(tables);
+
+    let tables = Tables::open(dir.path(), 1 << 20).unwrap();
+    assert_eq!(tables.range(Tree::Log, ..).count(), 1);
+}
+
 /// A start must not read the part of a backlog that was deleted.
 #[test]
 fn the_last_keys_are_found_without_reading_deleted_rows() {
