@@ -135,23 +135,24 @@ def fill(broker, **ledgers):
     return refusals[0]
 
 
-def consume(client, ledger, most, wait=0):
+def consume(client, ledger, most, wait=0, queue="orders"):
     """Receives and deletes up to so many messages; answers how many were deleted."""
     done = 0
     while done < most:
-        answer = client.call("BatchReceiveMessage", queueName="orders", numOfMsg=16, pollingWaitSeconds=wait)
+        answer = client.call("BatchReceiveMessage", queueName=queue, numOfMsg=16, pollingWaitSeconds=wait)
         if answer["code"] == 7000:
             break
         assert answer["code"] == 0, answer
         numbers = []
         for message in answer["msgInfoList"]:
             number = number_of(message["msgBody"])
-            assert number in ledger.sent or number in ledger.in_doubt, f"nobody sent message {number}"
+            with ledger.lock:
+                assert number in ledger.sent or number in ledger.in_doubt, f"nobody sent message {number}"
             assert number not in ledger.deleted, f"message {number} came back after its delete"
             numbers.append(number)
         handles = {f"receiptHandle.{at + 1}": m["receiptHandle"] for at, m in enumerate(answer["msgInfoList"])}
         ledger.delete_in_doubt.update(numbers)
-        deleted = client.must("BatchDeleteMessage", queueName="orders", **handles)
+        deleted = client.must("BatchDeleteMessage", queueName=queue, **handles)
         assert deleted["code"] == 0
         ledger.delete_in_doubt.difference_update(numbers)
         ledger.deleted.update(numbers)

@@ -5,7 +5,6 @@ use prometheus::proto::{MetricFamily, MetricType};
 use super::families::{counter, family, gauge, gauge_of, histogram};
 use super::node::NodeFigures;
 use crate::storage::ROW_BYTES;
-use crate::storage::options::RESERVE_BYTES;
 
 pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
     let pressure = &figures.pressure;
@@ -19,7 +18,7 @@ pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
         gauge(
             "cmq_storage_reserve_bytes",
             "Free bytes below which sends are refused, so that receives and deletes go on.",
-            RESERVE_BYTES as f64,
+            pressure.reserve_bytes as f64,
         ),
         gauge(
             "cmq_storage_takes_sends",

@@ -138,7 +138,7 @@ impl Worker {
             self.bytes_since_look += bytes;
             if self.bytes_since_look >= ROOM_CHECK_BYTES {
                 self.bytes_since_look = 0;
-                self.store.look_at_space()?;
+                self.store.space().refresh()?;
             }
         }
         Ok(())

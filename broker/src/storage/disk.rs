@@ -28,7 +28,7 @@ use super::options::{Options, ReclaimPolicy};
 use super::pressure::{Counters, StorePressure};
 use super::recent::{ROW_BYTES, Recent};
 use super::side_file::{Durable, SideFile};
-use super::space::{Ballast, Room, Space, Volume};
+use super::space::{Ballast, Room, Space};
 use super::tables::{ALL_TREES, Tables, TreeFigures};
 use super::{Batch, StoreError, Tree, Write};
 pub(super) use open::{database, log_dir, restoring, tables_dir};
@@ -164,6 +164,7 @@ impl DiskStore {
             log_bytes: self.inner.files.bytes(),
             disk_bytes: tables.disk_bytes() + self.inner.files.bytes(),
             free_bytes: self.free_bytes(),
+            reserve_bytes: self.space().reserve_bytes(),
             durable_batch: self.durable_batch(),
             ..StorePressure::default()
         };
@@ -180,6 +181,10 @@ impl DiskStore {
 
     pub(super) fn files(&self) -> &Files {
         &self.inner.files
+    }
+
+    pub(super) fn space(&self) -> &Space {
+        &self.inner.space
     }
 
     pub(super) fn counters(&self) -> &Counters {
@@ -257,11 +262,6 @@ impl DiskStore {
     /// Rows that the index may hold.
     pub(super) fn rows_max(&self) -> usize {
         (self.inner.memory.log_index / ROW_BYTES) as usize
-    }
-
-    /// Looks at the free space.
-    pub(super) fn look_at_space(&self) -> Result<Volume, StoreError> {
-        self.inner.space.refresh()
     }
 
     /// Makes the ballast again when there is room. May take a while.

@@ -63,7 +63,7 @@ impl Worker {
 
     fn tick(&mut self) -> Result<(), StoreError> {
         self.store.tables().check_health()?;
-        self.store.look_at_space()?;
+        self.store.space().refresh()?;
         self.store.restore_ballast();
         self.store.remember(|durable| durable.batch = self.store.durable_batch())?;
         self.reclaimer.tick();

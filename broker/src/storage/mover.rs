@@ -21,7 +21,7 @@ use super::key::Key;
 use super::options::KEEPER_INTERVAL;
 use super::pace::{Pace, Step};
 use super::recent::{Newest, Place};
-use super::tables::{ALL_TREES, FullCompaction, PILED_RUNS_MAX};
+use super::tables::{ALL_TREES, FullCompaction, Merge, PILED_RUNS_MAX};
 use super::{PREFIX_BYTES, Room, StoreError, Tree};
 
 /// Lives that are moved together at most.
@@ -33,7 +33,7 @@ const MERGE_PAUSE: Duration = Duration::from_millis(1);
 /// Rows that are read at once.
 const ROWS_PER_READ: usize = 64;
 /// Sorted runs of a tree that may wait to be merged: reads look into each.
-const RUNS_MAX: usize = 8;
+pub(super) const RUNS_MAX: usize = 8;
 /// The pause after a piece of a file while half of the log is free, in times of what the piece took.
 const PAUSE_FACTOR_MAX: f64 = 8.0;
 /// With no more than this part of the log free, the mover hurries. The rest must last until a whole move is done.
@@ -115,20 +115,39 @@ impl DiskStore {
         }
     }
 
-    fn write_run(&self, tree: Tree, run: &[(Key, Newest)], pace: &mut Pace<'_>) -> Result<(), StoreError> {
-        // While all of a tree is merged, runs may pile up: waiting for the end of it would stop commits.
+    /// Does the merges that must not wait for another run. The caller has the right to move, so that no run comes meanwhile.
+    ///
+    /// A merge takes all runs that wait, and needs room for a copy of them. One that is put off only grows. So where room is scarce,
+    /// all that are due come first: then none is much larger than its part of the reserve.
+    pub(super) fn merge_first(&self, tree: Tree) -> Result<(), StoreError> {
+        let is_scarce = self.free_bytes() < self.reclaim_policy().scarce_below_bytes;
         let runs_max = || match self.tables().full_compaction(tree) {
+            // Waiting for the end of it would stop commits.
             FullCompaction::Running => PILED_RUNS_MAX,
+            FullCompaction::Idle | FullCompaction::Failed if is_scarce => 0,
             FullCompaction::Idle | FullCompaction::Failed => RUNS_MAX,
         };
         while self.tables().runs(tree) >= runs_max() {
-            // So they may without room for a merge: only deletes make room, and their marks come this way.
-            if !self.tables().merge(tree)? {
-                break;
+            match self.tables().merge(tree, self.log_growth_max())? {
+                Merge::Done => {}
+                Merge::Busy => std::thread::sleep(MERGE_PAUSE),
+                Merge::NothingDue => break,
+                // The run is written all the same: only deletes make room, and their marks come this way.
+                Merge::NeedsRoom(bytes) => return self.space().keep_for_merge(tree, bytes),
             }
-            // The compactor may be merging them already.
-            std::thread::sleep(MERGE_PAUSE);
         }
+        self.space().keep_for_merge(tree, 0)
+    }
+
+    /// Bytes by which the files of the log may grow during a merge. Without sends it fills slowly.
+    fn log_growth_max(&self) -> u64 {
+        let files = self.files();
+        let unused = (files.max() as u64 * files.segment_bytes()).saturating_sub(files.bytes());
+        files.segment_bytes() + if self.room() == Room::AboveReserve { unused } else { 0 }
+    }
+
+    fn write_run(&self, tree: Tree, run: &[(Key, Newest)], pace: &mut Pace<'_>) -> Result<(), StoreError> {
+        self.merge_first(tree)?;
         let (mut rest, mut read) = (run, Vec::new().into_iter());
         self.tables().ingest(tree, pace, || {
             if let Some(row) = read.next() {
@@ -170,10 +189,10 @@ fn runs(tree: Tree, rows: &[(Key, Newest)]) -> Vec<Vec<(Key, Newest)>> {
 }
 
 /// How to go on after a piece of a file. `has_commits`: there were some since the piece before.
-pub(super) fn next_step(free_part: f64, room: Room, has_commits: bool, is_stopping: bool) -> Step {
+pub(super) fn next_step(free_part: f64, room: Room, has_commits: bool) -> Step {
     let share = (free_part - HURRY_FROM_FREE) / (0.5 - HURRY_FROM_FREE);
     // The reserves of a full volume count on a log that is half empty.
-    if share <= 0.0 || room == Room::BelowReserve || is_stopping {
+    if share <= 0.0 || room == Room::BelowReserve {
         return Step::Hurry;
     }
     Step::Pause(if has_commits { PAUSE_FACTOR_MAX * share.min(1.0) } else { 0.0 })
@@ -193,7 +212,10 @@ impl Mover {
             let mut seen = store.durable_batch();
             let mut step = || {
                 let has_commits = std::mem::replace(&mut seen, store.durable_batch()) < seen;
-                next_step(store.free_part(), store.room(), has_commits, is_over.load(Ordering::Acquire))
+                match is_over.load(Ordering::Acquire) {
+                    true => Step::Hurry,
+                    false => next_step(store.free_part(), store.room(), has_commits),
+                }
             };
             while !is_over.load(Ordering::Acquire) {
                 if !store.wants_move() || !store.move_oldest(&mut Pace::new(&mut step))? {
@@ -238,28 +260,20 @@ mod tests {
 
     #[test]
     fn pauses_get_shorter_as_the_log_fills() {
-        let steps =
-            [1.0, 0.5, 0.375, 0.25, -0.1].map(|free| next_step(free, Room::AboveReserve, true, false));
+        let steps = [1.0, 0.5, 0.375, 0.25, -0.1].map(|free| next_step(free, Room::AboveReserve, true));
         assert_eq!(steps, [Step::Pause(8.0), Step::Pause(8.0), Step::Pause(4.0), Step::Hurry, Step::Hurry]);
     }
 
     #[test]
     fn without_commits_pieces_are_synced_without_a_pause() {
-        let steps = [0.5, 0.25].map(|free| next_step(free, Room::AboveReserve, false, false));
+        let steps = [0.5, 0.25].map(|free| next_step(free, Room::AboveReserve, false));
         assert_eq!(steps, [Step::Pause(0.0), Step::Hurry]);
-    }
-
-    #[test]
-    fn a_stop_does_not_wait_for_pauses() {
-        for has_commits in [true, false] {
-            assert_eq!(next_step(0.5, Room::AboveReserve, has_commits, true), Step::Hurry);
-        }
     }
 
     #[test]
     fn it_hurries_below_the_reserve_of_the_volume() {
         for has_commits in [true, false] {
-            assert_eq!(next_step(0.5, Room::BelowReserve, has_commits, false), Step::Hurry);
+            assert_eq!(next_step(0.5, Room::BelowReserve, has_commits), Step::Hurry);
         }
     }
 }

@@ -44,6 +44,7 @@ impl Options {
             dead_percent_min: 1,
             quiet_bytes_max: MIB / 4,
             tight_below_bytes: if is_tight { u64::MAX } else { 0 },
+            scarce_below_bytes: if is_tight { u64::MAX } else { 0 },
             freed_bytes_min: 1024,
         };
         Self { reclaim, segment_bytes: MIB / 8, ..self }
@@ -71,7 +72,9 @@ pub struct ReclaimPolicy {
     pub quiet_bytes_max: u64,
     /// The volume is tight if fewer bytes would be free after the tables have grown by half.
     pub tight_below_bytes: u64,
-    /// A table is only rewritten if that frees so many bytes.
+    /// With fewer free bytes, no run is written while a merge is due. So many are room for merges that were put off until then.
+    pub scarce_below_bytes: u64,
+    /// A table of which rows stay is only rewritten if that frees so many bytes.
     pub freed_bytes_min: u64,
 }
 
@@ -84,6 +87,7 @@ impl Default for ReclaimPolicy {
             dead_percent_min: 50,
             quiet_bytes_max: 64 * MIB,
             tight_below_bytes: RESERVE_BYTES,
+            scarce_below_bytes: 4 * RESERVE_BYTES,
             freed_bytes_min: MIB,
         }
     }

@@ -22,6 +22,8 @@ pub struct StorePressure {
     pub disk_bytes: u64,
     /// Free bytes of the volume at the last look.
     pub free_bytes: u64,
+    /// Free bytes below which sends are refused.
+    pub reserve_bytes: u64,
     /// Number of the newest durable batch.
     pub durable_batch: u64,
     /// Microseconds of commits: write, sync and the update of the index.

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 
-use super::StoreError;
 use super::files::io_error;
 use super::options::{BALLAST_BYTES, RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES, VOLUME_BYTES_MIN};
+use super::{StoreError, Tree};
 
 /// Whether new messages may be taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,12 +63,14 @@ pub(super) struct Space {
     free: AtomicU64,
     total: AtomicU64,
     short: AtomicBool,
+    /// By [`Tree`]: the free bytes that its next merge waits for.
+    merges: [AtomicU64; 3],
 }
 
 impl Space {
     pub(super) fn look(dir: &Path) -> Result<Self, StoreError> {
         let (free, total, short) = (AtomicU64::new(0), AtomicU64::new(0), AtomicBool::new(false));
-        let space = Self { dir: dir.to_owned(), free, total, short };
+        let space = Self { dir: dir.to_owned(), free, total, short, merges: Default::default() };
         space.refresh()?;
         Ok(space)
     }
@@ -81,19 +83,37 @@ impl Space {
         Ok(volume)
     }
 
+    /// Refuses sends until so many bytes are free, and looks again: space that comes back goes to the merge of this tree first.
+    /// 0: no merge of it waits.
+    pub(super) fn keep_for_merge(&self, tree: Tree, bytes: u64) -> Result<(), StoreError> {
+        self.merges[tree as usize].store(bytes, Ordering::Relaxed);
+        self.refresh().map(drop)
+    }
+
+    /// Whether a merge waits for more room than there is.
+    pub(super) fn holds_up_a_merge(&self) -> bool {
+        self.merge_bytes() > self.free()
+    }
+
+    /// Free bytes below which sends are refused.
+    pub(super) fn reserve_bytes(&self) -> u64 {
+        RESERVE_BYTES.max(self.merge_bytes())
+    }
+
+    fn merge_bytes(&self) -> u64 {
+        self.merges.iter().map(|bytes| bytes.load(Ordering::Relaxed)).fold(0, u64::max)
+    }
+
     fn note(&self, free: u64) {
         self.free.store(free, Ordering::Relaxed);
         let was_short = self.short.load(Ordering::Relaxed);
-        let limit = if was_short { RESERVE_BYTES + RESERVE_HYSTERESIS_BYTES } else { RESERVE_BYTES };
+        let reserve_bytes = self.reserve_bytes();
+        let limit = if was_short { reserve_bytes + RESERVE_HYSTERESIS_BYTES } else { reserve_bytes };
         let is_short = free < limit;
         if is_short != was_short {
             self.short.store(is_short, Ordering::Relaxed);
             if is_short {
-                tracing::warn!(
-                    free_bytes = free,
-                    reserve_bytes = RESERVE_BYTES,
-                    "disk is short, sends are refused"
-                );
+                tracing::warn!(free_bytes = free, reserve_bytes, "disk is short, sends are refused");
             } else {
                 tracing::info!(free_bytes = free, "disk has room again, sends are taken");
             }
@@ -192,6 +212,25 @@ mod tests {
             space.note(free);
             assert_eq!((space.room(), space.free()), (room, free), "{free} bytes free");
         }
+    }
+
+    /// Else new messages take what deletes have freed, and the merge never fits.
+    #[test]
+    fn sends_wait_for_a_merge_that_needs_more_than_the_reserve() {
+        let dir = tempfile::tempdir().unwrap();
+        let space = Space::look(dir.path()).unwrap();
+        let needed = 2 * RESERVE_BYTES;
+        space.keep_for_merge(Tree::Log, needed).unwrap();
+        space.keep_for_merge(Tree::State, 0).unwrap();
+        let with = |free| {
+            space.note(free);
+            (space.room(), space.holds_up_a_merge())
+        };
+        assert_eq!(with(needed - 1), (Room::BelowReserve, true));
+        assert_eq!(with(needed), (Room::BelowReserve, false));
+        assert_eq!(with(needed + RESERVE_HYSTERESIS_BYTES), (Room::AboveReserve, false));
+        space.keep_for_merge(Tree::Log, 0).unwrap();
+        assert_eq!(with(needed - 1), (Room::AboveReserve, false));
     }
 
     #[test]

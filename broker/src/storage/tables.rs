@@ -21,6 +21,7 @@ use super::files::io_error;
 use super::options::{KEY_BYTES_MAX, OPEN_FILES_MAX, SHARED_VALUE_BYTES_MIN};
 use super::pace::Pace;
 use super::{PREFIX_BYTES, StoreError, Tree, manifest};
+pub(super) use compactor::Merge;
 use compactor::{Compactor, KEEP_FROM};
 
 /// The trees in the order of all arrays by tree.
@@ -152,7 +153,14 @@ impl Tables {
         }
         run.finish().map_err(refused)?;
         self.compactor.wake(tree);
-        Ok(())
+        self.delete_old_lists(tree)
+    }
+
+    /// Each change writes a new list of all tables. fjall deletes the old ones only after a merge, and that may have to wait.
+    fn delete_old_lists(&self, tree: Tree) -> Result<(), StoreError> {
+        let keyspace = self.tree(tree);
+        let deleted = keyspace.tree.get_version_history_lock().maintenance(keyspace.path(), KEEP_FROM);
+        deleted.map_err(|error| refused("delete old lists of tables", &error.into()))
     }
 
     /// Sorted runs of a tree that wait to be merged.
@@ -196,9 +204,9 @@ impl Tables {
         self.full_compactions[tree as usize].lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Merges some of what waits for it, unless that is being done. False: the volume has no room for it.
-    pub(super) fn merge(&self, tree: Tree) -> Result<bool, StoreError> {
-        self.compactor.step(tree)
+    /// Does the next merge that is due, if `spare_bytes` of the volume stay free during it.
+    pub(super) fn merge(&self, tree: Tree, spare_bytes: u64) -> Result<Merge, StoreError> {
+        self.compactor.step(tree, spare_bytes)
     }
 
     /// The last key of each prefix of [`PREFIX_BYTES`] that a tree has. Deleted rows and marks count too: to find the first row that

@@ -196,7 +196,7 @@ fn the_mover_hurries_before_a_commit_waits_for_it() {
         let mut steps = Vec::new();
         while !store.is_log_full(0) {
             let life = steps.len() as u64;
-            steps.push((store.wants_move(), next_step(store.free_part(), store.room(), true, false)));
+            steps.push((store.wants_move(), next_step(store.free_part(), store.room(), true)));
             let writes = (0..rows_a_life).map(|row| put(life * rows_a_life + row, 1)).collect();
             store.commit(&[Batch { number: life + 1, writes }]).unwrap();
             store.begin_new_life().unwrap();

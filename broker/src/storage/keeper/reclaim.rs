@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use super::super::committer::Queue;
 use super::super::disk::DiskStore;
+use super::super::mover::RUNS_MAX;
 use super::super::options::{COMPACTION_BYTES_MAX, ReclaimPolicy};
 use super::super::tables::FullCompaction;
 use super::super::tables::rewrite::Rewrite;
@@ -76,7 +77,7 @@ impl Reclaimer {
         }
         let policy = *self.store.reclaim_policy();
         let (is_tight, is_short) = (is_tight(&self.store), self.store.room() == Room::BelowReserve);
-        let interval = if is_tight { policy.short_interval } else { policy.interval };
+        let interval = if is_tight { short_interval(&self.store) } else { policy.interval };
         let rests = !is_short && Instant::now() < self.rests_until;
         if self.last_pass.elapsed() < interval || rests || self.running.is_some() {
             return;
@@ -124,6 +125,14 @@ impl Drop for Reclaimer {
         // A panic has lost nothing.
         let _ = run.join();
     }
+}
+
+/// Each pass adds runs, and a tree can have only so many. While they cannot be merged, passes get rarer, so that slow consumers
+/// have days to make room.
+fn short_interval(store: &DiskStore) -> Duration {
+    let runs = TREES.map(|tree| store.tables().runs(tree)).into_iter().fold(0, usize::max);
+    let piled = if store.space().holds_up_a_merge() { runs.saturating_sub(RUNS_MAX) } else { 0 };
+    store.reclaim_policy().short_interval * (1 + piled as u32)
 }
 
 fn is_tight(store: &DiskStore) -> bool {
@@ -186,8 +195,9 @@ impl Pass {
                 Some((known, plan)) if known == seen => plan,
                 _ => unless_damaged(tables.plan(tree, &keys))?.flatten(),
             };
-            let is_due =
-                |plan: &&Rewrite| is_worth_it(plan.dropped, plan.kept, store.room(), store.reclaim_policy());
+            let is_due = |plan: &&Rewrite| {
+                is_worth_it(plan.dropped, plan.kept, freed_percent_min(store), store.reclaim_policy())
+            };
             if let Some(due) = plan.as_ref().filter(is_due) {
                 if !fits(due.kept, store.free_bytes()) {
                     lacks_room = true;
@@ -196,9 +206,8 @@ impl Pass {
                     if unless_damaged(tables.rewrite(tree, due))? == Some(true) {
                         store.counters().forced_compaction();
                     }
+                    store.merge_first(tree)?;
                     drop(moving);
-                    tables.merge(tree)?;
-                    store.look_at_space()?;
                     // Other tables of the list may have been replaced by now.
                     (plan, self.is_due) = (None, true);
                 }
@@ -213,10 +222,15 @@ impl Pass {
     }
 }
 
+fn freed_percent_min(store: &DiskStore) -> u64 {
+    // What stays becomes a part of the next merge. If that lacks room, it must not grow by more than is freed.
+    let is_in_need = store.room() == Room::BelowReserve && !store.space().holds_up_a_merge();
+    if is_in_need { FREED_PERCENT_MIN_SHORT } else { FREED_PERCENT_MIN }
+}
+
 /// Whether tables of `dropped` bytes should be replaced by one of `kept` bytes.
-fn is_worth_it(dropped: u64, kept: u64, room: Room, policy: &ReclaimPolicy) -> bool {
-    let percent_min = if room == Room::BelowReserve { FREED_PERCENT_MIN_SHORT } else { FREED_PERCENT_MIN };
-    dropped.saturating_sub(kept) >= policy.freed_bytes_min.max(dropped * percent_min / 100)
+fn is_worth_it(dropped: u64, kept: u64, percent_min: u64, policy: &ReclaimPolicy) -> bool {
+    kept == 0 || dropped.saturating_sub(kept) >= policy.freed_bytes_min.max(dropped * percent_min / 100)
 }
 
 /// Whether there is room for a new table, which may be merged with others.
@@ -255,15 +269,34 @@ mod tests {
             (30 * MIB, 24 * MIB, [false, true]),
             (30 * MIB, 25 * MIB, [false, false]),
             (30 * MIB, 31 * MIB, [false, false]),
-            (MIB - 1, 0, [false, false]),
+            (MIB, 1, [false, false]),
+            // Many shards leave many small tables.
+            (MIB / 2, 0, [true, true]),
         ] {
-            let is_enough = |room| is_worth_it(dropped, kept, room, &ReclaimPolicy::default());
+            let is_enough = |percent_min| is_worth_it(dropped, kept, percent_min, &ReclaimPolicy::default());
             assert_eq!(
-                [Room::AboveReserve, Room::BelowReserve].map(is_enough),
+                [FREED_PERCENT_MIN, FREED_PERCENT_MIN_SHORT].map(is_enough),
                 expected,
                 "{kept} of {dropped}"
             );
         }
+    }
+
+    #[test]
+    fn while_a_merge_lacks_room_passes_get_rarer_and_keep_less() {
+        let dir = tempfile::tempdir().unwrap();
+        let store =
+            DiskStore::open(&Options::new(dir.path(), MemoryBudget::split(64 * MIB).unwrap())).unwrap();
+        store.tables().stop_compactor();
+        for _ in 0..RUNS_MAX + 2 {
+            let mut mark = Some((Bytes::from_static(b"key"), None));
+            store.tables().ingest(Tree::Log, &mut Pace::at_once(), || Ok(mark.take())).unwrap();
+        }
+        let usual = store.reclaim_policy().short_interval;
+        assert_eq!(short_interval(&store), usual);
+        store.space().keep_for_merge(Tree::Log, u64::MAX / 2).unwrap();
+        assert_eq!(store.room(), Room::BelowReserve);
+        assert_eq!((short_interval(&store), freed_percent_min(&store)), (3 * usual, FREED_PERCENT_MIN));
     }
 
     /// Else a volume that is quite full could never free anything.

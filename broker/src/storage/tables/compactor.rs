@@ -11,13 +11,26 @@ use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Keyspace, SeqNo};
 use lsm_tree::compaction::{Choice, CompactionStrategy};
 
-use super::super::options::{COMPACTION_BYTES_MAX, LOG_BYTES_MAX, TABLE_BYTES};
+use super::super::options::{LOG_BYTES_MAX, TABLE_BYTES};
 use super::super::space::Volume;
 use super::super::{StoreError, Tree};
 use super::{PILED_RUNS_MAX, damaged, refused};
 
 /// Nobody reads as of an earlier time, so only the newest version of a row is kept, and only the newest list of tables.
 pub(super) const KEEP_FROM: SeqNo = SeqNo::MAX;
+
+/// What came of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in super::super) enum Merge {
+    /// Tables were merged, or moved to another level. More may be due.
+    Done,
+    /// The levels are as they should be.
+    NothingDue,
+    /// Somebody else replaces tables of the tree just now.
+    Busy,
+    /// The merge waits until so many bytes of the volume are free.
+    NeedsRoom(u64),
+}
 
 /// Handle of the thread. Dropping it waits for the step that runs.
 pub(super) struct Compactor {
@@ -35,18 +48,19 @@ struct Shared {
 }
 
 impl Shared {
-    fn step(&self, tree: Tree) -> Result<bool, StoreError> {
+    fn step(&self, tree: Tree, spare_bytes: u64) -> Result<Merge, StoreError> {
         let turn = self.turns[tree as usize].try_lock();
         if matches!(turn, Err(TryLockError::WouldBlock)) {
-            return Ok(true);
+            return Ok(Merge::Busy);
         }
         let keyspace = &self.trees[tree as usize];
-        let may_wait = keyspace.tree.l0_run_count() < PILED_RUNS_MAX;
-        if may_wait && !fits(next_merge_bytes(keyspace), Volume::of(keyspace.path())?.free) {
-            return Ok(false);
+        let Some(bytes) = next_merge_bytes(keyspace) else { return Ok(Merge::NothingDue) };
+        let may_wait = bytes > 0 && keyspace.tree.l0_run_count() < PILED_RUNS_MAX;
+        if may_wait && bytes + spare_bytes > Volume::of(keyspace.path())?.free {
+            return Ok(Merge::NeedsRoom(bytes + spare_bytes));
         }
         let merged = self.counted(|| keyspace.tree.compact(Arc::new(strategy()), KEEP_FROM));
-        merged.map(|()| true).map_err(|error| match error {
+        merged.map(|()| Merge::Done).map_err(|error| match error {
             fjall::LsmError::Io(_) => refused("compact a tree", &error.into()),
             error => damaged(keyspace.path(), &format!("tables cannot be merged: {error}")),
         })
@@ -64,22 +78,21 @@ fn strategy() -> Leveled {
     Leveled::default().with_table_target_size(TABLE_BYTES)
 }
 
-/// Bytes of the tables that the next step merges: it writes about as many at most. The caller has the turn of the tree.
+/// Bytes of the tables that the next step merges: it writes about as many at most. 0: they only move to another level. None: no step
+/// is due. The caller has the turn of the tree.
 ///
 /// fjall chooses again, and takes no strategy of ours. So a run that comes just between the two choices is not counted.
-pub(super) fn next_merge_bytes(keyspace: &Keyspace) -> u64 {
+fn next_merge_bytes(keyspace: &Keyspace) -> Option<u64> {
     let version = keyspace.tree.current_version();
     // The last argument says which tables other compactions have taken.
-    let choice = strategy().choose(&version, keyspace.tree.tree_config(), &Default::default());
-    let Choice::Merge(input) = choice else { return 0 };
-    let merged = version.iter_tables().filter(|table| input.table_ids.contains(&table.id()));
-    merged.map(|table| table.metadata.file_size).sum()
-}
-
-/// Whether there is room for a merge. One that is larger than its part of the reserve must leave the part of the log.
-pub(super) fn fits(bytes: u64, free_bytes: u64) -> bool {
-    let left = if bytes > COMPACTION_BYTES_MAX { LOG_BYTES_MAX } else { 0 };
-    bytes + left <= free_bytes
+    match strategy().choose(&version, keyspace.tree.tree_config(), &Default::default()) {
+        Choice::DoNothing => None,
+        Choice::Move(_) | Choice::Drop(_) => Some(0),
+        Choice::Merge(input) => {
+            let merged = version.iter_tables().filter(|table| input.table_ids.contains(&table.id()));
+            Some(merged.map(|table| table.metadata.file_size).sum())
+        }
+    }
 }
 
 impl Compactor {
@@ -95,7 +108,8 @@ impl Compactor {
         let own = shared.clone();
         let run = move || {
             let mut trees = woken.iter().take_while(|_| !own.is_over.load(Ordering::Acquire));
-            if let Err(error) = trees.try_for_each(|tree| own.step(tree).map(drop)) {
+            // All of the log may be moved meanwhile.
+            if let Err(error) = trees.try_for_each(|tree| own.step(tree, LOG_BYTES_MAX).map(drop)) {
                 own.failure.get_or_init(|| error);
             }
         };
@@ -114,9 +128,9 @@ impl Compactor {
         }
     }
 
-    /// Does a step on the caller's thread, unless the tree is somebody else's just now. False: the volume has no room for it.
-    pub(super) fn step(&self, tree: Tree) -> Result<bool, StoreError> {
-        self.shared.step(tree)
+    /// Does a step on the caller's thread, if `spare_bytes` of the volume stay free during it.
+    pub(super) fn step(&self, tree: Tree, spare_bytes: u64) -> Result<Merge, StoreError> {
+        self.shared.step(tree, spare_bytes)
     }
 
     /// Waits until nobody else replaces tables of a tree, and runs a compaction of the caller's.
@@ -138,11 +152,16 @@ impl Compactor {
         let panicked = || StoreError::Io("compact in the background", "the compactor panicked".to_owned());
         Err(self.shared.failure.get().cloned().unwrap_or_else(panicked))
     }
+
+    /// The thread does no more steps.
+    pub(super) fn stop(&self) {
+        self.shared.is_over.store(true, Ordering::Release);
+    }
 }
 
 impl Drop for Compactor {
     fn drop(&mut self) {
-        self.shared.is_over.store(true, Ordering::Release);
+        self.stop();
         if let Some((wake, thread)) = self.thread.take() {
             drop(wake);
             // A panic has lost nothing.

@@ -18,7 +18,6 @@ use fjall::{AbstractTree, Slice};
 
 use super::super::pace::Pace;
 use super::super::{StoreError, Tree};
-use super::compactor::KEEP_FROM;
 use super::{Tables, refused};
 
 /// Bytes of the tables that one rewrite drops at most. It reads them, and the mover waits meanwhile.
@@ -118,11 +117,9 @@ impl Tables {
         if !is_as_planned() {
             return Ok(false);
         }
-        let keyspace = self.tree(tree);
-        let dropped = keyspace.tree.drop_range(keys.clone());
-        dropped
-            .and_then(|()| keyspace.tree.get_version_history_lock().maintenance(keyspace.path(), KEEP_FROM))
-            .map_err(|error| refused("drop tables", &error.into()))?;
+        let dropped = self.tree(tree).tree.drop_range(keys.clone());
+        dropped.map_err(|error| refused("drop tables", &error.into()))?;
+        self.delete_old_lists(tree)?;
         Ok(true)
     }
 

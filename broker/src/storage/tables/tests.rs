@@ -1,7 +1,13 @@
 use std::time::{Duration, Instant};
 
-use super::super::options::{COMPACTION_BYTES_MAX, LOG_BYTES_MAX};
 use super::*;
+
+impl Tables {
+    /// For tests that decide by themselves when tables are merged.
+    pub(in super::super) fn stop_compactor(&self) {
+        self.compactor.stop();
+    }
+}
 
 fn key(prefix: u8, number: u32) -> Bytes {
     Bytes::from([&[prefix; PREFIX_BYTES][..], &number.to_be_bytes()].concat())
@@ -52,28 +58,31 @@ fn a_merge_that_meets_a_damaged_block_reports_damage() {
 }
 
 #[test]
-fn the_size_of_a_merge_is_known_before_it_begins() {
+fn a_merge_says_how_much_room_it_needs() {
     let dir = tempfile::tempdir().unwrap();
     let tables = Tables::open(dir.path(), 1 << 20).unwrap();
-    // The compactor leaves the tree alone meanwhile.
-    tables.compactor.exclusively(Tree::Log, || {
-        for _ in 0..4 {
-            assert_eq!(compactor::next_merge_bytes(tables.tree(Tree::Log)), 0);
-            ingest(&tables, [key(1, 1)], Some(1_000));
-        }
-        assert_eq!(compactor::next_merge_bytes(tables.tree(Tree::Log)), tables.figures(Tree::Log).bytes);
-    });
+    tables.stop_compactor();
+    let no_room = u64::MAX / 2;
+    ingest(&tables, [key(1, 1)], Some(1_000));
+    assert_eq!(tables.merge(Tree::Log, no_room).unwrap(), Merge::Done, "a move to another level needs none");
+    for _ in 0..4 {
+        assert_eq!(tables.merge(Tree::Log, no_room).unwrap(), Merge::NothingDue);
+        ingest(&tables, [key(1, 1)], Some(1_000));
+    }
+    let needed = tables.figures(Tree::Log).bytes + no_room;
+    assert_eq!(tables.merge(Tree::Log, no_room).unwrap(), Merge::NeedsRoom(needed));
+    tables.compactor.exclusively(Tree::Log, || assert_eq!(tables.merge(Tree::Log, 0).unwrap(), Merge::Busy));
+    assert_eq!(tables.merge(Tree::Log, 0).unwrap(), Merge::Done);
 }
 
 #[test]
-fn a_merge_needs_room_and_a_large_one_leaves_room_for_the_log() {
-    let large = COMPACTION_BYTES_MAX + 1;
-    for (bytes, needed) in
-        [(1, 1), (COMPACTION_BYTES_MAX, COMPACTION_BYTES_MAX), (large, large + LOG_BYTES_MAX)]
-    {
-        assert!(compactor::fits(bytes, needed) && !compactor::fits(bytes, needed - 1), "{bytes} bytes");
-    }
-    assert!(compactor::fits(0, 0), "tables that only move to another level need no room");
+fn old_lists_of_tables_go_also_without_a_merge() {
+    let dir = tempfile::tempdir().unwrap();
+    let tables = Tables::open(dir.path(), 1 << 20).unwrap();
+    tables.stop_compactor();
+    (0..10).for_each(|_| ingest(&tables, [key(1, 1)], Some(10)));
+    let files = std::fs::read_dir(dir.path().join("keyspaces/1")).unwrap().map(Result::unwrap);
+    assert_eq!(files.filter(|file| file.file_name().to_string_lossy().starts_with('v')).count(), 1);
 }
 
 /// fjall stores the number of runs of a level in one byte.
