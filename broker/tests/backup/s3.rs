@@ -13,7 +13,7 @@ use cmq_broker::storage::Tree;
 use super::{BROKER, start, text};
 
 #[derive(Clone, Copy, Debug)]
-enum Fault {
+enum Failure {
     /// An error with this status.
     Status(u16),
     /// The call is done, and the connection ends so many bytes before its answer does.
@@ -26,7 +26,7 @@ struct State {
     objects: BTreeMap<String, Vec<u8>>,
     upload: Option<BTreeMap<String, Vec<u8>>>,
     /// Each is for the next call of its kind.
-    faults: VecDeque<(&'static str, Fault)>,
+    faults: VecDeque<(&'static str, Failure)>,
     /// What it sends when it is asked as a broker.
     backup: Vec<u8>,
 }
@@ -57,14 +57,14 @@ impl State {
         };
         let fault = self.faults.pop_front_if(|(of, _)| *of == kind).map(|(_, fault)| fault);
         let (status, answer) = match (fault, number("range: bytes=")) {
-            (Some(Fault::Status(status)), _) => (status, "<Error><Code>Planted</Code></Error>".into()),
+            (Some(Failure::Status(status)), _) => (status, "<Error><Code>Planted</Code></Error>".into()),
             (_, Some(from)) => (206, self.objects[key][from..].to_vec()),
             _ => (200, self.answer(kind, key, &query, body)),
         };
         let tag = query.get("partNumber").map_or("whole", String::as_str);
         let head = format!("HTTP/1.1 {status} -\r\netag: {tag}\r\ncontent-length: {}\r\n\r\n", answer.len());
         let all = [head.into_bytes(), answer].concat();
-        let sent = all.len() - if let Some(Fault::Cut(bytes)) = fault { bytes } else { 0 };
+        let sent = all.len() - if let Some(Failure::Cut(bytes)) = fault { bytes } else { 0 };
         // Parts come while a backup is being sent.
         let mut owned = stream.try_clone().unwrap();
         std::thread::spawn(move || owned.write_all(&all[..sent]));
@@ -122,7 +122,7 @@ impl S3 {
     }
 
     /// What the program prints, or complains of.
-    fn run(&self, arguments: &[&str], faults: &[(&'static str, Fault)]) -> Result<String, String> {
+    fn run(&self, arguments: &[&str], faults: &[(&'static str, Failure)]) -> Result<String, String> {
         self.state().faults.extend(faults);
         let variables = [
             ("AWS_ACCESS_KEY_ID", "a"),
@@ -135,7 +135,7 @@ impl S3 {
         if output.status.success() { Ok(said) } else { Err(said) }
     }
 
-    fn back_up(&self, backup: &[u8], faults: &[(&'static str, Fault)]) -> Result<String, String> {
+    fn back_up(&self, backup: &[u8], faults: &[(&'static str, Failure)]) -> Result<String, String> {
         self.state().backup = backup.to_vec();
         self.run(&["backup", "--from", &self.address, "--to=s3://bucket/orders/", "--keep=1"], faults)
     }
@@ -158,11 +158,11 @@ fn every_call_of_an_upload_is_tried_again() {
     s3.back_up(&backup(1, 0), &[]).unwrap();
     let large = backup(2, PART_BYTES >> 20);
     let faults = [
-        ("list", Fault::Cut(10)),
-        ("begin", Fault::Status(503)),
-        ("part", Fault::Cut(10)),
-        ("complete", Fault::Status(200)),
-        ("delete", Fault::Status(429)),
+        ("list", Failure::Cut(10)),
+        ("begin", Failure::Status(503)),
+        ("part", Failure::Cut(10)),
+        ("complete", Failure::Status(200)),
+        ("delete", Failure::Status(429)),
     ];
     s3.back_up(&large, &faults).unwrap();
     assert!(s3.state().objects == [(format!("orders/19700101T000000.002Z-{:032x}.backup", 7), large)].into());
@@ -176,9 +176,9 @@ fn a_backup_that_fails_leaves_nothing_and_deletes_nothing() {
     for (sent, faults, why) in [
         (&whole[..whole.len() - 1], &[][..], "cut off"),
         (b"<html>another server</html>", &[], "does not begin like one"),
-        (&whole, &[("backup", Fault::Cut(10))], "did not send a whole backup"),
-        (&whole, &[("part", Fault::Status(403))], "403 Forbidden: Planted"),
-        (&whole, &[("complete", Fault::Status(200)); ATTEMPTS_MAX as usize], "Planted"),
+        (&whole, &[("backup", Failure::Cut(10))], "did not send a whole backup"),
+        (&whole, &[("part", Failure::Status(403))], "403 Forbidden: Planted"),
+        (&whole, &[("complete", Failure::Status(200)); ATTEMPTS_MAX as usize], "Planted"),
     ] {
         let said = s3.back_up(sent, faults).unwrap_err();
         assert!(said.contains(why), "{said}");
@@ -196,7 +196,7 @@ async fn a_download_goes_on_where_it_broke() {
     let from = format!("--from=http://{}", broker.admin.unwrap());
     s3.run(&["backup", &from, "--to=s3://bucket/orders/"], &[]).unwrap();
     let new = place.path().join("new");
-    let faults = [("get", Fault::Cut(40)), ("get", Fault::Status(500)), ("get", Fault::Cut(10))];
+    let faults = [("get", Failure::Cut(40)), ("get", Failure::Status(500)), ("get", Failure::Cut(10))];
     s3.run(&["restore", "--from=s3://bucket/orders/", "--data-dir", text(&new)], &faults).unwrap();
     start(&new, &[]).await.stop().await.unwrap();
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::faults::{Fault, Faults, Plan};
+use crate::faults::{Faults, Plan, WriteFailure};
 use crate::operator::{Operator, run_to_rest};
 use crate::scenario::simulated;
 use crate::scenarios::{annotate, apply, delete, get, orders, ready, set, three};
@@ -28,7 +28,7 @@ fn is_deleted(trouble: impl FnOnce(&World, &Faults)) -> bool {
 
 #[test]
 fn an_eviction_that_fails_is_tried_again() {
-    for fault in [Fault::Internal, Fault::Forbidden] {
+    for fault in [WriteFailure::Internal, WriteFailure::Forbidden] {
         let plan = Plan { act: 0, write: "Evict Pod shop/orders-cmq-0".into(), nth: 0, fault };
         assert!(!is_deleted(|_, faults| faults.plan(vec![plan])), "{fault:?}");
     }

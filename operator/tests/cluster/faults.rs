@@ -10,7 +10,7 @@ pub(crate) type Write = String;
 
 /// What goes wrong with one write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Fault {
+pub(crate) enum WriteFailure {
     /// The operator ends before it.
     StopBefore,
     /// It is done, and the operator ends before it knows.
@@ -27,15 +27,15 @@ pub(crate) enum Fault {
     Internal,
 }
 
-impl Fault {
-    pub(crate) const ALL: [Fault; 7] = [
-        Fault::StopBefore,
-        Fault::StopAfter,
-        Fault::Conflict,
-        Fault::LostCall,
-        Fault::LostAnswer,
-        Fault::Forbidden,
-        Fault::Internal,
+impl WriteFailure {
+    pub(crate) const ALL: [WriteFailure; 7] = [
+        WriteFailure::StopBefore,
+        WriteFailure::StopAfter,
+        WriteFailure::Conflict,
+        WriteFailure::LostCall,
+        WriteFailure::LostAnswer,
+        WriteFailure::Forbidden,
+        WriteFailure::Internal,
     ];
 }
 
@@ -45,7 +45,7 @@ pub(crate) struct Plan {
     pub(crate) act: usize,
     pub(crate) write: Write,
     pub(crate) nth: usize,
-    pub(crate) fault: Fault,
+    pub(crate) fault: WriteFailure,
 }
 
 impl fmt::Display for Plan {
@@ -80,7 +80,7 @@ impl Faults {
     }
 
     /// What goes wrong with a write that is about to be made. Nothing does with one that changes nothing.
-    pub(crate) fn at(&self, write: &str, changes: impl FnOnce() -> bool) -> Option<Fault> {
+    pub(crate) fn at(&self, write: &str, changes: impl FnOnce() -> bool) -> Option<WriteFailure> {
         let State { writes, plans } = &mut *self.state();
         let nth = || writes.iter().filter(|made| *made == write).count();
         let due = plans.iter().position(|plan| plan.write == write && plan.nth == nth())?;
@@ -107,7 +107,7 @@ impl Faults {
 pub(crate) fn plans(act: usize, writes: &[Write]) -> Vec<Plan> {
     let faults = |(at, write): (usize, &Write)| {
         let nth = writes[..at].iter().filter(|before| *before == write).count();
-        Fault::ALL.map(|fault| Plan { act, write: write.clone(), nth, fault })
+        WriteFailure::ALL.map(|fault| Plan { act, write: write.clone(), nth, fault })
     };
     writes.iter().enumerate().flat_map(faults).collect()
 }

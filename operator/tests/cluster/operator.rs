@@ -23,7 +23,7 @@ use crate::api::refusal::Refusal;
 use crate::api::{Body, Call, Server, refused};
 use crate::broker::Brokers;
 use crate::end::{self, End};
-use crate::faults::{Fault, Faults};
+use crate::faults::{Faults, WriteFailure};
 use crate::world::World;
 
 /// The image of brokers that name none.
@@ -197,21 +197,23 @@ impl Life {
         };
         let lost = || -> tower::BoxError { std::io::Error::from(std::io::ErrorKind::TimedOut).into() };
         match fault {
-            Fault::StopBefore => self.end().await,
-            Fault::StopAfter => {
+            WriteFailure::StopBefore => self.end().await,
+            WriteFailure::StopAfter => {
                 drop(self.noted(write, || server.answer(request)));
                 self.end().await
             }
-            Fault::Conflict => {
+            WriteFailure::Conflict => {
                 Ok(refused(&Refusal::conflict("the object has been modified: a fault of the test")))
             }
-            Fault::LostCall => Err(lost()),
-            Fault::LostAnswer => {
+            WriteFailure::LostCall => Err(lost()),
+            WriteFailure::LostAnswer => {
                 drop(self.noted(write, || server.answer(request)));
                 Err(lost())
             }
-            Fault::Forbidden => Ok(refused(&Refusal::forbidden("cannot do that: a fault of the test"))),
-            Fault::Internal => Ok(refused(&Refusal::internal())),
+            WriteFailure::Forbidden => {
+                Ok(refused(&Refusal::forbidden("cannot do that: a fault of the test")))
+            }
+            WriteFailure::Internal => Ok(refused(&Refusal::internal())),
         }
     }
 
@@ -243,19 +245,19 @@ impl Life {
         let Some(write) = write else { return call(&self.world) };
         match self.faults.at(&write, changes) {
             None => self.noted(write, || call(&self.world)),
-            Some(Fault::StopBefore) => self.end().await,
-            Some(Fault::StopAfter) => {
+            Some(WriteFailure::StopBefore) => self.end().await,
+            Some(WriteFailure::StopAfter) => {
                 drop(self.noted(write, || call(&self.world)));
                 self.end().await
             }
-            Some(Fault::LostCall) => Err(lost()),
-            Some(Fault::LostAnswer) => {
+            Some(WriteFailure::LostCall) => Err(lost()),
+            Some(WriteFailure::LostAnswer) => {
                 drop(self.noted(write, || call(&self.world)));
                 Err(lost())
             }
-            Some(Fault::Conflict) => Err(refused(503, "busy")),
-            Some(Fault::Forbidden) => Err(refused(403, "forbidden")),
-            Some(Fault::Internal) => Err(refused(500, "internal")),
+            Some(WriteFailure::Conflict) => Err(refused(503, "busy")),
+            Some(WriteFailure::Forbidden) => Err(refused(403, "forbidden")),
+            Some(WriteFailure::Internal) => Err(refused(500, "internal")),
         }
     }
 }

@@ -24,7 +24,7 @@ enum Borrower<T> {
     /// A receive that has its messages.
     Receive(Waiter<T>, Vec<Delivery>),
     /// Somebody who only looks at them.
-    Look(T),
+    Browse(T),
 }
 
 /// Those who wait for the same bodies.
@@ -73,7 +73,7 @@ impl<T: Token> Group<T> {
     /// Gets bodies from a holder, for somebody who only looks at them.
     pub(crate) fn look_up(&mut self, token: T, bodies: Vec<BodyRef>, shared: &mut Shared<T>) {
         self.tell_holder(Transfer::Ask(bodies.clone()), shared);
-        self.wait_for(bodies, Borrower::Look(token), shared);
+        self.wait_for(bodies, Borrower::Browse(token), shared);
     }
 
     fn wait_for(&mut self, bodies: Vec<BodyRef>, borrower: Borrower<T>, shared: &Shared<T>) {
@@ -92,7 +92,7 @@ impl<T: Token> Group<T> {
         let now_ms = shared.world.monotonic_ms;
         let overdue = self.borrowers.extract_if(.., |_, awaited| awaited.until_ms <= now_ms);
         for borrower in overdue.flat_map(|(_, awaited)| awaited.borrowers) {
-            let (Borrower::Receive(Waiter { token, .. }, _) | Borrower::Look(token)) = borrower;
+            let (Borrower::Receive(Waiter { token, .. }, _) | Borrower::Browse(token)) = borrower;
             shared.out.replies.push((token, Reply::Unknown));
         }
         let mut late = Vec::new();
@@ -128,7 +128,7 @@ impl<T: Token> Group<T> {
                 Borrower::Receive(waiter, deliveries) => {
                     self.hand_out(waiter, deliveries, rows.clone(), shared)?
                 }
-                Borrower::Look(token) => shared.out.replies.push((token, Reply::Bodies(rows.clone()))),
+                Borrower::Browse(token) => shared.out.replies.push((token, Reply::Bodies(rows.clone()))),
             }
         }
         Ok(())
