@@ -141,6 +141,30 @@ fn a_start_tells_the_queues_that_exist() {
 }
 
 #[test]
+fn inspect_shows_what_the_admin_api_shows() {
+    let place = tempfile::tempdir().unwrap();
+    let (dir, manifest) = (place.path().join("data"), place.path().join("queue.yaml"));
+    let queue = "{apiVersion: cmq.dev/v1alpha1, kind: Queue, metadata: {name: orders}, spec: {broker: {}}}";
+    std::fs::write(&manifest, queue).unwrap();
+    let broker = Broker::start(&program(&["--manifests", manifest.to_str().unwrap()]), &dir);
+    for action in ["SendMessage&msgBody=a", "SendMessage&msgBody=b", "ReceiveMessage"] {
+        assert_eq!(broker.call(&format!("Action={action}&queueName=orders"))["code"], 0);
+    }
+    let ask = |path| serde_json::from_str::<Value>(&broker.admin(path).1).unwrap();
+    let (queue, page) = (ask("/api/v1/queues/orders"), ask("/api/v1/queues/orders/messages?body=none"));
+    drop(broker);
+
+    let inspect = |flags: &[&str]| -> Value {
+        serde_json::from_slice(&tool(&dir, &[&["inspect", "--output", "json"], flags].concat()).stdout)
+            .unwrap()
+    };
+    assert_eq!(queue["declaredBy"]["name"], "orders");
+    assert_eq!(inspect(&[])["queues"][0]["declaredBy"], queue["declaredBy"]);
+    assert_eq!(page["messages"][1]["state"], "ready");
+    assert_eq!(inspect(&["--queue", "orders"])["messages"], page["messages"]);
+}
+
+#[test]
 fn damage_is_told_with_what_helps() {
     let place = tempfile::tempdir().unwrap();
     let dir = &place.path().join("data");

@@ -3,14 +3,16 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
-use cmq_engine::browse::{MessageState, Seen};
+use cmq_engine::attributes::QueueId;
+use cmq_engine::browse::Seen;
 use cmq_engine::catalogue::QueueEntry;
 use serde_json::{Value, json};
 
 use super::commands;
 use super::volume::Volume;
-use crate::api::admin::answer::{Attributes, DeadLetter, kind, message_counts};
+use crate::api::admin::answer::{Attributes, DeadLetter, Message, declared_by, kind, message_counts};
 use crate::replication::offline::GroupImage;
+use crate::service::operator::{BodyPart, SeenMessage};
 use crate::storage::offline::SideFileState;
 use crate::storage::{StoreError, Tree};
 
@@ -58,18 +60,16 @@ fn group(group: &GroupImage) -> Value {
 /// As the admin API shows them, with ages at the newest stamp.
 fn queues(volume: &Volume) -> Vec<Value> {
     let now_ms = volume.shards().iter().map(GroupImage::stamp_ms).max().unwrap_or(0);
-    let name =
-        |id| volume.catalogue().queues().find(|entry| entry.id == id).map(|entry| entry.name.to_string());
     let show = |entry: &Arc<QueueEntry>| {
         let attributes = &entry.attributes;
         let counts = volume.shards().iter().filter_map(|group| group.shard()?.counts(entry.id));
         let counts = counts.reduce(|all, counts| all.plus(&counts)).unwrap_or_default();
-        let target = attributes.dead_letter.and_then(|policy| name(policy.queue));
+        let target = attributes.dead_letter.and_then(|policy| name_of(volume, policy.queue));
         json!({
             "name": &*entry.name,
             "id": entry.id.0,
             "kind": kind(attributes),
-            "declaredBy": entry.owner.as_ref().map(|owner| owner.object.to_string()),
+            "declaredBy": entry.owner.as_ref().map(|owner| declared_by(owner.object.clone())),
             "closed": attributes.closed,
             "counts": message_counts(&counts, now_ms),
             "attributes": Attributes::new(attributes),
@@ -79,7 +79,11 @@ fn queues(volume: &Volume) -> Vec<Value> {
     volume.catalogue().queues().map(show).collect()
 }
 
-/// The messages of one queue.
+fn name_of(volume: &Volume, id: QueueId) -> Option<String> {
+    volume.catalogue().queues().find(|entry| entry.id == id).map(|entry| entry.name.to_string())
+}
+
+/// The messages of one queue, as the admin API shows them.
 pub(super) fn messages(
     volume: &Volume,
     name: &str,
@@ -100,22 +104,11 @@ pub(super) fn messages(
                     if shown.len() >= limit {
                         return;
                     }
-                    let (state, until_ms) = match message.state {
-                        MessageState::Ready => ("active", None),
-                        MessageState::Deleted => ("deleted, can be rewound", None),
-                        MessageState::InFlight { until_ms } => ("in flight", Some(until_ms)),
-                        MessageState::Delayed { due_ms } => ("delayed", Some(due_ms)),
-                    };
-                    let mut line = json!({
-                        "id": group.message_id(message.slot.body),
-                        "state": state,
-                        "untilMs": until_ms,
-                        "sentMs": message.slot.sent_ms,
-                        "bytes": message.slot.bytes,
-                        "received": message.slot.receive_count,
-                    });
+                    let body = message.slot.body;
+                    let seen = SeenMessage::new(group.id, message, None);
+                    let mut line = json!(Message::new(seen, BodyPart::None, &|id| name_of(volume, id)));
                     if with_bodies {
-                        line["body"] = match group.body(&volume.image, message.slot.body) {
+                        line["body"] = match group.body(&volume.image, body) {
                             Ok(body) => json!(String::from_utf8_lossy(&body)),
                             Err(_) if !group.is_held_by(volume.node) => {
                                 json!({"elsewhere": "other brokers store it"})

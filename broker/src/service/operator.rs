@@ -305,7 +305,7 @@ impl Service {
 }
 
 impl SeenMessage {
-    fn new(shard: GroupId, view: MessageView, body: Option<LookedUp>) -> Self {
+    pub(crate) fn new(shard: GroupId, view: MessageView, body: Option<LookedUp>) -> Self {
         Self {
             id: MessageId::of(shard, view.slot.body),
             reference: MessageRef { shard, delivery: view.id },

@@ -37,7 +37,8 @@ pub(crate) fn kind(attributes: &QueueAttributes) -> cmq_admin::QueueKind {
     }
 }
 
-fn declared_by(object: ObjectRef) -> DeclaredBy {
+/// The object that declares a queue.
+pub(crate) fn declared_by(object: ObjectRef) -> DeclaredBy {
     let realm = match object.realm {
         Realm::Manifests => cmq_admin::Realm::Manifests,
         Realm::Cluster => cmq_admin::Realm::Cluster,
@@ -200,9 +201,10 @@ pub(super) struct Messages {
     looked_at: usize,
 }
 
+/// A message that somebody looks at.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Message {
+pub(crate) struct Message {
     id: String,
     #[serde(rename = "ref")]
     reference: String,
@@ -265,7 +267,11 @@ impl Messages {
 }
 
 impl Message {
-    fn new(seen: SeenMessage, part: BodyPart, name_of: &impl Fn(QueueId) -> Option<String>) -> Self {
+    pub(crate) fn new(
+        seen: SeenMessage,
+        part: BodyPart,
+        name_of: &impl Fn(QueueId) -> Option<String>,
+    ) -> Self {
         let view = &seen.view;
         let (visible_again_ms, due_ms) = match view.state {
             MessageState::Ready | MessageState::Deleted => (None, None),
