@@ -230,7 +230,8 @@ fn freed_percent_min(store: &DiskStore) -> u64 {
 
 /// Whether tables of `dropped` bytes should be replaced by one of `kept` bytes.
 fn is_worth_it(dropped: u64, kept: u64, percent_min: u64, policy: &ReclaimPolicy) -> bool {
-    kept == 0 || dropped.saturating_sub(kept) >= policy.freed_bytes_min.max(dropped * percent_min / 100)
+    kept == 0 && dropped > 0
+        || dropped.saturating_sub(kept) >= policy.freed_bytes_min.max(dropped * percent_min / 100)
 }
 
 /// Whether there is room for a new table, which may be merged with others.
@@ -270,6 +271,7 @@ mod tests {
             (30 * MIB, 25 * MIB, [false, false]),
             (30 * MIB, 31 * MIB, [false, false]),
             (MIB, 1, [false, false]),
+            (0, 0, [false, false]),
             // Many shards leave many small tables.
             (MIB / 2, 0, [true, true]),
         ] {

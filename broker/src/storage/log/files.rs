@@ -66,6 +66,11 @@ impl Files {
         self.lock().all as u64 * self.segment_bytes
     }
 
+    /// Bytes of the files that may still be made.
+    pub(in super::super) fn unmade_bytes(&self) -> u64 {
+        self.max.saturating_sub(self.lock().all) as u64 * self.segment_bytes
+    }
+
     /// A file for the next life, made if there is none.
     pub(super) fn take(&self) -> Result<SegmentFile, StoreError> {
         let mut state = self.lock();

@@ -28,8 +28,8 @@ pub(in super::super) enum Merge {
     NothingDue,
     /// Somebody else replaces tables of the tree just now.
     Busy,
-    /// The merge waits until so many bytes of the volume are free.
-    NeedsRoom(u64),
+    /// It would write so many bytes, and the volume has no room for them.
+    TooLarge(u64),
 }
 
 /// Handle of the thread. Dropping it waits for the step that runs.
@@ -57,7 +57,7 @@ impl Shared {
         let Some(bytes) = next_merge_bytes(keyspace) else { return Ok(Merge::NothingDue) };
         let may_wait = bytes > 0 && keyspace.tree.l0_run_count() < PILED_RUNS_MAX;
         if may_wait && bytes + spare_bytes > Volume::of(keyspace.path())?.free {
-            return Ok(Merge::NeedsRoom(bytes + spare_bytes));
+            return Ok(Merge::TooLarge(bytes));
         }
         let merged = self.counted(|| keyspace.tree.compact(Arc::new(strategy()), KEEP_FROM));
         merged.map(|()| Merge::Done).map_err(|error| match error {

@@ -55,7 +55,9 @@ fn merges_come_before_the_next_run_where_room_is_scarce() {
             let mut mark = Some((key(1), None));
             store.tables().ingest(Tree::Log, &mut Pace::at_once(), || Ok(mark.take())).unwrap();
         }
+        store.space().keep_for_merge(Tree::Log, u64::MAX / 2).unwrap();
         store.merge_first(Tree::Log).unwrap();
         assert_eq!(store.tables().runs(Tree::Log), runs);
+        assert_eq!(store.room(), Room::AboveReserve, "no merge waits any more");
     }
 }
