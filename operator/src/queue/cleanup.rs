@@ -317,7 +317,9 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
 
 /// No word from the broker: waited for where that can save messages, and not for ever where it cannot.
 fn unanswered(facts: &Facts, error: &CallError) -> Cleanup {
-    if facts.namespace_goes {
+    // A Broker of another namespace stays, and would keep the queue for good.
+    let broker_goes = facts.broker.namespace == facts.key.namespace;
+    if facts.namespace_goes && (broker_goes || facts.waited >= PATIENCE) {
         return Cleanup::Done(
             Reason::NamespaceGone,
             format!("the queue may stay on Broker {}: {error}", facts.broker),

@@ -143,6 +143,14 @@ fn a_broker_that_does_not_answer_is_waited_for_where_messages_hang_on_it() {
     assert_eq!((verdict.kind, verdict.reachable), (Kind::Failing, Some(false)));
 }
 
+/// Else an election at the wrong moment leaves a queue on a shared Broker for good.
+#[test]
+fn a_namespace_that_goes_waits_a_while_for_a_broker_that_stays() {
+    let goes = Facts { namespace_goes: true, broker: Key::new("platform", "main"), ..facts() };
+    assert_eq!(told(&unanswered(&goes, &unreachable())), "blocked BrokerUnreachable");
+    assert_eq!(told(&unanswered(&Facts { waited: PATIENCE, ..goes }, &unreachable())), "done NamespaceGone");
+}
+
 #[test]
 fn the_state_of_the_broker() {
     let mut main = broker("main");
