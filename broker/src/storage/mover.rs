@@ -188,14 +188,24 @@ fn runs(tree: Tree, rows: &[(Key, Newest)]) -> Vec<Vec<(Key, Newest)>> {
     runs
 }
 
-/// How to go on after a piece of a file. `has_commits`: there were some since the piece before.
-pub(super) fn next_step(free_part: f64, room: Room, has_commits: bool) -> Step {
+/// What the store has done since the last piece of a file.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Activity {
+    Idle,
+    Committing,
+    Stopping,
+}
+
+/// How to go on after a piece of a file.
+pub(super) fn next_step(free_part: f64, room: Room, activity: Activity) -> Step {
     let share = (free_part - HURRY_FROM_FREE) / (0.5 - HURRY_FROM_FREE);
-    // The reserves of a full volume count on a log that is half empty.
-    if share <= 0.0 || room == Room::BelowReserve {
-        return Step::Hurry;
+    match activity {
+        // The reserves of a full volume count on a log that is half empty.
+        _ if share <= 0.0 || room == Room::BelowReserve => Step::Hurry,
+        Activity::Stopping => Step::Hurry,
+        Activity::Committing => Step::Pause(PAUSE_FACTOR_MAX * share.min(1.0)),
+        Activity::Idle => Step::Pause(0.0),
     }
-    Step::Pause(if has_commits { PAUSE_FACTOR_MAX * share.min(1.0) } else { 0.0 })
 }
 
 /// Handle of the thread.
@@ -212,10 +222,12 @@ impl Mover {
             let mut seen = store.durable_batch();
             let mut step = || {
                 let has_commits = std::mem::replace(&mut seen, store.durable_batch()) < seen;
-                match is_over.load(Ordering::Acquire) {
-                    true => Step::Hurry,
-                    false => next_step(store.free_part(), store.room(), has_commits),
-                }
+                let activity = match has_commits {
+                    _ if is_over.load(Ordering::Acquire) => Activity::Stopping,
+                    true => Activity::Committing,
+                    false => Activity::Idle,
+                };
+                next_step(store.free_part(), store.room(), activity)
             };
             while !is_over.load(Ordering::Acquire) {
                 if !store.wants_move() || !store.move_oldest(&mut Pace::new(&mut step))? {
@@ -260,20 +272,26 @@ mod tests {
 
     #[test]
     fn pauses_get_shorter_as_the_log_fills() {
-        let steps = [1.0, 0.5, 0.375, 0.25, -0.1].map(|free| next_step(free, Room::AboveReserve, true));
+        let steps = [1.0, 0.5, 0.375, 0.25, -0.1]
+            .map(|free| next_step(free, Room::AboveReserve, Activity::Committing));
         assert_eq!(steps, [Step::Pause(8.0), Step::Pause(8.0), Step::Pause(4.0), Step::Hurry, Step::Hurry]);
     }
 
     #[test]
     fn without_commits_pieces_are_synced_without_a_pause() {
-        let steps = [0.5, 0.25].map(|free| next_step(free, Room::AboveReserve, false));
+        let steps = [0.5, 0.25].map(|free| next_step(free, Room::AboveReserve, Activity::Idle));
         assert_eq!(steps, [Step::Pause(0.0), Step::Hurry]);
     }
 
     #[test]
+    fn a_stop_does_not_wait_for_pauses() {
+        assert_eq!(next_step(0.5, Room::AboveReserve, Activity::Stopping), Step::Hurry);
+    }
+
+    #[test]
     fn it_hurries_below_the_reserve_of_the_volume() {
-        for has_commits in [true, false] {
-            assert_eq!(next_step(0.5, Room::BelowReserve, has_commits), Step::Hurry);
+        for activity in [Activity::Committing, Activity::Idle] {
+            assert_eq!(next_step(0.5, Room::BelowReserve, activity), Step::Hurry);
         }
     }
 }

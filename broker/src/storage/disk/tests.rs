@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::super::committer::{CommitEvent, Committer};
-use super::super::mover::next_step;
+use super::super::mover::{Activity, next_step};
 use super::super::pace::{PIECE_BYTES, Pace, Step};
 use super::super::{ScanLimit, Store, conformance};
 use super::*;
@@ -196,7 +196,8 @@ fn the_mover_hurries_before_a_commit_waits_for_it() {
         let mut steps = Vec::new();
         while !store.is_log_full(0) {
             let life = steps.len() as u64;
-            steps.push((store.wants_move(), next_step(store.free_part(), store.room(), true)));
+            steps
+                .push((store.wants_move(), next_step(store.free_part(), store.room(), Activity::Committing)));
             let writes = (0..rows_a_life).map(|row| put(life * rows_a_life + row, 1)).collect();
             store.commit(&[Batch { number: life + 1, writes }]).unwrap();
             store.begin_new_life().unwrap();
