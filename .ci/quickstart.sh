@@ -10,10 +10,14 @@ step_quickstart() {
     for port in 9324 9326; do
         ! (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || fail "port $port is in use"
     done
+    # For the steps that follow.
     cargo build --locked --release -p cmq-broker
+    # The README's build has a directory of its own: in that of the tests, it would wait for their build and replace their broker.
+    local -x CARGO_TARGET_DIR=target/readme
+    cargo build --locked -p cmq-broker
     export CMQ_DATA_DIR="$SCRATCH/data"
 
-    start_broker serve_command
+    start_broker readme_block serve
     readme_block sqs | bash -euxo pipefail | tee "$SCRATCH/sqs"
     grep -q '^received one espresso$' "$SCRATCH/sqs"
     readme_block curl | bash -euxo pipefail | tee "$SCRATCH/curl"
@@ -37,24 +41,19 @@ step_quickstart() {
     echo "--- stop and start: what was sent is there"
     call SendMessage -d queueName=orders -d msgBody=kept
     stop_broker
-    start_broker serve_command
+    start_broker readme_block serve
     call ReceiveMessage -d queueName=orders | grep '"msgBody":"kept"'
     stop_broker
 
     echo "--- the SDK of CMQ, with signatures"
     printf -- '- id: AKIDexample\n  secret: not-a-secret\n' >"$keys"
     export CMQ_ACCESS_KEYS="$keys"
-    start_broker serve_command
+    start_broker readme_block serve
     unset CMQ_ACCESS_KEYS
     .venv/bin/python e2e/clients/python/smoke.py "$CLIENT" --secret-id AKIDexample --secret-key not-a-secret
     call ListQueue | grep '"code":4'
     stop_broker
     unset CMQ_DATA_DIR
-}
-
-# The command of the README, with the release build that later steps need anyway.
-serve_command() {
-    readme_block serve | sed 's/^cargo run /&--release /'
 }
 
 # start_broker COMMAND...: starts what the command prints, and waits until it is ready. Sets BROKER.
