@@ -94,21 +94,6 @@ impl fmt::Display for Summary {
 }
 
 impl Report {
-    /// Kills under load.
-    pub fn kills(&self) -> u32 {
-        self.kills
-    }
-
-    /// Sums over the run.
-    pub fn totals(&self) -> &Tally<Event> {
-        &self.summary.totals
-    }
-
-    /// What the power cuts took, in all.
-    pub fn forgotten(&self) -> Forgotten {
-        self.forgotten
-    }
-
     /// Whether the broker, once it had served, did not come up after a power cut that took something.
     fn refused_to_serve(&self) -> bool {
         self.summary.stayed_down() && self.acknowledged > 0 && self.forgotten.bytes > 0
