@@ -152,6 +152,7 @@ fn inspect_shows_what_the_admin_api_shows() {
     }
     let ask = |path| serde_json::from_str::<Value>(&broker.admin(path).1).unwrap();
     let (queue, page) = (ask("/api/v1/queues/orders"), ask("/api/v1/queues/orders/messages?body=none"));
+    let with_bodies = ask("/api/v1/queues/orders/messages?body=full");
     drop(broker);
 
     let inspect = |flags: &[&str]| -> Value {
@@ -162,6 +163,8 @@ fn inspect_shows_what_the_admin_api_shows() {
     assert_eq!(inspect(&[])["queues"][0]["declaredBy"], queue["declaredBy"]);
     assert_eq!(page["messages"][1]["state"], "ready");
     assert_eq!(inspect(&["--queue", "orders"])["messages"], page["messages"]);
+    assert_eq!(with_bodies["messages"][1]["body"]["text"], "b");
+    assert_eq!(inspect(&["--queue", "orders", "--bodies"])["messages"], with_bodies["messages"]);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::commands;
 use super::volume::Volume;
 use crate::api::admin::answer::{Attributes, DeadLetter, Message, declared_by, kind, message_counts};
+use crate::replication::browse::LookedUp;
 use crate::replication::offline::GroupImage;
 use crate::service::operator::{BodyPart, SeenMessage};
 use crate::storage::offline::SideFileState;
@@ -104,17 +105,16 @@ pub(super) fn messages(
                     if shown.len() >= limit {
                         return;
                     }
-                    let body = message.slot.body;
-                    let seen = SeenMessage::new(group.id, message, None);
-                    let mut line = json!(Message::new(seen, BodyPart::None, &|id| name_of(volume, id)));
-                    if with_bodies {
-                        line["body"] = match group.body(&volume.image, body) {
-                            Ok(body) => json!(String::from_utf8_lossy(&body)),
-                            Err(_) if !group.is_held_by(volume.node) => {
-                                json!({"elsewhere": "other brokers store it"})
-                            }
-                            Err(error) => json!({"lost": error.to_string()}),
-                        };
+                    let body = with_bodies.then(|| match group.body(&volume.image, message.slot.body) {
+                        Ok(body) => LookedUp::Found(body),
+                        Err(_) if !group.is_held_by(volume.node) => LookedUp::Gone,
+                        Err(error) => LookedUp::Damaged(error.to_string()),
+                    });
+                    let is_elsewhere = body == Some(LookedUp::Gone);
+                    let seen = SeenMessage::new(group.id, message, body);
+                    let mut line = json!(Message::new(seen, BodyPart::Whole, &|id| name_of(volume, id)));
+                    if is_elsewhere {
+                        line["body"] = json!({"elsewhere": "other brokers store it"});
                     }
                     shown.push(line);
                 }
