@@ -15,6 +15,7 @@ mod keeper;
 mod key;
 mod log;
 mod manifest;
+mod merges;
 mod mover;
 pub mod offline;
 pub mod options;

@@ -53,6 +53,7 @@ struct Inner {
     moving: Mutex<()>,
     memory: MemoryBudget,
     reclaim: ReclaimPolicy,
+    merges_first_below_bytes: u64,
     /// The newest batch at the open.
     last_batch: u64,
     /// The newest batch that is known to be synced.
@@ -193,6 +194,10 @@ impl DiskStore {
 
     pub(super) fn reclaim_policy(&self) -> &ReclaimPolicy {
         &self.inner.reclaim
+    }
+
+    pub(super) fn merges_first_below_bytes(&self) -> u64 {
+        self.inner.merges_first_below_bytes
     }
 
     pub(super) fn recent(&self) -> RwLockReadGuard<'_, Recent> {

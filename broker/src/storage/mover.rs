@@ -11,31 +11,24 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{JoinHandle, Thread};
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
 use super::committer::Queue;
 use super::disk::DiskStore;
 use super::key::Key;
-use super::options::{KEEPER_INTERVAL, LAST_RESERVE_BYTES};
+use super::options::KEEPER_INTERVAL;
 use super::pace::{Pace, Step};
 use super::recent::{Newest, Place};
-use super::tables::{ALL_TREES, FullCompaction, Merge, PILED_RUNS_MAX};
+use super::tables::ALL_TREES;
 use super::{PREFIX_BYTES, Room, StoreError, Tree};
 
 /// Lives that are moved together at most.
 const LIVES_PER_MOVE: usize = 2;
 /// Parts of all rows of the index that are moved together at most, unless one life has more.
 const ROWS_PER_MOVE_PART: usize = 4;
-/// Pause between two looks at runs that wait to be merged.
-const MERGE_PAUSE: Duration = Duration::from_millis(1);
-/// For so long a run waits for merges while sends are taken, which fill the log. Many may be due when room first gets scarce.
-const MERGES_FIRST_FOR: Duration = Duration::from_secs(1);
 /// Rows that are read at once.
 const ROWS_PER_READ: usize = 64;
-/// Sorted runs of a tree that may wait to be merged: reads look into each.
-pub(super) const RUNS_MAX: usize = 8;
 /// The pause after a piece of a file while half of the log is free, in times of what the piece took.
 const PAUSE_FACTOR_MAX: f64 = 8.0;
 /// With no more than this part of the log free, the mover hurries. The rest must last until a whole move is done.
@@ -115,35 +108,6 @@ impl DiskStore {
             }
             after = next;
         }
-    }
-
-    /// Does the merges that must not wait for another run. The caller has the right to move, so that no run comes meanwhile.
-    ///
-    /// A merge takes all runs that wait, and needs room for a copy of them. One that is put off only grows. So where room is scarce,
-    /// all that are due come first: then none is much larger than its part of the reserve.
-    pub(super) fn merge_first(&self, tree: Tree) -> Result<(), StoreError> {
-        let began = Instant::now();
-        let is_scarce = self.free_bytes() < self.reclaim_policy().scarce_below_bytes;
-        let has_time = || self.room() == Room::BelowReserve || began.elapsed() < MERGES_FIRST_FOR;
-        let runs_max = || match self.tables().full_compaction(tree) {
-            // Waiting for the end of it would stop commits.
-            FullCompaction::Running => PILED_RUNS_MAX,
-            FullCompaction::Idle | FullCompaction::Failed if is_scarce && has_time() => 0,
-            FullCompaction::Idle | FullCompaction::Failed => RUNS_MAX,
-        };
-        while self.tables().runs(tree) >= runs_max() {
-            // The log grows meanwhile: by sends until the last reserve, and slowly by all else.
-            let (segment, unmade) = (self.files().segment_bytes(), self.files().unmade_bytes());
-            let by_sends = unmade.min(self.free_bytes().saturating_sub(LAST_RESERVE_BYTES));
-            match self.tables().merge(tree, segment + by_sends)? {
-                Merge::Done => {}
-                Merge::Busy => std::thread::sleep(MERGE_PAUSE),
-                Merge::NothingDue => break,
-                // The run is written all the same: only deletes make room, and their marks come this way.
-                Merge::TooLarge(bytes) => return self.space().keep_for_merge(tree, bytes + segment + unmade),
-            }
-        }
-        self.space().keep_for_merge(tree, 0)
     }
 
     fn write_run(&self, tree: Tree, run: &[(Key, Newest)], pace: &mut Pace<'_>) -> Result<(), StoreError> {

@@ -16,6 +16,9 @@ pub struct Options {
     pub memory: MemoryBudget,
     /// When space is won back while the process runs.
     pub reclaim: ReclaimPolicy,
+    /// With fewer free bytes, a run waits for the merges that are due: for a second, or as long as sends are refused. So many bytes
+    /// are room for merges that were put off until then.
+    pub merges_first_below_bytes: u64,
     /// Size of a file of the log. Tests take less than [`SEGMENT_BYTES`].
     pub segment_bytes: u64,
 }
@@ -23,8 +26,13 @@ pub struct Options {
 impl Options {
     /// Options with the usual rules for winning back space.
     pub fn new(dir: impl Into<PathBuf>, memory: MemoryBudget) -> Self {
-        let usual =
-            Self { dir: dir.into(), memory, reclaim: ReclaimPolicy::default(), segment_bytes: SEGMENT_BYTES };
+        let usual = Self {
+            dir: dir.into(),
+            memory,
+            reclaim: ReclaimPolicy::default(),
+            merges_first_below_bytes: 4 * RESERVE_BYTES,
+            segment_bytes: SEGMENT_BYTES,
+        };
         #[cfg(feature = "test-faults")]
         if std::env::var_os("CMQ_TEST_SMALL_STORE").is_some() {
             return usual.small();
@@ -37,17 +45,17 @@ impl Options {
     #[cfg(feature = "test-faults")]
     fn small(self) -> Self {
         let is_tight = getrandom::u32().is_ok_and(|random| random.is_multiple_of(2));
+        let below_bytes = if is_tight { u64::MAX } else { 0 };
         let reclaim = ReclaimPolicy {
             interval: Duration::ZERO,
             short_interval: Duration::ZERO,
             tree_bytes_min: 0,
             dead_percent_min: 1,
             quiet_bytes_max: MIB / 4,
-            tight_below_bytes: if is_tight { u64::MAX } else { 0 },
-            scarce_below_bytes: if is_tight { u64::MAX } else { 0 },
+            tight_below_bytes: below_bytes,
             freed_bytes_min: 1024,
         };
-        Self { reclaim, segment_bytes: MIB / 8, ..self }
+        Self { reclaim, merges_first_below_bytes: below_bytes, segment_bytes: MIB / 8, ..self }
     }
 
     /// Files of the log at most, on a volume of so many bytes.
@@ -72,8 +80,6 @@ pub struct ReclaimPolicy {
     pub quiet_bytes_max: u64,
     /// The volume is tight if fewer bytes would be free after the tables have grown by half.
     pub tight_below_bytes: u64,
-    /// With fewer free bytes, no run is written while a merge is due. So many are room for merges that were put off until then.
-    pub scarce_below_bytes: u64,
     /// A table of which rows stay is only rewritten if that frees so many bytes.
     pub freed_bytes_min: u64,
 }
@@ -87,7 +93,6 @@ impl Default for ReclaimPolicy {
             dead_percent_min: 50,
             quiet_bytes_max: 64 * MIB,
             tight_below_bytes: RESERVE_BYTES,
-            scarce_below_bytes: 4 * RESERVE_BYTES,
             freed_bytes_min: MIB,
         }
     }

@@ -104,7 +104,8 @@ impl Space {
         self.merges.iter().map(|bytes| bytes.load(Ordering::Relaxed)).fold(0, u64::max)
     }
 
-    fn note(&self, free: u64) {
+    /// Takes so many bytes for free, until the next look.
+    pub(super) fn note(&self, free: u64) {
         self.free.store(free, Ordering::Relaxed);
         let was_short = self.short.load(Ordering::Relaxed);
         let reserve_bytes = self.reserve_bytes();

@@ -125,6 +125,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
             moving: Mutex::new(()),
             memory: options.memory,
             reclaim: options.reclaim,
+            merges_first_below_bytes: options.merges_first_below_bytes,
             last_batch: end.next.batch,
             durable: AtomicU64::new(end.next.batch),
             space: Space::look(dir)?,

@@ -13,8 +13,9 @@ use std::time::{Duration, Instant};
 
 use super::super::committer::Queue;
 use super::super::disk::DiskStore;
-use super::super::mover::RUNS_MAX;
+use super::super::merges::RUNS_MAX;
 use super::super::options::{COMPACTION_BYTES_MAX, ReclaimPolicy};
+use super::super::space::Space;
 use super::super::tables::FullCompaction;
 use super::super::tables::rewrite::Rewrite;
 use super::super::{Room, StoreError, Tree};
@@ -196,7 +197,7 @@ impl Pass {
                 _ => unless_damaged(tables.plan(tree, &keys))?.flatten(),
             };
             let is_due = |plan: &&Rewrite| {
-                is_worth_it(plan.dropped, plan.kept, freed_percent_min(store), store.reclaim_policy())
+                is_worth_it(plan.dropped, plan.kept, freed_percent_min(store.space()), store.reclaim_policy())
             };
             if let Some(due) = plan.as_ref().filter(is_due) {
                 if !fits(due.kept, store.free_bytes()) {
@@ -222,9 +223,9 @@ impl Pass {
     }
 }
 
-fn freed_percent_min(store: &DiskStore) -> u64 {
+fn freed_percent_min(space: &Space) -> u64 {
     // What stays becomes a part of the next merge. If that lacks room, it must not grow by more than is freed.
-    let is_in_need = store.room() == Room::BelowReserve && !store.space().holds_up_a_merge();
+    let is_in_need = space.room() == Room::BelowReserve && !space.holds_up_a_merge();
     if is_in_need { FREED_PERCENT_MIN_SHORT } else { FREED_PERCENT_MIN }
 }
 
@@ -263,6 +264,8 @@ mod tests {
 
     #[test]
     fn smaller_gains_count_while_sends_are_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let space = Space::look(dir.path()).unwrap();
         // Bytes before and after, and whether that is enough above the reserve and below it.
         for (dropped, kept, expected) in [
             (30 * MIB, 15 * MIB, [true, true]),
@@ -275,12 +278,11 @@ mod tests {
             // Many shards leave many small tables.
             (MIB / 2, 0, [true, true]),
         ] {
-            let is_enough = |percent_min| is_worth_it(dropped, kept, percent_min, &ReclaimPolicy::default());
-            assert_eq!(
-                [FREED_PERCENT_MIN, FREED_PERCENT_MIN_SHORT].map(is_enough),
-                expected,
-                "{kept} of {dropped}"
-            );
+            let is_enough = |free_bytes| {
+                space.note(free_bytes);
+                is_worth_it(dropped, kept, freed_percent_min(&space), &ReclaimPolicy::default())
+            };
+            assert_eq!([u64::MAX, 0].map(is_enough), expected, "{kept} of {dropped}");
         }
     }
 
@@ -298,7 +300,10 @@ mod tests {
         assert_eq!(short_interval(&store), usual);
         store.space().keep_for_merge(Tree::Log, u64::MAX / 2).unwrap();
         assert_eq!(store.room(), Room::BelowReserve);
-        assert_eq!((short_interval(&store), freed_percent_min(&store)), (3 * usual, FREED_PERCENT_MIN));
+        assert_eq!(
+            (short_interval(&store), freed_percent_min(store.space())),
+            (3 * usual, FREED_PERCENT_MIN)
+        );
     }
 
     /// Else a volume that is quite full could never free anything.

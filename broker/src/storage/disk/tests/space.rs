@@ -42,22 +42,3 @@ fn space_comes_back_while_the_process_runs() {
     let left = driven.scan(Tree::Log, &key(0), &key(rows), ScanLimit { rows: 1000, bytes: 1 << 20 }).unwrap();
     assert_eq!(left.len(), 100);
 }
-
-/// A merge that is put off grows, until it fits no more.
-#[test]
-fn merges_come_before_the_next_run_where_room_is_scarce() {
-    for (scarce_below_bytes, runs) in [(0, 5), (u64::MAX, 0)] {
-        let dir = tempfile::tempdir().unwrap();
-        let reclaim = ReclaimPolicy { scarce_below_bytes, ..ReclaimPolicy::default() };
-        let store = DiskStore::open(&Options { reclaim, ..options(dir.path()) }).unwrap();
-        store.tables().stop_compactor();
-        for _ in 0..5 {
-            let mut mark = Some((key(1), None));
-            store.tables().ingest(Tree::Log, &mut Pace::at_once(), || Ok(mark.take())).unwrap();
-        }
-        store.space().keep_for_merge(Tree::Log, u64::MAX / 2).unwrap();
-        store.merge_first(Tree::Log).unwrap();
-        assert_eq!(store.tables().runs(Tree::Log), runs);
-        assert_eq!(store.room(), Room::AboveReserve, "no merge waits any more");
-    }
-}
