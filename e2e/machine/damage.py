@@ -68,6 +68,15 @@ def zero_in_log(data):
         file.write(bytes(2 * BODY_BYTES))
 
 
+def zero_last_message(data):
+    """The kill came right after its answer."""
+    with open(segment(data, 0), "r+b") as file:
+        log = file.read()
+        at = log.index(Ledger().body(MESSAGES - 1)[:100].encode())
+        file.seek(at - at % 4096)
+        file.write(bytes(len(log) - file.tell()))
+
+
 def cut_log(data):
     os.truncate(segment(data, 1), DAMAGED_FROM)
 
@@ -112,6 +121,7 @@ CASES = [
     Case("log flipped, early", flip_in_log(4), r"\.log", [r"\.log"], loses=True),
     Case("log flipped, late", flip_in_log(0), r"\.log", [r"\.log"], loses=True),
     Case("log zeroed", zero_in_log, r"\.log", [r"\.log", "batches"], loses=True, lost_max=4),
+    Case("end of the log zeroed", zero_last_message, "batch", ["batches"], loses=True, lost_max=1),
     Case("log cut", cut_log, r"\.log", [r"\.log", "batches"], loses=True, lost_max=40),
     Case("log missing", remove("db/log/*.log"), "is missing", ["batches"], loses=True),
     Case("block of a table flipped", flip_in_table, "cannot be read", ["message|entr"], loses=True, starts=None),

@@ -27,7 +27,7 @@ use super::log::{Files, Log};
 use super::options::{Options, ReclaimPolicy};
 use super::pressure::{Counters, StorePressure};
 use super::recent::{ROW_BYTES, Recent};
-use super::side_file::{Durable, SideFile};
+use super::side_file::{Durable, Note, SideFile};
 use super::space::{Ballast, Room, Space};
 use super::tables::{ALL_TREES, Tables, TreeFigures};
 use super::{Batch, StoreError, Tree, Write};
@@ -49,6 +49,7 @@ struct Inner {
     log: Mutex<Log>,
     files: Arc<Files>,
     side_file: Mutex<SideFile>,
+    note: Note,
     /// Taken by who moves rows to the tables.
     moving: Mutex<()>,
     memory: MemoryBudget,
@@ -219,6 +220,7 @@ impl DiskStore {
         let started = Instant::now();
         let mut log = entered(self.inner.log.lock());
         let written = log.append(batches, &mut |segment| self.begin_life(segment))?;
+        self.inner.note.write(newest.number)?;
         let mut recent = self.recent_mut();
         for (segment, rows) in &written {
             recent.apply(segment.life(), rows);

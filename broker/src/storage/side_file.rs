@@ -3,9 +3,13 @@
 //! It is the only witness when the data itself comes back shorter than it was. Two slots are written in turn, each in a block
 //! of its own and with a checksum, so that a torn write costs the newer slot and never the file.
 //!
+//! Slots are synced, which is too slow for each batch. So a third block has a note that each commit writes without a sync, before
+//! anybody gets an answer. It is exact after a kill. After a power cut it may be old or torn, and the slots count.
+//!
 //! ```text
 //! slot    magic | round u64 | batch u64 | start u32 | newest u32 | format u32 | oldest reader u32
 //!         | version of the writer, 12 bytes | crc32c of all that u32
+//! note    batch u64 | crc32c of it u32
 //! ```
 
 use std::fs::File;
@@ -27,12 +31,15 @@ const OLDEST_READ: u32 = 4;
 const SLOT_BYTES: usize = 56;
 /// Slots are this far apart, so that no sector or page holds both.
 const SLOT_SPACING: u64 = 4096;
+/// Where the note is.
+pub(super) const NOTE_AT: u64 = 2 * SLOT_SPACING;
+const NOTE_BYTES: usize = 12;
 const MAGIC: [u8; 8] = *b"cmqdur\0\x02";
 
 /// What had been durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Durable {
-    /// The newest batch that was synced, about a second ago or later.
+    /// The newest batch that is known to have been synced.
     pub(super) batch: u64,
     /// The oldest life of the log that is needed; from 1 on.
     pub(super) start: u32,
@@ -64,19 +71,19 @@ pub(super) struct SideFile {
     file: File,
     /// Counts the writes; its parity says which slot is next.
     round: u64,
-    /// What the newest slot holds.
+    /// What was read, or stored last.
     durable: Durable,
 }
 
 impl SideFile {
     /// Makes the file for a new volume.
     pub(super) fn create(path: &Path, durable: Durable) -> Result<(), StoreError> {
-        let mut bytes = vec![0; SLOT_SPACING as usize + SLOT_BYTES];
+        let mut bytes = vec![0; NOTE_AT as usize + NOTE_BYTES];
         bytes[..SLOT_BYTES].copy_from_slice(&encode(0, &durable, &Writer::this()));
         write_whole(path, &bytes)
     }
 
-    /// Opens it, reads the newer of the slots that are whole, and makes that durable.
+    /// Opens it, reads the note and the newer of the slots that are whole, and makes that durable.
     ///
     /// # Errors
     /// When there is none, and when only a newer or an older program understands the volume.
@@ -86,7 +93,7 @@ impl SideFile {
             .write(true)
             .open(path)
             .map_err(|error| missing_or_unreadable(path, &error))?;
-        let (round, durable, _) = newest_slot(&file, path)?;
+        let (round, durable, _) = read_newest(&file, path)?;
         // A killed process may have left a start that was never synced, and the files of lives before it are about to be used again.
         file.sync_data().map_err(|error| io_error("sync the file of what is durable", path, &error))?;
         Ok(Self { file, round, durable })
@@ -95,7 +102,7 @@ impl SideFile {
     /// What the file says, which stays as it is; None when there is no file.
     pub(super) fn read(path: &Path) -> Result<Option<(Durable, Writer)>, StoreError> {
         match File::open(path) {
-            Ok(file) => newest_slot(&file, path).map(|(_, durable, writer)| Some((durable, writer))),
+            Ok(file) => read_newest(&file, path).map(|(_, durable, writer)| Some((durable, writer))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(io_error("open the file of what is durable", path, &error)),
         }
@@ -104,6 +111,12 @@ impl SideFile {
     /// What was stored last.
     pub(super) fn durable(&self) -> Durable {
         self.durable
+    }
+
+    /// The note, for another thread: it must not wait for the sync of a slot.
+    pub(super) fn note(&self) -> Result<Note, StoreError> {
+        let file = self.file.try_clone();
+        file.map(Note).map_err(|error| StoreError::Io("open the file of what is durable", error.to_string()))
     }
 
     /// Stores and syncs.
@@ -120,27 +133,55 @@ impl SideFile {
     }
 }
 
-fn newest_slot(file: &File, path: &Path) -> Result<(u64, Durable, Writer), StoreError> {
+/// The part of the file that is not synced.
+#[derive(Debug)]
+pub(super) struct Note(File);
+
+impl Note {
+    /// Says that a batch is synced. Only then may it be said: the note can reach the disk at any moment.
+    pub(super) fn write(&self, batch: u64) -> Result<(), StoreError> {
+        let written = self.0.write_all_at(&encode_note(batch), NOTE_AT);
+        written.map_err(|error| StoreError::Io("note what is durable", error.to_string()))
+    }
+}
+
+fn encode_note(batch: u64) -> [u8; NOTE_BYTES] {
+    let mut note = [0; NOTE_BYTES];
+    let (number, checksum) = note.split_at_mut(8);
+    number.copy_from_slice(&batch.to_le_bytes());
+    checksum.copy_from_slice(&checksum::of(number).to_le_bytes());
+    note
+}
+
+/// The batch of the note, if it is whole.
+fn read_note(file: &File) -> Option<u64> {
+    let mut note = [0; NOTE_BYTES];
+    file.read_exact_at(&mut note, NOTE_AT).ok()?;
+    let batch = u64::from_le_bytes(*note.first_chunk()?);
+    (note == encode_note(batch)).then_some(batch)
+}
+
+fn read_newest(file: &File, path: &Path) -> Result<(u64, Durable, Writer), StoreError> {
     let slots = [0, SLOT_SPACING].map(|at| {
         let mut slot = [0; SLOT_BYTES];
         file.read_exact_at(&mut slot, at).ok()?;
         decode(&slot)
     });
     let newest = slots.into_iter().flatten().max_by_key(|(round, ..)| *round);
-    let newest = newest.ok_or_else(|| StoreError::Damaged {
+    let (round, durable, writer) = newest.ok_or_else(|| StoreError::Damaged {
         place: path.display().to_string(),
         detail: "neither of its slots is whole, so nobody knows what had been synced".to_owned(),
     })?;
-    let writer = &newest.2;
     if writer.oldest_reader > FORMAT {
-        let (format, written_by) = (writer.format, writer.version.clone());
+        let (format, written_by) = (writer.format, writer.version);
         return Err(StoreError::TooNew { format, known: FORMAT, written_by });
     }
     if writer.format < OLDEST_READ {
-        let (format, written_by) = (writer.format, writer.version.clone());
+        let (format, written_by) = (writer.format, writer.version);
         return Err(StoreError::TooOld { format, known: OLDEST_READ, written_by });
     }
-    Ok(newest)
+    let batch = durable.batch.max(read_note(file).unwrap_or(0));
+    Ok((round, Durable { batch, ..durable }, writer))
 }
 
 fn missing_or_unreadable(path: &Path, error: &io::Error) -> StoreError {
@@ -214,6 +255,21 @@ mod tests {
         assert!(matches!(SideFile::open(&path), Err(StoreError::Damaged { .. })));
         std::fs::remove_file(&path).unwrap();
         assert!(matches!(SideFile::open(&path), Err(StoreError::Damaged { .. })));
+    }
+
+    #[test]
+    fn the_note_counts_if_it_is_whole_and_newer_than_the_slots() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("durable");
+        SideFile::create(&path, durable(5)).unwrap();
+        let note = SideFile::open(&path).unwrap().note().unwrap();
+        let known = || SideFile::read(&path).unwrap().unwrap().0;
+        for (noted, expected) in [(3, 5), (9, 9)] {
+            note.write(noted).unwrap();
+            assert_eq!(known(), durable(expected));
+        }
+        note.0.write_all_at(&[1], NOTE_AT + 1).unwrap();
+        assert_eq!(known(), durable(5));
     }
 
     #[test]

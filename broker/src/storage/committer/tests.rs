@@ -8,6 +8,7 @@ use super::super::disk::DiskStore;
 use super::super::options::Options;
 use super::super::{Batch, Store, Tree, Write};
 use super::*;
+use crate::storage::side_file::{NOTE_AT, SideFile};
 
 fn open(dir: &std::path::Path) -> DiskStore {
     DiskStore::open(&Options::new(dir, MemoryBudget::split(64 << 20).unwrap())).unwrap()
@@ -97,15 +98,19 @@ fn a_failure_is_reported_once_and_ends_everything() {
 }
 
 #[test]
-fn the_side_file_follows_within_about_a_second() {
+fn the_synced_part_of_the_side_file_follows_soon() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());
     let (committer, events) = start(&store);
     committer.submit(batch(1, 10));
     next(&events);
-    let path = dir.path().join("durable");
+    let after_power_cut = || {
+        let (bytes, copy) = (std::fs::read(dir.path().join("durable")).unwrap(), dir.path().join("copy"));
+        std::fs::write(&copy, &bytes[..NOTE_AT as usize]).unwrap();
+        SideFile::open(&copy).unwrap().durable()
+    };
     let started = Instant::now();
-    while crate::storage::side_file::SideFile::open(&path).unwrap().durable().batch < 1 {
+    while after_power_cut().batch < 1 {
         assert!(started.elapsed() < Duration::from_secs(5), "the number was not stored");
         std::thread::sleep(Duration::from_millis(20));
     }

@@ -121,6 +121,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
             recent: RwLock::new(recent),
             log: Mutex::new(log),
             files,
+            note: side_file.note()?,
             side_file: Mutex::new(side_file),
             moving: Mutex::new(()),
             memory: options.memory,

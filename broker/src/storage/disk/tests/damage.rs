@@ -153,8 +153,24 @@ fn a_synced_end_that_is_gone_is_noticed_by_the_side_file() {
     let last = BATCHES as usize / 2 - 1;
     assert_eq!(after(2, BATCHES, |log, at| log[at[last] + 500..].fill(0)), LostTail(BATCHES - 1));
     assert_eq!(after(2, BATCHES, |log, at| log[at[5]..].fill(0)), LostTail(BATCHES / 2 + 5));
-    // The quarter of a second that the side file may be behind is the limit of what a single volume can know.
+    // After a power cut the side file may be a quarter of a second behind. A single volume cannot know more.
     assert_eq!(after(2, BATCHES / 2, |log, at| log[at[5]..].fill(0)), Opens(BATCHES / 2 + 5));
+}
+
+#[test]
+fn after_a_kill_the_loss_of_the_very_last_batch_is_noticed() {
+    let (dir, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    // No keeper runs, so the kill comes before its next look.
+    let store = DiskStore::open(&Options { segment_bytes: 1 << 20, ..options(dir.path()) }).unwrap();
+    for number in 1..=3 {
+        store.commit(&[Batch { number, writes: vec![put(number, VALUE_BYTES)] }]).unwrap();
+    }
+    let mut image = Image::take(dir.path());
+    let (log, frames) = image.segment(1);
+    log[frames[2]..].fill(0);
+    image.lay_out(crashed.path());
+    let error = DiskStore::open(&options(crashed.path())).err();
+    assert!(matches!(error, Some(StoreError::LostTail { found: 2, expected: 3 })), "{error:?}");
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::super::super::log::frame::PAGE;
+use super::super::super::side_file::NOTE_AT;
 use super::*;
 
 /// Files of a directory with their bytes.
@@ -138,6 +139,11 @@ impl World {
                     page[cut..].copy_from_slice(&old[cut..]);
                 }
             }
+        }
+        if !is_whole {
+            // The note is written after the sync.
+            let (side_file, note) = (Path::new("durable"), NOTE_AT as usize..);
+            torn.get_mut(side_file).unwrap()[note.clone()].copy_from_slice(&before[side_file][note]);
         }
         self.go_on(&torn, Some(older).filter(|_| !is_whole))
     }
