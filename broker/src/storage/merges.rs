@@ -37,12 +37,19 @@ impl DiskStore {
     /// Does the merges that must not wait for another run. If one does not fit, sends are refused until it does. The caller has the
     /// right to move, so that no run comes meanwhile.
     pub(super) fn merge_first(&self, tree: Tree) -> Result<(), StoreError> {
-        let growth =
-            LogGrowth { besides_sends: self.files().segment_bytes(), by_sends: self.files().unmade_bytes() };
+        let growth = || LogGrowth {
+            besides_sends: self.files().segment_bytes(),
+            by_sends: self.files().unmade_bytes(),
+        };
         self.merge_until(tree, Instant::now() + MERGES_FIRST_FOR, growth)
     }
 
-    fn merge_until(&self, tree: Tree, deadline: Instant, growth: LogGrowth) -> Result<(), StoreError> {
+    fn merge_until(
+        &self,
+        tree: Tree,
+        deadline: Instant,
+        growth: impl Fn() -> LogGrowth,
+    ) -> Result<(), StoreError> {
         let is_little_free = self.free_bytes() < self.merges_first_below_bytes();
         let has_time = || self.room() == Room::BelowReserve || Instant::now() < deadline;
         let runs_max = || match self.tables().full_compaction(tree) {
@@ -52,6 +59,7 @@ impl DiskStore {
             FullCompaction::Idle | FullCompaction::Failed => RUNS_MAX,
         };
         while self.tables().runs(tree) >= runs_max() {
+            let growth = growth();
             match self.tables().merge(tree, growth.within(self.free_bytes()))? {
                 Merge::Done => {}
                 Merge::Busy => std::thread::sleep(BUSY_PAUSE),
@@ -110,10 +118,10 @@ mod tests {
     #[test]
     fn merges_hold_up_a_move_for_long_only_while_sends_are_refused() {
         let (store, _dir) = store(u64::MAX, DUE);
-        store.merge_until(Tree::State, Instant::now(), NONE).unwrap();
+        store.merge_until(Tree::State, Instant::now(), || NONE).unwrap();
         assert_eq!(store.tables().runs(Tree::State), DUE);
         store.space().keep_for_merge(Tree::Log, u64::MAX / 2).unwrap();
-        store.merge_until(Tree::State, Instant::now(), NONE).unwrap();
+        store.merge_until(Tree::State, Instant::now(), || NONE).unwrap();
         assert_eq!(store.tables().runs(Tree::State), 0);
     }
 
@@ -121,7 +129,7 @@ mod tests {
     fn sends_are_refused_until_a_merge_has_found_room() {
         let (store, _dir) = store(0, RUNS_MAX);
         let after = |growth| {
-            store.merge_until(Tree::State, Instant::now(), growth).unwrap();
+            store.merge_until(Tree::State, Instant::now(), || growth).unwrap();
             (store.tables().runs(Tree::State), store.room())
         };
         assert_eq!(after(ALL), (RUNS_MAX, Room::BelowReserve));

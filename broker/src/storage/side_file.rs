@@ -113,7 +113,7 @@ impl SideFile {
         self.durable
     }
 
-    /// The note, for another thread: it must not wait for the sync of a slot.
+    /// The note, for another thread: it must not wait for whoever stores a slot.
     pub(super) fn note(&self) -> Result<Note, StoreError> {
         let file = self.file.try_clone();
         file.map(Note).map_err(|error| StoreError::Io("open the file of what is durable", error.to_string()))
