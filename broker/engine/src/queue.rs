@@ -40,7 +40,8 @@ use work::Work;
 
 pub use redrive::RedriveProgress;
 
-/// Where a standard queue keeps its delayed messages that have no group and no priority.
+/// Where a standard queue keeps its delayed messages that have no group and no priority. One stays here after its delay only if
+/// it needs a timer for its time to live, and cannot have one in [`AGAIN_LANE`].
 const DELAYED_LANE: LaneId = LaneId(1);
 /// Where a standard queue puts messages that wait again, in the order in which their delays and leases ended. They cost as
 /// little there as those that were never touched. It is the last lane, so that a walk never misses one that moves there.

@@ -19,11 +19,14 @@ impl Queue {
             context.steps -= 1;
             let lane = &self.lanes[&id];
             let record = lane.records[&sequence];
-            if self.ages().is_too_old(&record.slot, lane.role, context.stamp_ms) {
+            if !self.ages().is_too_old(&record.slot, lane.role, context.stamp_ms) {
+                self.end_lease(id, sequence, context);
+            } else if self.is_fifo() && self.moves_by_age() && record.state != State::Returned {
+                // Those in front of it may not have moved yet. Among them it goes by its age, and so in its turn.
+                self.make_ready(id, sequence, context);
+            } else {
                 self.finish(id, sequence, context);
                 self.age_out(id, record.slot, context);
-            } else {
-                self.end_lease(id, sequence, context);
             }
             self.settle(id, context);
             context.effects.wake(self.epoch.queue);
@@ -70,6 +73,9 @@ impl Queue {
     /// a timer of its own, and so stays in memory unless the shard is crowded.
     pub(super) fn make_ready(&mut self, id: LaneId, sequence: u64, context: &mut Context<'_>) {
         let (is_fifo, moves_by_age) = (self.is_fifo(), self.moves_by_age());
+        // Behind untouched messages it could not have a timer.
+        let is_timed_elsewhere =
+            id == DELAYED_LANE && !self.lanes.get(&AGAIN_LANE).is_some_and(|lane| lane.has_fresh());
         let Some(lane) = self.lanes.get_mut(&id) else { return };
         let Some(record) = lane.records.get(&sequence).copied() else { return };
         let role = lane.role;
@@ -79,7 +85,7 @@ impl Queue {
                 (true, is_fifo || has_place && !context.is_crowded)
             }
             State::Delayed { .. } => {
-                let is_timed = moves_by_age && id != DELAYED_LANE && !context.is_crowded;
+                let is_timed = moves_by_age && !is_timed_elsewhere && !context.is_crowded;
                 (false, is_fifo || sequence >= lane.fresh || is_timed)
             }
             State::Returned | State::Finished => return,

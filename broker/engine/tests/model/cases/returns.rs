@@ -408,6 +408,47 @@ fn what_was_delayed_in_a_group_moves_at_its_own_age() {
 }
 
 #[test]
+fn a_fifo_group_moves_in_its_order_after_a_long_pause() {
+    let mut world = World::new();
+    world.put_with_dead_letters(FIFO, DeadLetterRule::MaxTimeToLiveSeconds(30));
+    let target = dead_letter_slot(FIFO).expect("a place with one");
+    // One has come back, one is untouched, and one is delayed.
+    world.send(FIFO, in_group("a", 2));
+    world.run(&Op::Receive { slot: FIFO, max: 1, max_bytes: u32::MAX, visibility_ms: Some(1_000) });
+    world.run(&Op::Wait { ms: 1_000 });
+    world.quiesce();
+    world.send(FIFO, delayed(in_group("a", 1), 5_000));
+    world.now_ms += 40_000;
+    world.quiesce();
+    let bodies = Vec::from_iter(world.drain(target, 16).iter().map(|delivery| delivery.body));
+    assert!(bodies.len() == 3 && bodies.is_sorted(), "{bodies:?}");
+    world.finish();
+}
+
+#[test]
+fn what_is_delayed_under_a_new_time_to_live_moves_at_its_own_age() {
+    let mut world = World::new();
+    let target = dead_letter_slot(SOURCE).expect("a place with one");
+    world.put(target, |attributes| attributes.retention_seconds = 4_000);
+    world.put(SOURCE, |_| ());
+    world.send(SOURCE, delayed(plain(1), 1_000));
+    world.run(&Op::Wait { ms: 1_000 });
+    world.quiesce();
+    let policy = DeadLetterPolicy { queue: QueueId(0), rule: DeadLetterRule::MaxTimeToLiveSeconds(50) };
+    world.put(SOURCE, |attributes| attributes.dead_letter = Some(policy));
+    // Its delay ends after that of a much younger one, behind which its retention would end.
+    world.send(SOURCE, delayed(plain(1), 45_000));
+    world.run(&Op::Wait { ms: 39_000 });
+    world.send(SOURCE, delayed(plain(1), 1_000));
+    for _ in 0..60 {
+        world.run(&Op::Wait { ms: 1_000 });
+        world.quiesce();
+    }
+    assert_eq!(world.counts(target).active, 3);
+    world.finish();
+}
+
+#[test]
 fn what_waits_again_moves_at_its_own_age() {
     for is_delayed in [false, true] {
         let mut world = World::new();
