@@ -110,6 +110,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("engine::limits::LABELS_ALL_BYTES_MAX", bytes(engine::LABELS_ALL_BYTES_MAX)),
         ("engine::attributes::DEAD_LETTER_SOURCES_MAX", number(DEAD_LETTER_SOURCES_MAX)),
         ("engine::limits::HIDDEN_MAX", number(engine::HIDDEN_MAX)),
+        ("engine::limits::IN_FLIGHT_RESERVE", number(engine::IN_FLIGHT_RESERVE)),
         ("engine::limits::OUT_MAX", number(engine::OUT_MAX)),
         ("engine::limits::HOLES_MAX", number(engine::HOLES_MAX)),
         ("engine::limits::RETURNED_MAX", number(engine::RETURNED_MAX)),

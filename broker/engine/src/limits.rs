@@ -15,6 +15,8 @@ pub const SHARDS_MAX: u16 = (1 << 9) - 1;
 /// Messages of one shard that are in flight or delayed; about 150 bytes of memory each. They end by themselves. A queue may
 /// have as many as it leaves free, so that a quiet one finds room beside any number of busy ones.
 pub const HIDDEN_MAX: usize = 1_000_000;
+/// So many more may be in flight. Delays can take days, and those of many queues could leave receives no room.
+pub const IN_FLIGHT_RESERVE: usize = HIDDEN_MAX / 10;
 /// Messages of a shard that were removed from the middle of a backlog, and are remembered until receives get there; about
 /// 150 bytes of memory each.
 pub const HOLES_MAX: usize = 250_000;

@@ -21,7 +21,8 @@ use crate::chunk::{Chunk, ChunkKey, NamedPages, Pages};
 use crate::command::{Command, NewMessage, StaleHandle};
 use crate::faults::{self, Fault};
 use crate::limits::{
-    DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, LANES_MAX, LANES_TOUCHED_MAX, RECORDS_CROWDED, STEPS_MAX,
+    DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, IN_FLIGHT_RESERVE, LANES_MAX, LANES_TOUCHED_MAX,
+    RECORDS_CROWDED, STEPS_MAX,
 };
 use crate::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
 use crate::outcome::{Deleted, Digest, Effects, Handled, Moved, Outcome, Refusal, Totals, VisibilityChange};
@@ -276,7 +277,7 @@ impl Shard {
     /// after that is not counted, or nobody could make room by receiving it. Nor do its delayed ones count as its share.
     fn may_hide(&self, queue: QueueId) -> bool {
         let (_, in_flight, _) = self.queues.get(&queue).map(Queue::counts).unwrap_or_default();
-        fits(1, in_flight as usize, self.sizes.hidden, HIDDEN_MAX)
+        fits(1, in_flight as usize, self.sizes.hidden, HIDDEN_MAX + IN_FLIGHT_RESERVE)
     }
 
     /// Runs an operation on one queue and brings the tables over all queues in line.

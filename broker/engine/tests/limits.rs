@@ -9,8 +9,8 @@ use cmq_engine::catalogue::Change;
 use cmq_engine::chunk::{Chunk, Pages};
 use cmq_engine::command::{Command, NewMessage, StaleHandle};
 use cmq_engine::limits::{
-    ATTEMPTS_MAX, DEDUPLICATION_IDS_MAX, DEDUPLICATION_WINDOW_MS, HIDDEN_MAX, LANES_MAX, OUT_MAX,
-    RECORDS_CROWDED, RETURNED_MAX, STEPS_MAX,
+    ATTEMPTS_MAX, DEDUPLICATION_IDS_MAX, DEDUPLICATION_WINDOW_MS, HIDDEN_MAX, IN_FLIGHT_RESERVE, LANES_MAX,
+    OUT_MAX, RECORDS_CROWDED, RETURNED_MAX, STEPS_MAX,
 };
 use cmq_engine::message::{BodyRef, DeliveryId};
 use cmq_engine::outcome::{Deleted, Effects, Outcome, Refusal};
@@ -259,9 +259,9 @@ fn hidden_messages() {
     assert_eq!(bench.shard.sizes().hidden, 0);
     assert_eq!(bench.shard.sizes().records, 2);
     bench.fill(STANDARD, HIDDEN_MAX / 2, delayed);
-    // With a quarter free, a queue may have half of that in flight. Then its receives are refused, and those of others are not.
+    // A queue may have half of what is free in flight. Then its receives are refused, and those of others are not.
     bench.fill(FIFO, HIDDEN_MAX / 4, delayed);
-    for _ in 0..HIDDEN_MAX / 8 / 500 {
+    for _ in 0..(HIDDEN_MAX / 4 + IN_FLIGHT_RESERVE) / 2 / 500 {
         assert_eq!(bench.receive(STANDARD, 500), 500);
     }
     let receive =
@@ -270,6 +270,26 @@ fn hidden_messages() {
     assert_eq!(bench.receive(FIFO, 1), 1);
     bench.now_ms = 120_000;
     bench.expire();
+    assert_eq!(bench.receive(STANDARD, 16), 16);
+}
+
+#[test]
+fn delayed_messages_of_many_queues_leave_room_for_receives() {
+    let delayed = NewMessage { delay_ms: Some(60_000), ..PLAIN };
+    let attributes = QueueAttributes { max_delayed: u32::MAX, ..QueueAttributes::default() };
+    let mut bench = Bench::new();
+    // Each takes half of what is free, and the last one the last place.
+    for queue in (3..).map(QueueId) {
+        let free = HIDDEN_MAX - bench.shard.sizes().hidden;
+        if free == 0 {
+            break;
+        }
+        let attributes = attributes.clone();
+        let changes = vec![Change::Put { queue, epoch: 0, attributes, rewinds: Vec::new(), redrive: None }];
+        bench.apply(&Command::Catalogue { revision: queue.0.into(), is_complete: false, changes });
+        bench.fill(queue, free.div_ceil(2), |_| delayed.clone());
+    }
+    bench.send(STANDARD, vec![PLAIN; 16]);
     assert_eq!(bench.receive(STANDARD, 16), 16);
 }
 

@@ -40,7 +40,7 @@ const FIGURES: [Figure; 14] = [
         "Messages with state in memory: in flight, delayed, just returned, or removed from a backlog.",
         |group| group.sizes.records as u64,
     ),
-    ("cmq_shard_hidden", "Messages in flight or delayed; at most 1,000,000.", |group| {
+    ("cmq_shard_hidden", "Messages in flight or delayed; at most 1,100,000.", |group| {
         group.sizes.hidden as u64
     }),
     ("cmq_shard_lanes", "Message groups that hold messages, and one a queue; at most 250,000.", |group| {

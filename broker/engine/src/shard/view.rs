@@ -34,7 +34,8 @@ pub struct Counts {
 pub struct Sizes {
     /// Messages with state of their own: in flight, delayed, returned, or removed from the middle of a backlog.
     pub records: usize,
-    /// Messages in flight or delayed, at most [`HIDDEN_MAX`](crate::limits::HIDDEN_MAX).
+    /// Messages in flight or delayed, at most [`HIDDEN_MAX`](crate::limits::HIDDEN_MAX) and
+    /// [`IN_FLIGHT_RESERVE`](crate::limits::IN_FLIGHT_RESERVE) together.
     pub hidden: usize,
     /// Those of them that are delayed.
     pub delayed: usize,
