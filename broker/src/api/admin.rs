@@ -87,7 +87,7 @@ impl Handler for Port {
     async fn handle(self, caller: Caller, request: Request<Incoming>) -> hyper::Response<Body> {
         if route::is_backup(request.method(), request.uri().path()) {
             let (head, _) = request.into_parts();
-            return match self.console.backup(&head).await {
+            return match self.console.backup(&head, &caller).await {
                 Ok(backup) => backup,
                 Err(error) => error.response().map(Into::into),
             };
@@ -243,7 +243,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_was_done_is_said_without_memory_for_answers() {
-        let callers = Callers::new([1, 1, 0, 0], IntCounter::new("closed", "closed").unwrap());
+        let callers = Callers::new([1, 1, 0, 0, 0], IntCounter::new("closed", "closed").unwrap());
         let entered = callers.enter(Ipv4Addr::LOCALHOST.into()).unwrap();
         let answer = hold(text(StatusCode::OK, "done"), entered.caller()).await;
         assert_eq!(answer.status(), StatusCode::OK);

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use super::cmq::{self, Parameters};
 use super::http::body;
-use super::http::callers::{Caller, Taken};
+use super::http::callers::{Caller, Resource, Taken};
 use super::http::limits::{ANSWER_ALWAYS_BYTES_MAX, BODY_BYTES_MAX, BODY_WITHIN, Limits};
 use super::http::{self, Handler, Response, text};
 use super::pages;
@@ -90,7 +90,7 @@ impl Handler for Port {
             let read = self.read(&head, &mut body, started + BODY_WITHIN, &caller).await;
             // One connection of HTTP/2 may leave many answers unread.
             let is_http2 = head.version == Version::HTTP_2;
-            let counted_from = if is_http2 { 0 } else { ANSWER_COUNTED_BYTES_MIN };
+            let counted_from = if is_http2 { ANSWER_ALWAYS_BYTES_MAX + 1 } else { ANSWER_COUNTED_BYTES_MIN };
             // A long poll keeps nothing of its request.
             drop((head, body));
             let mut share = caller.answer_share();
@@ -172,12 +172,18 @@ impl Answer {
     /// Counts one of at least so many bytes against the memory for answers until its client has read it. One with messages has its
     /// memory already. False: it is large, and there is none.
     fn hold(&mut self, share: AnswerShare, counted_from: usize, caller: &Caller) -> bool {
+        // It needs no key to get one, so it must not keep a receive waiting. Those of CMQ are short.
+        let is_refusal = matches!(self, Self::Sqs(answer) if answer.error.is_some());
         let body = self.body();
         if body.len() < counted_from {
             return true;
         }
-        let held = caller.hold_answer(share, body.clone());
-        held.map(|held| *body = held).is_ok() || body.len() <= ANSWER_ALWAYS_BYTES_MAX
+        let held = if is_refusal {
+            caller.take(Resource::StreamBytes, body.len()).map(|memory| memory.hold(body.clone()))
+        } else {
+            caller.hold_answer(share, body.clone())
+        };
+        held.map(|held| *body = held).is_ok()
     }
 
     /// The number of the action in the list of its protocol.

@@ -136,7 +136,7 @@ pub(crate) struct Answer {
     pub(crate) action: Option<Action>,
     /// As in [`outcome_codes`].
     pub(crate) code: u32,
-    error: Option<Error>,
+    pub(crate) error: Option<Error>,
     pub(crate) body: Bytes,
 }
 

@@ -1,12 +1,10 @@
 """One connection of HTTP/2 receives messages and grants no window to send them: the memory for answers is gone, and nobody receives."""
 
-import struct
 import time
 
-from support import MIB, http2
+from support import MIB, NO_WINDOW, http2
 
 ENVIRONMENT = {"CMQ_MEMORY": str(64 * MIB)}
-INITIAL_WINDOW_SIZE = 4
 MESSAGES = 100
 
 
@@ -18,7 +16,7 @@ def attack(broker):
         client.must("SendMessage", queueName="theirs", msgBody="x" * 200_000)
         client.must("SendMessage", queueName="mine", msgBody="x" * 20_000)
     path = "/?Action=ReceiveMessage&queueName=theirs"
-    attacker = http2(broker.address, [path] * MESSAGES, struct.pack(">HI", INITIAL_WINDOW_SIZE, 0))
+    attacker = http2(broker.address, [path] * MESSAGES, NO_WINDOW)
     time.sleep(1)
     for _ in range(MESSAGES):
         received = client.must("ReceiveMessage", queueName="mine")

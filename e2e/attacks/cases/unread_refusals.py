@@ -1,13 +1,11 @@
 """Connections of HTTP/2 ask for pages that do not exist and grant no window: each answer keeps its stream, until the memory is gone."""
 
 import contextlib
-import struct
 import time
 
-from support import MIB, all_are_served, http2, others, resident_mib
+from support import MIB, NO_WINDOW, all_are_served, http2, others, resident_mib
 
 ENVIRONMENT = {"CMQ_MEMORY": str(64 * MIB)}
-INITIAL_WINDOW_SIZE = 4
 CONNECTIONS = 900
 STREAMS = 128
 GROWTH_MIB_MAX = 100
@@ -18,7 +16,7 @@ def attack(broker):
     before, attackers = resident_mib(broker), []
     for _ in range(CONNECTIONS):
         with contextlib.suppress(OSError):
-            attackers.append(http2(broker.address, ["/nowhere"] * STREAMS, struct.pack(">HI", INITIAL_WINDOW_SIZE, 0)))
+            attackers.append(http2(broker.address, ["/nowhere"] * STREAMS, NO_WINDOW))
         time.sleep(0.005)
     assert len(attackers) > CONNECTIONS // 2, f"only {len(attackers)} connections were made"
     all_are_served(others(broker, 1))

@@ -15,6 +15,7 @@ use tokio::sync::mpsc::{self, Receiver};
 use tokio::sync::{OwnedMutexGuard, watch};
 use tokio::task::JoinHandle;
 
+use crate::api::http::callers::Taken;
 use crate::service::backup::{Backup, BackupError};
 
 /// Blocks of about 1 MiB that wait for the caller.
@@ -26,7 +27,12 @@ pub(super) enum Body {
     /// As a whole.
     Page(Full<Bytes>),
     /// Block by block, as the caller takes them.
-    Backup(Receiver<Bytes>, JoinHandle<Result<u64, BackupError>>),
+    Backup {
+        blocks: Receiver<Bytes>,
+        making: JoinHandle<Result<u64, BackupError>>,
+        /// Other calls end with the head of their answer. Without this, the connection would count as idle.
+        _call: Taken,
+    },
 }
 
 impl From<Full<Bytes>> for Body {
@@ -48,7 +54,7 @@ impl hyper::body::Body for Body {
                 let frame = ready!(Pin::new(page).poll_frame(cx));
                 Poll::Ready(frame.map(|frame| frame.map_err(|never| match never {})))
             }
-            Self::Backup(blocks, making) => {
+            Self::Backup { blocks, making, .. } => {
                 if let Some(block) = ready!(blocks.poll_recv(cx)) {
                     return Poll::Ready(Some(Ok(Frame::data(block))));
                 }
@@ -65,14 +71,14 @@ impl hyper::body::Body for Body {
     fn is_end_stream(&self) -> bool {
         match self {
             Self::Page(page) => page.is_end_stream(),
-            Self::Backup(..) => false,
+            Self::Backup { .. } => false,
         }
     }
 
     fn size_hint(&self) -> SizeHint {
         match self {
             Self::Page(page) => page.size_hint(),
-            Self::Backup(..) => SizeHint::default(),
+            Self::Backup { .. } => SizeHint::default(),
         }
     }
 }
@@ -80,6 +86,7 @@ impl hyper::body::Body for Body {
 /// Makes a backup while its caller reads it. At its end `alone` is let go, and `last` says so.
 pub(super) fn stream(
     backup: Backup,
+    call: Taken,
     alone: OwnedMutexGuard<()>,
     last: watch::Sender<Option<LastBackup>>,
 ) -> Response<Body> {
@@ -98,7 +105,7 @@ pub(super) fn stream(
         }
         made
     });
-    let mut response = Response::new(Body::Backup(blocks, making));
+    let mut response = Response::new(Body::Backup { blocks, making, _call: call });
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
     response
 }

@@ -20,7 +20,7 @@ use super::error::{ApiError, json};
 use super::route::{self, Call};
 use super::{clock, guard, members, query};
 use crate::api::http::Response;
-use crate::api::http::callers::Taken;
+use crate::api::http::callers::{Caller, Resource, Taken};
 use crate::peers::Members;
 use crate::service::Service;
 use crate::service::operator::MessageName;
@@ -228,7 +228,11 @@ impl Console {
     }
 
     /// Begins a backup, which is the answer.
-    pub(super) async fn backup(&self, head: &Parts) -> Result<hyper::Response<Body>, ApiError> {
+    pub(super) async fn backup(
+        &self,
+        head: &Parts,
+        caller: &Caller,
+    ) -> Result<hyper::Response<Body>, ApiError> {
         self.admit(head)?;
         query::none(head.uri.query().unwrap_or_default())?;
         if self.settings.hides_bodies {
@@ -238,8 +242,10 @@ impl Console {
         }
         let alone = self.backing_up.clone().try_lock_owned();
         let alone = alone.map_err(|_| ApiError::busy("another backup is being made; retry"))?;
+        let call =
+            caller.take(Resource::Calls, 1).map_err(|_| ApiError::busy("too many calls at once; retry"))?;
         let backup = self.opened()?.service.begin_backup().await?;
-        Ok(backup::stream(backup, alone, self.last_backup.clone()))
+        Ok(backup::stream(backup, call, alone, self.last_backup.clone()))
     }
 
     /// Declares queues, and answers for each of them. `in_use` is the memory of the body.

@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use super::*;
 use crate::access::{self, Policy};
 use crate::api::http::limits::BODY_BYTES_MAX;
+use crate::api::http::limits::MOVES_WITHIN;
 use crate::api::testing::{Bounds, Broker, ONE_KEY, SOON, Setup, encode, object};
 
 const OK: &str = "0 ";
@@ -494,22 +495,33 @@ async fn a_long_head_counts_while_its_body_is_waited_for() {
 }
 
 #[tokio::test]
-async fn who_leaves_answers_of_sends_unread_makes_room() {
-    let limits = Limits { answer_bytes: 70_000, ..Limits::default() };
-    let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
-    broker.post("Action=CreateQueue&queueName=q").await;
-    let io = TokioIo::new(TcpStream::connect(broker.address).await.unwrap());
-    let mut builder = hyper::client::conn::http2::Builder::new(TokioExecutor::new());
-    let (mut sender, connection) = builder.initial_stream_window_size(0).handshake(io).await.unwrap();
-    tokio::spawn(connection);
+async fn unread_short_answers_and_refusals_keep_no_receive_waiting() {
     let bodies: String = (0..16).map(|number| format!("&msgBody.{number}=m")).collect();
     let form = Full::new(Bytes::from(format!("Action=BatchSendMessage&queueName=q{bodies}")));
-    let mut unread = Vec::new();
-    for _ in 0..50 {
-        let request = hyper::Request::post("http://mq.test/v2/index.php").body(form.clone()).unwrap();
-        unread.push(sender.send_request(request).await.unwrap());
+    let to = |method: &str| hyper::Request::builder().method(method).uri("http://mq.test/v2/index.php");
+    let send = to("POST").body(form).unwrap();
+    // Its refusal repeats the method.
+    let refused = to(&"X".repeat(3_000)).header("x-amz-target", "AmazonSQS.ListQueues").body(Full::default());
+    for request in [send, refused.unwrap()] {
+        let limits = Limits { answer_bytes: 70_000, ..Limits::default() };
+        let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
+        broker.post("Action=CreateQueue&queueName=q").await;
+        broker.post("Action=SendMessage&queueName=q&msgBody=m").await;
+        let connect = async || {
+            let io = TokioIo::new(TcpStream::connect(broker.address).await.unwrap());
+            let mut builder = hyper::client::conn::http2::Builder::new(TokioExecutor::new());
+            let (sender, connection) = builder.initial_stream_window_size(0).handshake(io).await.unwrap();
+            (sender, tokio::spawn(connection))
+        };
+        let ((mut sender, connection), mut unread) = (connect().await, Vec::new());
+        for _ in 0..100 {
+            unread.push(sender.send_request(request.clone()).await.unwrap());
+        }
+        assert_eq!(broker.said("Action=ReceiveMessage&queueName=q&pollingWaitSeconds=20").await, OK);
+        tokio::time::sleep(2 * MOVES_WITHIN).await;
+        assert!(!connection.is_finished(), "the receive had to wait until it was closed");
+        // It makes room for another stream.
+        connect().await.0.send_request(request).await.unwrap();
+        timeout(SOON / 4, unread.remove(0).into_body().collect()).await.unwrap().unwrap_err();
     }
-    // It has no memory for its answer until the other one is closed.
-    assert_eq!(broker.said("Action=ReceiveMessage&queueName=q&pollingWaitSeconds=20").await, OK);
-    timeout(SOON / 4, unread.remove(0).into_body().collect()).await.unwrap().unwrap_err();
 }

@@ -4,8 +4,8 @@
 //! connections are closed that hold it and wait for nothing but their client: first those of the address that holds most of
 //! it, and of these the one with most.
 //!
-//! What cannot be refused is taken as an *overdraft*. Only its connection is charged, not the port: else a flood of short answers
-//! would keep the port in debt, and no receive would get memory. A new overdraft closes the slow holders of earlier ones.
+//! What cannot be refused is taken as an *overdraft*. Only its connection is charged, not the port. A new overdraft closes the slow
+//! holders of earlier ones.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -39,9 +39,14 @@ pub(crate) enum Resource {
     RequestBytes,
     /// Memory for answers that are not read yet.
     AnswerBytes,
+    /// Memory for the streams of HTTP/2 whose answers are not read yet, with the refusals among them. It is apart from that for
+    /// answers, for anybody can fill it with a few bytes.
+    StreamBytes,
 }
 
-const RESOURCES: usize = 4;
+const RESOURCES: usize = 5;
+/// What comes back when a client reads.
+const UNREAD: [Resource; 2] = [Resource::AnswerBytes, Resource::StreamBytes];
 
 /// How much a port has of each [`Resource`], in their order.
 pub(crate) type Amounts = [usize; RESOURCES];
@@ -133,7 +138,7 @@ impl Port {
         if lacking == 0 {
             return true;
         }
-        let is_memory = matches!(resource, Resource::RequestBytes | Resource::AnswerBytes);
+        let is_memory = !matches!(resource, Resource::Connections | Resource::Calls);
         if is_memory && requester.held(resource) >= lacking && requester.is_slow(resource, now_ms) {
             // It is the one to give way. A search without it would fail, and pause those of its neighbours.
             return false;
@@ -142,27 +147,18 @@ impl Port {
         for Caller(caller) in open.callers.values() {
             *by_network.entry(self::network(caller.peer)).or_default() += caller.held(resource);
         }
-        let own = requester.held(resource) + amount;
-        let own_network = by_network.get(&network).copied().unwrap_or(0) + amount;
-        let mut giving_way: Vec<_> = open
-            .callers
-            .iter()
-            .filter_map(|(number, Caller(caller))| {
-                let (held, all) = (caller.held(resource), by_network[&self::network(caller.peer)]);
-                let waits_for_client = caller.waits_for_client();
-                let is_slow =
-                    caller.is_slow(resource, now_ms) || resource == Resource::Connections && caller.is_idle();
-                // On HTTP/2, a call that waits for the broker says nothing about the answers beside it.
-                let is_up_to_client = waits_for_client || resource == Resource::AnswerBytes;
-                let gives_way = held > 0
-                    && is_slow
-                    && !std::ptr::eq(Arc::as_ptr(caller), requester)
-                    && (is_up_to_client || held > own || all > 2 * own_network);
-                let rank = Reverse((all, held, caller.still_ms(resource, now_ms)));
-                gives_way.then_some((rank, waits_for_client, *number))
+        let own = Holding {
+            connection: requester.held(resource) + amount,
+            network: by_network.get(&network).copied().unwrap_or(0) + amount,
+        };
+        let others = open.callers.iter().filter(|(_, other)| !std::ptr::eq(Arc::as_ptr(&other.0), requester));
+        let mut giving_way: Vec<_> = others
+            .filter_map(|(number, Caller(other))| {
+                let of_network = by_network[&self::network(other.peer)];
+                Some((Reverse(other.rank(resource, of_network, own, now_ms)?), *number))
             })
             .collect();
-        let found: usize = giving_way.iter().map(|(Reverse((_, held, _)), ..)| held).sum();
+        let found: usize = giving_way.iter().map(|(Reverse(rank), _)| rank.holding.connection).sum();
         if found < lacking {
             open.paused.retain(|_, until_ms| now_ms < *until_ms);
             open.paused.insert((network, resource), now_ms + IN_VAIN_PAUSE.as_millis() as u64);
@@ -171,11 +167,11 @@ impl Port {
         giving_way.sort_unstable();
         let enough = lacking.max(self.all[resource as usize] / ROOM_ONE_IN);
         let (mut made, mut closing) = (0, Vec::new());
-        for (Reverse((_, held, _)), waits_for_client, number) in giving_way {
-            if made >= lacking && (made >= enough || !waits_for_client) {
+        for (Reverse(rank), number) in giving_way {
+            if made >= lacking && (made >= enough || !rank.is_cheap) {
                 break;
             }
-            made += held;
+            made += rank.holding.connection;
             closing.extend(open.callers.remove(&number));
         }
         drop(open);
@@ -199,6 +195,25 @@ impl Port {
         drop(open);
         closing.iter().for_each(|(_, Caller(caller))| caller.close());
     }
+}
+
+/// How much of a resource a connection has, and its whole network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Holding {
+    network: usize,
+    connection: usize,
+}
+
+/// The order in which connections give way: the greatest first, field by field.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// A connection is needed, and its client makes no use of this one.
+    is_unused: bool,
+    holding: Holding,
+    /// Closing it interrupts nothing that goes on.
+    is_cheap: bool,
+    waits_for_client: bool,
+    still_ms: u64,
 }
 
 /// A connection for as long as it is served.
@@ -340,9 +355,10 @@ impl Caller {
 
     /// Takes note of bytes that the client has taken of its answers.
     pub(super) fn sent(&self, bytes: usize) {
-        let answers = &self.0.held[Resource::AnswerBytes as usize];
-        if answers.total() > 0 {
-            answers.moved(bytes, self.0.port.now_ms());
+        for unread in UNREAD.map(|resource| &self.0.held[resource as usize]) {
+            if unread.total() > 0 {
+                unread.moved(bytes, self.0.port.now_ms());
+            }
         }
     }
 
@@ -366,6 +382,29 @@ impl Account {
         self.held[resource as usize].amount.load(Relaxed)
     }
 
+    /// None: it need not give way to a `requester` that would have so much. Its own network has `of_network`.
+    fn rank(&self, resource: Resource, of_network: usize, requester: Holding, now_ms: u64) -> Option<Rank> {
+        let holding = Holding { network: of_network, connection: self.held(resource) };
+        let (waits_for_client, is_idle) = (self.waits_for_client(), self.is_idle());
+        let is_slow = self.is_slow(resource, now_ms);
+        let has_far_more = holding.network > 2 * requester.network;
+        let has_far_less = 2 * holding.network < requester.network;
+        // On HTTP/2, a call that waits for the broker says nothing about the answers beside it.
+        let is_up_to_client = waits_for_client || UNREAD.contains(&resource);
+        let is_in_the_way =
+            is_slow && (is_up_to_client || holding.connection > requester.connection || has_far_more);
+        // It is cheap to make a connection look busy, and the new one of a probe looks idle.
+        let is_connection = resource == Resource::Connections;
+        let is_spare = is_connection && (waits_for_client && has_far_more || is_idle && !has_far_less);
+        (holding.connection > 0 && (is_in_the_way || is_spare)).then(|| Rank {
+            is_unused: is_connection && (waits_for_client && is_slow || is_idle && has_far_more),
+            holding,
+            is_cheap: waits_for_client && (is_slow || is_idle),
+            waits_for_client,
+            still_ms: self.still_ms(resource, now_ms),
+        })
+    }
+
     /// For how long too little of a resource has moved. A connection moves with whatever moves on it.
     fn still_ms(&self, resource: Resource, now_ms: u64) -> u64 {
         let moved_ms = |share: &Share| share.moved_ms.load(Relaxed);
@@ -386,7 +425,8 @@ impl Account {
 
     /// Whether no call is being made, so that closing the connection costs its client nothing but another one.
     fn is_idle(&self) -> bool {
-        self.held(Resource::Calls) == 0 && self.held[Resource::AnswerBytes as usize].total() == 0
+        self.held(Resource::Calls) == 0
+            && UNREAD.iter().all(|unread| self.held[*unread as usize].total() == 0)
     }
 
     fn take(&self, resource: Resource, amount: usize) -> Result<(), UsedUp> {

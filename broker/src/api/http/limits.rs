@@ -63,7 +63,7 @@ pub struct Limits {
     /// Bytes of all requests that are being received or worked on: bodies, and heads longer than [`READ_BUFFER_BYTES`]. A call
     /// above it is refused as one to be repeated.
     pub request_bytes: usize,
-    /// Bytes of all answers that are not read yet.
+    /// Bytes of all answers that are not read yet. Their streams of HTTP/2 may take half as much on top.
     pub answer_bytes: usize,
     /// How long calls in flight may take after the stop.
     pub stop_within: Duration,
@@ -85,6 +85,6 @@ impl Default for Limits {
 
 impl Limits {
     pub(super) fn amounts(&self) -> Amounts {
-        [self.connections, self.calls, self.request_bytes, self.answer_bytes]
+        [self.connections, self.calls, self.request_bytes, self.answer_bytes, self.answer_bytes / 2]
     }
 }

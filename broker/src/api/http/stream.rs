@@ -123,7 +123,7 @@ mod tests {
     use crate::metrics::Metrics;
 
     fn guarded(stream: DuplexStream, metrics: &PortMetrics) -> Guarded<DuplexStream> {
-        let entered = Callers::new([1; 4], metrics.closed.clone()).enter([127, 0, 0, 1].into()).unwrap();
+        let entered = Callers::new([1; 5], metrics.closed.clone()).enter([127, 0, 0, 1].into()).unwrap();
         Guarded::new(stream, metrics.clone(), entered.caller().clone(), Heads::Plain)
     }
 

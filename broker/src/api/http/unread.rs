@@ -10,7 +10,7 @@ use pin_project_lite::pin_project;
 
 use super::callers::{Caller, Resource, Taken};
 
-/// What a stream takes of the memory for answers, about.
+/// What a stream takes with a short answer, about. Longer ones are counted as answers too.
 const STREAM_BYTES: usize = 5 << 10;
 
 pin_project! {
@@ -25,7 +25,7 @@ pin_project! {
 impl<B> Unread<B> {
     /// Counts nothing without a caller. Where the memory is used up, the answer is sent anyway: it may confirm a change.
     pub(super) fn new(body: B, caller: Option<&Caller>) -> Self {
-        Self { body, stream: caller.map(|caller| caller.take_anyway(Resource::AnswerBytes, STREAM_BYTES)) }
+        Self { body, stream: caller.map(|caller| caller.take_anyway(Resource::StreamBytes, STREAM_BYTES)) }
     }
 }
 

@@ -51,7 +51,7 @@ fn piece(text: &str) -> Option<Bytes> {
 /// Somebody who calls a port with memory for so many bytes of requests.
 fn entered(bytes: usize) -> Entered {
     let closed = IntCounter::new("closed", "help").unwrap();
-    Callers::new([1, 1, bytes, 0], closed).enter([127, 0, 0, 1].into()).unwrap()
+    Callers::new([1, 1, bytes, 0, 0], closed).enter([127, 0, 0, 1].into()).unwrap()
 }
 
 fn soon() -> Instant {

@@ -9,16 +9,17 @@ use super::*;
 const A: [u8; 4] = [10, 0, 0, 1];
 const B: [u8; 4] = [10, 0, 0, 2];
 
-fn callers(all: Amounts) -> Callers {
-    Callers::new(all, IntCounter::new("closed", "help").unwrap())
+/// Streams have as much as answers.
+fn callers([connections, calls, requests, answers]: [usize; 4]) -> Callers {
+    Callers::new([connections, calls, requests, answers, answers], IntCounter::new("closed", "help").unwrap())
 }
 
 fn later() {
     sleep(MOVES_WITHIN + Duration::from_millis(20));
 }
 
-fn free(callers: &Callers) -> [isize; RESOURCES] {
-    callers.0.free.each_ref().map(|free| free.load(Relaxed))
+fn free(callers: &Callers) -> [isize; 4] {
+    std::array::from_fn(|at| callers.0.free[at].load(Relaxed))
 }
 
 fn closed(callers: &Callers) -> u64 {
@@ -121,6 +122,44 @@ fn a_network_with_few_connections_gets_one_from_a_network_with_many() {
     assert_eq!(closed(&callers), 1);
     assert_eq!(network("2001:db8::1".parse().unwrap()), network("2001:db8::2:0:0:1".parse().unwrap()));
     assert_ne!(network("2001:db8::1".parse().unwrap()), network("2001:db8:0:1::1".parse().unwrap()));
+}
+
+#[test]
+fn a_network_with_many_connections_cannot_keep_one_with_few_out() {
+    let callers = callers([4, 8, 0, 1_000]);
+    let open = enter(&callers, &[A, A, A, A]);
+    let unread = |one: &Entered| one.caller().take(Resource::StreamBytes, 1).unwrap();
+    let _just_written: Vec<Taken> = open.iter().map(unread).collect();
+    assert!(callers.enter(A.into()).is_err());
+    let _probe = callers.enter(B.into()).unwrap();
+    let now_ms = callers.0.now_ms() + IN_VAIN_PAUSE.as_millis() as u64;
+    assert!(!callers.0.make_room(Resource::Connections, 1, &open[3].caller().0, now_ms), "the probe is idle");
+    assert_eq!(closed(&callers), 1);
+}
+
+#[test]
+fn a_connection_without_a_call_gives_way_before_one_with_a_call() {
+    let callers = callers([3, 8, 0, 0]);
+    let mut open = enter(&callers, &[A, A]);
+    let _polls: Vec<Taken> = open.iter().map(|one| one.caller().take(Resource::Calls, 1).unwrap()).collect();
+    later();
+    open.extend(enter(&callers, &[A, B]));
+    assert!(closed(&callers) == 1 && !callers.0.open().callers.contains_key(&2));
+}
+
+#[test]
+fn an_unused_connection_goes_first_and_one_with_a_call_last() {
+    let callers = callers([8, 8, 0, 1_000]);
+    let open = enter(&callers, &[A, A, A, A, A, A, A, B]);
+    let take = |at: usize, resource| open[at].caller().take(resource, 1).unwrap();
+    let _backup = take(0, Resource::Calls);
+    later();
+    let _being_read = Vec::from_iter((1..7).map(|at| take(at, Resource::AnswerBytes)));
+    let is_open = |number| callers.0.open().callers.contains_key(&number);
+    let _first = enter(&callers, &[[10, 0, 0, 3]]);
+    assert!(closed(&callers) == 1 && !is_open(7));
+    let _second = enter(&callers, &[[10, 0, 0, 4]]);
+    assert!(closed(&callers) == 2 && is_open(0) && is_open(8));
 }
 
 #[test]
