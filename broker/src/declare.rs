@@ -75,7 +75,8 @@ impl Loaded {
             reported: HashMap::new(),
             retry: None,
         };
-        declarer.take(service, &texts, manifests)?;
+        declarer.check(service, &texts, &manifests)?;
+        declarer.take(manifests);
         let started = Instant::now();
         while declarer.retry.is_some() {
             let declared = declarer.declare(service).await;
@@ -100,21 +101,28 @@ impl Declarer {
             move || manifests::read(&texts),
             Texts::fingerprint,
         );
+        // Manifests that are right by themselves, but not for the queues that exist. Clients may change these.
+        let mut refused = None;
         while follow::pause(&stop).await {
             let (back, change) = follow::look(follower).await;
             follower = back;
             if let Some(change) = change {
-                let parsed = change.and_then(|texts| {
-                    let manifests = manifests::parse(&texts)?;
-                    Ok((texts, manifests))
-                });
-                let taken = parsed.and_then(|(texts, manifests)| self.take(&service, &texts, manifests));
-                if let Err(error) = taken {
-                    self.metrics.files.refused();
-                    tracing::error!(
-                        "the changed manifests are wrong, and the queues stay as they are: {error}"
-                    );
+                refused = None;
+                match change.and_then(|texts| Ok((manifests::parse(&texts)?, texts))) {
+                    Ok((manifests, texts)) => match self.check(&service, &texts, &manifests) {
+                        Ok(()) => self.take(manifests),
+                        Err(error) => {
+                            self.refuse(&error);
+                            refused = Some((manifests, texts));
+                        }
+                    },
+                    Err(error) => self.refuse(&error),
                 }
+            } else if follower.is_settled()
+                && let Some((manifests, _)) =
+                    refused.take_if(|(manifests, texts)| self.check(&service, texts, manifests).is_ok())
+            {
+                self.take(manifests);
             }
             if self.retry.is_some_and(|(due, _)| due <= Instant::now()) {
                 self.declare(&service).await;
@@ -133,8 +141,13 @@ impl Declarer {
         }
     }
 
-    /// Takes manifests for what is wanted from now on.
-    fn take(&mut self, service: &Service, texts: &Texts, manifests: Manifests) -> Result<(), ManifestError> {
+    fn refuse(&self, error: &ManifestError) {
+        self.metrics.files.refused();
+        tracing::error!("the changed manifests are wrong, and the queues stay as they are: {error}");
+    }
+
+    /// Checks manifests against the queues that exist.
+    fn check(&self, service: &Service, texts: &Texts, manifests: &Manifests) -> Result<(), ManifestError> {
         let present = service.queues();
         let existing = |name: &str, kind| Existing { name: name.into(), kind };
         // A closed queue belongs to an object that is gone.
@@ -149,17 +162,19 @@ impl Declarer {
         manifests.check_changes(|namespace, object, name| {
             by_owner.get(&REALM.object(namespace, object)).or_else(|| by_name.get(name)).cloned()
         })?;
+        let names: HashSet<&str> = manifests.queue_names().collect();
+        let would_go =
+            by_owner.iter().any(|(object, queue)| object.realm == REALM && !names.contains(&*queue.name));
+        texts.empty_error(&self.path).filter(|_| would_go).map_or(Ok(()), Err)
+    }
+
+    /// Takes manifests for what is wanted from now on.
+    fn take(&mut self, manifests: Manifests) {
         let brokers = manifests.brokers();
         if brokers > 0 {
             tracing::info!(brokers, "manifests hold Brokers; a broker that runs alone ignores them");
         }
         let queues = manifests.into_queues();
-        let names: HashSet<&str> = queues.iter().map(|queue| &*queue.name).collect();
-        let would_go =
-            by_owner.iter().any(|(object, queue)| object.realm == REALM && !names.contains(&*queue.name));
-        if let Some(error) = texts.empty_error(&self.path).filter(|_| would_go) {
-            return Err(error);
-        }
         for warning in queues.iter().flat_map(|queue| &queue.cluster_warnings) {
             tracing::warn!("{warning}");
         }
@@ -171,7 +186,6 @@ impl Declarer {
         self.reported.clear();
         self.metrics.files.took(self.wanted.len());
         tracing::info!(path = %self.path.display(), queues = self.wanted.len(), "manifests taken");
-        Ok(())
     }
 
     /// Makes the queues what is wanted, or plans the next try.

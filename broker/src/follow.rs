@@ -63,6 +63,11 @@ impl<C, E: ToString> Follower<C, E> {
         Some(content)
     }
 
+    /// Whether the last look found what was handed out last.
+    pub fn is_settled(&self) -> bool {
+        self.candidate.is_none()
+    }
+
     fn fingerprint_of(&self, content: &Result<C, E>) -> u128 {
         match content {
             Ok(content) => (self.fingerprint)(content),

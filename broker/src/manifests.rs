@@ -165,6 +165,11 @@ impl Manifests {
         if problems.is_empty() { Ok(()) } else { Err(ManifestError::Invalid(problems)) }
     }
 
+    /// The names of the queues on the wire.
+    pub fn queue_names(&self) -> impl Iterator<Item = &str> {
+        self.objects.iter().map(|object| object.content.wire_name())
+    }
+
     /// How many Brokers there are.
     pub fn brokers(&self) -> usize {
         self.brokers.len()

@@ -1,5 +1,6 @@
 //! Manifests and a whole broker in one process: what is declared, changed and taken away again.
 
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind};
 use cmq_engine::command::StaleHandle;
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
@@ -201,6 +202,42 @@ async fn queues_that_disappear_follow_their_policy() {
         .unwrap();
     // The dead-letter queue goes after its source, with what is in it: its policy says so.
     broker.until("the end of all that was declared", |it| it.names() == ["by-call"]).await;
+    broker.end().await;
+}
+
+/// A broker that has refused files which name `other` in place of `a`, because a client has made `jobs.fifo`.
+async fn with_refused_files(place: &Place) -> Running {
+    place.write("a.yaml", &queue("a", "  deletionPolicy: Delete\n"));
+    let broker = place.start().await;
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    let attributes = QueueAttributes { kind, ..QueueAttributes::default() };
+    broker.service.create_queue("jobs.fifo", attributes, Default::default(), None).await.unwrap();
+    place.write("a.yaml", &(queue("jobs", "  queueName: jobs.fifo\n  fifo: {}\n") + &queue("other", "")));
+    broker.until("the refusal", |it| it.metrics.files.refusals() == 1).await;
+    broker
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refused_files_are_taken_when_the_queue_in_their_way_is_gone() {
+    let place = Place::new();
+    let broker = with_refused_files(&place).await;
+    sleep(2 * follow::PERIOD).await;
+    assert_eq!(broker.names(), ["a", "jobs.fifo"]);
+    broker.service.delete_queue("jobs.fifo", false).await.unwrap();
+    broker.until("the change", |it| it.names().contains(&"other".to_owned())).await;
+    assert_eq!(broker.metrics.files.refusals(), 1);
+    broker.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refused_files_are_not_taken_once_they_have_changed_again() {
+    let place = Place::new();
+    let broker = with_refused_files(&place).await;
+    let first = broker.service.queues()[0].id;
+    place.write("a.yaml", &(queue("a", "") + &queue("b", "")));
+    broker.service.delete_queue("jobs.fifo", false).await.unwrap();
+    broker.until("the change", |it| it.names() == ["a", "b"]).await;
+    assert_eq!(broker.service.queues()[0].id, first, "it was deleted in between");
     broker.end().await;
 }
 
