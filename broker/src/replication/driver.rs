@@ -211,6 +211,7 @@ impl<T: Token> Driver<T> {
             woken: BTreeSet::new(),
             waiters: Waiters::default(),
             claims: BTreeMap::new(),
+            attempts: BTreeMap::new(),
             retries: Vec::new(),
             calls: Calls::new(first_call),
             returned: Vec::new(),

@@ -80,6 +80,8 @@ pub(crate) struct Shared<T> {
     pub(super) waiters: Waiters<T>,
     /// Messages of a queue that receives on their way through the log of a shard will take.
     pub(super) claims: BTreeMap<(QueueId, GroupId), u64>,
+    /// The attempt ids of these receives, each with its shard.
+    pub(super) attempts: BTreeMap<(QueueId, u128), GroupId>,
     /// Receives that were stopped by a bound and go on at once.
     pub(super) retries: Vec<Waiter<T>>,
     /// What clients of this node wait for from other nodes.
@@ -239,6 +241,9 @@ impl<T> Shared<T> {
     /// What was set aside for a receive may go to others that wait.
     pub(crate) fn release_claim(&mut self, waiter: &Waiter<T>) {
         self.woken.insert(waiter.queue);
+        if let Some(attempt) = waiter.attempt {
+            self.attempts.remove(&(waiter.queue, attempt));
+        }
         if let Some((shard, messages)) = waiter.claim
             && let Some(claimed) = self.claims.get_mut(&(waiter.queue, shard))
             && !faults::is_active(Fault::ClaimKept)

@@ -237,12 +237,14 @@ impl<T: Token> Driver<T> {
     /// The shard from which a receive takes next, of those that have something ready and a leader: the one with the most urgent
     /// message, unless other receives are about to take all that it has. Of equals it is the one whose message is the oldest;
     /// older ones that are delayed for days do not count. Where there are message groups it is any of them, or a long backlog of
-    /// one group would hold up groups of other shards.
+    /// one group would hold up groups of other shards. One that repeats a receive which is still on its way follows that.
     fn choose_for_receive(&mut self, waiter: &Waiter<T>) -> Option<usize> {
         let (queue, mut oldest, mut any, mut has_groups) = (waiter.queue, None, None, false);
         let first = |so_far: Option<(bool, u8, u64, usize)>, other| {
             Some(so_far.map_or(other, |best| best.min(other)))
         };
+        let followed =
+            waiter.attempt.and_then(|attempt| self.shared.attempts.get(&(queue, attempt)).copied());
         for at in 1..self.groups.len() {
             let group = &mut self.groups[at];
             let is_led = group.is_serving();
@@ -254,6 +256,9 @@ impl<T: Token> Driver<T> {
             let Some(next) = group.machine.shard().and_then(|shard| shard.next(queue, stamp_ms)) else {
                 continue;
             };
+            if followed == Some(group.id) {
+                return Some(at).filter(|_| self.has_leases_left(queue));
+            }
             let sent_ms = next.sent_ms.saturating_add(if is_led { 0 } else { LEAD_OF_LOCAL_MS });
             let chance = self.shared.random() >> if is_led { LEAD_OF_LOCAL_BITS } else { 0 };
             let is_claimed = self.unclaimed(queue, at) == 0;
@@ -418,6 +423,7 @@ impl<T: Token> Driver<T> {
         let group = &mut self.groups[at];
         waiter.claim = Some((group.id, claim));
         *self.shared.claims.entry((queue, group.id)).or_default() += claim;
+        self.shared.attempts.extend(waiter.attempt.map(|attempt| ((queue, attempt), group.id)));
         let message_bytes = self.shared.sizes.of(queue);
         let max_bytes = waiter.needs_bytes.max(receive_bytes(waiter.max, message_bytes));
         let command = Command::Receive {

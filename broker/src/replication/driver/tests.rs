@@ -6,7 +6,7 @@ mod limits;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use cmq_engine::attributes::{QueueAttributes, QueueId};
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Owner, PutMode, Realm};
 use cmq_engine::command::{NewMessage, StaleHandle};
 use raft::eraftpb::{Entry, Message, MessageType};
@@ -186,6 +186,31 @@ fn a_stop_does_not_wait_for_what_falls_due() {
         let persisted = bench.write(batch);
         output = bench.turn(vec![persisted]);
     }
+}
+
+#[test]
+fn a_long_poll_that_is_repeated_goes_to_the_shard_of_the_first() {
+    let (mut bench, mut creation) = (Bench::new(2), creation("q.fifo"));
+    if let CatalogueCommand::Put { attributes, .. } = &mut creation {
+        attributes.kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    }
+    let Reply::Catalogue(Ok(Some(queue))) = bench.ask(Request::Catalogue(creation)) else {
+        panic!("no queue")
+    };
+    let poll = |ticket| {
+        let receive = Receive { queue, max: 1, wait_ms: 20_000, visibility_ms: None, attempt: Some(7) };
+        Input::Request(ticket, Request::Receive { ticket, receive })
+    };
+    assert!(bench.settle(vec![poll(1), poll(2)]).is_empty());
+    let send = |shard: u16| {
+        let messages = vec![NewMessage { group: Some(shard.to_string().into()), ..MESSAGE }];
+        let (bodies, home) = (vec![Bytes::from_static(b"x")], Some(GroupId(shard)));
+        Input::Request(0, Request::Send { queue, messages, bodies, home })
+    };
+    let replies = bench.settle(vec![send(1), send(2)]);
+    let [_, _, Reply::Received(first), Reply::Received(second)] = &replies[..] else { panic!("{replies:?}") };
+    assert_eq!((first[0].shard, first[0].delivery.id), (second[0].shard, second[0].delivery.id));
+    assert!(bench.driver.shared.attempts.is_empty());
 }
 
 #[test]
