@@ -112,7 +112,7 @@ impl QueueEntry {
     pub fn home(&self, group: Option<u64>) -> Option<u16> {
         let slot = match self.attributes.kind {
             QueueKind::Standard => {
-                // The same for all queues, so that dead letters, which stay on their shard, find their group there.
+                // The same for all queues of as many shards, so that dead letters, which stay on their shard, find their group there.
                 self.attributes.group_max_in_flight?;
                 group? % HOME_SLOTS
             }

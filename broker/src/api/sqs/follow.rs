@@ -42,7 +42,8 @@ impl From<FollowError> for Error {
                 let always = if is_fifo {
                     "within one message group of a queue, into a standard queue without groups.maxInFlight, and with one shard"
                 } else {
-                    "where both queues have groups.maxInFlight and both messages the same MessageGroupId, and with one shard"
+                    "where both queues have groups.maxInFlight and were created with the same number of shards, and both messages have \
+                     the same MessageGroupId; and with one shard"
                 };
                 let text = format!(
                     "{NAME}: {error}. For this message, send without {NAME}, then delete it. In one call it works {always}."
