@@ -28,7 +28,7 @@ use crate::replication::{NodeId, Request};
 use crate::tls::Tls;
 
 pub use members::{
-    Identity, Members, MembersError, begin_anew, begins_anew, is_of_cluster, node_of, trust_again,
+    Identity, Members, MembersError, begin_anew, begins_anew, is_of_cluster, node_of, stay_alone, trust_again,
 };
 pub use outbox::{OUTBOX_BYTES_MAX, OUTBOX_RESERVE_BYTES, Outbox};
 pub use wire::FRAME_BYTES_MAX;

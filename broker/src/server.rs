@@ -22,6 +22,7 @@ use crate::access::{self, Access};
 use crate::config::{Config, LogFormat, QueueClock};
 use crate::declare::Loaded;
 use crate::peers;
+use crate::storage::disk::DiskStore;
 use crate::tls::{self, Tls};
 use failure::Failure;
 use parts::{Parts, join};
@@ -42,6 +43,7 @@ pub fn run(config: Config) -> ExitCode {
     let descriptors = descriptors::raise_limit();
     // They outlive a new beginning, which must not forget that the process was asked to end.
     let mut signals = None;
+    let ran_alone = DiskStore::is_in(&dir) && !peers::is_of_cluster(&dir);
     loop {
         let Err(failure) = run_once(config.clone(), descriptors, &mut signals) else {
             return ExitCode::SUCCESS;
@@ -49,6 +51,13 @@ pub fn run(config: Config) -> ExitCode {
         if failure.is_of_data() && begin_anew(&dir) {
             tracing::error!("{failure}: this broker asks the others for their data");
             continue;
+        }
+        if ran_alone
+            && !config.is_alone()
+            && failure.refuses_volume()
+            && let Err(error) = peers::stay_alone(&dir)
+        {
+            tracing::error!("the volume stays marked as one of a cluster: {error}");
         }
         tracing::error!("{failure}{}", failure.advice(&dir));
         return ExitCode::FAILURE;
@@ -80,7 +89,9 @@ fn begin_anew(dir: &Path) -> bool {
 }
 
 fn start_log(format: LogFormat) {
-    let filter = EnvFilter::try_from_env("CMQ_LOG").unwrap_or_else(|_| EnvFilter::new("info"));
+    // Any unknown word is the name of a part, and would silence all others.
+    let levels = format!("info,{}", std::env::var("CMQ_LOG").unwrap_or_default());
+    let filter = EnvFilter::try_new(levels).unwrap_or_else(|_| EnvFilter::new("info"));
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     match format {
         LogFormat::Text => builder.with_ansi(std::io::stderr().is_terminal()).with_target(false).init(),

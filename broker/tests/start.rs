@@ -68,6 +68,7 @@ fn only_the_named_cluster_is_served() {
         );
         assert!(said.contains("leave --cluster-id out once to begin a new cluster"), "{said}");
     }
+    assert!(!dir.exists(), "a restore needs an empty directory");
     let found = cluster_id(&Broker::start(&program(&[]), &dir));
     assert_ne!(found, "0".repeat(32));
     // Killed at once: the id is in the log and in no checkpoint yet.
@@ -91,6 +92,42 @@ fn a_broker_that_runs_alone_is_not_made_a_member_by_mistake() {
     assert!(said.contains("another process uses the data directory"), "{said}");
     drop(running);
     drop(Broker::start(&program(&[]), &dir));
+}
+
+#[test]
+fn a_volume_that_is_refused_stays_as_it_was() {
+    let place = tempfile::tempdir().unwrap();
+    let (dir, other) = (place.path().join("data"), "1".repeat(32));
+    cluster_id(&Broker::start(&program(&[]), &dir));
+    for flags in [&["--shards", "8"][..], &["--join"]] {
+        let said = refused(&dir, &[flags, &["--cluster-id", &other]].concat());
+        assert!(said.contains("mount the right volume"), "{said}");
+        let broker = Broker::start(&program(&[]), &dir);
+        let shown: Value = serde_json::from_str(&broker.admin("/api/v1/broker").1).unwrap();
+        assert_eq!(shown["shards"], 1, "{flags:?}");
+    }
+    // Its catalogue has no member of the refused start.
+    let joined = Broker::start(&program(&["--join"]), &dir);
+    let file = std::fs::read_to_string(dir.join("member")).unwrap();
+    let volume = file.lines().next().unwrap().strip_prefix("volume ").unwrap();
+    let members: Value = serde_json::from_str(&joined.admin("/api/v1/members").1).unwrap();
+    assert_eq!(members["members"][0]["volume"], volume, "{members}");
+
+    let (dir, manual) = (place.path().join("manual"), program(&["--clock", "manual"]));
+    cluster_id(&Broker::start(&manual, &dir));
+    assert!(refused(&dir, &["--join"]).contains("start with --clock manual"));
+    drop(Broker::start(&manual, &dir));
+}
+
+#[test]
+fn no_slip_in_the_level_of_the_log_hides_why_a_start_fails() {
+    let dir = tempfile::tempdir().unwrap();
+    for level in ["", "warning", "error", "cmq_broker::storage=debug"] {
+        let mut command = program(&["--cluster-id", &"1".repeat(32)]).command(dir.path());
+        let said = String::from_utf8(command.env("CMQ_LOG", level).output().unwrap().stderr).unwrap();
+        assert!(said.contains("the volume is empty"), "{level}: {said}");
+        assert!(level != "error" || said.lines().count() == 1, "{said}");
+    }
 }
 
 #[test]

@@ -295,6 +295,14 @@ pub fn is_of_cluster(dir: &Path) -> bool {
     Memory::path(dir).exists()
 }
 
+/// Makes the data of a broker that ran alone what it was before [`Members::open`]. Its catalogue must not have got members since.
+///
+/// # Errors
+/// The file cannot be deleted.
+pub fn stay_alone(dir: &Path) -> std::io::Result<()> {
+    std::fs::remove_file(Memory::path(dir))
+}
+
 /// The node that the broker of a directory is; None: it belongs to no cluster.
 ///
 /// # Errors

@@ -76,8 +76,8 @@ pub struct Config {
     pub shards: u16,
     /// Cluster id and handle key, should this node found the cluster. Random.
     pub entropy: (u128, [u8; 32]),
-    /// Whether this node founds a cluster where there is none; else it waits for one.
-    pub founds: bool,
+    /// The only cluster that this node is meant for: it founds none, and adds no members or shards to another. None: any.
+    pub cluster_id: Option<u128>,
     /// Whether a person let this node go on, although it may lack what it had acknowledged.
     pub accepts_loss: bool,
     /// Seeds the election time-outs.
@@ -127,7 +127,7 @@ impl Config {
             members: Vec::new(),
             shards,
             entropy,
-            founds: true,
+            cluster_id: None,
             accepts_loss: false,
             seed: 1,
             body_bytes: 32 << 20,

@@ -154,10 +154,15 @@ impl<T> Shared<T> {
         self.config.page_bytes / usize::from(self.shards)
     }
 
+    /// Whether the start goes on with this catalogue. Another one has to stay as it is.
+    pub(crate) fn is_meant_for(&self, catalogue: &Catalogue) -> bool {
+        self.config.cluster_id.is_none_or(|id| catalogue.is_founded() && catalogue.cluster_id() == id)
+    }
+
     /// The shards that a catalogue is to grow to without an order: those that it begins with, or lost by a repair.
     pub(crate) fn shards_due(&self, catalogue: &Catalogue) -> Option<u16> {
         let decides =
-            if catalogue.is_founded() { self.config.members.is_empty() } else { self.config.founds };
+            self.is_meant_for(catalogue) && (self.config.members.is_empty() || !catalogue.is_founded());
         let shards = if decides { self.shards.max(self.config.shards) } else { self.shards };
         (shards > catalogue.shards()).then_some(shards)
     }

@@ -84,6 +84,19 @@ impl Failure {
         }
     }
 
+    /// Whether the volume is not one for these flags, and none of its groups was changed.
+    pub(crate) fn refuses_volume(&self) -> bool {
+        matches!(
+            self,
+            Self::OtherCluster { .. }
+                | Self::NoCluster { .. }
+                | Self::Store(
+                    StoreError::HalfRestored(_) | StoreError::TooNew { .. } | StoreError::TooOld { .. }
+                )
+                | Self::Fatal(Fatal::ManualClock)
+        )
+    }
+
     /// What helps against damage; empty for every other failure.
     pub(crate) fn advice(&self, dir: &Path) -> String {
         match self {

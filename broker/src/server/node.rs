@@ -148,15 +148,18 @@ fn open(
     feed: Feed,
     recovered: watch::Sender<bool>,
 ) -> Result<(Node, DiskStore), Failure> {
-    let (shards, founds) = (config.shards, config.cluster_id.is_none());
+    if let Some(wanted) = config.cluster_id.filter(|_| !DiskStore::is_in(&config.data_dir)) {
+        // Before there are files, which a restore would take for data.
+        return Err(Failure::NoCluster { dir: config.data_dir.clone(), wanted });
+    }
     let store = DiskStore::open(&Options::new(&config.data_dir, budget))?;
     let cluster_id = u128::from_be_bytes(random()?).max(1);
-    let alone = driver::Config::standalone(shards, (cluster_id, random()?));
+    let alone = driver::Config::standalone(config.shards, (cluster_id, random()?));
     let driver = driver::Config {
         node: peers.as_ref().map_or(alone.node, |peers| peers.identity.node),
         founders: peers.as_ref().map_or_else(|| alone.founders.clone(), Peers::founders),
         members: peers.as_ref().map_or_else(|| alone.members.clone(), Peers::members),
-        founds,
+        cluster_id: config.cluster_id,
         upgrade_wait_ms: config.upgrade_wait * 3_600_000,
         accepts_loss: peers.as_ref().is_some_and(|peers| peers.meeting.members.accepts_loss()),
         seed: u64::from_be_bytes(random()?),

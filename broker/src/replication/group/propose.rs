@@ -344,7 +344,7 @@ impl<T: Token> Group<T> {
                 }
                 // A broker that ran alone has no members yet when it becomes one of several.
                 let lacks_members = catalogue.members().next().is_none() && !shared.config.members.is_empty();
-                let is_due = if catalogue.is_founded() { lacks_members } else { shared.config.founds };
+                let is_due = shared.is_meant_for(catalogue) && (lacks_members || !catalogue.is_founded());
                 if is_due && !self.lead.proposed.founding {
                     let (cluster_id, handle_key) = shared.config.entropy;
                     // Nothing else of the catalogue waits before it is founded.
@@ -401,7 +401,7 @@ impl<T: Token> Group<T> {
                 let due = shared.upgrade.due(config.upgrade_wait_ms, shared.world.monotonic_ms);
                 let number = match catalogue.is_founded() {
                     true => due?,
-                    false if config.founds => *config.engines.end(),
+                    false if config.cluster_id.is_none() => *config.engines.end(),
                     false => return None,
                 };
                 EngineVersion { number, program: env!("CARGO_PKG_VERSION").into() }
