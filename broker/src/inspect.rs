@@ -5,6 +5,7 @@ pub mod findings;
 mod report;
 pub mod volume;
 
+use std::io::{ErrorKind, Write, stdout};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -57,9 +58,16 @@ pub fn run(args: &InspectArgs) -> ExitCode {
     let scratch = args.scratch.clone().unwrap_or_else(std::env::temp_dir);
     match look(args, &scratch) {
         Ok((shown, is_well)) => {
-            match args.output {
-                Output::Json => println!("{shown:#}"),
-                Output::Text => print!("{}", report::text(&shown, 0)),
+            let text = match args.output {
+                Output::Json => format!("{shown:#}\n"),
+                Output::Text => report::text(&shown, 0),
+            };
+            // `head` and pagers close the pipe when they have enough.
+            if let Err(error) = stdout().write_all(text.as_bytes())
+                && error.kind() != ErrorKind::BrokenPipe
+            {
+                eprintln!("cannot write the output: {error}");
+                return ExitCode::FAILURE;
             }
             if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }

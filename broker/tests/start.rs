@@ -205,6 +205,17 @@ fn inspect_shows_what_the_admin_api_shows() {
 }
 
 #[test]
+fn inspect_may_be_read_in_part() {
+    let place = tempfile::tempdir().unwrap();
+    let dir = place.path().join("data");
+    cluster_id(&Broker::start(&program(&[]), &dir));
+    let (_, unread) = std::io::pipe().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_cmq-broker"));
+    let output = command.arg("inspect").arg("--data-dir").arg(dir).stdout(unread).output().unwrap();
+    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+}
+
+#[test]
 fn damage_is_told_with_what_helps() {
     let place = tempfile::tempdir().unwrap();
     let dir = &place.path().join("data");
