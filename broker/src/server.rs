@@ -43,13 +43,14 @@ pub fn run(config: Config) -> ExitCode {
     let descriptors = descriptors::raise_limit();
     // They outlive a new beginning, which must not forget that the process was asked to end.
     let mut signals = None;
-    let ran_alone = DiskStore::is_in(&dir) && !peers::is_of_cluster(&dir);
+    let mut ran_alone = DiskStore::is_in(&dir) && !peers::is_of_cluster(&dir);
     loop {
         let Err(failure) = run_once(config.clone(), descriptors, &mut signals) else {
             return ExitCode::SUCCESS;
         };
         if failure.is_of_data() && begin_anew(&dir) {
             tracing::error!("{failure}: this broker asks the others for their data");
+            ran_alone = false;
             continue;
         }
         if ran_alone

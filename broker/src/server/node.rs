@@ -149,7 +149,7 @@ fn open(
     recovered: watch::Sender<bool>,
 ) -> Result<(Node, DiskStore), Failure> {
     if let Some(wanted) = config.cluster_id.filter(|_| !DiskStore::is_in(&config.data_dir)) {
-        // Before there are files, which a restore would take for data.
+        // A broker that runs alone has made no files yet, which a restore would take for data.
         return Err(Failure::NoCluster { dir: config.data_dir.clone(), wanted });
     }
     let store = DiskStore::open(&Options::new(&config.data_dir, budget))?;

@@ -399,11 +399,8 @@ impl<T: Token> Group<T> {
             (Machine::Shard(_), catalogue) => catalogue?.engine().clone(),
             (Machine::Catalogue(catalogue), _) => {
                 let due = shared.upgrade.due(config.upgrade_wait_ms, shared.world.monotonic_ms);
-                let number = match catalogue.is_founded() {
-                    true => due?,
-                    false if config.cluster_id.is_none() => *config.engines.end(),
-                    false => return None,
-                };
+                let number = if catalogue.is_founded() { due } else { Some(*config.engines.end()) };
+                let number = number.filter(|_| shared.is_meant_for(catalogue))?;
                 EngineVersion { number, program: env!("CARGO_PKG_VERSION").into() }
             }
         };
