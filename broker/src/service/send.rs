@@ -30,7 +30,7 @@ impl Service {
     }
 
     /// Stores up to [`super::types::BATCH_MESSAGES_MAX`] messages durably, and says of each what became of it, in order. Those of
-    /// one group are stored in order, all or none.
+    /// one group of a FIFO queue are stored in order, all or none.
     ///
     /// # Errors
     /// Queue missing, the rate of the queue, or the broker cannot take the call now.
@@ -41,19 +41,23 @@ impl Service {
     ) -> Result<Vec<Result<MessageId, ServiceError>>, ServiceError> {
         let entry = self.find_for_send(queue).await?;
         let mut sent: Vec<_> = messages.iter().map(|_| Err(ServiceError::Unknown)).collect();
-        let mut by_home: BTreeMap<Option<GroupId>, (Vec<usize>, Vec<Outgoing>)> = BTreeMap::new();
+        let mut together: BTreeMap<_, (Vec<usize>, Vec<Outgoing>)> = BTreeMap::new();
         for (at, message) in messages.into_iter().enumerate() {
             match check(&entry, &message) {
                 Err(refusal) => sent[at] = Err(refusal),
                 Ok(()) => {
-                    let (places, messages) = by_home.entry(home(&entry, &message)).or_default();
+                    // Delayed messages have a limit of their own. Only FIFO queues need the order.
+                    let goes_apart =
+                        entry.attributes.kind == QueueKind::Standard && delay_seconds(&entry, &message) > 0;
+                    let (places, messages) =
+                        together.entry((home(&entry, &message), goes_apart)).or_default();
                     places.push(at);
                     messages.push(message);
                 }
             }
         }
         let entry = &entry;
-        let stored = by_home
+        let stored = together
             .into_values()
             .map(|(places, messages)| async move { (places, self.store(entry, messages).await) });
         for (places, outcome) in join_all(stored).await {
@@ -103,9 +107,13 @@ pub(super) fn check(entry: &QueueEntry, message: &Outgoing) -> Result<(), Servic
     if size > limit as usize || beside > BESIDE_BYTES_MAX {
         return Err(ServiceError::MessageTooLarge { size: size + beside, limit });
     }
-    let delay_seconds = message.delay.map_or(attributes.delay_seconds.into(), |delay| delay.as_secs());
     let rule = attributes.dead_letter.map(|policy| policy.rule);
-    check_delay(delay_seconds, attributes.retention_seconds, rule).map_err(ServiceError::DelayTooLong)
+    check_delay(delay_seconds(entry, message), attributes.retention_seconds, rule)
+        .map_err(ServiceError::DelayTooLong)
+}
+
+fn delay_seconds(entry: &QueueEntry, message: &Outgoing) -> u64 {
+    message.delay.map_or(entry.attributes.delay_seconds.into(), |delay| delay.as_secs())
 }
 
 /// The shard that a message must go to, where that is fixed.
@@ -154,5 +162,28 @@ pub fn in_scope(hash: u128, scope: DeduplicationScope, group: Option<&str>) -> u
     match group {
         Some(group) if is_by_group => xxh3_128(&[&hash.to_be_bytes()[..], group.as_bytes()].concat()),
         _ => hash,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use cmq_engine::attributes::QueueAttributes;
+
+    use super::*;
+    use crate::service::Rules;
+    use crate::testing::TestNode;
+
+    #[tokio::test]
+    async fn too_many_delayed_messages_do_not_fail_the_others_of_a_batch() {
+        let node = TestNode::start(1, Rules::default()).await;
+        let attributes = QueueAttributes { max_delayed: 1, ..QueueAttributes::default() };
+        node.service.create_queue("q", attributes, Default::default(), None).await.unwrap();
+        let delayed = || Outgoing { delay: Some(Duration::from_secs(100)), ..Outgoing::text("later") };
+        node.service.send("q", vec![delayed()]).await.unwrap();
+        let sent = node.service.send_each("q", vec![Outgoing::text("now"), delayed()]).await.unwrap();
+        assert!(matches!(sent[..], [Ok(_), Err(ServiceError::TooManyInFlightOrDelayed)]), "{sent:?}");
+        node.end().await;
     }
 }
