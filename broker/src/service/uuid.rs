@@ -6,6 +6,9 @@ use uuid::Uuid;
 use super::Service;
 use super::types::{MessageId, ServiceError};
 
+/// Bits of a UUID that are left for the hash, beside version, variant and the number.
+const HASH_BITS: u32 = 122 - 63;
+
 /// Makes UUIDs of one cluster: those of another are different, also for messages of the same number.
 #[derive(Clone, Copy)]
 pub struct Uuids {
@@ -25,14 +28,24 @@ impl Uuids {
 
     /// The UUID of a message, of version 8: its number in 63 bits, then a hash.
     pub fn of(&self, message: MessageId) -> String {
-        const CUSTOM_BITS: u32 = 122;
-        const HASH_BITS: u32 = CUSTOM_BITS - 63;
         let hash = self.keyed.hash(&message.0.to_be_bytes()) >> (u64::BITS - HASH_BITS);
         let custom = u128::from(message.0) << HASH_BITS | u128::from(hash);
         // Version and variant stand between them.
         let (first, second, third) = (custom >> 74, custom >> 62 & 0xfff, custom & ((1 << 62) - 1));
         let uuid = first << 80 | 8 << 76 | second << 64 | 0b10 << 62 | third;
         Uuid::from_u128(uuid).to_string()
+    }
+}
+
+impl MessageId {
+    /// Reads an id as a client of either protocol knows it: the number, or a UUID of [`Uuids::of`]. Its hash is not checked.
+    pub fn parse(text: &str) -> Option<Self> {
+        if text.bytes().all(|byte| byte.is_ascii_digit()) {
+            return text.parse().ok().filter(|number| *number <= u64::MAX >> 1).map(Self);
+        }
+        let uuid = Uuid::try_parse(text).ok().filter(|uuid| uuid.get_version_num() == 8)?.as_u128();
+        let custom = (uuid >> 80) << 74 | (uuid >> 64 & 0xfff) << 62 | uuid & ((1 << 62) - 1);
+        Some(Self((custom >> HASH_BITS) as u64))
     }
 }
 
@@ -51,6 +64,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn other_texts_are_no_ids() {
+        for text in ["", "+1", "9223372036854775808", "f47ac10b-58cc-4372-a567-0e02b2c3d479"] {
+            assert_eq!(MessageId::parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
     fn every_number_has_its_own() {
         let uuids = Uuids::new(SipHasher24::new_with_key(&[7; 16]));
         let mut seen = std::collections::HashSet::new();
@@ -59,6 +79,9 @@ mod tests {
             let parts: Vec<usize> = uuid.split('-').map(str::len).collect();
             assert_eq!(parts, [8, 4, 4, 4, 12], "{uuid}");
             assert_eq!((&uuid[14..15], "89ab".contains(&uuid[19..20])), ("8", true), "{uuid}");
+            for text in [&uuid, &number.to_string()] {
+                assert_eq!(MessageId::parse(text), Some(MessageId(number)), "{text}");
+            }
             assert!(seen.insert(uuid.clone()), "{uuid}");
             let other = Uuids::new(SipHasher24::new_with_key(&[8; 16]));
             assert_ne!(other.of(MessageId(number)), uuid);

@@ -319,14 +319,11 @@ pub(super) fn object_of<T: DeserializeOwned>(body: &[u8], allowed: &str) -> Resu
         .map_err(|error| ApiError::body(error.to_string(), allowed))
 }
 
-/// What a path means as a message: its `ref`, or its number.
+/// What a path means as a message: its `ref`, or its id.
 fn named(text: &str) -> Result<MessageName, ApiError> {
     if let Some(reference) = MessageRef::decode(text) {
         return Ok(MessageName::Reference(reference));
     }
-    let number = text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
-    match number {
-        Some(id) if id <= u64::MAX >> 1 => Ok(MessageName::Id(MessageId(id))),
-        _ => Err(ApiError::parameter("message", text, "the ref of a listed message, or a message id")),
-    }
+    let id = MessageId::parse(text).map(MessageName::Id);
+    id.ok_or_else(|| ApiError::parameter("message", text, "the ref of a listed message, or a message id"))
 }

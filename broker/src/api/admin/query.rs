@@ -73,6 +73,11 @@ impl<'a> Parameters<'a> {
         }
     }
 
+    fn message_id(&self, name: &str) -> Result<Option<MessageId>, ApiError> {
+        let wrong = |value| ApiError::parameter(name, value, "a message id, as CMQ or SQS tells it");
+        self.get(name).map(|value| MessageId::parse(value).ok_or_else(|| wrong(value))).transpose()
+    }
+
     fn limit(&self, max: usize) -> Result<usize, ApiError> {
         Ok(self.number("limit", 1..=max as u64)?.map_or(LIMIT_DEFAULT, |limit| limit as usize))
     }
@@ -177,7 +182,7 @@ pub(super) fn messages(query: &str, shows_bodies: bool) -> Result<MessageQuery, 
         sent_after_ms: parameters.time("sent_after")?,
         sent_before_ms: parameters.time("sent_before")?,
         min_receives: parameters.number("min_receives", 0..=u64::from(u32::MAX))?.unwrap_or(0) as u32,
-        id: parameters.number("id", 0..=u64::MAX >> 1)?.map(MessageId),
+        id: parameters.message_id("id")?,
         group: parameters.text("group", GROUP_MAX)?,
         contains,
         body,
