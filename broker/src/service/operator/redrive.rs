@@ -63,11 +63,16 @@ impl Service {
         self.redrive_progress(queue).await
     }
 
-    /// Ends the latest redrive of a queue: what has not gone yet stays.
+    /// Ends the latest redrive of a queue: what has not gone yet stays. One that is over keeps its result.
     ///
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
     pub async fn stop_redrive(&self, queue: &str) -> Result<Redriven, OperatorError> {
+        self.catch_up().await?;
+        let before = self.redrive_progress(queue).await?;
+        if !before.progress.is_running {
+            return Ok(before);
+        }
         let command = CatalogueCommand::StopRedrive { name: queue.into() };
         self.change_and_log(command, |queue| tracing::info!(queue, "redrive stopped")).await?;
         self.redrive_progress(queue).await
