@@ -136,7 +136,7 @@ impl Queue {
         }
     }
 
-    /// Makes a message ready that is in flight or delayed. The handle of that delivery is stale afterwards.
+    /// Makes a message ready that is in flight or delayed. The handle of that delivery is stale afterwards, as after any lease.
     pub(crate) fn return_early(&mut self, message: &DeliveryId, context: &mut Context<'_>) -> Handled {
         let (id, sequence) = (message.lane, message.sequence);
         let Some(lane) = self.stored_lane(message) else { return Handled::Missing };

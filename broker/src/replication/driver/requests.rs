@@ -488,7 +488,8 @@ impl<T: Token> Driver<T> {
         }
     }
 
-    /// The shard that has something for a waiter which no other receive is about to take.
+    /// The shard that has something for a waiter which no other receive is about to take. A waiter that repeats a receive on its way
+    /// may get none, and holds up those behind it until that one is answered.
     fn offer(&mut self, waiter: &Waiter<T>) -> Option<usize> {
         self.shard_of_attempt(waiter)
             .or_else(|| self.choose_for_receive(waiter).filter(|at| self.unclaimed(waiter.queue, *at) > 0))
