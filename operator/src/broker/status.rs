@@ -210,6 +210,10 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
     if let Some(why) = &outcome.given_up {
         return Some(stalled(&Refusal::new(Reason::RolloutStuck, taken_back(why))));
     }
+    if let Some(roll::Step::GoBack(trouble)) = &outcome.roll {
+        // There is no revision to go back to.
+        return reconciling(trouble.reason, bounded(&trouble.message));
+    }
     if let Some(message) = changing_volumes(spec, outcome) {
         return reconciling(Reason::Resizing, message);
     }
@@ -221,8 +225,7 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
     if let Some(step) = outcome.roll.as_ref().filter(|step| **step != roll::Step::Settled) {
         let changing =
             outcome.set.as_ref().is_some_and(|set| !set.update.is_empty() && set.current != set.update);
-        let changing =
-            changing || matches!(step, roll::Step::Begin | roll::Step::Evict(_) | roll::Step::GoBack(_));
+        let changing = changing || matches!(step, roll::Step::Begin | roll::Step::Evict(_));
         if changing {
             return silent.or_else(|| reconciling(Reason::RollingOut, Reason::RollingOut.meaning().into()));
         }

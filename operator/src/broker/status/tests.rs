@@ -190,6 +190,16 @@ fn a_table_of_looks() {
             vec!["Ready=True/Serving", "Reconciling=True/RollingOut", "AllReplicasReady=False/RollingOut"],
         ),
         (
+            "no way back",
+            &plain,
+            Outcome {
+                roll: Some(Step::GoBack(without_node[0].trouble.clone().unwrap())),
+                set: set("a", "b"),
+                ..settled(&serving, &claims)
+            },
+            vec!["Ready=True/Unschedulable", "Reconciling=True/Unschedulable"],
+        ),
+        (
             "taken back",
             &plain,
             Outcome { given_up: Some("no such image".into()), ..settled(&serving, &claims) },
