@@ -42,10 +42,12 @@ pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
     Ok(())
 }
 
-/// Whether the pods of a Broker are gone on order, or go. A stop waits while messages would go with them.
+/// Whether the pods of a Broker are gone on order, or go. A stop waits while messages would go with them, and while no change
+/// is carried out.
 pub(super) fn is_stopped(broker: &Broker) -> bool {
     let mut conditions = broker.status.iter().flat_map(|status| &status.conditions);
-    let stop_waits = serves(broker) && conditions.any(|it| it.reason == Reason::VolumeDeleted.as_str());
+    let waits = |reason| matches!(reason, Some(Reason::VolumeDeleted | Reason::Paused | Reason::Invalid));
+    let stop_waits = serves(broker) && conditions.any(|it| waits(Reason::named(&it.reason)));
     broker.spec.stopped && !stop_waits
 }
 

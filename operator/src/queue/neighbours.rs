@@ -103,7 +103,7 @@ impl BrokerFacts {
             broker.metadata.uid,
             broker.metadata.deletion_timestamp,
             broker.annotations().get(labels::MAY_ADOPT),
-            broker.spec.stopped,
+            declare::is_stopped(broker),
             broker.spec.replicas,
             broker.spec.allowed_namespaces,
             broker.spec.tls.client,

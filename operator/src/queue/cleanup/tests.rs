@@ -168,6 +168,13 @@ fn the_state_of_the_broker() {
     assert_eq!(state(Some(&main), Some("uid-main".into())), BrokerState::There);
     main.spec.stopped = true;
     assert_eq!(state(Some(&main), None), BrokerState::Stopped);
+    for reason in ["Paused", "Invalid", "VolumeDeleted"] {
+        let ready = json!({
+            "type": "Ready", "status": "True", "reason": reason, "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z",
+        });
+        main.status = serde_json::from_value(json!({ "readyReplicas": 1, "conditions": [ready] })).unwrap();
+        assert_eq!(state(Some(&main), None), BrokerState::There, "the stop waits: {reason}");
+    }
 }
 
 #[test]
