@@ -30,7 +30,7 @@ mod cleanup;
 mod coarse;
 pub mod counts;
 mod declare;
-mod dereference;
+pub(crate) mod dereference;
 #[cfg(test)]
 mod fixtures;
 pub mod neighbours;

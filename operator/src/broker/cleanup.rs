@@ -14,6 +14,7 @@ use super::refusal::Refusal;
 use crate::apply;
 use crate::context::Context;
 use crate::labels::{BROKER_UID, FORCE_DELETE, KEPT, MANAGED_BY, MANAGED_BY_VALUE, VOLUME, is_on};
+use crate::queue::dereference::is_shut_out;
 use crate::reason::Reason;
 use crate::watch::api;
 use crate::{finalizer, names, namespaces};
@@ -194,7 +195,11 @@ async fn users(context: &Context, broker: &Broker, maker: Option<&Queue>) -> kub
             queues => queues?.items,
         };
         let refers = queues.into_iter().filter(|queue| refers(queue, &namespace, &name));
-        users.extend(refers.filter(finalizer::is_set));
+        for queue in refers.filter(finalizer::is_set) {
+            if !is_shut_out(&context.client, &queue, broker).await? {
+                users.push(queue);
+            }
+        }
     }
     users.extend(maker.filter(|maker| leaves(maker) && finalizer::is_set(*maker)).cloned());
     let mut users: Vec<_> = users

@@ -8,6 +8,7 @@ use cmq_crds::queue::{DeletionPolicy, Queue};
 use kube::ResourceExt;
 
 use super::declare;
+use super::dereference::is_shut_out;
 use super::neighbours::broker_of;
 use super::verdict::{Kind, Verdict};
 use crate::admin::{CallError, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
@@ -112,12 +113,17 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         broker => broker?,
     };
     let namespace_goes = !forced && namespaces::ends(&context.client, &key.namespace).await?;
-    let (leaving, guests): (Vec<_>, Vec<_>) = context
-        .neighbours
-        .on_broker(&broker_key)
-        .into_iter()
-        .filter(|(other, facts)| own_broker && *other != key && facts.bound)
-        .partition(|(_, facts)| facts.deleting);
+    let mut guests = Vec::new();
+    for (other, facts) in context.neighbours.on_broker(&broker_key) {
+        if !own_broker || other == key || !facts.bound {
+            continue;
+        }
+        match (context.queues.get(&other), &broker) {
+            (Some(guest), Some(broker)) if is_shut_out(&context.client, &guest, broker).await? => {}
+            _ => guests.push((other, facts)),
+        }
+    }
+    let (leaving, guests): (Vec<_>, Vec<_>) = guests.into_iter().partition(|(_, facts)| facts.deleting);
     let (leaving_sources, sources): (Vec<_>, Vec<_>) =
         context.neighbours.sources(&key).into_iter().partition(|(_, facts)| facts.deleting);
     let is_kept = |source: &Key| {

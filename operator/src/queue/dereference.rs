@@ -65,6 +65,19 @@ pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Resul
     })
 }
 
+/// Whether a Queue was never on the Broker that it names, and may not get there. Its finalizer says nothing: its author can write that.
+///
+/// # Errors
+/// As [`dereference`].
+pub(crate) async fn is_shut_out(client: &Client, queue: &Queue, broker: &Broker) -> kube::Result<bool> {
+    let was_declared = queue.status.as_ref().is_some_and(|status| status.attributes.is_some());
+    if was_declared || queue.namespace() == broker.namespace() {
+        return Ok(false);
+    }
+    Ok(!consents(client, broker.spec.allowed_namespaces.as_ref(), &queue.namespace().unwrap_or_default())
+        .await?)
+}
+
 /// Whether a Broker lets objects of another namespace refer to it.
 async fn consents(
     client: &Client,

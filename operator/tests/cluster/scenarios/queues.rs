@@ -26,6 +26,23 @@ fn they_want_invoices(world: &World) {
     super::apply_in(world, "default", "Queue", "invoices", spec);
 }
 
+fn they_copy_the_finalizer(world: &World) {
+    let changed = world.server.write(|store| {
+        store.change(
+            crate::api::kinds::named("Queue"),
+            "default",
+            "invoices",
+            "kubectl-edit",
+            false,
+            |queue| {
+                queue["metadata"]["finalizers"] = json!(["cmq.dev/cleanup"]);
+                Ok(())
+            },
+        )
+    });
+    changed.expect("their Queue is there");
+}
+
 fn both_are_paused(world: &World) {
     for (kind, said) in [("Broker", "Paused"), ("Broker", "Ready"), ("Queue", "Paused"), ("Queue", "Ready")] {
         assert_eq!(condition(world, kind, "orders", said), "True Paused", "{said} of the {kind}");
@@ -174,6 +191,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[|world| broker(world, "bus", json!({})), they_want_invoices]),
+    Scenario::new(
+        "a team that is not let in holds up no deletion",
+        &[|world| super::delete(world, "Queue", "bus")],
+        |world| assert!(["Queue", "Broker"].iter().all(|kind| get(world, kind, "bus").is_null())),
+    )
+    .after(&[
+        |world| queue(world, "bus", json!({ "broker": {} })),
+        they_want_invoices,
+        they_copy_the_finalizer,
+    ]),
     Scenario::new(
         "a team that may not adopt holds no name",
         &[|world| {
