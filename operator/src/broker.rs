@@ -45,7 +45,7 @@ mod observe;
 mod pods;
 pub mod refusal;
 mod roll;
-mod served;
+pub(crate) mod served;
 mod set;
 mod status;
 pub(crate) mod turns;

@@ -1,13 +1,16 @@
 //! The last revision with which all pods served. It is not what the spec says while a change waits, rolls, or was taken back.
 
 use cmq_crds::broker::{Broker, BrokerSpec};
-use cmq_crds::reference::SecretRef;
-use k8s_openapi::api::core::v1::{Container, PodSpec};
+use cmq_crds::reference::{SecretKeyRef, SecretRef};
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{Container, PodSpec, SecretVolumeSource};
 use kube::ResourceExt;
 
+use super::build::pod::{ACCESS_VOLUME, CLIENT_TLS_VOLUME};
 use super::observe::Observed;
 use super::roll::SetView;
 use super::set;
+use crate::condition::{self, ConditionType};
 use crate::context::Context;
 use crate::names;
 
@@ -64,6 +67,50 @@ pub(super) async fn read(context: &Context, broker: &Broker, observed: &Observed
     Ok(Served { pod, is_open: broker.spec.access.is_some() && lacks_keys })
 }
 
+/// The Secrets by which pods know their clients, and clients the pods.
+#[derive(Debug, Default)]
+pub(crate) struct ClientSecrets {
+    /// That of the access keys.
+    pub(crate) keys: Option<SecretKeyRef>,
+    /// The name of that of the certificate.
+    pub(crate) tls: Option<String>,
+}
+
+/// Whether pods may serve with other [`ClientSecrets`] than the spec names. Pure.
+pub(crate) fn lags_behind_spec(broker: &Broker) -> bool {
+    let Some(status) = &broker.status else { return false };
+    // While a pod is away, the status does not tell whether the others are as the spec says.
+    let is_as_spec = condition::is_true(&status.conditions, ConditionType::AllReplicasReady)
+        && status.rollout.is_none()
+        && status.observed_generation == broker.metadata.generation
+        && !condition::is_true(&status.conditions, ConditionType::Paused);
+    let is_stopped = broker.spec.stopped && status.replicas == Some(0);
+    !is_as_spec && !is_stopped
+}
+
+/// Those of the last revision that served, while the pods may lag behind the spec; else none.
+///
+/// # Errors
+/// When the API server fails.
+pub(crate) async fn former_secrets(context: &Context, broker: &Broker) -> kube::Result<ClientSecrets> {
+    if !lags_behind_spec(broker) {
+        return Ok(ClientSecrets::default());
+    }
+    let namespace = broker.namespace().unwrap_or_default();
+    let set = context.api::<StatefulSet>(&namespace).get_opt(&names::child(&broker.name_any())).await?;
+    let current = set.map(|set| SetView::of(&set).current).unwrap_or_default();
+    let pod = set::revision(context, &namespace, &current).await?.and_then(|template| template.spec);
+    let volumes = pod.and_then(|pod| pod.volumes).unwrap_or_default();
+    let secret = |name: &str| volumes.iter().find(|volume| volume.name == name)?.secret.clone();
+    let keys = |keys: SecretVolumeSource| {
+        Some(SecretKeyRef { name: keys.secret_name?, key: keys.items?.pop()?.key })
+    };
+    Ok(ClientSecrets {
+        keys: secret(ACCESS_VOLUME).and_then(keys),
+        tls: secret(CLIENT_TLS_VOLUME).and_then(|tls| tls.secret_name),
+    })
+}
+
 fn is_open(pod: &PodSpec) -> bool {
     let mut variables = container(pod).into_iter().flat_map(|broker| broker.env.iter().flatten());
     !variables.any(|variable| variable.name == "CMQ_ACCESS_KEYS")
@@ -78,6 +125,31 @@ mod tests {
     use serde_json::{from_value, json};
 
     use super::*;
+
+    #[test]
+    fn only_pods_that_all_serve_as_the_spec_says_do_not_lag() {
+        let condition = |kind: &str, status: &str| json!({ "type": kind, "status": status, "reason": "", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z" });
+        let (all, not_all) = (condition("AllReplicasReady", "True"), condition("AllReplicasReady", "False"));
+        for (stopped, status, lags) in [
+            (false, json!({ "observedGeneration": 2, "conditions": [all] }), false),
+            (false, json!({ "observedGeneration": 1, "conditions": [all] }), true),
+            (false, json!({ "observedGeneration": 2, "conditions": [not_all] }), true),
+            (false, json!({ "observedGeneration": 2, "conditions": [all], "rollout": {} }), true),
+            (
+                false,
+                json!({ "observedGeneration": 2, "conditions": [all, condition("Paused", "True")] }),
+                true,
+            ),
+            (true, json!({ "observedGeneration": 2, "conditions": [not_all], "replicas": 1 }), true),
+            (true, json!({ "observedGeneration": 2, "conditions": [not_all], "replicas": 0 }), false),
+        ] {
+            let broker = json!({
+                "apiVersion": "cmq.dev/v1alpha1", "kind": "Broker", "metadata": { "generation": 2 },
+                "spec": { "stopped": stopped }, "status": status,
+            });
+            assert_eq!(lags_behind_spec(&from_value(broker).unwrap()), lags, "{status}");
+        }
+    }
 
     #[test]
     fn pods_start_again_when_the_current_revision_has_keys() {

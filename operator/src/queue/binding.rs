@@ -16,6 +16,7 @@ use super::neighbours::broker_of;
 use super::status::address;
 use super::verdict::{Error, Kind, Verdict};
 use crate::apply::{self, ApplyError};
+use crate::broker::served;
 use crate::context::Context;
 use crate::names;
 use crate::pki::identity::text;
@@ -115,9 +116,11 @@ async fn write(
     existing: Option<&Secret>,
     name: &str,
 ) -> Result<Option<Verdict>, Error> {
-    let key = access_key(context, queue, broker).await?;
+    // A change of the spec may wait for long, or be taken back. Programs have to reach the pods as they are.
+    let former = served::former_secrets(context, broker).await?;
+    let key = access_key(context, queue, broker, former.keys).await?;
     let encrypted = address(broker, queue).starts_with("https:");
-    let authorities = if encrypted { authorities(context, broker).await? } else { None };
+    let authorities = if encrypted { authorities(context, broker, former.tls).await? } else { None };
     let data = entries(queue, broker, key.as_ref(), authorities);
     let wanted = Wanted { name: name.to_owned(), kind: SECRET_TYPE, data, annotations: BTreeMap::new() };
     store::write(secrets, queue, &broker.name_any(), existing, wanted).await.map_err(Error::of_write)?;
@@ -132,11 +135,16 @@ async fn write(
 }
 
 /// The access key for programs: the first of the Broker's that fits, or any where the Broker checks none.
-async fn access_key(context: &Context, queue: &Queue, broker: &Broker) -> Result<Option<AccessKey>, Error> {
-    let Some(access) = &broker.spec.access else {
+async fn access_key(
+    context: &Context,
+    queue: &Queue,
+    broker: &Broker,
+    former: Option<SecretKeyRef>,
+) -> Result<Option<AccessKey>, Error> {
+    let wanted = broker.spec.access.as_ref().map(|access| &access.keys_secret_ref);
+    let Some(SecretKeyRef { name, key }) = former.as_ref().or(wanted) else {
         return Ok(Some(AccessKey { id: "any".into(), secret: "any".into(), namespaces: None }));
     };
-    let SecretKeyRef { name, key } = &access.keys_secret_ref;
     let Some(keys) = secret_of(context, broker, name).await?.and_then(|secret| text(&secret, key).ok())
     else {
         let detail = format!("Secret {name} with the key {key} does not exist yet");
@@ -161,25 +169,32 @@ fn fits(key: &AccessKey, queue: &Queue, broker: &Broker) -> bool {
     }
 }
 
-/// The authorities by which clients know the Broker, whose pods have TLS, maybe longer than its spec. Nothing for a certificate that came without its authority, as those
-/// of public ones do.
-async fn authorities(context: &Context, broker: &Broker) -> Result<Option<String>, Error> {
+/// The authorities by which clients know the Broker, whose pods have TLS, maybe longer than its spec: those of the spec's Secret, and of
+/// the `former` one. Nothing for a certificate that came without its authority, as those of public ones do.
+async fn authorities(
+    context: &Context,
+    broker: &Broker,
+    former: Option<String>,
+) -> Result<Option<String>, Error> {
     let client = broker.spec.tls.client.as_ref();
     let given = client.and_then(|client| Some(client.secret_ref.as_ref()?.name.clone()));
     let name = given.unwrap_or_else(|| names::client_tls_secret(&broker.name_any()));
-    let Some(secret) = secret_of(context, broker, &name).await? else {
-        if client.is_none() {
-            return Ok(None);
-        }
+    let wanted = secret_of(context, broker, &name).await?;
+    if wanted.is_none() && client.is_some() {
         let detail = format!("Secret {name} does not exist yet");
         return Err(Error::Verdict(Verdict::waiting(Reason::CertificatesPending, detail)));
+    }
+    let former = match former.filter(|former| *former != name) {
+        Some(former) => secret_of(context, broker, &former).await?,
+        None => None,
     };
-    let authorities = text(&secret, "ca.crt").ok().filter(|text| !text.is_empty());
-    if authorities.as_ref().is_some_and(|text| text.len() > AUTHORITIES_BYTES_MAX) {
+    let texts = wanted.iter().chain(&former).filter_map(|secret| text(secret, "ca.crt").ok());
+    let authorities = Vec::from_iter(texts.filter(|text| !text.is_empty())).join("\n");
+    if authorities.len() > AUTHORITIES_BYTES_MAX {
         let detail = format!("Secret {name}: ca.crt has more than {AUTHORITIES_BYTES_MAX} bytes");
         return Err(Error::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)));
     }
-    Ok(authorities)
+    Ok(Some(authorities).filter(|text| !text.is_empty()))
 }
 
 async fn secret_of(context: &Context, broker: &Broker, name: &str) -> kube::Result<Option<Secret>> {

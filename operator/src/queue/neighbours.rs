@@ -13,6 +13,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::runtime::watcher::Event;
 
+use crate::broker::served;
 use crate::condition::{self, ConditionType};
 use crate::queue::{declare, status};
 use crate::wakes::Key;
@@ -43,6 +44,8 @@ pub struct Facts {
     pub stalled: bool,
     /// Whether the broker may know it: it has our finalizer.
     pub bound: bool,
+    /// Whether it wants a Secret for programs.
+    pub has_binding: bool,
 }
 
 impl Facts {
@@ -68,6 +71,7 @@ impl Facts {
                     .as_ref()
                     .is_some_and(|status| condition::is_true(&status.conditions, ConditionType::Stalled)),
             bound: finalizer::is_set(queue),
+            has_binding: queue.spec.binding_secret_name.is_some(),
         }
     }
 }
@@ -88,6 +92,8 @@ struct BrokerFacts {
     shared: serde_json::Value,
     /// What only the Queue shows that made it.
     own: serde_json::Value,
+    /// What only Secrets for programs depend on. It changes with every pod that starts again.
+    lags_behind_spec: bool,
 }
 
 impl BrokerFacts {
@@ -124,7 +130,7 @@ impl BrokerFacts {
             status.selector,
             status.conditions.iter().map(said).collect::<Vec<_>>(),
         ]);
-        Self { shared, own }
+        Self { shared, own, lags_behind_spec: served::lags_behind_spec(broker) }
     }
 }
 
@@ -203,7 +209,7 @@ impl Neighbours {
     /// Takes an event of the watch of Brokers, and says whom it concerns beside the object itself.
     pub fn broker_event(&self, part: &mut Part, event: &Event<Broker>) -> Concerned {
         let mut index = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        let (mut changed, mut makers) = (Vec::new(), Vec::new());
+        let (mut changed, mut makers, mut bindings) = (Vec::new(), Vec::new(), None);
         match event {
             Event::Apply(broker) | Event::InitApply(broker) => {
                 let (key, facts) = (Key::of(broker), BrokerFacts::of(broker));
@@ -212,7 +218,10 @@ impl Neighbours {
                 }
                 match index.brokers.insert(key.clone(), facts.clone()) {
                     Some(before) if before == facts => {}
-                    Some(before) if before.shared == facts.shared => makers.push(key),
+                    Some(before) if before.shared == facts.shared => {
+                        bindings = (before.lags_behind_spec != facts.lags_behind_spec).then(|| key.clone());
+                        makers.push(key);
+                    }
                     _ => changed.push(key),
                 }
             }
@@ -225,8 +234,10 @@ impl Neighbours {
         }
         // The Queue that made a Broker has its name.
         makers.retain(|key| index.queues.get(key).is_some_and(|maker| maker.own_broker));
-        let queues = changed.iter().filter_map(|key| index.by_broker.get(key)).flatten().cloned();
-        Concerned { queues: queues.chain(makers).collect(), brokers: BTreeSet::new() }
+        let on = |broker| index.by_broker.get(broker).into_iter().flatten();
+        let has_binding = |key: &&Key| index.queues.get(*key).is_some_and(|queue| queue.has_binding);
+        let queues = changed.iter().flat_map(on).chain(bindings.iter().flat_map(on).filter(has_binding));
+        Concerned { queues: queues.cloned().chain(makers).collect(), brokers: BTreeSet::new() }
     }
 
     /// What is known of a Queue.

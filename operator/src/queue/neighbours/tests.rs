@@ -111,3 +111,16 @@ fn a_broker_wakes_the_queue_that_made_it_by_whatever_it_says() {
     orders.status.as_mut().unwrap().conditions[0].reason = "RolloutStuck".into();
     assert_eq!(woken(&neighbours.broker_event(&mut part, &Event::Apply(orders))), ["orders"]);
 }
+
+#[test]
+fn pods_that_catch_up_with_their_spec_wake_the_queues_with_a_binding() {
+    let bound = queue("bound", 0, json!({ "bindingSecretName": "secret" }));
+    let (neighbours, mut part) = known(&[queue("orders", 0, json!({})), bound]);
+    let mut main = broker("main");
+    neighbours.broker_event(&mut part, &Event::Apply(main.clone()));
+    let status = main.status.as_mut().unwrap();
+    let all_serve = Condition { type_: "AllReplicasReady".into(), ..status.conditions[0].clone() };
+    status.conditions.push(all_serve);
+    status.observed_generation = main.metadata.generation;
+    assert_eq!(woken(&neighbours.broker_event(&mut part, &Event::Apply(main))), ["bound"]);
+}

@@ -132,6 +132,36 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[bus, work]),
     Scenario::new(
+        "a binding keeps the key and the authority of pods that cannot change",
+        &[
+            |world| {
+                let own = get(world, "Secret", "bus-cmq-tls")["data"].take();
+                let [leaf, key] = ["tls.crt", "tls.key"].map(|name| decoded(&own[name]));
+                secret(world, "public", &[("tls.crt", &leaf), ("tls.key", &key)]);
+                secret(world, "other", &[("keys.yaml", "[{id: other, secret: three}]")]);
+                super::edit(world, "Broker", "bus", &mut |broker| {
+                    broker["spec"]["tls"]["client"] = json!({ "secretRef": { "name": "public" } });
+                    broker["spec"]["access"]["keysSecretRef"]["name"] = json!("other");
+                    broker["spec"]["image"] = json!("registry.test/cmq-broker:bad");
+                });
+            },
+            |world| {
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "True RolloutStuck");
+                assert_eq!(access_key(world).0, "first");
+                let authority = &get(world, "Secret", "bus-cmq-client-tls")["data"]["ca.crt"];
+                assert!(
+                    entry(world, "ca.crt").contains("BEGIN") && entry(world, "ca.crt") == decoded(authority)
+                );
+                set(world, "Broker", "bus", "/spec/image", Value::Null);
+            },
+        ],
+        |world| {
+            ready(world, "Broker", &["bus"]);
+            assert_eq!((access_key(world).0, entry(world, "ca.crt")), ("other".into(), String::new()));
+        },
+    )
+    .after(&[guarded, |world| set(world, "Broker", "bus", "/spec/tls", json!({ "client": {} })), work]),
+    Scenario::new(
         "a binding gets another name, and goes",
         &[
             |world| set(world, "Queue", "work", "/spec/bindingSecretName", json!("other")),
