@@ -12,8 +12,7 @@ use tokio::time::timeout;
 
 use super::*;
 use crate::access::{self, Policy};
-use crate::api::http::limits::BODY_BYTES_MAX;
-use crate::api::http::limits::MOVES_WITHIN;
+use crate::api::http::limits::{BODY_BYTES_MAX, MOVES_WITHIN};
 use crate::api::testing::{Bounds, Broker, ONE_KEY, SOON, Setup, encode, object};
 
 const OK: &str = "0 ";

@@ -51,6 +51,19 @@ fn one_caller_may_use_everything_and_all_comes_back() {
 }
 
 #[test]
+fn streams_take_nothing_of_the_memory_for_answers_and_all_comes_back() {
+    let callers = callers([10, 10, 0, 1_000]);
+    let open = enter(&callers, &[A]);
+    let free = || UNREAD.map(|resource| callers.0.free[resource as usize].load(Relaxed));
+    // The second one is an overdraft.
+    let streams = [600, 600].map(|bytes| open[0].caller().take_anyway(Resource::StreamBytes, bytes));
+    assert_eq!(free(), [1_000, 400]);
+    drop(streams);
+    assert_eq!(free(), [1_000, 1_000]);
+    assert!(open[0].caller().0.is_idle());
+}
+
+#[test]
 fn heads_count_from_a_length_on() {
     let callers = callers([10, 10, 20_000, 0]);
     let one = enter(&callers, &[A]).pop().unwrap();
