@@ -110,7 +110,13 @@ fn a_volume_that_is_refused_stays_as_it_was() {
     let joined = Broker::start(&program(&["--join"]), &dir);
     let file = std::fs::read_to_string(dir.join("member")).unwrap();
     let volume = file.lines().next().unwrap().strip_prefix("volume ").unwrap();
-    let members: Value = serde_json::from_str(&joined.admin("/api/v1/members").1).unwrap();
+    let ask = || serde_json::from_str::<Value>(&joined.admin("/api/v1/members").1).unwrap();
+    let (begun, mut members) = (Instant::now(), ask());
+    // It may serve a moment before the catalogue has its member.
+    while members["members"][0].is_null() && begun.elapsed() < Duration::from_secs(30) {
+        std::thread::sleep(Duration::from_millis(10));
+        members = ask();
+    }
     assert_eq!(members["members"][0]["volume"], volume, "{members}");
 
     let (dir, manual) = (place.path().join("manual"), program(&["--clock", "manual"]));
