@@ -20,6 +20,7 @@ use super::hello::Card;
 use crate::replication::NodeId;
 use crate::storage::StoreError;
 use crate::storage::disk::DiskStore;
+use crate::storage::offline::sync_names;
 use file::Memory;
 
 /// Why this broker cannot be part of the cluster.
@@ -299,8 +300,10 @@ pub fn is_of_cluster(dir: &Path) -> bool {
 ///
 /// # Errors
 /// The file cannot be deleted.
-pub fn stay_alone(dir: &Path) -> std::io::Result<()> {
+pub fn stay_alone(dir: &Path) -> Result<(), StoreError> {
     std::fs::remove_file(Memory::path(dir))
+        .map_err(|error| StoreError::Io("delete a file", error.to_string()))?;
+    sync_names(dir)
 }
 
 /// The node that the broker of a directory is; None: it belongs to no cluster.
