@@ -128,7 +128,10 @@ mod tests {
 
     #[test]
     fn only_pods_that_all_serve_as_the_spec_says_do_not_lag() {
-        let condition = |kind: &str, status: &str| json!({ "type": kind, "status": status, "reason": "", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z" });
+        let condition = |kind: &str, status: &str| {
+            let since = "2026-01-01T00:00:00Z";
+            json!({ "type": kind, "status": status, "reason": "", "message": "", "lastTransitionTime": since })
+        };
         let (all, not_all) = (condition("AllReplicasReady", "True"), condition("AllReplicasReady", "False"));
         for (stopped, status, lags) in [
             (false, json!({ "observedGeneration": 2, "conditions": [all] }), false),

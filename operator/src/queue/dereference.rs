@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use cmq_crds::broker::Broker;
-use cmq_crds::broker::network::NamespaceSelection;
 use cmq_crds::queue::Queue;
 use kube::core::{Selector, SelectorExt};
 use kube::{Client, ResourceExt};
@@ -40,10 +39,8 @@ pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Resul
     let (key, broker_key) = (Key::of(queue), broker_of(queue));
     let broker = context.brokers.get(&broker_key);
     let consent = match &broker {
-        Some(broker) if key.namespace != broker_key.namespace => {
-            consents(&context.client, broker.spec.allowed_namespaces.as_ref(), &key.namespace).await?
-        }
-        _ => true,
+        Some(broker) => consents(&context.client, broker, &key.namespace).await?,
+        None => true,
     };
     let target = queue
         .spec
@@ -71,20 +68,15 @@ pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Resul
 /// As [`dereference`].
 pub(crate) async fn is_shut_out(client: &Client, queue: &Queue, broker: &Broker) -> kube::Result<bool> {
     let was_declared = queue.status.as_ref().is_some_and(|status| status.attributes.is_some());
-    if was_declared || queue.namespace() == broker.namespace() {
-        return Ok(false);
-    }
-    Ok(!consents(client, broker.spec.allowed_namespaces.as_ref(), &queue.namespace().unwrap_or_default())
-        .await?)
+    Ok(!was_declared && !consents(client, broker, &queue.namespace().unwrap_or_default()).await?)
 }
 
-/// Whether a Broker lets objects of another namespace refer to it.
-async fn consents(
-    client: &Client,
-    allowed: Option<&NamespaceSelection>,
-    namespace: &str,
-) -> kube::Result<bool> {
-    let Some(allowed) = allowed else { return Ok(false) };
+/// Whether a Broker lets objects of a namespace refer to it.
+async fn consents(client: &Client, broker: &Broker, namespace: &str) -> kube::Result<bool> {
+    if broker.metadata.namespace.as_deref() == Some(namespace) {
+        return Ok(true);
+    }
+    let Some(allowed) = &broker.spec.allowed_namespaces else { return Ok(false) };
     if allowed.names.iter().any(|name| name == namespace) {
         return Ok(true);
     }
