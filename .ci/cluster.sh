@@ -11,8 +11,6 @@ step_cluster() {
     PYTHONDONTWRITEBYTECODE=1 .venv/bin/python -m unittest discover e2e/clients/python
     # The operator that the tests were built with: to build it optimized takes longer than all areas.
     build_tests
-    # With the features of the tests, so that its dependencies are not built again.
-    cargo build --locked --quiet --workspace --tests --bin cmq-e2e
     "$cluster" up
     TAKE_DOWN=("$cluster" down)
     (
