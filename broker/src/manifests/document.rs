@@ -1,5 +1,6 @@
 //! YAML documents whose every field knows its line.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
@@ -29,12 +30,11 @@ pub(super) struct Node {
 enum Content {
     Scalar(Value),
     List(Vec<Node>),
-    Fields(Vec<Field>),
+    Fields(BTreeMap<String, Field>),
 }
 
 #[derive(Debug)]
 struct Field {
-    name: String,
     line: u64,
     value: Node,
 }
@@ -94,7 +94,7 @@ impl Node {
         for step in &path.0 {
             (node, line) = match (&node.content, step) {
                 (Content::Fields(fields), Step::Key(key)) => {
-                    let Some(field) = fields.iter().find(|field| field.name == *key) else { return line };
+                    let Some(field) = fields.get(key) else { return line };
                     (&field.value, field.line)
                 }
                 (Content::List(items), Step::Index(index)) => {
@@ -113,7 +113,7 @@ impl Node {
             Content::Scalar(value) => value.clone(),
             Content::List(items) => items.iter().map(Self::value).collect(),
             Content::Fields(fields) => Value::Object(
-                fields.iter().map(|field| (field.name.clone(), field.value.value())).collect::<Map<_, _>>(),
+                fields.iter().map(|(name, field)| (name.clone(), field.value.value())).collect::<Map<_, _>>(),
             ),
         }
     }
@@ -179,9 +179,9 @@ impl<'de> Visitor<'de> for ContentVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<Content, A::Error> {
-        let mut fields = Vec::new();
+        let mut fields = BTreeMap::new();
         while let Some((key, value)) = access.next_entry::<Spanned<String>, Spanned<Content>>()? {
-            fields.push(Field { name: key.value, line: key.referenced.line(), value: value.into() });
+            fields.insert(key.value, Field { line: key.referenced.line(), value: value.into() });
         }
         Ok(Content::Fields(fields))
     }
