@@ -1,10 +1,13 @@
 //! Who has to give way to whom, without sockets.
 
 use std::thread::sleep;
+use std::time::Duration;
 
 use prometheus::IntCounter;
 
+use super::giving_way::{IN_VAIN_PAUSE, network};
 use super::*;
+use crate::api::http::limits::MOVES_WITHIN;
 
 const A: [u8; 4] = [10, 0, 0, 1];
 const B: [u8; 4] = [10, 0, 0, 2];
