@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::config::CheckOutput;
 use crate::manifests::{self, ManifestError, Manifests, Problem};
+use crate::output::say;
 
 /// Something in a manifest is wrong.
 const WRONG: u8 = 1;
@@ -50,7 +51,7 @@ pub fn run(paths: &[PathBuf], output: CheckOutput) -> ExitCode {
     }
     let worst = codes.into_iter().max().unwrap_or(0);
     if output == CheckOutput::Json {
-        println!("{:#}", json!({ "ok": worst == 0, "paths": reports }));
+        say(format!("{:#}", json!({ "ok": worst == 0, "paths": reports })));
     }
     ExitCode::from(worst)
 }
@@ -70,9 +71,9 @@ fn code(verdict: &Verdict) -> u8 {
 fn print(path: &Path, verdict: &Verdict) {
     match verdict {
         Ok(found) => {
-            println!("{}: {} queues, {} brokers, all right", path.display(), found.queues, found.brokers);
+            say(format!("{}: {} queues, {} brokers, all right", path.display(), found.queues, found.brokers));
             for warning in &found.warnings {
-                println!("{warning}");
+                say(warning);
             }
         }
         Err(error) => eprintln!("{error}"),

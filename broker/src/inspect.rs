@@ -5,13 +5,13 @@ pub mod findings;
 mod report;
 pub mod volume;
 
-use std::io::{ErrorKind, Write, stdout};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
+use crate::output::say;
 use crate::storage::StoreError;
 use volume::Volume;
 
@@ -58,16 +58,9 @@ pub fn run(args: &InspectArgs) -> ExitCode {
     let scratch = args.scratch.clone().unwrap_or_else(std::env::temp_dir);
     match look(args, &scratch) {
         Ok((shown, is_well)) => {
-            let text = match args.output {
-                Output::Json => format!("{shown:#}\n"),
-                Output::Text => report::text(&shown, 0),
-            };
-            // `head` and pagers close the pipe when they have enough.
-            if let Err(error) = stdout().write_all(text.as_bytes())
-                && error.kind() != ErrorKind::BrokenPipe
-            {
-                eprintln!("cannot write the output: {error}");
-                return ExitCode::FAILURE;
+            match args.output {
+                Output::Json => say(format!("{shown:#}")),
+                Output::Text => say(report::text(&shown, 0).trim_end()),
             }
             if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }

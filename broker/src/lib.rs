@@ -1,5 +1,8 @@
 //! The CMQ broker: replicated log, storage, wire protocols.
 
+// `println!` panics when its reader has gone; `output::say` does not.
+#![cfg_attr(not(test), warn(clippy::print_stdout))]
+
 pub mod access;
 pub mod api;
 pub mod backup;
@@ -15,6 +18,7 @@ mod hex;
 pub mod inspect;
 pub mod manifests;
 pub mod metrics;
+mod output;
 pub mod peers;
 pub mod repair;
 pub mod replication;

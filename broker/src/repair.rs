@@ -11,6 +11,7 @@ use clap::Args;
 
 use crate::inspect::findings::{self, Finding};
 use crate::inspect::volume::Volume;
+use crate::output::say;
 use crate::peers;
 use crate::replication::NodeId;
 use crate::storage::StoreError;
@@ -60,12 +61,12 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     let dir = &args.data_dir;
     if swap::is_half_done(dir) {
         if !args.apply {
-            println!("an earlier repair was interrupted at its last step; --apply finishes it");
+            say("an earlier repair was interrupted at its last step; --apply finishes it");
             return Ok(false);
         }
         let _guard = Guard::take(dir)?;
         swap::finish(dir)?;
-        println!("the earlier repair is finished");
+        say("the earlier repair is finished");
         return Ok(true);
     }
     let scratch = args.scratch.clone().unwrap_or_else(std::env::temp_dir);
@@ -76,16 +77,16 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     let losses = losses::find(&mut volume)?;
     let plan = plan(&volume, &losses);
     if plan.lines.is_empty() {
-        println!("{}: nothing is wrong", dir.display());
+        say(format!("{}: nothing is wrong", dir.display()));
         return trust_again(args);
     }
-    plan.lines.iter().for_each(|line| println!("{line}"));
-    losses.lines.iter().for_each(|line| println!("lost: {line}"));
+    plan.lines.iter().for_each(say);
+    losses.lines.iter().for_each(|line| say(format!("lost: {line}")));
     let node = peers::node_of(dir).map_err(unreadable)?.unwrap_or(1);
     if !decides_alone(&volume, node) {
-        println!(
+        say(
             "other brokers vote, and have the data: this one is not repaired. If it is one of three or more, start it: it gets \
-             theirs when it meets the damage. If it goes on with its own, or is one of two, give it an empty volume"
+             theirs when it meets the damage. If it goes on with its own, or is one of two, give it an empty volume",
         );
         return Ok(false);
     }
@@ -94,17 +95,17 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     }
     if !args.apply {
         let how = if plan.is_lossy { "--apply --accept-loss" } else { "--apply" };
-        println!("nothing was changed; {how} does it");
+        say(format!("nothing was changed; {how} does it"));
         return Ok(false);
     }
     if plan.is_lossy && !args.accept_loss {
-        println!("nothing was changed: something is lost by it, which --accept-loss allows");
+        say("nothing was changed: something is lost by it, which --accept-loss allows");
         return Ok(false);
     }
     if plan.rebuilds {
         rebuild::write(&mut volume, &losses, plan.is_lossy, &swap::fresh(dir))?;
         let kept = swap::exchange(dir)?;
-        println!("done; what was there before is kept in {}", kept.display());
+        say(format!("done; what was there before is kept in {}", kept.display()));
     } else {
         for damage in &volume.survey.damaged_trees {
             mend_tree(damage)?;
@@ -112,7 +113,7 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         if !matches!(volume.survey.side_file, SideFileState::Number(_)) {
             write_side_file(dir, volume.survey.log_batch)?;
         }
-        println!("done");
+        say("done");
     }
     trust_again(&RepairArgs { accept_loss: true, ..args.clone() })
 }
@@ -135,14 +136,14 @@ fn trust_again(args: &RepairArgs) -> Result<bool, StoreError> {
         return Ok(true);
     }
     if !args.accept_loss {
-        println!(
+        say(
             "this broker does not use its data, and gets that of the others when most of them are there. If they never will be, \
-             --apply --accept-loss lets it go on with its own, which may lack the latest changes"
+             --apply --accept-loss lets it go on with its own, which may lack the latest changes",
         );
         return Ok(false);
     }
     peers::trust_again(&args.data_dir).map_err(unreadable)?;
-    println!("this broker goes on with its own data");
+    say("this broker goes on with its own data");
     Ok(true)
 }
 

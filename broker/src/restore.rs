@@ -9,6 +9,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::backup::{place, s3};
+use crate::output::say;
 use crate::replication::copy::format::{Beginning, BlockReader};
 use crate::replication::copy::restore::restore;
 use crate::storage::StoreError;
@@ -42,13 +43,13 @@ pub struct RestoreArgs {
 pub fn run(args: &RestoreArgs) -> ExitCode {
     let dir = args.data_dir.display();
     if let Some(wanted) = args.only_on.as_ref().filter(|_| args.only_on != args.pod) {
-        println!("this is not {wanted}; nothing was restored");
+        say(format!("this is not {wanted}; nothing was restored"));
         return ExitCode::SUCCESS;
     }
     match is_free(&args.data_dir) {
         Ok(true) => {}
         Ok(false) if args.if_empty => {
-            println!("{dir} has data already; nothing was restored");
+            say(format!("{dir} has data already; nothing was restored"));
             return ExitCode::SUCCESS;
         }
         Ok(false) => {
@@ -71,10 +72,10 @@ pub fn run(args: &RestoreArgs) -> ExitCode {
         Ok((Beginning { written_by, made_ms, cluster_id, shards, .. }, bytes)) => {
             let made = OffsetDateTime::from_unix_timestamp((made_ms / 1_000) as i64).ok();
             let made = made.and_then(|made| made.format(&Rfc3339).ok()).unwrap_or_default();
-            println!(
+            say(format!(
                 "restored {bytes} bytes of {address} into {dir}: made at {made} by version {written_by}, of cluster \
                  {cluster_id:032x}, with {shards} shards"
-            );
+            ));
             ExitCode::SUCCESS
         }
         Err(error) => {

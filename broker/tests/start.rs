@@ -211,14 +211,17 @@ fn inspect_shows_what_the_admin_api_shows() {
 }
 
 #[test]
-fn inspect_may_be_read_in_part() {
+fn commands_do_their_work_though_nobody_reads_what_they_say() {
     let place = tempfile::tempdir().unwrap();
     let dir = place.path().join("data");
     cluster_id(&Broker::start(&program(&[]), &dir));
-    let (_, unread) = std::io::pipe().unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cmq-broker"));
-    let output = command.arg("inspect").arg("--data-dir").arg(dir).stdout(unread).output().unwrap();
-    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+    std::fs::remove_file(dir.join("durable")).unwrap();
+    for args in [&["repair", "--apply", "--accept-loss"][..], &["inspect"]] {
+        let (_, unread) = std::io::pipe().unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_cmq-broker"));
+        let output = command.args(args).arg("--data-dir").arg(&dir).stdout(unread).output().unwrap();
+        assert!(output.status.success() && output.stderr.is_empty(), "{args:?}: {output:?}");
+    }
 }
 
 #[test]
