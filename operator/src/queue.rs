@@ -142,7 +142,7 @@ async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
         return Ok(Action::requeue(retry::jittered(retry::SETTLED)));
     }
     let (verdict, broker) = advance(queue, context).await?;
-    let is_on_broker = verdict.kind == Kind::Settled || status::is_on_broker(queue);
+    let is_on_broker = verdict.kind == Kind::Settled || status::was_declared(queue);
     let known = broker.as_deref().filter(|_| is_on_broker && verdict.reason != Reason::NamespaceNotAllowed);
     let binding = binding::keep(context, queue, known).await?;
     report(queue, context, &verdict, broker.as_deref(), binding).await
@@ -204,15 +204,21 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
             let broker = seen_broker(queue, context);
             // A change of its pods may be what lets it go.
             own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
-            // Applying it could put back the owner that the garbage collector has just taken away.
-            if !labels::is_paused(queue) && !finalizer::orphans(queue) {
-                match own_broker::apply(context, queue).await {
-                    Ok(_) => {}
-                    Err(Error::Verdict(refused)) => verdict = refused,
-                    Err(Error::Api(error)) => return Err(error),
-                }
+            // A write to a child could put back the owner that the garbage collector has just taken away.
+            if labels::is_paused(queue) || finalizer::orphans(queue) {
+                return report(queue, context, &verdict, broker.as_deref(), Standing::noted(queue)).await;
             }
-            report(queue, context, &verdict, broker.as_deref(), Standing::noted(queue)).await
+            finalizer::take_from_foreground(&api(queue, context), queue).await?;
+            match own_broker::apply(context, queue).await {
+                Ok(_) => {}
+                Err(Error::Verdict(refused)) => verdict = refused,
+                Err(Error::Api(error)) => return Err(error),
+            }
+            // Its consumers have yet to empty it.
+            let known =
+                dereference::consenting(context, queue).await?.filter(|_| status::was_declared(queue));
+            let binding = binding::keep(context, queue, known.as_deref()).await?;
+            report(queue, context, &verdict, broker.as_deref(), binding).await
         }
     }
 }

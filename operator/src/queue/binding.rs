@@ -147,7 +147,12 @@ async fn access_key(
     };
     let Some(keys) = secret_of(context, broker, name).await?.and_then(|secret| text(&secret, key).ok())
     else {
-        let detail = format!("Secret {name} with the key {key} does not exist yet");
+        let detail = match former.as_ref().filter(|former| Some(*former) != wanted) {
+            Some(_) => {
+                format!("Secret {name} with the key {key} is gone, and pods still check its access keys")
+            }
+            None => format!("Secret {name} with the key {key} does not exist yet"),
+        };
         return Err(Error::Verdict(Verdict::waiting(Reason::SecretMissing, detail)));
     };
     match access_keys(&keys) {
@@ -180,14 +185,14 @@ async fn authorities(
     let given = client.and_then(|client| Some(client.secret_ref.as_ref()?.name.clone()));
     let name = given.unwrap_or_else(|| names::client_tls_secret(&broker.name_any()));
     let wanted = secret_of(context, broker, &name).await?;
-    if wanted.is_none() && client.is_some() {
-        let detail = format!("Secret {name} does not exist yet");
-        return Err(Error::Verdict(Verdict::waiting(Reason::CertificatesPending, detail)));
-    }
     let former = match former.filter(|former| *former != name) {
         Some(former) => secret_of(context, broker, &former).await?,
         None => None,
     };
+    if wanted.is_none() && former.is_none() && client.is_some() {
+        let detail = format!("Secret {name} does not exist yet");
+        return Err(Error::Verdict(Verdict::waiting(Reason::CertificatesPending, detail)));
+    }
     let texts = wanted.iter().chain(&former).filter_map(|secret| text(secret, "ca.crt").ok());
     let authorities = Vec::from_iter(texts.filter(|text| !text.is_empty())).join("\n");
     if authorities.len() > AUTHORITIES_BYTES_MAX {

@@ -10,6 +10,7 @@ use kube::ResourceExt;
 use super::declare;
 use super::dereference::is_shut_out;
 use super::neighbours::broker_of;
+use super::status::was_declared;
 use super::verdict::{Kind, Verdict};
 use crate::admin::{CallError, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
 use crate::context::Context;
@@ -278,15 +279,14 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
     let blocked = |reason, detail: String| {
         Cleanup::Blocked(Verdict { reachable: Some(true), ..Verdict::waiting(reason, detail) })
     };
-    // It owns no queue on the broker, so the broker has not looked at the messages that came with the volumes.
-    let was_declared = queue.status.as_ref().is_some_and(|status| status.attributes.is_some());
     let adopts = facts.volumes_adopted || labels::is_on(queue, labels::ADOPT);
     let may_lose_messages = facts.own_broker
         && facts.policy == DeletionPolicy::DeleteIfEmpty
         && !facts.volumes_stay
         && !facts.namespace_goes;
     match withdrawn.state {
-        WithdrawnState::Gone if may_lose_messages && adopts && !was_declared => {
+        // It owns no queue on the broker, so the broker has not looked at the messages that came with the volumes.
+        WithdrawnState::Gone if may_lose_messages && adopts && !was_declared(queue) => {
             let how = "set spec.broker.storage.deletionPolicy to Retain to keep them, or spec.deletionPolicy to Delete";
             blocked(Reason::NotEmpty, format!("the adopted volumes may hold messages of {wire_name}; {how}"))
         }

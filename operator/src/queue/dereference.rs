@@ -8,6 +8,7 @@ use kube::core::{Selector, SelectorExt};
 use kube::{Client, ResourceExt};
 
 use super::neighbours::{Facts, broker_of};
+use super::status::was_declared;
 use crate::context::Context;
 use crate::namespaces;
 use crate::wakes::Key;
@@ -67,8 +68,16 @@ pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Resul
 /// # Errors
 /// As [`dereference`].
 pub(crate) async fn is_shut_out(client: &Client, queue: &Queue, broker: &Broker) -> kube::Result<bool> {
-    let was_declared = queue.status.as_ref().is_some_and(|status| status.attributes.is_some());
-    Ok(!was_declared && !consents(client, broker, &queue.namespace().unwrap_or_default()).await?)
+    Ok(!was_declared(queue) && !consents(client, broker, &queue.namespace().unwrap_or_default()).await?)
+}
+
+/// The Broker of a Queue, if it exists and serves the Queue's namespace.
+///
+/// # Errors
+/// As [`dereference`].
+pub(super) async fn consenting(context: &Context, queue: &Queue) -> kube::Result<Option<Arc<Broker>>> {
+    let Some(broker) = context.brokers.get(&broker_of(queue)) else { return Ok(None) };
+    Ok(consents(&context.client, &broker, &queue.namespace().unwrap_or_default()).await?.then_some(broker))
 }
 
 /// Whether a Broker lets objects of a namespace refer to it.

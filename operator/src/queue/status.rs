@@ -130,6 +130,11 @@ pub(super) fn is_on_broker(queue: &Queue) -> bool {
     serves(conditions) || condition::is_true(conditions, ConditionType::InSync)
 }
 
+/// Whether a broker has ever taken the queue. Unlike the conditions, this outlasts an outage.
+pub(super) fn was_declared(queue: &Queue) -> bool {
+    queue.status.as_ref().is_some_and(|status| status.attributes.is_some())
+}
+
 /// Whether the broker had the queue as this generation of the object says.
 pub(super) fn was_in_sync(queue: &Queue) -> bool {
     let conditions = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();

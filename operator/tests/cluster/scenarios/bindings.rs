@@ -4,7 +4,9 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
-use super::{apply_in, broker, condition, decoded, delete, get, queue, ready, secret, set};
+use super::{
+    apply_in, broker, condition, decoded, delete, delete_in_foreground, get, queue, ready, secret, set,
+};
 use crate::api::kinds::named;
 use crate::scenario::Scenario;
 use crate::world::World;
@@ -161,6 +163,39 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[guarded, |world| set(world, "Broker", "bus", "/spec/tls", json!({ "client": {} })), work]),
+    Scenario::new("a binding is made while a new certificate is awaited", &[work], |world| {
+        let authority = &get(world, "Secret", "bus-cmq-client-tls")["data"]["ca.crt"];
+        assert!(entry(world, "ca.crt").contains("BEGIN") && entry(world, "ca.crt") == decoded(authority));
+    })
+    .after(&[
+        |world| broker(world, "bus", json!({ "tls": { "client": {} } })),
+        |world| set(world, "Broker", "bus", "/spec/tls/client", json!({ "secretRef": { "name": "later" } })),
+    ]),
+    Scenario::new(
+        "a binding follows the pods while a change of its queue is refused",
+        &[|world| set(world, "Broker", "bus", "/spec/tls", json!({ "client": {} }))],
+        |world| assert_eq!(entry(world, "AWS_ENDPOINT_URL_SQS"), "https://bus-cmq.shop.svc:9324"),
+    )
+    .after(&[bus, work, |world| {
+        queue(world, "ordered.fifo", json!({ "brokerRef": { "name": "bus" }, "fifo": {} }));
+        let rule = json!({ "queueRef": { "name": "ordered.fifo" }, "maxReceiveCount": 3 });
+        set(world, "Queue", "work", "/spec/deadLetter", rule);
+    }]),
+    Scenario::new(
+        "a binding serves the consumers of a queue that waits for them",
+        &[
+            |world| delete_in_foreground(world, "Queue", "work"),
+            |world| {
+                assert_eq!(condition(world, "Queue", "work", "DeletionBlocked"), "True NotEmpty");
+                assert_eq!(entry(world, "QUEUE_NAME"), "work");
+                world.brokers().put_messages("work", 0);
+            },
+        ],
+        |world| {
+            assert!(get(world, "Queue", "work").is_null() && get(world, "Secret", "work-binding").is_null());
+        },
+    )
+    .after(&[bus, work, |world| world.brokers().put_messages("work", 7)]),
     Scenario::new(
         "a binding gets another name, and goes",
         &[
