@@ -9,6 +9,7 @@ use std::process::ExitCode;
 
 use bytes::Bytes;
 use clap::Args;
+use cmq_admin::BACKUP_NOT_PRUNED;
 use hyper::{Request, StatusCode, Uri};
 
 use crate::replication::copy::format::{Block, BlockReader};
@@ -76,13 +77,14 @@ impl From<StoreError> for Error {
     }
 }
 
-/// Fetches a backup, and says where it is. Fails when it is not complete.
+/// Fetches a backup, and says where it is. Fails when it is not complete, and with [`BACKUP_NOT_PRUNED`] when older ones
+/// cannot be deleted.
 pub fn run(args: &BackupArgs) -> ExitCode {
     match back_up(args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error}");
-            ExitCode::FAILURE
+            if matches!(error, Error::Prune(_)) { BACKUP_NOT_PRUNED.into() } else { ExitCode::FAILURE }
         }
     }
 }
@@ -127,7 +129,8 @@ fn back_up(args: &BackupArgs) -> Result<(), Error> {
 /// broker that lost its data and began anew must not delete what could bring it back.
 fn prune(folder: &dyn Folder, older: &BTreeSet<String>, made: &str, keep: NonZeroUsize) -> io::Result<()> {
     let others = older.iter().filter(|other| *other != made && name::cluster(other) == name::cluster(made));
-    for old in others.rev().skip(keep.get() - 1) {
+    // The oldest first: while one cannot be deleted, runs that are repeated must not wear away the newer ones.
+    for old in others.clone().take(others.count().saturating_sub(keep.get() - 1)) {
         folder.delete(old)?;
         eprintln!("deleted {}", folder.address(old));
     }

@@ -10,9 +10,11 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::backup::{place, s3};
 use crate::output::say;
+use crate::peers;
 use crate::replication::copy::format::{Beginning, BlockReader};
 use crate::replication::copy::restore::restore;
 use crate::storage::StoreError;
+use crate::storage::disk::DiskStore;
 use crate::storage::offline::{FreshVolume, Guard, database, restoring, sync_names};
 
 /// Which backup goes where.
@@ -22,7 +24,7 @@ pub struct RestoreArgs {
     /// The backup: FILE or s3://BUCKET/KEY, or the newest in DIR/ or s3://BUCKET/FOLDER/. `-` is standard input.
     #[arg(long, value_name = "PLACE")]
     pub from: String,
-    /// Directory for the data: empty, or made.
+    /// Directory for the data: one that has none, or is made.
     #[arg(long, env = "CMQ_DATA_DIR", value_name = "DIR", default_value = "cmq-data")]
     pub data_dir: PathBuf,
     /// Number of shards that the broker will have. A backup with more is refused.
@@ -46,18 +48,14 @@ pub fn run(args: &RestoreArgs) -> ExitCode {
         say(format!("this is not {wanted}; nothing was restored"));
         return ExitCode::SUCCESS;
     }
-    match is_free(&args.data_dir) {
-        Ok(true) => {}
-        Ok(false) if args.if_empty => {
+    match has_data(&args.data_dir) {
+        false => {}
+        true if args.if_empty => {
             say(format!("{dir} has data already; nothing was restored"));
             return ExitCode::SUCCESS;
         }
-        Ok(false) => {
-            eprintln!("{dir} is not empty: a backup is restored into an empty directory only");
-            return ExitCode::FAILURE;
-        }
-        Err(error) => {
-            eprintln!("{error}");
+        true => {
+            eprintln!("{dir} has data already: restore into another directory");
             return ExitCode::FAILURE;
         }
     }
@@ -89,25 +87,23 @@ fn failure(what: &'static str, path: &Path, error: &io::Error) -> StoreError {
     StoreError::Io(what, format!("{}: {error}", path.display()))
 }
 
-/// Whether a directory holds an interrupted restore, or nothing except `lock` and `lost+found`.
-fn is_free(dir: &Path) -> Result<bool, StoreError> {
-    let entries = match std::fs::read_dir(dir) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
-        Err(error) => return Err(failure("look at the data directory", dir, &error)),
-    };
-    let names: Result<Vec<_>, _> = entries.map(|entry| entry.map(|entry| entry.file_name())).collect();
-    let names = names.map_err(|error| failure("look at the data directory", dir, &error))?;
-    Ok(restoring(dir).exists() || names.iter().all(|name| name == "lost+found" || name == "lock"))
+/// Whether a directory has data of a broker. What an interrupted restore left is none, nor are files that a new volume comes with.
+fn has_data(dir: &Path) -> bool {
+    !restoring(dir).exists() && (DiskStore::is_in(dir) || peers::is_of_cluster(dir))
 }
 
 /// Writes the volume beside its place, and puts it there when it is complete. Answers how many bytes the backup has.
 fn restore_into(dir: &Path, from: impl Read, shards: Option<u16>) -> Result<(Beginning, u64), StoreError> {
-    let fresh = restoring(dir);
-    if fresh.exists() {
-        drop(Guard::take(&fresh)?);
-        clear(dir)?;
+    let _guard = Guard::create(dir)?;
+    // It may have taken minutes to open the backup.
+    if has_data(dir) {
+        return Err(StoreError::Io(
+            "restore the backup",
+            format!("{} has got data meanwhile", dir.display()),
+        ));
     }
+    clear(dir)?;
+    let fresh = restoring(dir);
     std::fs::create_dir_all(&fresh).map_err(|error| failure("make a directory", &fresh, &error))?;
     sync_names(dir)?;
     let restored = write(&fresh, from, shards).and_then(|restored| {

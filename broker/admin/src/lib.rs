@@ -31,6 +31,9 @@ pub fn long_id(text: &str) -> Option<u128> {
 /// Queues on a page at most.
 pub const QUEUES_PAGE_MAX: usize = 100;
 
+/// Exit code of `cmq-broker backup` that has stored the backup, and cannot delete older ones.
+pub const BACKUP_NOT_PRUNED: u8 = 3;
+
 /// What comes with every status but 200.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorAnswer {

@@ -1,7 +1,7 @@
 //! Backups in a directory.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File, Permissions, TryLockError};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -39,20 +39,23 @@ impl Folder for Directory {
 
     fn create(&self, name: &str, cluster: u128) -> io::Result<Box<dyn Draft>> {
         let path = self.0.join(name);
-        if fs::metadata(&path).is_ok_and(|found| !found.is_file()) {
+        if fs::symlink_metadata(&path).is_ok_and(|found| !found.is_file()) {
             return Err(io::Error::other(
-                "it is not a regular file; for a pipe or a device, use --to - and redirect the output",
+                "it is not a regular file; for a link, a pipe or a device, use --to - and redirect the output",
             ));
         }
         let missing: Vec<_> = self.0.ancestors().take_while(|dir| !dir.exists()).collect();
         fs::create_dir_all(&self.0)?;
         missing.into_iter().try_for_each(sync_name)?;
-        // What killed processes left would fill the disk. One that still writes fails at its end.
+        // What killed processes left would fill the disk.
         let prefix = format!("unfinished-{cluster:032x}-");
-        self.files(|name| name.starts_with(&prefix))?.iter().try_for_each(|name| self.delete(name))?;
+        let left = self.files(|name| name.starts_with(&prefix) && !is_locked(&self.0.join(name)))?;
+        left.iter().try_for_each(|name| self.delete(name))?;
         // It has all messages, which are not for every user of the machine.
         let permissions = Permissions::from_mode(0o640);
         let file = tempfile::Builder::new().prefix(&prefix).permissions(permissions).tempfile_in(&self.0)?;
+        // Where there are no locks, a second run deletes it, and this one fails at its end.
+        let _ = file.as_file().try_lock();
         Ok(Box::new(Unfinished { file, path }))
     }
 
@@ -91,6 +94,11 @@ impl Draft for Unfinished {
     }
 }
 
+fn is_locked(path: &Path) -> bool {
+    let file = File::options().write(true).open(path);
+    file.is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
+}
+
 /// Makes it durable that a path exists.
 fn sync_name(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), |dir| File::open(dir)?.sync_all())
@@ -108,8 +116,19 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let _socket = UnixListener::bind(dir.path().join("special")).unwrap();
         fs::write(dir.path().join("regular"), "old").unwrap();
+        std::os::unix::fs::symlink("regular", dir.path().join("link")).unwrap();
         let folder = Directory(dir.path().to_owned());
         assert!(folder.create("special", 7).is_err());
+        assert!(folder.create("link", 7).is_err());
         assert!(folder.create("regular", 7).is_ok());
+    }
+
+    #[test]
+    fn two_backups_are_written_at_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let folder = Directory(dir.path().to_owned());
+        for draft in ["first", "second"].map(|name| folder.create(name, 7).unwrap()) {
+            draft.finish().unwrap();
+        }
     }
 }

@@ -17,9 +17,14 @@ pub(super) fn of(Beginning { made_ms, cluster_id, .. }: &Beginning) -> String {
     format!("{made}-{cluster_id:032x}{ENDING}")
 }
 
+/// When a backup was made; none for a name that was not given here.
+pub(super) fn made(name: &str) -> Option<OffsetDateTime> {
+    Some(PrimitiveDateTime::parse(name.split_once('-')?.0, TIME).ok()?.assume_utc())
+}
+
 /// The cluster that a backup is of; none for a name that was not given here.
 pub(super) fn cluster(name: &str) -> Option<u128> {
-    let (made, cluster) = name.strip_suffix(ENDING)?.split_once('-')?;
-    PrimitiveDateTime::parse(made, TIME).ok()?;
+    made(name)?;
+    let (_, cluster) = name.strip_suffix(ENDING)?.split_once('-')?;
     u128::from_str_radix(cluster, 16).ok().filter(|id| format!("{id:032x}") == cluster)
 }

@@ -16,7 +16,7 @@ pub use image::{Gap, Image};
 pub use survey::{SideFileState, Survey, TreeDamage};
 
 use super::disk::log_dir;
-use super::files::{io_error, sync_dir};
+use super::files::{io_error, lock_dir, sync_dir};
 use super::log::salvage::Remains;
 use super::side_file::{Durable, SideFile};
 use super::{StoreError, manifest};
@@ -28,6 +28,15 @@ pub struct Guard {
 }
 
 impl Guard {
+    /// Takes the lock of a data directory, and makes both if they are missing.
+    ///
+    /// # Errors
+    /// When they cannot be made, or a process uses the directory.
+    pub fn create(dir: &Path) -> Result<Self, StoreError> {
+        std::fs::create_dir_all(dir).map_err(|error| io_error("make the data directory", dir, &error))?;
+        Ok(Self { _lock: Some(lock_dir(dir)?) })
+    }
+
     /// Takes the lock of a data directory if it has one; makes nothing.
     ///
     /// # Errors

@@ -44,7 +44,8 @@ async fn the_newest_are_kept_and_nothing_else_is_deleted() {
 
     // Of a clock that was wrong. Nobody goes back to an older backup without being asked.
     fs::write(dir.join(format!("29990101T000000.000Z-{cluster}.backup")), "").unwrap();
-    assert!(refused(&dir, &place.path().join("other")).contains("29990101"));
+    let said = refused(&dir, &place.path().join("other"));
+    assert!(said.contains("29990101") && said.contains("is dated in the future"), "{said}");
     let last = [back_up("1")];
     assert_eq!(names(&dir), with_foreign(&last));
 }

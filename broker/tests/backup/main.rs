@@ -4,6 +4,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -186,11 +187,14 @@ async fn back_up_under_load(broker: Server, others: &[SocketAddr], place: &Path)
         assert!(caller.await.err().is_none_or(|error| error.is_cancelled()));
     }
 
-    let restored = tool(&["restore", "--from", text(&file), "--data-dir", text(&new)]);
-    assert!(restored.status.success(), "{}", String::from_utf8_lossy(&restored.stderr));
-    assert!(refused(&file, &new).contains("is not empty"));
-    let again = tool(&["restore", "--from", text(&file), "--data-dir", text(&new), "--if-empty"]);
-    assert!(again.status.success());
+    // Some volumes come with it.
+    std::fs::create_dir_all(new.join(".snapshot")).unwrap();
+    for said in ["restored ", "has data already"] {
+        let output = tool(&["restore", "--from", text(&file), "--data-dir", text(&new), "--if-empty"]);
+        assert!(output.status.success(), "{output:?}");
+        assert!(String::from_utf8(output.stdout).unwrap().contains(said), "{said}");
+    }
+    assert!(refused(&file, &new).contains("has data already"));
 
     let broker = start(&new, &[]).await;
     let handle = &held.messages()[0].receipt_handle;
@@ -231,7 +235,7 @@ async fn a_backup_that_is_not_whole_is_refused() {
     bent[whole.len() / 2] ^= 4;
     std::fs::write(&file, &bent).unwrap();
     assert!(refused(&file, &new).contains("damaged data in the backup"));
-    assert_eq!(std::fs::read_dir(&new).unwrap().count(), 0, "nothing is left");
+    assert!(std::fs::read_dir(&new).unwrap().all(|left| left.unwrap().file_name() == "lock"));
 
     // As a crash leaves it: nobody begins an empty broker there, and the restore can be done again.
     std::fs::create_dir(new.join("restoring")).unwrap();
@@ -242,6 +246,22 @@ async fn a_backup_that_is_not_whole_is_refused() {
     let restored = tool(&["restore", "--from", text(&file), "--data-dir", text(&new)]);
     assert!(restored.status.success(), "{}", String::from_utf8_lossy(&restored.stderr));
     start(&new, &[]).await.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_restore_leaves_a_broker_alone_that_started_meanwhile() {
+    let place = tempfile::tempdir().unwrap();
+    let (dir, pipe) = (place.path().join("data"), place.path().join("pipe"));
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    let arguments = ["restore", "--from", text(&pipe), "--data-dir", text(&dir)];
+    // It finds the directory empty, and then waits for its backup.
+    let mut restore = Command::new(BROKER).args(arguments).spawn().unwrap();
+    let broker = start(&dir, &[]).await;
+    let mut feed = std::fs::File::options().read(true).write(true).open(&pipe).unwrap();
+    feed.write_all(&[0; 1_024]).unwrap();
+    assert!(!restore.wait().unwrap().success());
+    broker.stop().await.unwrap();
+    assert!(dir.join("db").exists());
 }
 
 #[test]

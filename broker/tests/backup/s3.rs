@@ -27,6 +27,8 @@ struct State {
     upload: Option<BTreeMap<String, Vec<u8>>>,
     /// Each is for the next call of its kind.
     faults: VecDeque<(&'static str, Failure)>,
+    /// An object that may not be deleted.
+    pinned: String,
     /// What it sends when it is asked as a broker.
     backup: Vec<u8>,
 }
@@ -58,6 +60,7 @@ impl State {
         let fault = self.faults.pop_front_if(|(of, _)| *of == kind).map(|(_, fault)| fault);
         let (status, answer) = match (fault, number("range: bytes=")) {
             (Some(Failure::Status(status)), _) => (status, "<Error><Code>Planted</Code></Error>".into()),
+            _ if kind == "delete" && key == self.pinned => (403, Vec::new()),
             (_, Some(from)) => (206, self.objects[key][from..].to_vec()),
             _ => (200, self.answer(kind, key, &query, body)),
         };
@@ -132,7 +135,7 @@ impl S3 {
         let output = Command::new(BROKER).args(arguments).envs(variables).output().unwrap();
         let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(self.state().faults.is_empty(), "not all of {faults:?} came about: {said}");
-        if output.status.success() { Ok(said) } else { Err(said) }
+        if output.status.success() { Ok(said) } else { Err(format!("{}: {said}", output.status)) }
     }
 
     fn back_up(&self, backup: &[u8], faults: &[(&'static str, Failure)]) -> Result<String, String> {
@@ -185,6 +188,18 @@ fn a_backup_that_fails_leaves_nothing_and_deletes_nothing() {
         let state = s3.state();
         assert!(state.upload.is_none() && state.objects == before, "{why}");
     }
+}
+
+#[test]
+fn a_backup_that_cannot_be_deleted_keeps_the_newer_ones() {
+    let s3 = S3::start();
+    s3.back_up(&backup(1, 0), &[]).unwrap();
+    let name = |made_ms: u64| format!("orders/19700101T000000.00{made_ms}Z-{:032x}.backup", 7);
+    s3.state().objects.insert(name(2), Vec::new());
+    s3.state().pinned = name(1);
+    let said = s3.back_up(&backup(3, 0), &[]).unwrap_err();
+    assert!(said.starts_with("exit status: 3") && said.contains("older ones cannot be deleted"), "{said}");
+    assert_eq!(Vec::from_iter(s3.state().objects.keys().cloned()), [1, 2, 3].map(name));
 }
 
 #[tokio::test]

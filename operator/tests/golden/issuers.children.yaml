@@ -125,6 +125,14 @@ spec:
     spec:
       activeDeadlineSeconds: 7200
       backoffLimit: 5
+      podFailurePolicy:
+        rules:
+        - action: FailJob
+          onExitCodes:
+            containerName: backup
+            operator: In
+            values:
+            - 3
       template:
         metadata:
           labels:

@@ -1,7 +1,10 @@
 //! The CronJob that makes backups, and how a container reaches the place where they are.
 
 use cmq_crds::broker::backup::{Backup, Place, S3};
-use k8s_openapi::api::batch::v1::{CronJob, CronJobSpec, JobSpec, JobTemplateSpec};
+use k8s_openapi::api::batch::v1::{
+    CronJob, CronJobSpec, JobSpec, JobTemplateSpec, PodFailurePolicy, PodFailurePolicyOnExitCodesRequirement,
+    PodFailurePolicyRule,
+};
 use k8s_openapi::api::core::v1::{
     Container, EnvVar, EnvVarSource, PersistentVolumeClaimVolumeSource, PodSpec, PodTemplateSpec,
     ResourceRequirements, SecretKeySelector, Volume, VolumeMount,
@@ -32,9 +35,20 @@ const JOB_SECONDS_MAX: i64 = 2 * 3_600;
 /// With what is wrong in the overrides of the pods.
 pub fn cron_job(model: &Model<'_>, backup: &Backup) -> Result<CronJob, String> {
     let labels = Some(labels::of_backups(model.name));
+    // Each further pod would store one more backup, and delete none.
+    let not_pruned = PodFailurePolicyRule {
+        action: "FailJob".into(),
+        on_exit_codes: Some(PodFailurePolicyOnExitCodesRequirement {
+            container_name: Some(BACKUP.into()),
+            operator: "In".into(),
+            values: vec![cmq_admin::BACKUP_NOT_PRUNED.into()],
+        }),
+        on_pod_conditions: None,
+    };
     let job = JobSpec {
         active_deadline_seconds: Some(JOB_SECONDS_MAX),
         backoff_limit: Some(RETRIES),
+        pod_failure_policy: Some(PodFailurePolicy { rules: vec![not_pruned] }),
         template: template(model, backup)?,
         ..JobSpec::default()
     };
