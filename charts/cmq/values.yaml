@@ -101,9 +101,9 @@ podDisruptionBudget:
   # -- Whether drains of nodes stop only one pod of the operator at a time. Needs at least two pods.
   enabled: true
 
-# -- More labels for the operator's pods.
+# -- More labels for the pods of the operator, of its uninstall hook and of its test.
 podLabels: {}
-# -- More annotations for the operator's pods.
+# -- More annotations for the same pods.
 podAnnotations: {}
 # -- Labels that a node for the operator must have.
 nodeSelector: {}

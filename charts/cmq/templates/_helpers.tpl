@@ -18,19 +18,21 @@
 
 {{- define "cmq.selectorLabels" -}}
 app.kubernetes.io/name: cmq-operator
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: operator
 {{- end -}}
 
+{{/* The user's labels replace ours, except those that select the operator's pods. */}}
 {{- define "cmq.labels" -}}
-{{ include "cmq.selectorLabels" . }}
-app.kubernetes.io/part-of: cmq
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name (.Chart.Version | replace "+" "_") }}
-{{- with .Values.commonLabels }}
-{{ toYaml . }}
-{{- end }}
+{{- $ours := dict "app.kubernetes.io/part-of" "cmq" "app.kubernetes.io/version" .Chart.AppVersion "app.kubernetes.io/managed-by" .Release.Service -}}
+{{- $_ := set $ours "helm.sh/chart" (printf "%s-%s" .Chart.Name (.Chart.Version | replace "+" "_")) -}}
+{{- merge (include "cmq.selectorLabels" . | fromYaml) .Values.commonLabels $ours | toYaml -}}
+{{- end -}}
+
+{{/* Labels of a pod of the operator's image: a dict of "component" and the root as "root". */}}
+{{- define "cmq.podLabels" -}}
+{{- $fixed := set (include "cmq.selectorLabels" .root | fromYaml) "app.kubernetes.io/component" .component -}}
+{{- merge $fixed .root.Values.podLabels (include "cmq.labels" .root | fromYaml) | toYaml -}}
 {{- end -}}
 
 {{- define "cmq.serviceAccount" -}}

@@ -16,11 +16,7 @@ spec:
     matchLabels: {{- include "cmq.selectorLabels" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "cmq.labels" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      labels: {{- include "cmq.podLabels" (dict "component" "operator" "root" .) | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}

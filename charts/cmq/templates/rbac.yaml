@@ -14,7 +14,7 @@ rules:
   # The namespace itself: whether it is being deleted.
   - apiGroups: [""]
     resources: [namespaces]
-    resourceNames: [{{ . }}]
+    resourceNames: [{{ . | quote }}]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

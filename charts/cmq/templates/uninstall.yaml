@@ -14,10 +14,10 @@ spec:
   ttlSecondsAfterFinished: 3600
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: cmq-operator
-        app.kubernetes.io/instance: {{ .Release.Name }}
-        app.kubernetes.io/component: uninstall
+      labels: {{- include "cmq.podLabels" (dict "component" "uninstall" "root" .) | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       serviceAccountName: {{ include "cmq.serviceAccount" . }}
       restartPolicy: Never

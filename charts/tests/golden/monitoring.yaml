@@ -3,12 +3,12 @@ kind: ClusterRole
 metadata:
   name: cmq-edit
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
@@ -39,12 +39,12 @@ kind: ClusterRole
 metadata:
   name: cmq-operator
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 rules:
 - apiGroups:
@@ -234,12 +234,12 @@ kind: ClusterRole
 metadata:
   name: cmq-view
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
@@ -261,12 +261,12 @@ kind: ClusterRoleBinding
 metadata:
   name: cmq-operator
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -283,12 +283,12 @@ metadata:
   name: cmq-operator
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 spec:
   replicas: 1
@@ -305,12 +305,12 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: cmq-operator
-        app.kubernetes.io/instance: cmq
         app.kubernetes.io/component: operator
+        app.kubernetes.io/instance: cmq
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
         app.kubernetes.io/version: 0.1.0
-        app.kubernetes.io/managed-by: Helm
         helm.sh/chart: cmq-0.1.0
     spec:
       serviceAccountName: cmq-operator
@@ -395,12 +395,12 @@ metadata:
   name: cmq-operator-uninstall
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
   annotations:
     helm.sh/hook: pre-delete
@@ -411,9 +411,13 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: cmq-operator
-        app.kubernetes.io/instance: cmq
         app.kubernetes.io/component: uninstall
+        app.kubernetes.io/instance: cmq
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: cmq-operator
+        app.kubernetes.io/part-of: cmq
+        app.kubernetes.io/version: 0.1.0
+        helm.sh/chart: cmq-0.1.0
     spec:
       serviceAccountName: cmq-operator
       restartPolicy: Never
@@ -466,12 +470,12 @@ metadata:
   name: cmq-operator
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 ---
 apiVersion: networking.k8s.io/v1
@@ -480,12 +484,12 @@ metadata:
   name: cmq-operator
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 spec:
   podSelector:
@@ -509,9 +513,13 @@ metadata:
   name: cmq-operator-preflight
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: preflight
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
+    app.kubernetes.io/part-of: cmq
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: cmq-0.1.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -565,12 +573,12 @@ metadata:
   name: cmq-operator-lease
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 rules:
 - apiGroups:
@@ -595,12 +603,12 @@ metadata:
   name: cmq-operator-lease
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -617,12 +625,12 @@ metadata:
   name: cmq-operator-metrics
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 spec:
   clusterIP: None
@@ -642,12 +650,12 @@ metadata:
   name: cmq-operator
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -656,12 +664,12 @@ metadata:
   name: cmq-operator
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     release: prometheus
 spec:

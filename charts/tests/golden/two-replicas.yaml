@@ -3,12 +3,12 @@ kind: ClusterRole
 metadata:
   name: queues-edit
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
@@ -40,12 +40,12 @@ kind: ClusterRole
 metadata:
   name: queues-operator
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
 rules:
@@ -236,12 +236,12 @@ kind: ClusterRole
 metadata:
   name: queues-view
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
@@ -264,12 +264,12 @@ kind: ClusterRoleBinding
 metadata:
   name: queues-operator
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
 roleRef:
@@ -287,12 +287,12 @@ metadata:
   name: queues-operator
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
 spec:
@@ -310,12 +310,12 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: cmq-operator
-        app.kubernetes.io/instance: cmq
         app.kubernetes.io/component: operator
+        app.kubernetes.io/instance: cmq
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
         app.kubernetes.io/version: 0.1.0
-        app.kubernetes.io/managed-by: Helm
         helm.sh/chart: cmq-0.1.0
         team: platform
       annotations:
@@ -417,12 +417,12 @@ metadata:
   name: queues-operator-uninstall
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
   annotations:
@@ -434,9 +434,16 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: cmq-operator
-        app.kubernetes.io/instance: cmq
         app.kubernetes.io/component: uninstall
+        app.kubernetes.io/instance: cmq
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: cmq-operator
+        app.kubernetes.io/part-of: cmq
+        app.kubernetes.io/version: 0.1.0
+        helm.sh/chart: cmq-0.1.0
+        team: platform
+      annotations:
+        example.com/scrape: 'true'
     spec:
       serviceAccountName: queues
       restartPolicy: Never
@@ -504,12 +511,12 @@ metadata:
   name: queues
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
 ---
@@ -519,10 +526,16 @@ metadata:
   name: queues-operator-preflight
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: preflight
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
+    app.kubernetes.io/part-of: cmq
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: cmq-0.1.0
+    team: platform
   annotations:
+    example.com/scrape: 'true'
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
@@ -590,12 +603,12 @@ metadata:
   name: queues-operator
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
 spec:
@@ -613,12 +626,12 @@ metadata:
   name: queues-operator-lease
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
 rules:
@@ -644,12 +657,12 @@ metadata:
   name: queues-operator-lease
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
 roleRef:
@@ -667,12 +680,12 @@ metadata:
   name: queues-operator-metrics
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
 spec:
@@ -693,12 +706,12 @@ metadata:
   name: queues
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
     team: platform
   annotations:

@@ -4,12 +4,12 @@ metadata:
   name: cmq-operator
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 spec:
   replicas: 1
@@ -26,12 +26,12 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: cmq-operator
-        app.kubernetes.io/instance: cmq
         app.kubernetes.io/component: operator
+        app.kubernetes.io/instance: cmq
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
         app.kubernetes.io/version: 0.1.0
-        app.kubernetes.io/managed-by: Helm
         helm.sh/chart: cmq-0.1.0
     spec:
       serviceAccountName: cmq-operator
@@ -118,12 +118,12 @@ metadata:
   name: cmq-operator-uninstall
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
   annotations:
     helm.sh/hook: pre-delete
@@ -134,9 +134,13 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: cmq-operator
-        app.kubernetes.io/instance: cmq
         app.kubernetes.io/component: uninstall
+        app.kubernetes.io/instance: cmq
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: cmq-operator
+        app.kubernetes.io/part-of: cmq
+        app.kubernetes.io/version: 0.1.0
+        helm.sh/chart: cmq-0.1.0
     spec:
       serviceAccountName: cmq-operator
       restartPolicy: Never
@@ -191,12 +195,12 @@ metadata:
   name: cmq-operator
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 ---
 apiVersion: v1
@@ -205,9 +209,13 @@ metadata:
   name: cmq-operator-preflight
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: preflight
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
+    app.kubernetes.io/part-of: cmq
+    app.kubernetes.io/version: 0.1.0
+    helm.sh/chart: cmq-0.1.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -263,12 +271,12 @@ metadata:
   name: cmq-edit
   namespace: billing
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 rules:
 - apiGroups:
@@ -307,12 +315,12 @@ metadata:
   name: cmq-operator
   namespace: billing
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 rules:
 - apiGroups:
@@ -492,12 +500,12 @@ metadata:
   name: cmq-view
   namespace: billing
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 rules:
 - apiGroups:
@@ -516,12 +524,12 @@ metadata:
   name: cmq-operator-lease
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 rules:
 - apiGroups:
@@ -546,12 +554,12 @@ metadata:
   name: cmq-edit
   namespace: shop
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 rules:
 - apiGroups:
@@ -590,12 +598,12 @@ metadata:
   name: cmq-operator
   namespace: shop
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 rules:
 - apiGroups:
@@ -775,12 +783,12 @@ metadata:
   name: cmq-view
   namespace: shop
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 rules:
 - apiGroups:
@@ -799,12 +807,12 @@ metadata:
   name: cmq-operator
   namespace: billing
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -821,12 +829,12 @@ metadata:
   name: cmq-operator-lease
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -843,12 +851,12 @@ metadata:
   name: cmq-operator
   namespace: shop
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -865,12 +873,12 @@ metadata:
   name: cmq-operator-metrics
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0
 spec:
   clusterIP: None
@@ -890,10 +898,10 @@ metadata:
   name: cmq-operator
   namespace: cmq-system
   labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: cmq
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
     app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
     helm.sh/chart: cmq-0.1.0

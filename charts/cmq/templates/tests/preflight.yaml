@@ -4,11 +4,11 @@ kind: Pod
 metadata:
   name: {{ include "cmq.operator" . }}-preflight
   namespace: {{ .Release.Namespace | quote }}
-  labels:
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/instance: {{ .Release.Name }}
-    app.kubernetes.io/component: preflight
+  labels: {{- include "cmq.podLabels" (dict "component" "preflight" "root" .) | nindent 4 }}
   annotations:
+    {{- with .Values.podAnnotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
