@@ -123,8 +123,10 @@ pub struct GroupFigures {
 /// A part of the queues of a node.
 #[derive(Clone, Debug, Default)]
 pub struct SurveyPage {
-    /// Queues of one shard: what they hold if this node leads the shard, and what happened on them while it did.
+    /// Queues of one shard: what they hold, and what happened on them while this node led the shard.
     pub queues: Vec<(QueueId, Counts, Totals)>,
+    /// Whether it leads the shard now.
+    pub is_serving: bool,
     /// Where the next page begins; None: there is none.
     pub next: Option<SurveyCursor>,
 }

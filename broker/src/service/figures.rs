@@ -12,6 +12,16 @@ use crate::metrics::node::NodeFigures;
 use crate::metrics::queues::{QueueFigures, QueuesFigures, deepest};
 use crate::replication::figures::SurveyCursor;
 
+/// A queue, summed over shards.
+#[derive(Default)]
+struct Surveyed {
+    /// Of all shards. By this every broker chooses the same queues to show, so that their figures add up.
+    everywhere: Counts,
+    /// Of the shards that this node leads.
+    led: Counts,
+    totals: Totals,
+}
+
 impl Service {
     /// How many shards this node leads.
     ///
@@ -28,16 +38,20 @@ impl Service {
     pub async fn figures(&self, queues_max: usize) -> Option<NodeFigures> {
         let node = &self.inner.node;
         let driver = node.query(|driver| driver.figures()).await.ok()?;
-        let mut queues: HashMap<QueueId, (Counts, Totals)> = HashMap::new();
+        let mut queues: HashMap<QueueId, Surveyed> = HashMap::new();
         let mut all = QueueFigures { totals: driver.totals, ..QueueFigures::default() };
         let mut next = Some(SurveyCursor::default());
         while let Some(cursor) = next {
             let page = node.query(move |driver| driver.survey(cursor)).await.ok()?;
             for (id, counts, totals) in page.queues {
-                all.counts = all.counts.plus(&counts);
-                let (held, happened) = queues.entry(id).or_default();
-                *held = held.plus(&counts);
-                *happened += totals;
+                let queue = queues.entry(id).or_default();
+                queue.everywhere = queue.everywhere.plus(&counts);
+                queue.totals += totals;
+                // What a follower holds is shown by the leader; what a leader counted stays.
+                if page.is_serving {
+                    queue.led = queue.led.plus(&counts);
+                    all.counts = all.counts.plus(&counts);
+                }
             }
             next = page.next;
         }
@@ -47,13 +61,34 @@ impl Service {
         };
         all.oldest_age_seconds = age_seconds(&all.counts);
         let count = self.directory.len();
-        let queues = queues.into_iter().map(|(id, (counts, totals))| (id, counts, totals)).collect();
-        let figures = |(id, counts, totals): (QueueId, Counts, Totals)| {
+        let queues = queues.into_iter().map(|(id, queue)| (id, queue.everywhere, queue)).collect();
+        let figures = |(id, _, Surveyed { led: counts, totals, .. })| {
             let name = self.directory.find_id(id)?.name.clone();
             Some(QueueFigures { name, oldest_age_seconds: age_seconds(&counts), counts, totals })
         };
         let shown = deepest(queues, queues_max).into_iter().filter_map(figures).collect();
         let queues = QueuesFigures { count, shown, all };
         Some(NodeFigures { queues, driver, runtime: node.figures(), ..NodeFigures::default() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::service::Rules;
+    use crate::service::types::Outgoing;
+    use crate::testing::TestNode;
+
+    /// Else a sum over the brokers has only a part of a queue.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn all_brokers_show_the_same_queues() {
+        let nodes = TestNode::start_cluster(3, Rules::default()).await;
+        for name in ["empty", "full"] {
+            nodes[0].service.create_queue(name, Default::default(), Default::default(), None).await.unwrap();
+        }
+        nodes[0].service.send("full", vec![Outgoing::text("m")]).await.unwrap();
+        for node in &nodes {
+            node.service.catch_up().await.unwrap();
+            assert_eq!(&*node.service.figures(1).await.unwrap().queues.shown[0].name, "full");
+        }
     }
 }

@@ -194,19 +194,14 @@ impl<T: Token> Driver<T> {
         let Some(shard) = self.groups.get(at).and_then(|group| group.machine.shard()) else {
             return SurveyPage::default();
         };
-        let is_serving = self.groups[at].is_serving();
-        let figures = |queue: QueueId| {
-            // What a follower holds is shown by the leader; what a leader counted stays.
-            let counts = if is_serving { shard.counts(queue)? } else { Counts::default() };
-            Some((queue, counts, shard.totals(queue)?))
-        };
+        let figures = |queue: QueueId| Some((queue, shard.counts(queue)?, shard.totals(queue)?));
         let queues: Vec<_> = shard.queues_after(after).take(SURVEY_QUEUES).filter_map(figures).collect();
         let next = match queues.last() {
             Some((last, ..)) => Some(SurveyCursor { group: at, after: Some(*last) }),
             None if at + 1 < self.groups.len() => Some(SurveyCursor { group: at + 1, after: None }),
             None => None,
         };
-        SurveyPage { queues, next }
+        SurveyPage { queues, is_serving: self.groups[at].is_serving(), next }
     }
 
     /// The engine version that rules the catalogue; and what the newest one that this node knows waits for, if that is newer. Only the
