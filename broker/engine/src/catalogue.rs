@@ -238,7 +238,7 @@ impl Catalogue {
             CatalogueCommand::Redrive { name, target, rate, shards, ended } => {
                 self.redrive(name, target.as_deref(), (*rate, *shards), ended.as_ref(), caller)
             }
-            CatalogueCommand::StopRedrive { name } => self.stop_redrive(name),
+            CatalogueCommand::StopRedrive { name, number } => self.stop_redrive(name, *number),
             CatalogueCommand::Withdraw { name, owner, revision } => self.withdraw(name, owner, *revision),
             CatalogueCommand::Raise(version) => {
                 self.engine.raise(version);
@@ -328,7 +328,7 @@ impl Catalogue {
             entry.rewind_floor_ms = entry.rewind_floor_ms.max((self.stamp_ms + 1).saturating_sub(reach_ms));
         }
         self.next_id = self.next_id.max(id.0.saturating_add(1));
-        self.store(QueueEntry {
+        self.store_with_owner(QueueEntry {
             attributes,
             labels,
             owner: owner.clone(),
@@ -402,7 +402,12 @@ impl Catalogue {
         }
         self.unbind_sources(entry.id)?;
         let (id, _) = self.remove(entry)?;
-        Ok((id, Some(CatalogueEvent::Reloaded(self.queues.values().cloned().collect()))))
+        Ok((id, Some(self.reloaded())))
+    }
+
+    /// What tells readers of all queues at once.
+    pub fn reloaded(&self) -> CatalogueEvent {
+        CatalogueEvent::Reloaded(self.queues.values().cloned().collect())
     }
 
     /// Takes the dead-letter policy of every queue away that has this one as dead-letter queue, or of none.
@@ -457,7 +462,7 @@ impl Catalogue {
             }
             DeletionPolicy::Retain => (entry.attributes.closed, entry.owner) = (false, None),
         }
-        self.store(QueueEntry { modified_ms: self.stamp_ms, ..entry })
+        self.store_with_owner(QueueEntry { modified_ms: self.stamp_ms, ..entry })
     }
 
     /// No shard took a message for it since it was found empty: see [`Catalogue::closing_revision`].

@@ -87,10 +87,10 @@ fn stale_handle() -> impl Strategy<Value = StaleHandle> {
 fn command() -> impl Strategy<Value = Command> {
     let rewind = any::<(u64, u64)>().prop_map(|(number, start_ms)| Rewind { number, start_ms });
     let redrive = prop::option::of(any::<(u64, Option<u32>, [bool; 2], u64, Option<u16>, u16)>().prop_map(
-        |(number, target, [to_sources_only, is_stopped], started_ms, rate, shards)| Redrive {
+        |(number, target, [is_by_owner, is_stopped], started_ms, rate, shards)| Redrive {
             number: number.max(1),
             target: target.map(QueueId),
-            to_sources_only,
+            is_by_owner,
             is_stopped,
             started_ms,
             rate,
@@ -214,7 +214,7 @@ fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
                 shards,
                 ended: ended.map(|moved| RedriveProgress { moved, ..RedriveProgress::default() }),
             }),
-        text().prop_map(|name| CatalogueCommand::StopRedrive { name }),
+        (text(), any::<u64>()).prop_map(|(name, number)| CatalogueCommand::StopRedrive { name, number }),
         (text(), owner(), any::<u64>()).prop_map(|(name, owner, revision)| CatalogueCommand::Withdraw {
             name,
             owner,

@@ -155,7 +155,7 @@ fn commands() -> Vec<Command> {
         redrive: (epoch == 1).then_some(Redrive {
             number: 1,
             target: None,
-            to_sources_only: false,
+            is_by_owner: false,
             is_stopped: false,
             started_ms: 1,
             rate: Some(10),
@@ -312,7 +312,7 @@ pub(crate) fn catalogue_commands() -> Vec<CatalogueCommand> {
                 shards: 3,
             }),
         },
-        CatalogueCommand::StopRedrive { name: "orders".into() },
+        CatalogueCommand::StopRedrive { name: "orders".into(), number: 2 },
         CatalogueCommand::Withdraw { name: "orders".into(), owner: owner(), revision: 100 },
         CatalogueCommand::Delete { name: "brief".into(), unbinds: true },
         CatalogueCommand::ReplaceVolume { node: 3, volume: 1 << 100 },

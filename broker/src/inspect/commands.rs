@@ -52,7 +52,7 @@ fn of_catalogue(command: &CatalogueCommand) -> Value {
         CatalogueCommand::Purge { name, .. } => about("purge", name),
         CatalogueCommand::Rewind { name, .. } => about("rewind", name),
         CatalogueCommand::Redrive { name, .. } => about("redrive", name),
-        CatalogueCommand::StopRedrive { name } => about("stopRedrive", name),
+        CatalogueCommand::StopRedrive { name, .. } => about("stopRedrive", name),
         CatalogueCommand::IfOwned { command, .. } => of_catalogue(command),
     }
 }

@@ -320,6 +320,6 @@ impl<T> Shared<T> {
         self.woken.extend(self.waiters.queues());
         self.out.events.push(CatalogueEvent::Members(catalogue.seats().to_vec()));
         self.out.events.push(CatalogueEvent::Shards(catalogue.shards()));
-        self.out.events.push(CatalogueEvent::Reloaded(catalogue.queues().cloned().collect()));
+        self.out.events.push(catalogue.reloaded());
     }
 }

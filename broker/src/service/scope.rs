@@ -56,7 +56,7 @@ impl Service {
             return Ok(command);
         }
         let names = match &command {
-            C::Purge { name, .. } | C::Rewind { name, .. } | C::StopRedrive { name } => vec![name],
+            C::Purge { name, .. } | C::Rewind { name, .. } | C::StopRedrive { name, .. } => vec![name],
             C::Redrive { name, target: Some(target), .. } => vec![name, target],
             C::Redrive { name, target: None, .. } => {
                 if self.directory.hides_source_of(self.find(name).await?.id) {

@@ -30,8 +30,9 @@ pub struct Redrive {
     pub number: u64,
     /// Where they go; None: each to the queue that gave it up.
     pub target: Option<QueueId>,
-    /// Whether they go only to queues whose dead letters still come here.
-    pub to_sources_only: bool,
+    /// Whether it was ordered by somebody who reaches only the queues of some namespaces. Without a target, they then go only to
+    /// queues whose dead letters still come here.
+    pub is_by_owner: bool,
     /// Whether what has not gone yet stays.
     pub is_stopped: bool,
     /// Stamp of the order.
@@ -45,12 +46,10 @@ pub struct Redrive {
 impl Redrive {
     pub(crate) fn encode(redrive: Option<&Self>, out: &mut Writer) {
         out.int(redrive.map_or(0, |redrive| redrive.number));
-        if let Some(Self { number: _, target, to_sources_only, is_stopped, started_ms, rate, shards }) =
-            redrive
-        {
+        if let Some(Self { number: _, target, is_by_owner, is_stopped, started_ms, rate, shards }) = redrive {
             out.flag(*is_stopped).int_option(target.map(|target| u64::from(target.0)));
             out.int(*started_ms).int_option(rate.map(u64::from)).int(u64::from(*shards));
-            out.flag(*to_sources_only);
+            out.flag(*is_by_owner);
         }
     }
 
@@ -66,7 +65,7 @@ impl Redrive {
             started_ms: from.int()?,
             rate: from.int16_option()?,
             shards: from.int16()?,
-            to_sources_only: from.flag()?,
+            is_by_owner: from.flag()?,
         }))
     }
 }

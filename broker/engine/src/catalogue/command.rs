@@ -115,10 +115,12 @@ pub enum CatalogueCommand {
         /// What became of the one before, to be remembered. If another one began since, this one is refused.
         ended: Option<RedriveProgress>,
     },
-    /// Ends the latest redrive: what has not gone yet stays.
+    /// Ends a redrive: what has not gone yet stays.
     StopRedrive {
         /// Name on the wire.
         name: Box<str>,
+        /// Which one. Changes nothing if it is not the latest.
+        number: u64,
     },
     /// The owner does not declare the queue any more: a deletion policy is carried out, or, for
     /// `DeleteIfEmpty`, begins.
@@ -230,7 +232,7 @@ impl CatalogueCommand {
             | Self::Purge { name, .. }
             | Self::Rewind { name, .. }
             | Self::Redrive { name, .. }
-            | Self::StopRedrive { name }
+            | Self::StopRedrive { name, .. }
             | Self::Withdraw { name, .. }
             | Self::DeleteClosed { name, .. } => Some(&**name),
             _ => None,
@@ -307,7 +309,7 @@ impl CatalogueCommand {
                     ended.encode(out);
                 }
             }
-            Self::StopRedrive { name } => _ = out.u8(10).blob(name.as_bytes()),
+            Self::StopRedrive { name, number } => _ = out.u8(10).blob(name.as_bytes()).int(*number),
             Self::Withdraw { name, owner, revision } => {
                 Owner::encode(Some(owner), out.u8(7).blob(name.as_bytes()).int(*revision));
             }
@@ -374,7 +376,7 @@ impl CatalogueCommand {
                 shards: from.int16()?,
                 ended: if kind == 14 { Some(RedriveProgress::decode(from)?) } else { None },
             },
-            10 => Self::StopRedrive { name: from.text()?.into() },
+            10 => Self::StopRedrive { name: from.text()?.into(), number: from.int()? },
             6 => Self::Patch {
                 name: from.text()?.into(),
                 sources_max: from.int16()?,

@@ -1,5 +1,7 @@
 //! Purge, rewind and redrive: what becomes of all messages of a queue at once, on every shard.
 
+use std::sync::Arc;
+
 use super::{Applied, Caller, Catalogue, CatalogueRefusal, PastRedrive, QueueEntry, Redrive, Rewind};
 use crate::attributes::QueueKind;
 use crate::faults::{self, Fault};
@@ -63,23 +65,43 @@ impl Catalogue {
         }
         let number = ended.number + 1;
         let started_ms = self.stamp_ms;
-        let to_sources_only = caller == Caller::Owner && target.is_none();
-        let order = Redrive { number, target, to_sources_only, is_stopped: false, started_ms, rate, shards };
+        let is_by_owner = caller == Caller::Owner;
+        let order = Redrive { number, target, is_by_owner, is_stopped: false, started_ms, rate, shards };
         let mut entry = QueueEntry::clone(&old);
         entry.note_redrive(&ended);
         self.store(QueueEntry { redrive: Some(order), ..entry })
     }
 
     /// Stopping twice is stopping once.
-    pub(super) fn stop_redrive(&mut self, name: &str) -> Applied {
+    pub(super) fn stop_redrive(&mut self, name: &str, number: u64) -> Applied {
         let old = self.find(name)?;
         match old.redrive {
-            Some(latest) if !latest.is_stopped => {
+            Some(latest) if latest.number == number && !latest.is_stopped => {
                 let redrive = Some(Redrive { is_stopped: true, ..latest });
                 self.store(QueueEntry { redrive, ..QueueEntry::clone(&old) })
             }
             _ => Ok((Some(old.id), None)),
         }
+    }
+
+    /// Stores an entry that may have another owner than before. If the queue leaves its namespace, the redrives end that an owner
+    /// ordered from it or to it: they would carry messages from one team to another.
+    pub(super) fn store_with_owner(&mut self, entry: QueueEntry) -> Applied {
+        let before = self.queues.get(&entry.name).and_then(|old| old.namespace());
+        if before.is_none() || before == entry.namespace() {
+            return self.store(entry);
+        }
+        let ending = |queue: &Arc<QueueEntry>| {
+            let order = queue.redrive.filter(|order| order.is_by_owner && !order.is_stopped)?;
+            (queue.id == entry.id || order.target == Some(entry.id))
+                .then(|| (queue.name.clone(), order.number))
+        };
+        let ending = Vec::from_iter(self.queues.values().filter_map(ending));
+        let (id, event) = self.store(entry)?;
+        for (name, number) in &ending {
+            self.stop_redrive(name, *number)?;
+        }
+        Ok((id, if ending.is_empty() { event } else { Some(self.reloaded()) }))
     }
 }
 

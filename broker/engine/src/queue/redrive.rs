@@ -64,7 +64,7 @@ impl RedriveProgress {
 struct Way {
     /// None: each message goes to the queue that gave it up.
     target: Option<QueueId>,
-    /// As [`Redrive::to_sources_only`].
+    /// Whether they go only to queues whose dead letters still come here.
     to_sources_only: bool,
 }
 
@@ -156,7 +156,10 @@ impl Queue {
                 |rate: u16| (u64::from(order.shards.max(1)) * 1_000_000).div_ceil(u64::from(rate.max(1)));
             self.redrive = Task {
                 number: order.number,
-                way: Way { target: order.target, to_sources_only: order.to_sources_only },
+                way: Way {
+                    target: order.target,
+                    to_sources_only: order.is_by_owner && order.target.is_none(),
+                },
                 total,
                 pause_us: order.rate.map_or(0, pause_us),
                 open_us: context.stamp_ms.saturating_mul(1_000),

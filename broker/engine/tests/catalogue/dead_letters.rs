@@ -13,13 +13,18 @@ fn a_redrive_between_fifo_queues_only_goes_back() {
     assert_eq!(catalogue.apply(&redrive("dead", Some("other"), 0), 0).0, refused);
     assert_eq!(catalogue.apply(&redrive("dead", Some("source"), 0), 0).0, queue(0));
     assert_eq!(catalogue.apply(&redrive("dead", None, 1), 9).0, queue(0));
+    assert_eq!(
+        catalogue.apply(&stop_redrive("dead", 1), 10),
+        (queue(0), None),
+        "late, and meant for the one before"
+    );
     // It is remembered as it was ordered, also when it is stopped.
-    assert_eq!(catalogue.apply(&stop_redrive("dead"), 10).0, queue(0));
+    assert_eq!(catalogue.apply(&stop_redrive("dead", 2), 10).0, queue(0));
     let entry = restored(&catalogue).queues().find(|entry| &*entry.name == "dead").cloned();
     let order = Redrive {
         number: 2,
         target: None,
-        to_sources_only: false,
+        is_by_owner: false,
         is_stopped: true,
         started_ms: 9,
         rate: Some(7),
@@ -44,7 +49,7 @@ fn the_last_redrives_are_remembered() {
             "one came first"
         );
     }
-    catalogue.apply(&stop_redrive("dead"), 200).0.unwrap();
+    catalogue.apply(&stop_redrive("dead", REDRIVES_MAX as u64 + 1), 200).0.unwrap();
     catalogue.apply(&purge("dead", 0), 200).0.unwrap();
     let catalogue = restored(&catalogue);
     let entry = catalogue.queues().find(|entry| &*entry.name == "dead").expect("it is there");

@@ -106,8 +106,8 @@ fn redrive(name: &str, target: Option<&str>, before: u64) -> CatalogueCommand {
     }
 }
 
-fn stop_redrive(name: &str) -> CatalogueCommand {
-    CatalogueCommand::StopRedrive { name: name.into() }
+fn stop_redrive(name: &str, number: u64) -> CatalogueCommand {
+    CatalogueCommand::StopRedrive { name: name.into(), number }
 }
 
 /// A withdrawal that is not late.

@@ -89,7 +89,7 @@ fn command() -> impl Strategy<Value = CatalogueCommand> {
         1 => (name.clone(), 0_u64..200).prop_map(|(name, wait_ms)| purge(name, wait_ms)),
         2 => (name.clone(), 0_u64..1_500).prop_map(|(name, start_ms)| rewind(name, start_ms)),
         1 => (name.clone(), 0_u64..2).prop_map(|(name, before)| redrive(name, None, before)),
-        1 => name.clone().prop_map(stop_redrive),
+        1 => (name.clone(), 1_u64..3).prop_map(|(name, number)| stop_redrive(name, number)),
         1 => (name.clone(), deletion).prop_map(|(name, deletion)| withdraw(name, "one", deletion)),
         1 => (name, 0_u64..40).prop_map(|(name, revision)| delete_closed(name, revision)),
     ]

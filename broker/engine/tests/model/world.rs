@@ -286,7 +286,7 @@ impl World {
                     Some(Redrive {
                         number,
                         target,
-                        to_sources_only: false,
+                        is_by_owner: false,
                         is_stopped: false,
                         started_ms,
                         rate: *rate,

@@ -136,7 +136,8 @@ pub(super) fn request(
             Request::Catalogue(CatalogueCommand::Redrive { name: name(*queue), target, rate, shards, ended })
         }
         Action::StopRedrive(queue) => {
-            Request::Catalogue(CatalogueCommand::StopRedrive { name: name(*queue) })
+            let number = progress(number(*queue)).map_or(0, |latest| latest.number);
+            Request::Catalogue(CatalogueCommand::StopRedrive { name: name(*queue), number })
         }
         Action::Members(members) => {
             Request::Catalogue(CatalogueCommand::SetMembers { members: members.clone() })

@@ -217,7 +217,7 @@ impl Console {
                 Ok(json(StatusCode::OK, &Redrive::new(&name, service.redrive_progress(&name).await?)))
             }
             Call::StopRedrive(name) => {
-                Ok(json(StatusCode::OK, &Redrive::new(&name, service.stop_redrive(&name).await?)))
+                Ok(json(StatusCode::OK, &Redrive::new(&name, service.stop_redrive(&name, None).await?)))
             }
             Call::RedriveMessage(name, message) => {
                 let (message, to) = (named(&message)?, target_of(&body)?);

@@ -108,3 +108,20 @@ async fn dead_letters_go_back_to_no_former_source_of_another() {
         assert_eq!((ended.moved, ended.kept), moved_and_kept, "{key}");
     }
 }
+
+#[tokio::test]
+async fn a_move_task_ends_when_one_of_its_queues_passes_to_another_team() {
+    for (key, passing, is_ended) in
+        [("shop", "shop", true), ("shop", "shop-source", true), ("all", "shop", false)]
+    {
+        let teams = Teams::start().await;
+        for _ in 0..10 {
+            teams.fill("shop", 16).await;
+        }
+        let asked = json!({"SourceArn": arn("shop"), "DestinationArn": arn("shop-source"), "MaxNumberOfMessagesPerSecond": 1});
+        teams.sqs(key, "StartMessageMoveTask", asked).await.unwrap();
+        teams.declare("bank", passing, None).await;
+        let tasks = teams.broker.service.redrives("shop").await.unwrap();
+        assert_eq!(tasks[0].is_stopped, is_ended, "{key}, {passing}");
+    }
+}

@@ -128,11 +128,15 @@ impl CancelMessageMoveTask {
             error => of_operator(error),
         })?;
         let is_meant = |known: &&Redriven| task.as_ref().is_some_and(|task| task["taskId"] == task_id(known));
-        let meant = known.iter().find(is_meant).ok_or_else(unknown)?;
-        if !meant.progress.is_running {
-            return Err(Error::invalid_parameter("Only active tasks can be cancelled."));
+        let meant = known.iter().find(is_meant).ok_or_else(unknown)?.progress;
+        let is_over = || Error::invalid_parameter("Only active tasks can be cancelled.");
+        if !meant.is_running {
+            return Err(is_over());
         }
-        let stopped = context.service.stop_redrive(queue).await.map_err(of_operator)?;
+        let stopped = context.service.stop_redrive(queue, Some(meant.number)).await.map_err(of_operator)?;
+        if stopped.progress.number != meant.number {
+            return Err(is_over());
+        }
         Ok(Cancelled { approximate_number_of_messages_moved: stopped.progress.moved })
     }
 }

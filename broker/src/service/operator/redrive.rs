@@ -63,17 +63,19 @@ impl Service {
         self.redrive_progress(queue).await
     }
 
-    /// Ends the latest redrive of a queue: what has not gone yet stays. One that is over keeps its result.
+    /// Ends the redrive of a number, or the latest: what has not gone yet stays. One that is over keeps its result. Answers how far the
+    /// latest is.
     ///
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
-    pub async fn stop_redrive(&self, queue: &str) -> Result<Redriven, OperatorError> {
+    pub async fn stop_redrive(&self, queue: &str, number: Option<u64>) -> Result<Redriven, OperatorError> {
         self.catch_up().await?;
         let before = self.redrive_progress(queue).await?;
-        if !before.progress.is_running {
+        let number = number.unwrap_or(before.progress.number);
+        if !before.progress.is_running || number != before.progress.number {
             return Ok(before);
         }
-        let command = CatalogueCommand::StopRedrive { name: queue.into() };
+        let command = CatalogueCommand::StopRedrive { name: queue.into(), number };
         self.change_and_log(command, |queue| tracing::info!(queue, "redrive stopped")).await?;
         self.redrive_progress(queue).await
     }
