@@ -28,7 +28,7 @@ pub struct Signed {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Repeated {
     /// The same signature was accepted before.
-    #[error("the same request was accepted before; to repeat it, sign it again")]
+    #[error("the same request was accepted before, and may have been done; to repeat it, sign it again")]
     Known,
     /// So many calls of the key came since that it is not known whether this is one of them.
     #[error(

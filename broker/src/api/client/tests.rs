@@ -355,8 +355,8 @@ async fn signed_calls_have_their_time_and_count_once() {
     let call = |action: &str, nonce: u32, time: u64| {
         signed(&format!("Action={action}&Nonce={nonce}&SecretId=AKIDexample&Timestamp={time}&queueName=q"))
     };
-    let repeated = "4100 (10030)authentication failed: the same request was accepted before; to repeat it, sign it \
-                    again";
+    let repeated = "6000 (10050)server internal error: the same request was accepted before, and may have been done; to \
+                    repeat it, sign it again";
     let send = |nonce| call("SendMessage&msgBody=hello", nonce, now);
 
     // Making a queue again, or looking again, does no harm.

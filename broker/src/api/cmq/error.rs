@@ -155,9 +155,21 @@ impl Error {
             .because(&format_args!("parameter {name} of a signed call holds an &, which only messages may"))
     }
 
+    /// A signed send with an unknown parameter that could be cut from its messages.
+    pub(crate) fn stray(name: &str) -> Self {
+        let name = echo(name);
+        Self::AUTHENTICATION_FAILED.because(&format_args!(
+            "parameter {name} of a signed call could be a part of its messages; leave it out"
+        ))
+    }
+
     /// A signed call that does not count, since it may be a repetition.
     pub(crate) fn repeated_call(repeated: Repeated) -> Self {
-        Self::AUTHENTICATION_FAILED.because(&repeated)
+        match repeated {
+            // The Python SDK sends the same bytes again when an answer is lost. Its key is right, and its outcome unknown.
+            Repeated::Known => Self::retry(&repeated),
+            Repeated::Forgotten { .. } => Self::AUTHENTICATION_FAILED.because(&repeated),
+        }
     }
 
     /// A call without a signature that may have been sent by a page of another site.

@@ -53,6 +53,9 @@ pub(super) fn verify<'a>(
     if let Some(ambiguous) = parameters.iter().find(|parameter| is_ambiguous(parameter)) {
         return Err(Error::ambiguous(&ambiguous.shown_key()));
     }
+    if let Some(stray) = stray_behind_messages(parameters) {
+        return Err(Error::stray(&stray.shown_key()));
+    }
     let key = keys.find(id).ok_or(Error::SECRET_ID_UNKNOWN)?;
     let timestamp_s = u64::try_from(timestamp).map_err(|_| Error::negative("Timestamp"))?;
     if let Some(allowed) = policy.clock_skew_seconds
@@ -250,6 +253,16 @@ fn is_ambiguous(parameter: &Parameter<'_>) -> bool {
     let may_hold_any_text = parameter.after("msgBody").is_some();
     memchr2(b'&', b'=', &parameter.name).is_some()
         || !may_hold_any_text && memchr(b'&', &parameter.value).is_some()
+}
+
+/// A parameter that would be ignored, though its signed text could be a message or the end of one. Clients send only the name of the
+/// queue behind their messages.
+fn stray_behind_messages<'a, 'b>(parameters: &'a Parameters<'b>) -> Option<&'a Parameter<'b>> {
+    parameters.iter().find(|parameter| parameter.after("msgBody").is_some())?;
+    parameters.iter().find(|parameter| {
+        let is_known = parameter.after("msgBody").is_some() || parameter.after("queueName").is_some();
+        !is_known && parameter.name[..] > b"msgBody"[..]
+    })
 }
 
 /// The part of the signed text after the question mark.
