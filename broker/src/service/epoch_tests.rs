@@ -3,12 +3,13 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::catalogue::CatalogueEvent;
 use cmq_engine::command::StaleHandle;
 use cmq_engine::shard::Counts;
 use tokio::time::timeout;
 
 use super::types::{Outgoing, ServiceError};
-use super::{Rules, Service, Waits};
+use super::{Feed, Rules, Service, Waits};
 use crate::testing::{SOON, TestNode, share};
 
 /// A node of three shards.
@@ -137,4 +138,25 @@ async fn an_operator_sees_what_another_broker_has_acknowledged() {
             .unwrap();
         assert_eq!(page.messages.len(), sent);
     }
+}
+
+#[tokio::test]
+async fn a_broker_that_is_behind_does_not_call_the_handle_of_a_new_queue_invalid() {
+    let (service, node) = start(Waits::default()).await;
+    let create =
+        async || service.create_queue("q", Default::default(), Default::default(), None).await.unwrap();
+    create().await;
+    let feed = Feed::default();
+    let learn = || feed.apply(CatalogueEvent::Reloaded(service.queues()));
+    let behind = Service::new(node.handle.clone(), feed.clone(), Rules::default());
+    learn();
+    service.delete_queue("q", false).await.unwrap();
+    create().await;
+    service.send_all(&["a"]).await;
+    let handle = service.receive("q", 1, None, None, &mut share()).await.unwrap().remove(0).receipt_handle;
+    let handles = [&*handle];
+    let (deleted, ()) =
+        tokio::join!(biased; behind.delete("q", &handles, StaleHandle::Refuse), async { learn() });
+    assert!(matches!(deleted, Err(ServiceError::Busy(_))), "{deleted:?}");
+    assert_eq!(behind.delete("q", &handles, StaleHandle::Refuse).await, Ok(vec![Ok(())]));
 }

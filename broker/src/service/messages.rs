@@ -19,6 +19,8 @@ use super::{Service, failure};
 use crate::replication::answers::AnswerShare;
 use crate::replication::{GroupId, Receive, Received, Reply, Request};
 
+const CREATED_ANEW: ServiceError = ServiceError::Busy("the queue was created anew a moment ago");
+
 /// Deliveries, what is asked of each, and at which places of the call they stand.
 type Named<T> = (Vec<usize>, Vec<(DeliveryId, T)>);
 
@@ -128,13 +130,18 @@ impl Service {
         let keyed = self.handles().await?;
         let mut verdicts = vec![Err(ServiceError::HandleInvalid); asked.len()];
         let mut by_shard: BTreeMap<GroupId, Named<T>> = BTreeMap::new();
+        let mut names_newer_queue = false;
         for (at, (handle, what)) in asked.enumerate() {
-            let named = keyed.decode(handle).filter(|(_, delivery)| delivery.queue.queue == entry.id);
-            if let Some((shard, delivery)) = named {
+            let Some((shard, delivery)) = keyed.decode(handle) else { continue };
+            names_newer_queue |= delivery.queue.queue > entry.id;
+            if delivery.queue.queue == entry.id {
                 let (places, deliveries) = by_shard.entry(shard).or_default();
                 places.push(at);
                 deliveries.push((delivery, what));
             }
+        }
+        if names_newer_queue && self.was_created_anew(entry).await {
+            return Err(CREATED_ANEW);
         }
         let request = &request;
         let replies = by_shard.into_iter().map(|(shard, (places, deliveries))| async move {
@@ -154,16 +161,17 @@ impl Service {
         Ok(verdicts)
     }
 
-    /// Says why a call was refused. A queue that is missing may have been deleted and created again by another node, so that
-    /// the next call finds the new one.
+    /// Says why a call was refused.
     pub(super) async fn refused(&self, refusal: Refusal, queue: &QueueEntry) -> ServiceError {
-        if refusal == Refusal::QueueMissing
-            && self.refresh().await.is_ok()
-            && self.directory.find(&queue.name).is_some_and(|now| now.id != queue.id)
-        {
-            return ServiceError::Busy("the queue was created anew a moment ago");
+        if refusal == Refusal::QueueMissing && self.was_created_anew(queue).await {
+            return CREATED_ANEW;
         }
         refused(refusal, queue)
+    }
+
+    /// Whether another node has deleted a queue and created one of its name, which the next call will find.
+    async fn was_created_anew(&self, queue: &QueueEntry) -> bool {
+        self.refresh().await.is_ok() && self.directory.find(&queue.name).is_some_and(|now| now.id != queue.id)
     }
 }
 
