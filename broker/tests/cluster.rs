@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
 use std::collections::BTreeSet;
+use std::io::{Read, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -285,6 +286,21 @@ async fn shards_grow_while_clients_send_and_a_broker_is_away() {
         }
     }
     assert_eq!(shards.len(), 4);
+}
+
+#[tokio::test]
+async fn strangers_do_not_flood_the_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let brokers = start(dir.path()).await;
+    let ports = &brokers[0].0;
+    let greeting = b"cmq-peer\xff";
+    for _ in 0..20 {
+        let mut stream = std::net::TcpStream::connect(ports.peer).unwrap();
+        stream.write_all(&[&(greeting.len() as u32).to_be_bytes()[..], greeting].concat()).unwrap();
+        assert!(stream.read_to_end(&mut Vec::new()).unwrap() > 0);
+    }
+    let log = std::fs::read_to_string(place(dir.path(), ports).with_extension("log")).unwrap();
+    assert!((1..10).contains(&log.matches("refused another broker").count()), "{log}");
 }
 
 #[tokio::test]

@@ -100,6 +100,8 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("replication::pulse::CLOCK_OFF_MS", format!("{} ms", pulse::CLOCK_OFF_MS)),
         ("peers::OUTBOX_BYTES_MAX", bytes(peers::OUTBOX_BYTES_MAX)),
         ("peers::OUTBOX_RESERVE_BYTES", bytes(peers::OUTBOX_RESERVE_BYTES)),
+        ("peers::GREETINGS_MAX", number(peers::GREETINGS_MAX)),
+        ("peers::GREETING_WITHIN", time(peers::GREETING_WITHIN)),
         ("peers::FRAME_BYTES_MAX", bytes(peers::FRAME_BYTES_MAX)),
         ("replication::waiters::WAITERS_PER_QUEUE_MAX", number(waiters::WAITERS_PER_QUEUE_MAX)),
         ("replication::waiters::WAITERS_MAX", number(waiters::WAITERS_MAX)),

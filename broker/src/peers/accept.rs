@@ -1,9 +1,10 @@
 //! Connections that other brokers opened: their messages go to the node.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
@@ -21,34 +22,38 @@ use crate::replication::NodeId;
 use crate::replication::runtime::NodeHandle;
 use crate::tls::PeerCertificates;
 
-/// Connections that may be greeting at once. One more ends the oldest, which is most likely silent.
-const GREETINGS_MAX: usize = 64;
-const GREETING_WITHIN: Duration = Duration::from_secs(3);
+/// Connections that may be greeting at once. One more ends the oldest of the address that has most, which is most likely silent.
+pub const GREETINGS_MAX: usize = 64;
+/// Time for a greeting, with the handshake of TLS.
+pub const GREETING_WITHIN: Duration = Duration::from_secs(3);
+/// Pause between two lines of the log about refused brokers: without TLS, anybody can cause them.
+const REFUSALS_PAUSE: Duration = Duration::from_secs(5);
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// Takes connections for ever.
 pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
-    let mut greetings: VecDeque<oneshot::Sender<()>> = VecDeque::with_capacity(GREETINGS_MAX);
+    let mut greetings: Vec<(IpAddr, oneshot::Sender<()>)> = Vec::with_capacity(GREETINGS_MAX);
+    let refusals = Arc::new(Refusals::default());
     let mut connections = JoinSet::new();
     // The number of the newest connection of each broker. The end of one that was replaced says nothing of the broker.
     let newest = Arc::new(Mutex::new(BTreeMap::<NodeId, u64>::new()));
     for number in 0_u64.. {
         while connections.try_join_next().is_some() {}
-        let Ok((stream, _)) = listener.accept().await else {
+        let Ok((stream, from)) = listener.accept().await else {
             // Most likely there is no descriptor left.
             sleep(Duration::from_millis(100)).await;
             continue;
         };
-        greetings.retain(|greeting| !greeting.is_closed());
+        greetings.retain(|(_, greeting)| !greeting.is_closed());
         if greetings.len() >= GREETINGS_MAX {
-            greetings.pop_front();
+            end_one(&mut greetings);
         }
         let (greeting, ended) = oneshot::channel();
-        greetings.push_back(greeting);
-        let (cluster, newest) = (cluster.clone(), newest.clone());
+        greetings.push((from.ip(), greeting));
+        let (cluster, newest, refusals) = (cluster.clone(), newest.clone(), refusals.clone());
         connections.spawn(async move {
             let greeted = tokio::select! {
-                greeted = timeout(GREETING_WITHIN, greet(&cluster, stream)) => greeted,
+                greeted = timeout(GREETING_WITHIN, greet(&cluster, stream, |reason| refusals.log(from, reason))) => greeted,
                 _ = ended => return,
             };
             let Ok(Ok(Some((stream, shown, peer, node)))) = greeted else { return };
@@ -73,15 +78,41 @@ pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
     }
 }
 
+/// Ends the oldest greeting of the address that has most.
+fn end_one(greetings: &mut Vec<(IpAddr, oneshot::Sender<()>)>) {
+    let mut counts = BTreeMap::<IpAddr, usize>::new();
+    greetings.iter().for_each(|(address, _)| *counts.entry(*address).or_default() += 1);
+    // Of equals, the last one wins.
+    if let Some(at) = (0..greetings.len()).rev().max_by_key(|at| counts[&greetings[*at].0]) {
+        greetings.remove(at);
+    }
+}
+
+/// When a refusal was last logged. The broker that is refused is always told why.
+#[derive(Default)]
+struct Refusals(Mutex<Option<Instant>>);
+
+impl Refusals {
+    fn log(&self, from: SocketAddr, reason: &str) {
+        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.is_none_or(|last| last.elapsed() >= REFUSALS_PAUSE) {
+            *last = Some(Instant::now());
+            // It may hold words of the caller.
+            tracing::warn!(%from, "refused another broker: {}", reason.escape_debug());
+        }
+    }
+}
+
 /// Hears who is there. None: it was told to come back, or to stay away.
 async fn greet(
     cluster: &Cluster,
     stream: TcpStream,
+    on_refusal: impl Fn(&str),
 ) -> io::Result<Option<(Box<dyn Stream>, PeerCertificates, NodeId, NodeHandle)>> {
     let (mut stream, shown) = stream::accept(cluster, stream).await?;
     let greeting = hello::read(&mut stream).await?;
     if let Some(reason) = hello::other_protocol(&greeting) {
-        tracing::warn!("refused another broker: {reason}");
+        on_refusal(&reason);
         return hello::write(&mut stream, &Answer::Refused(reason).encode()).await.map(|()| None);
     }
     let hello = Hello::decode(&greeting).map_err(invalid)?;
@@ -90,7 +121,7 @@ async fn greet(
     let answer = match judge(cluster, &hello) {
         _ if is_member && cluster.members.replaces(hello.volume) => Answer::Lost(cluster.members.volume()),
         Err(reason) => {
-            tracing::warn!(peer = hello.from, "refused another broker: {reason}");
+            on_refusal(&reason);
             Answer::Refused(reason)
         }
         Ok(()) if node.is_some() => Answer::Welcome(cluster.members.card()),

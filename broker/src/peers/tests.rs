@@ -304,11 +304,13 @@ async fn silent_connections_keep_nobody_waiting() {
     let address = listener.local_addr().unwrap();
     let serving = tokio::spawn(accept::serve(Arc::new(cluster), listener));
     let connect = || TcpStream::connect(address);
+    let elsewhere = tokio::net::TcpSocket::new_v4().unwrap();
+    elsewhere.bind(([127, 0, 0, 2], 0).into()).unwrap();
+    let slow = elsewhere.connect(address).await.unwrap();
     let mut silent = Vec::new();
     for _ in 0..100 {
         silent.push(connect().await.unwrap());
     }
-    let mut stream = connect().await.unwrap();
     let hello = hello::Hello {
         from: 2,
         to: 1,
@@ -317,9 +319,11 @@ async fn silent_connections_keep_nobody_waiting() {
         peers: String::new(),
         card: card.clone(),
     };
-    hello::write(&mut stream, &hello.encode()).await.unwrap();
-    let answer = hello::Answer::decode(&hello::read(&mut stream).await.unwrap()).unwrap();
-    assert_eq!(answer, hello::Answer::Later(card));
+    for mut stream in [connect().await.unwrap(), slow] {
+        hello::write(&mut stream, &hello.encode()).await.unwrap();
+        let answer = hello::Answer::decode(&hello::read(&mut stream).await.unwrap()).unwrap();
+        assert_eq!(answer, hello::Answer::Later(card.clone()));
+    }
     // It did not wait until the time of the others was over.
     let newest = silent.last().unwrap().try_read(&mut [0]).unwrap_err();
     assert_eq!(newest.kind(), std::io::ErrorKind::WouldBlock);
