@@ -263,6 +263,9 @@ impl From<QueryError> for ServiceError {
 async fn run_to_end<T: Send + 'static>(
     change: impl Future<Output = T> + Send + 'static,
 ) -> Result<T, ServiceError> {
+    // A process that was frozen reads calls whose clients gave up long ago, and have gone on at another broker. A purge would drop what
+    // they sent since. Here the connection finds that it is closed, and drops the call.
+    tokio::task::yield_now().await;
     tokio::spawn(change).await.map_err(|error| ServiceError::internal(error.to_string()))
 }
 

@@ -256,6 +256,12 @@ mod tests {
     use crate::service::types::Outgoing;
     use crate::testing::{TestNode, until};
 
+    /// The first poll only gives the connection a turn.
+    fn leave_when_begun(change: impl Future) {
+        let mut change = std::pin::pin!(change);
+        assert!((0..2).all(|_| change.as_mut().now_or_never().is_none()));
+    }
+
     #[tokio::test]
     async fn a_change_is_logged_when_its_caller_has_left() {
         let node = TestNode::start(1, Rules::default()).await;
@@ -270,9 +276,9 @@ mod tests {
         let subscriber = tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).finish();
         let _logging = tracing::subscriber::set_default(subscriber);
         let logged = || std::fs::read_to_string(log.path()).unwrap();
-        assert!(node.service.remove_message("q", second).now_or_never().is_none());
+        leave_when_begun(node.service.remove_message("q", second));
         until("the line of the delete", || logged().contains("message deleted by an operator")).await;
-        assert_eq!(node.service.purge_queue("q").now_or_never(), None);
+        leave_when_begun(node.service.purge_queue("q"));
         until("the line of the purge", || logged().contains("queue purged")).await;
         node.end().await;
     }
