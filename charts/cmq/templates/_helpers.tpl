@@ -26,13 +26,13 @@ app.kubernetes.io/component: operator
 {{- define "cmq.labels" -}}
 {{- $ours := dict "app.kubernetes.io/part-of" "cmq" "app.kubernetes.io/version" .Chart.AppVersion "app.kubernetes.io/managed-by" .Release.Service -}}
 {{- $_ := set $ours "helm.sh/chart" (printf "%s-%s" .Chart.Name (.Chart.Version | replace "+" "_")) -}}
-{{- merge (include "cmq.selectorLabels" . | fromYaml) .Values.commonLabels $ours | toYaml -}}
+{{- merge (include "cmq.selectorLabels" . | fromYaml) (.Values.commonLabels | default dict) $ours | toYaml -}}
 {{- end -}}
 
 {{/* Labels of a pod of the operator's image: a dict of "component" and the root as "root". */}}
 {{- define "cmq.podLabels" -}}
 {{- $fixed := set (include "cmq.selectorLabels" .root | fromYaml) "app.kubernetes.io/component" .component -}}
-{{- merge $fixed .root.Values.podLabels (include "cmq.labels" .root | fromYaml) | toYaml -}}
+{{- merge $fixed (.root.Values.podLabels | default dict) (include "cmq.labels" .root | fromYaml) | toYaml -}}
 {{- end -}}
 
 {{- define "cmq.serviceAccount" -}}
