@@ -11,6 +11,7 @@ use memchr::{memchr, memchr2};
 use subtle::ConstantTimeEq;
 
 use super::Head;
+use super::action::{Action, Named};
 use super::error::Error;
 use super::parameters::{Parameter, Parameters};
 use crate::access::{AtValues, Key, Keys, Policy, Secret, Signed};
@@ -258,10 +259,14 @@ fn is_ambiguous(parameter: &Parameter<'_>) -> bool {
 /// A parameter that would be ignored, though its signed text could be a message or the end of one. Clients send only the name of the
 /// queue behind their messages.
 fn stray_behind_messages<'a, 'b>(parameters: &'a Parameters<'b>) -> Option<&'a Parameter<'b>> {
-    parameters.iter().find(|parameter| parameter.after("msgBody").is_some())?;
+    let is_batch = match Action::named(parameters.text("Action").ok()??.trim()) {
+        Named::Served(Action::SendMessage) => false,
+        Named::Served(Action::BatchSendMessage) => true,
+        _ => return None,
+    };
     parameters.iter().find(|parameter| {
-        let is_known = parameter.after("msgBody").is_some() || parameter.after("queueName").is_some();
-        !is_known && parameter.name[..] > b"msgBody"[..]
+        let is_message = parameter.after("msgBody").is_some_and(|number| is_batch || number.is_empty());
+        !is_message && parameter.after("queueName").is_none() && parameter.name[..] > b"msgBody"[..]
     })
 }
 

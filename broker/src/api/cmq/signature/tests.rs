@@ -241,12 +241,14 @@ fn a_signed_text_cannot_be_cut_into_a_call_of_another_queue() {
 #[test]
 fn no_part_of_signed_messages_can_become_an_unknown_parameter() {
     let access = access();
-    let common = "Action=SendMessage&Nonce=1&SecretId=AKIDexample&Timestamp=1700000000";
     for (signed, sent, stray) in [
         ("msgBody=do=delete&only=drafts", "msgBody=do%3Ddelete&only=drafts", "only"),
+        ("msgBody=a&msgBody.x=b", "msgBody=a&msgBody.x=b", "msgBody.x"),
         ("msgBody.1=a&msgBody.2=b", "msgBody.1=a&msgBody_2=b", "msgBody_2"),
         ("msgBody.1=a", "msgBody_1=a&msgBody.1=%40forged", "msgBody_1"),
     ] {
+        let action = if signed.starts_with("msgBody=") { "SendMessage" } else { "BatchSendMessage" };
+        let common = format!("Action={action}&Nonce=1&SecretId=AKIDexample&Timestamp=1700000000");
         let text = format!("POSTmq.example/v2/index.php?{common}&{signed}&queueName=orders");
         let form = format!("{common}&{sent}&queueName=orders&Signature={}", sign(sha1(&access), &text));
         let error = verdict(&access, "POST", "mq.example", PATH, &form).unwrap_err().to_string();
