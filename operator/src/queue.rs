@@ -256,15 +256,10 @@ async fn report(
 /// When a Queue is looked at again if nothing changes.
 fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
     let verdict = found.verdict;
-    match (verdict.kind, failing) {
+    let for_queue = match (verdict.kind, failing) {
         // The batcher bounds what a broker that does not answer costs; the queues should be back soon when it is.
         (Kind::Failing, Some(failing)) => failing.backoff().min(BROKER_WAIT_MAX),
-        (Kind::Settled, _) => match found.binding.trouble.as_ref().map(|trouble| trouble.kind) {
-            None | Some(Kind::Settled) => retry::jittered(retry::SETTLED),
-            Some(Kind::Refused) => retry::FORBIDDEN,
-            // No watch shows a Secret.
-            Some(_) => retry::jittered(retry::WAITING),
-        },
+        (Kind::Settled, _) => retry::jittered(retry::SETTLED),
         (Kind::UserError, _) if verdict.ends_unseen() => retry::jittered(retry::SETTLED),
         (Kind::UserError, _) => retry::jittered(retry::USER_ERROR),
         // Time changes its status no more, and the watch tells when the Broker does.
@@ -273,6 +268,12 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
         (Kind::Resting, _) => retry::jittered(retry::SETTLED),
         _ if verdict.reason == Reason::NotEmpty => retry::jittered(NOT_EMPTY_WAIT),
         _ => retry::jittered(retry::WAITING),
+    };
+    match found.binding.trouble.as_ref().map(|trouble| trouble.kind) {
+        None | Some(Kind::Settled) => for_queue,
+        Some(Kind::Refused) => for_queue.min(retry::FORBIDDEN),
+        // No watch shows a Secret.
+        Some(_) => for_queue.min(retry::jittered(retry::WAITING)),
     }
 }
 

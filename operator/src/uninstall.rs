@@ -45,6 +45,11 @@ pub enum UninstallError {
          upgrade, to Orphan (they stay and serve on, without an operator) or to Delete"
     )]
     InUse(String),
+    /// Deletions wait, which only the finalizers hold back.
+    #[error(
+        "refused: without an operator these would go at once, with their pods: {0}. kubectl describe says what they wait for"
+    )]
+    BeingDeleted(String),
     /// They did not go, or not all of their finalizers.
     #[error("not within {0:?}: {1}. kubectl describe says what holds them up")]
     TooSlow(Duration, String),
@@ -68,6 +73,10 @@ pub async fn prepare(
             None => Ok(()),
         },
         Policy::Orphan => {
+            let held = [objects.held_back::<Broker>().await?, objects.held_back::<Queue>().await?].concat();
+            if let Some(named) = in_words(&held) {
+                return Err(UninstallError::BeingDeleted(named));
+            }
             let name = &installation.lease_name;
             // From here on no operator works, so that none puts back what is taken, until well after the time.
             lease::seize(client, namespace, name, "uninstall", time + lease::DURATION).await?;
@@ -117,6 +126,13 @@ impl Objects<'_> {
         let mut names = names_of(&self.list::<Broker>().await?);
         names.extend(names_of(&self.list::<Queue>().await?));
         Ok(in_words(&names))
+    }
+
+    /// Those that are being deleted, and have our finalizer.
+    async fn held_back<K: Kind>(&self) -> Result<Vec<String>, UninstallError> {
+        let mut objects = self.list::<K>().await?;
+        objects.retain(|object| object.meta().deletion_timestamp.is_some() && finalizer::is_set(object));
+        Ok(names_of(&objects))
     }
 
     /// Takes our finalizer from all; what still has one.

@@ -37,6 +37,9 @@ pub struct Withdrawal {
     pub namespace: String,
     /// Name of the object.
     pub name: String,
+    /// The name on the wire that the object wants. A queue of another name is that of a former object, and is kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue_name: Option<String>,
     /// What becomes of the messages; left out, what the queue was last declared with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,

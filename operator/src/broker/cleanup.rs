@@ -95,9 +95,17 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
     let reference = apply::owner_reference(broker);
     let own_set =
         observed.set.as_ref().filter(|set| apply::owned(&set.metadata, "StatefulSet", &reference).is_ok());
-    let maker = maker(context, broker).await?;
-    // A Queue that stays makes its Broker anew, under the same name and with the same volumes.
-    let heir = maker.as_ref().filter(|queue| queue.metadata.deletion_timestamp.is_none());
+    let queues = context.api::<Queue>(&namespace);
+    let namesake = queues.get_opt(&broker.name_any()).await?;
+    // A Queue that stays makes a Broker of its name. It needs the volumes also if it does not own this one, as after a restore of objects.
+    let is_made_anew = namesake
+        .as_ref()
+        .is_some_and(|queue| queue.spec.broker.is_some() && queue.metadata.deletion_timestamp.is_none());
+    let maker = namesake.filter(|queue| {
+        broker.owner_references().iter().any(|owner| Some(&owner.uid) == queue.metadata.uid.as_ref())
+    });
+    // Only the one that made this Broker gets them without being told to adopt them.
+    let heir = maker.as_ref().filter(|_| is_made_anew);
     let users = if heir.is_some() { Vec::new() } else { users(context, broker, maker.as_ref()).await? };
     let forced = is_on(broker, FORCE_DELETE)
         || (!users.is_empty() && namespaces::ends(&context.client, &namespace).await?);
@@ -108,7 +116,7 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
         forced,
         orphans: orphans(broker, observed),
         users,
-        with_volumes: broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Delete && heir.is_none(),
+        with_volumes: broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Delete && !is_made_anew,
         set: own_set.is_some(),
         set_ends: own_set.is_some_and(|set| set.metadata.deletion_timestamp.is_some()),
         pods: !observed.pods.is_empty(),
@@ -168,14 +176,6 @@ fn orphans(broker: &Broker, observed: &Observed) -> bool {
     finalizer::orphans(broker)
         || observed.set.as_ref().is_some_and(is_orphan)
         || observed.config_map.as_ref().is_some_and(is_orphan)
-}
-
-/// The Queue that made a Broker, if it is there.
-async fn maker(context: &Context, broker: &Broker) -> kube::Result<Option<Queue>> {
-    let owner = broker.owner_references().iter().find(|owner| owner.controller == Some(true));
-    let Some(owner) = owner else { return Ok(None) };
-    let queues = api::<Queue>(&context.client, broker.namespace().as_deref());
-    Ok(queues.get_opt(&owner.name).await?.filter(|maker| maker.uid().as_ref() == Some(&owner.uid)))
 }
 
 /// Queues that need a Broker, sorted: those that refer to it and may be on it, and the one that made it while that still has to be

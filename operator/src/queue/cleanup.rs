@@ -245,6 +245,7 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
     let ask = |policy| Withdrawal {
         namespace: facts.key.namespace.to_string(),
         name: facts.key.name.to_string(),
+        queue_name: Some(queue.wire_name().into()),
         deletion_policy: Some(policy),
         // The batcher puts it in.
         revision: None,
@@ -270,12 +271,21 @@ fn waits_in_vain(facts: &Facts, withdrawn: &Withdrawn) -> bool {
     // DeleteIfEmpty still waits for the consumers.
     let may_go = withdrawn.messages == 0 || facts.policy == DeletionPolicy::Delete;
     let stays_in_use = facts.kept_in_use && withdrawn.reason == Some(WaitReason::InUse);
-    withdrawn.state == WithdrawnState::Waiting && (facts.namespace_goes || (stays_in_use && may_go))
+    let cannot_wait = facts.namespace_goes && !waits_for_sources(facts, withdrawn);
+    withdrawn.state == WithdrawnState::Waiting && (cannot_wait || (stays_in_use && may_go))
+}
+
+/// Whether a dead-letter queue of a namespace that goes is only ahead of its sources. Those wait for nothing, and a Broker
+/// of another namespace would keep the queue for good.
+fn waits_for_sources(facts: &Facts, withdrawn: &Withdrawn) -> bool {
+    withdrawn.reason == Some(WaitReason::InUse)
+        && facts.broker.namespace != facts.key.namespace
+        && !(facts.sources.is_empty() && facts.leaving_sources.is_empty())
 }
 
 /// What the broker's word means.
 fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
-    let wire_name = queue.wire_name();
+    let wire_name = withdrawn.queue_name.as_deref().unwrap_or(queue.wire_name());
     let blocked = |reason, detail: String| {
         Cleanup::Blocked(Verdict { reachable: Some(true), ..Verdict::waiting(reason, detail) })
     };
@@ -285,8 +295,10 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
         && !facts.volumes_stay
         && !facts.namespace_goes;
     match withdrawn.state {
-        // It owns no queue on the broker, so the broker has not looked at the messages that came with the volumes.
-        WithdrawnState::Gone if may_lose_messages && adopts && !was_declared(queue) => {
+        // Its queue is not on the broker, so the broker has not looked at the messages that came with the volumes.
+        WithdrawnState::Gone | WithdrawnState::Kept
+            if may_lose_messages && adopts && !was_declared(queue) =>
+        {
             let how = "set spec.broker.storage.deletionPolicy to Retain to keep them, or spec.deletionPolicy to Delete";
             blocked(Reason::NotEmpty, format!("the adopted volumes may hold messages of {wire_name}; {how}"))
         }
@@ -302,10 +314,12 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
         WithdrawnState::Kept => {
             Cleanup::Done(Reason::Retained, format!("{wire_name} stays on the broker with its messages"))
         }
-        WithdrawnState::Waiting if facts.namespace_goes => Cleanup::Done(
-            Reason::NamespaceGone,
-            format!("{wire_name} is not empty and stays on Broker {}", facts.broker),
-        ),
+        WithdrawnState::Waiting if facts.namespace_goes && !waits_for_sources(facts, withdrawn) => {
+            Cleanup::Done(
+                Reason::NamespaceGone,
+                format!("{wire_name} is not empty and stays on Broker {}", facts.broker),
+            )
+        }
         WithdrawnState::Waiting => match withdrawn.reason {
             Some(WaitReason::InUse) if facts.leaving_sources.is_empty() => {
                 let source = "a queue on the broker that was kept, or that a client made";

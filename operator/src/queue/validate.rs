@@ -60,6 +60,10 @@ fn shared_broker(queue: &Queue, world: &World) -> Result<(), Verdict> {
 /// Of objects that want one name the broker keeps the one that has it; of several that do not have it yet the oldest goes
 /// first, unless it may never get there.
 fn wire_name(queue: &Queue, world: &World) -> Result<(), Verdict> {
+    // Its rivals wait for the Broker that it is yet to make.
+    if queue.spec.broker.is_some() {
+        return Ok(());
+    }
     let own = (queue.metadata.creation_timestamp.as_ref().map(|time| time.0), Key::of(queue));
     let declared = super::status::is_on_broker(queue);
     let first = |(key, rival): &&(Key, Facts)| {

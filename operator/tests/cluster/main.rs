@@ -18,6 +18,7 @@ mod scenarios;
 mod scope;
 mod sweep;
 mod truth;
+mod uninstall;
 mod world;
 
 /// Faster than that of the system, which the operator has, and so [`scale`] must have in a release.

@@ -97,7 +97,12 @@ impl Declaration {
         for item in body.withdraw {
             let owner = REALM.object(&item.namespace, &item.name);
             if settled.insert(owner.clone()) {
-                let deletion = item.deletion_policy.map(deletion);
+                let has = by_owner.get(&owner).map(|entry| &*entry.name);
+                let is_of_former =
+                    has.zip(item.queue_name.as_deref()).is_some_and(|(has, wants)| has != wants);
+                let policy =
+                    if is_of_former { Some(cmq_admin::DeletionPolicy::Retain) } else { item.deletion_policy };
+                let deletion = policy.map(deletion);
                 declaration.withdrawals.push(Withdrawal { owner, deletion, revision: item.revision });
             }
         }

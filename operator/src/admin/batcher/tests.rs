@@ -129,7 +129,13 @@ fn queue(name: &str) -> DeclaredQueue {
 }
 
 fn withdrawal(name: &str) -> Withdrawal {
-    Withdrawal { namespace: "shop".into(), name: name.into(), deletion_policy: None, revision: None }
+    Withdrawal {
+        namespace: "shop".into(),
+        name: name.into(),
+        queue_name: None,
+        deletion_policy: None,
+        revision: None,
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -152,6 +152,16 @@ fn a_namespace_that_goes_waits_a_while_for_a_broker_that_stays() {
 }
 
 #[test]
+fn a_namespace_that_goes_takes_a_dead_letter_queue_after_its_sources() {
+    let in_use = withdrawn(WithdrawnState::Waiting, Some(WaitReason::InUse));
+    let goes = Facts { namespace_goes: true, broker: Key::new("platform", "main"), ..facts() };
+    assert!(waits_in_vain(&goes, &in_use));
+    let goes = Facts { leaving_sources: keys(&["work"]), ..goes };
+    assert!(!waits_in_vain(&goes, &in_use));
+    assert_eq!(told(&answered(&goes, &queue("orders", 0, json!({})), &in_use)), "blocked InUse");
+}
+
+#[test]
 fn the_state_of_the_broker() {
     let mut main = broker("main");
     assert_eq!(state(None, None), BrokerState::Missing);

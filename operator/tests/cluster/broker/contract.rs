@@ -23,7 +23,13 @@ fn source(name: &str, target: &str) -> DeclaredQueue {
 }
 
 fn withdraw(name: &str, policy: Option<DeletionPolicy>) -> Withdrawal {
-    Withdrawal { namespace: "shop".into(), name: name.into(), deletion_policy: policy, revision: None }
+    Withdrawal {
+        namespace: "shop".into(),
+        name: name.into(),
+        queue_name: None,
+        deletion_policy: policy,
+        revision: None,
+    }
 }
 
 /// What the operator decides by, in one order: not the words.
@@ -71,6 +77,12 @@ async fn both_answer_alike() {
         // What stays belongs to nobody, until somebody adopts it.
         declare_all(vec![queue("named", json!({ "queueName": "Other" }))]),
         declare_all(vec![DeclaredQueue { adopt: true, ..queue("named", json!({ "queueName": "Other" })) }]),
+        // Another object of the same name.
+        declare_all(vec![queue("named", json!({ "queueName": "Third" }))]),
+        withdraw_all(vec![Withdrawal {
+            queue_name: Some("Third".into()),
+            ..withdraw("named", Some(DeletionPolicy::Delete))
+        }]),
         declare_all(vec![
             policy("full", "DeleteIfEmpty"),
             policy("empty", "DeleteIfEmpty"),

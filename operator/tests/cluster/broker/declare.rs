@@ -48,6 +48,12 @@ fn wire_name(item: &DeclaredQueue) -> String {
 
 fn put(queues: &mut Queues, item: &DeclaredQueue, wire_name: &str) -> Result<Option<Change>, ProblemCode> {
     let declared_by = (item.namespace.clone(), item.name.clone());
+    if queues
+        .iter()
+        .any(|(name, queue)| name != wire_name && queue.declared_by.as_ref() == Some(&declared_by))
+    {
+        return Err(ProblemCode::Immutable);
+    }
     let dead_letter = item.spec.dead_letter.as_ref().map(|dead_letter| &dead_letter.queue_ref.name);
     let dead_letter = dead_letter.map(|target| target_of(queues, item, wire_name, target)).transpose()?;
     let wanted = Queue {
@@ -114,7 +120,9 @@ fn withdraw(queues: &mut Queues, item: &Withdrawal, lost: &mut Vec<String>) -> W
     let used = queues.values().any(|other| other.dead_letter.as_ref() == Some(&queue_name));
     let policy = policy(&queue, item.deletion_policy);
     let entry = queues.get_mut(&queue_name).expect("it was found");
-    if policy == DeletionPolicy::Retain {
+    if policy == DeletionPolicy::Retain
+        || item.queue_name.as_ref().is_some_and(|wanted| *wanted != queue_name)
+    {
         entry.declared_by = None;
         return answer(item, Some(queue_name), WithdrawnState::Kept, messages, None);
     }

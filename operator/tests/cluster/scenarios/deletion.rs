@@ -274,6 +274,37 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(&[|world| own(world, "DeleteIfEmpty", "Delete"), orders_are_placed])
     .robbing(),
     Scenario::new(
+        "a broker that is in the way of a queue leaves its volumes",
+        &[|world| delete(world, "Broker", "orders")],
+        |world| {
+            let claim = get(world, "PersistentVolumeClaim", "data-orders-cmq-0");
+            assert_eq!(claim["metadata"]["labels"]["cmq.dev/volume"], "kept");
+        },
+    )
+    .after(&[
+        |world| broker(world, "orders", json!({ "storage": { "deletionPolicy": "Delete" } })),
+        |world| own(world, "DeleteIfEmpty", "Delete"),
+    ]),
+    Scenario::new(
+        "a refused queue does not take along what a former object of its name kept",
+        &[delete_orders],
+        |world| {
+            gone(world, "Queue", "orders");
+            assert_eq!(messages(world, "orders"), Some(7));
+        },
+    )
+    .after(&[
+        |world| on_bus(world, "Retain"),
+        orders_are_placed,
+        |world| annotate(world, "Queue", "orders", "cmq.dev/force-delete", json!("true")),
+        delete_orders,
+        |world| {
+            let spec =
+                json!({ "deletionPolicy": "Delete", "queueName": "other", "brokerRef": { "name": "bus" } });
+            queue(world, "orders", spec);
+        },
+    ]),
+    Scenario::new(
         "a broker that a leaving queue needs",
         &[
             |world| delete(world, "Broker", "bus"),

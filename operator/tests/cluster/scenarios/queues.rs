@@ -192,6 +192,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[|world| broker(world, "bus", json!({})), they_want_invoices]),
     Scenario::new(
+        "a team that is not let in keeps no queue from its own broker",
+        &[|world| queue(world, "bus", json!({ "broker": {}, "queueName": "invoices" }))],
+        |world| {
+            ready(world, "Queue", &["bus"]);
+            they_are_refused(world, "NamespaceNotAllowed");
+        },
+    )
+    .after(&[they_want_invoices]),
+    Scenario::new(
         "a team that is not let in holds up no deletion",
         &[|world| super::delete(world, "Queue", "bus")],
         |world| assert!(["Queue", "Broker"].iter().all(|kind| get(world, kind, "bus").is_null())),
