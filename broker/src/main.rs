@@ -5,6 +5,8 @@ use std::process::ExitCode;
 use clap::Parser;
 use cmq_broker::config::{Action, Cli};
 use cmq_broker::{backup, check, inspect, repair, restore, server};
+use rustix::fs::Mode;
+use rustix::process::umask;
 
 /// The system's allocator takes locks where a thread frees what another one allocated, as happens here with every message.
 #[global_allocator]
@@ -12,6 +14,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
+    // The files have all messages, which are not for every user of the machine.
+    umask(umask(Mode::RWXO) | Mode::RWXO);
     match cli.command {
         Some(Action::Check { paths, output }) => check::run(&paths, output),
         Some(Action::Inspect(args)) => inspect::run(&args),

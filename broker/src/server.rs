@@ -93,7 +93,9 @@ fn start_log(format: LogFormat) {
     // Any unknown word is the name of a part, and would silence all others.
     let levels = format!("info,{}", std::env::var("CMQ_LOG").unwrap_or_default());
     let filter = EnvFilter::try_new(levels).unwrap_or_else(|_| EnvFilter::new("info"));
-    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    // To report a failed write, it would write again, and panic.
+    let builder = tracing_subscriber::fmt().log_internal_errors(false);
+    let builder = builder.with_env_filter(filter).with_writer(std::io::stderr);
     match format {
         LogFormat::Text => builder.with_ansi(std::io::stderr().is_terminal()).with_target(false).init(),
         LogFormat::Json => builder.json().flatten_event(true).init(),
@@ -102,8 +104,9 @@ fn start_log(format: LogFormat) {
 
 async fn serve(config: Config, descriptors: u64, signals: &mut Signals) -> Result<(), Failure> {
     let inputs = Inputs::read(&config)?;
+    let connections = descriptors::connections(descriptors)?;
     let ports = Ports::open(&config)?;
-    let mut parts = Parts::new(config.clone(), descriptors);
+    let mut parts = Parts::new(config.clone(), connections);
     // Probes are answered from here on, however long the recovery takes.
     let console = parts.serve_admin(ports.admin, &inputs);
 

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
@@ -221,6 +222,43 @@ fn commands_do_their_work_though_nobody_reads_what_they_say() {
         let mut command = Command::new(env!("CARGO_BIN_EXE_cmq-broker"));
         let output = command.args(args).arg("--data-dir").arg(&dir).stdout(unread).output().unwrap();
         assert!(output.status.success() && output.stderr.is_empty(), "{args:?}: {output:?}");
+    }
+}
+
+#[test]
+fn a_broker_goes_on_without_its_log_but_not_without_its_directory() {
+    let place = tempfile::tempdir().unwrap();
+    let dir = place.path().join("data");
+    let (_, unread) = std::io::pipe().unwrap();
+    let mut broker = program(&[]).command(&dir).stderr(unread).spawn().unwrap();
+    let begun = Instant::now();
+    let wait = || {
+        assert!(begun.elapsed() < Duration::from_secs(60));
+        std::thread::sleep(Duration::from_millis(10));
+    };
+    while !dir.join("db/log").exists() {
+        assert_eq!(broker.try_wait().unwrap(), None);
+        wait();
+    }
+    assert_eq!(std::fs::metadata(dir.join("db")).unwrap().mode() & 0o007, 0, "other users read no messages");
+    std::fs::remove_file(dir.join("lock")).unwrap();
+    while broker.try_wait().unwrap().is_none() {
+        wait();
+    }
+    // A panic would end it with 101.
+    assert_eq!(broker.wait().unwrap().code(), Some(1));
+}
+
+#[test]
+fn data_that_cannot_be_looked_at_is_not_taken_for_lost() {
+    let place = tempfile::tempdir().unwrap();
+    let dir = place.path().join("data");
+    cluster_id(&Broker::start(&program(&[]), &dir));
+    // Root may look everywhere, but cannot follow a link to itself either.
+    std::fs::rename(dir.join("db"), place.path().join("db")).unwrap();
+    std::os::unix::fs::symlink("db", dir.join("db")).unwrap();
+    for said in [refused(&dir, &[]), String::from_utf8(tool(&dir, &["repair"]).stderr).unwrap()] {
+        assert!(said.contains("look for the tables"), "{said}");
     }
 }
 

@@ -1,5 +1,6 @@
 //! Open files, of which every connection takes one.
 
+use super::failure::Failure;
 use crate::api::http::limits::CONNECTIONS_MAX;
 
 /// Descriptors that are not for clients: log and tables, the other ports, listeners, and what the runtime needs.
@@ -18,13 +19,16 @@ pub(super) fn raise_limit() -> u64 {
 
 /// Connections that the process has descriptors for, at most [`CONNECTIONS_MAX`]: one more is told to come back, where a
 /// lack of descriptors would leave it without a word.
-pub(super) fn connections(descriptors: u64) -> usize {
+pub(super) fn connections(descriptors: u64) -> Result<usize, Failure> {
     let left = usize::try_from(descriptors).unwrap_or(usize::MAX).saturating_sub(DESCRIPTORS_KEPT);
-    let connections = left.clamp(1, CONNECTIONS_MAX);
+    let connections = left.min(CONNECTIONS_MAX);
+    if connections == 0 {
+        return Err(Failure::Descriptors(descriptors));
+    }
     if connections < CONNECTIONS_MAX {
         tracing::warn!(descriptors, connections, "the limit of open files bounds the connections of clients");
     }
-    connections
+    Ok(connections)
 }
 
 #[cfg(test)]
@@ -34,9 +38,9 @@ mod tests {
     #[test]
     fn clients_get_the_descriptors_that_are_left() {
         for (descriptors, wanted) in
-            [(0, 1), (1_024, 1), (4_096, 3_072), (1 << 20, 20_000), (u64::MAX, 20_000)]
+            [(0, 0), (1_024, 0), (4_096, 3_072), (1 << 20, 20_000), (u64::MAX, 20_000)]
         {
-            assert_eq!(connections(descriptors), wanted, "{descriptors}");
+            assert_eq!(connections(descriptors).unwrap_or(0), wanted, "{descriptors}");
         }
     }
 }

@@ -43,6 +43,10 @@ pub(crate) enum Failure {
     PeerCount(usize),
     #[error("{}: the data is of a broker of a cluster: start it with --join, or with --peers as before", .0.display())]
     PeersLacking(PathBuf),
+    #[error(
+        "the limit of open files is {0}, and leaves none for clients: raise it to 4096 or more (ulimit -n, LimitNOFILE)"
+    )]
+    Descriptors(u64),
     #[error("--clock manual is for a broker that runs alone: leave out --peers and --join")]
     ClockOfMany,
     #[error(

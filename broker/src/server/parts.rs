@@ -11,10 +11,10 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
+use super::Inputs;
 use super::failure::Failure;
 use super::node::{self, Meeting};
 use super::signals::Signals;
-use super::{Inputs, descriptors};
 use crate::access::{self, Access};
 use crate::api;
 use crate::api::admin::{Console, Settings, VolumeRoom};
@@ -57,8 +57,7 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    pub(super) fn new(config: Config, descriptors: u64) -> Self {
-        let connections = descriptors::connections(descriptors);
+    pub(super) fn new(config: Config, connections: usize) -> Self {
         let (stop, _) = watch::channel(false);
         let (is_over, _) = watch::channel(false);
         let (ready, _) = watch::channel(false);

@@ -14,14 +14,13 @@ mod read;
 #[cfg(test)]
 mod tests;
 
-use std::fs::File;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LockResult, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Instant;
 
 use super::budget::MemoryBudget;
-use super::files::lock_dir;
+use super::files::{DirLock, lock_dir};
 use super::log::segment::Segment;
 use super::log::{Files, Log};
 use super::options::{Options, ReclaimPolicy};
@@ -31,7 +30,7 @@ use super::side_file::{Durable, Note, SideFile};
 use super::space::{Ballast, Room, Space};
 use super::tables::{ALL_TREES, Tables, TreeFigures};
 use super::{Batch, StoreError, Tree, Write};
-pub(super) use open::{database, log_dir, restoring, tables_dir};
+pub(super) use open::{database, has_tables, log_dir, restoring, tables_dir};
 pub(super) use read::{bounds, get, read_all, scan};
 
 /// Parts of all rows of the index that one life may hold: lives are moved as a whole.
@@ -63,7 +62,7 @@ struct Inner {
     ballast: Ballast,
     counters: Counters,
     /// Dropped last: nobody else may open the directory before the tables are closed.
-    _lock: File,
+    lock: DirLock,
 }
 
 /// What a panic of another thread left under a lock of ours is whole: every change is one step.
@@ -199,6 +198,10 @@ impl DiskStore {
 
     pub(super) fn merges_first_below_bytes(&self) -> u64 {
         self.inner.merges_first_below_bytes
+    }
+
+    pub(super) fn check_directory(&self) -> Result<(), StoreError> {
+        self.inner.lock.check()
     }
 
     pub(super) fn recent(&self) -> RwLockReadGuard<'_, Recent> {

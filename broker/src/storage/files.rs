@@ -1,8 +1,9 @@
 //! Small helpers for files: whole writes that survive a crash, the lock of a directory, errors that name the file.
 
-use std::fs::{File, TryLockError};
+use std::fs::{File, Metadata, TryLockError};
 use std::io::{self, Write};
-use std::path::Path;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 
 use super::StoreError;
 
@@ -27,14 +28,34 @@ pub(super) fn sync_dir(dir: &Path) -> Result<(), StoreError> {
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(|error| io_error("sync a directory", dir, &error))
 }
 
-/// Takes the lock of a data directory. It goes with the file handle, also when the process is killed.
-pub(super) fn lock_dir(dir: &Path) -> Result<File, StoreError> {
+/// The lock of a data directory. It goes with the file handle, also when the process is killed.
+#[derive(Debug)]
+pub(super) struct DirLock {
+    pub(super) file: File,
+    path: PathBuf,
+}
+
+impl DirLock {
+    /// Fails if the directory was emptied or replaced. Writes to open files would still succeed, and be gone at the next start.
+    pub(super) fn check(&self) -> Result<(), StoreError> {
+        let identity = |file: Metadata| (file.dev(), file.ino());
+        let is_there = match (self.path.metadata(), self.file.metadata()) {
+            (Ok(there), Ok(held)) => identity(there) == identity(held),
+            (Err(error), _) | (_, Err(error)) => error.kind() != io::ErrorKind::NotFound,
+        };
+        let gone = || format!("{} was deleted or replaced while the broker ran", self.path.display());
+        if is_there { Ok(()) } else { Err(StoreError::Io("keep the data directory", gone())) }
+    }
+}
+
+/// Takes the lock of a data directory.
+pub(super) fn lock_dir(dir: &Path) -> Result<DirLock, StoreError> {
     let path = dir.join("lock");
     let fail = |error: &io::Error| io_error("lock the data directory", &path, error);
     let file =
         File::options().create(true).truncate(false).write(true).open(&path).map_err(|error| fail(&error))?;
     match file.try_lock() {
-        Ok(()) => Ok(file),
+        Ok(()) => Ok(DirLock { file, path }),
         Err(TryLockError::WouldBlock) => Err(StoreError::InUse(dir.display().to_string())),
         Err(TryLockError::Error(error)) => Err(fail(&error)),
     }

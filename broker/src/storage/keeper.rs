@@ -62,6 +62,7 @@ impl Worker {
     }
 
     fn tick(&mut self) -> Result<(), StoreError> {
+        self.store.check_directory()?;
         self.store.tables().check_health()?;
         self.store.space().refresh()?;
         self.store.restore_ballast();

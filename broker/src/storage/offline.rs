@@ -34,7 +34,7 @@ impl Guard {
     /// When they cannot be made, or a process uses the directory.
     pub fn create(dir: &Path) -> Result<Self, StoreError> {
         std::fs::create_dir_all(dir).map_err(|error| io_error("make the data directory", dir, &error))?;
-        Ok(Self { _lock: Some(lock_dir(dir)?) })
+        Ok(Self { _lock: Some(lock_dir(dir)?.file) })
     }
 
     /// Takes the lock of a data directory if it has one; makes nothing.

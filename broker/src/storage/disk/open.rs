@@ -79,8 +79,9 @@ pub(super) fn delete_aside(dir: &Path) -> Result<(), StoreError> {
 }
 
 pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
-    let dir = &options.dir;
-    std::fs::create_dir_all(dir).map_err(|error| io_error("make the data directory", dir, &error))?;
+    // A symbolic link may be turned to another directory later.
+    let dir = std::fs::create_dir_all(&options.dir).and_then(|()| options.dir.canonicalize());
+    let dir = &dir.map_err(|error| io_error("make the data directory", &options.dir, &error))?;
     let lock = lock_dir(dir)?;
     if restoring(dir).exists() {
         return Err(StoreError::HalfRestored(dir.display().to_string()));
@@ -132,7 +133,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
             space: Space::look(dir)?,
             ballast,
             counters: Counters::new(),
-            _lock: lock,
+            lock,
         }),
     };
     // Each open begins a life. A process that fails after it would leave one more each time.
@@ -146,11 +147,17 @@ fn damaged(broken: &Break) -> StoreError {
     StoreError::Damaged { place: path.display().to_string(), detail }
 }
 
+/// A failure to look must not pass for lost data: a member of a cluster would give its own up.
+pub(in super::super) fn has_tables(dir: &Path) -> Result<bool, StoreError> {
+    let marker = tables_dir(dir).join(FJALL_MARKER);
+    marker.try_exists().map_err(|error| io_error("look for the tables", &marker, &error))
+}
+
 /// Opens the side file, which is there before the data is, so that one without the other tells what happened.
 fn open_side_file(dir: &Path) -> Result<SideFile, StoreError> {
     let path = dir.join(SIDE_FILE);
     let data = database(dir);
-    let has_data = tables_dir(dir).join(FJALL_MARKER).exists();
+    let has_data = has_tables(dir)?;
     if !has_data && !path.exists() {
         if data.exists() {
             return Err(StoreError::Foreign {

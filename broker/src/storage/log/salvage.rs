@@ -48,7 +48,7 @@ impl Remains {
     pub(in super::super) fn find(dir: &Path, durable: Option<Durable>) -> Result<Self, StoreError> {
         let (mut lives, mut headless, mut damage) = (Vec::new(), Vec::new(), Vec::new());
         for (_, path) in files::list(dir)? {
-            let file = SegmentFile::open(path)?;
+            let file = SegmentFile::open_to_read(path)?;
             match Header::decode(&file.read(PAGE)?) {
                 Some(header) => lives.push(Segment { file, header }),
                 None => headless.push(file),

@@ -7,7 +7,7 @@
 //! A *life* is one use of a file, numbered over all files. A process writes only into lives that it began itself, so a torn
 //! end is never written over, and the next life says at which frame this one ended.
 
-use std::fs::File;
+use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -123,7 +123,16 @@ impl SegmentFile {
     }
 
     pub(super) fn open(path: PathBuf) -> Result<Self, StoreError> {
-        let file = File::options().read(true).write(true).open(&path);
+        Self::open_with(path, File::options().read(true).write(true))
+    }
+
+    /// Also on a volume that is mounted read-only.
+    pub(super) fn open_to_read(path: PathBuf) -> Result<Self, StoreError> {
+        Self::open_with(path, File::options().read(true))
+    }
+
+    fn open_with(path: PathBuf, options: &OpenOptions) -> Result<Self, StoreError> {
+        let file = options.open(&path);
         Ok(Self { file: file.map_err(|error| io_error("open a segment of the log", &path, &error))?, path })
     }
 

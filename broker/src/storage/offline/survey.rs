@@ -3,10 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::super::disk::{log_dir, tables_dir};
+use super::super::disk::{has_tables, log_dir, tables_dir};
 use super::super::log::salvage::{LogDamage, Remains};
 use super::super::side_file::{Durable, SideFile, Writer};
-use super::super::tables::FJALL_MARKER;
 use super::super::{StoreError, manifest};
 
 /// The files of a volume.
@@ -64,7 +63,7 @@ impl Survey {
     /// When a newer program wrote them, or the operating system refuses; damage is part of the answer.
     pub fn of(dir: &Path) -> Result<Self, StoreError> {
         let tables = tables_dir(dir);
-        let has_database = tables.join(FJALL_MARKER).exists();
+        let has_database = has_tables(dir)?;
         let (side_file, known) = match SideFile::read(&dir.join("durable")) {
             Ok(Some((durable, writer))) => (SideFileState::Number(durable.batch), Some((durable, writer))),
             Ok(None) => (SideFileState::Missing, None),
