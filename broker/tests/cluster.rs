@@ -94,20 +94,26 @@ async fn a_frozen_broker_drops_a_purge_whose_client_has_given_up() {
     let mut brokers = start(dir.path()).await;
     let frozen = take_leader(&mut brokers).await;
     let mut client = Client::new(brokers[0].1.client);
-    assert_eq!(client.call("CreateQueue", "orders", NONE).await.unwrap().code, 0);
+    // One of them could be dropped by luck.
+    let queues = Vec::from_iter((0..20).map(|number| format!("queue-{number}")));
+    for queue in &queues {
+        assert_eq!(client.call("CreateQueue", queue, NONE).await.unwrap().code, 0);
+    }
     frozen.pause(true).unwrap();
-    let form = "Action=ClearQueue&queueName=orders";
-    let request = format!(
-        "POST /v2/index.php HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n{form}",
-        form.len()
-    );
-    std::net::TcpStream::connect(frozen.client).unwrap().write_all(request.as_bytes()).unwrap();
-    while client.call("SendMessage", "orders", [("msgBody", "later")]).await.unwrap().code != 0 {}
+    for queue in &queues {
+        let form = format!("Action=ClearQueue&queueName={queue}");
+        let request =
+            format!("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n{form}", form.len());
+        std::net::TcpStream::connect(frozen.client).unwrap().write_all(request.as_bytes()).unwrap();
+        while client.call("SendMessage", queue, [("msgBody", "later")]).await.unwrap().code != 0 {}
+    }
     frozen.pause(false).unwrap();
-    // It comes behind the purge, if there is one.
-    while Client::new(frozen.client).call("SetQueueAttributes", "orders", NONE).await.unwrap().code != 0 {}
-    let received = client.call("ReceiveMessage", "orders", [("pollingWaitSeconds", "2")]).await.unwrap();
-    assert_eq!(received.code, 0, "{}", received.message);
+    // It comes behind the purges, if there are any.
+    while Client::new(frozen.client).call("CreateQueue", "last", NONE).await.unwrap().code == 6000 {}
+    for queue in &queues {
+        let received = client.call("ReceiveMessage", queue, [("pollingWaitSeconds", "2")]).await.unwrap();
+        assert_eq!(received.code, 0, "{queue}: {}", received.message);
+    }
 }
 
 #[tokio::test]

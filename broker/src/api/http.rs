@@ -125,6 +125,8 @@ pub(crate) async fn serve<H: Handler>(
             }
             continue;
         };
+        // tokio reads an accepted socket without asking the kernel about it, and so misses that its client has left already.
+        let Ok(stream) = stream.into_std().and_then(TcpStream::from_std) else { continue };
         metrics.accepted.inc();
         // A connection that does not take this option is as good as gone; serving it will tell.
         let _ = stream.set_nodelay(true);
