@@ -137,6 +137,11 @@ async fn clients_go_to_others_before_a_broker_ends() {
 
 /// Asks a broker for its members, or orders some.
 async fn members(ports: &Ports, order: Option<Value>) -> Value {
+    ask_for_members(ports, order).await.unwrap()
+}
+
+/// The same, where it may be refused.
+async fn ask_for_members(ports: &Ports, order: Option<Value>) -> Result<Value, Value> {
     let (method, body) = match order {
         Some(order) => ("PUT", order.to_string()),
         None => ("GET", String::new()),
@@ -150,10 +155,11 @@ async fn members(ports: &Ports, order: Option<Value>) -> Value {
         if let Ok(mut connection) = Connection::open(ports.admin).await {
             let answer = connection.exchange(request.as_bytes()).await.unwrap();
             let said: Value = serde_json::from_slice(answer.body).unwrap();
-            if answer.status == 200 {
-                return said;
+            match answer.status {
+                200 => return Ok(said),
+                503 => {}
+                _ => return Err(said),
             }
-            assert_eq!(answer.status, 503, "{said}");
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
@@ -205,6 +211,30 @@ async fn a_broker_that_ran_alone_becomes_the_first_of_three() {
         }
     };
     assert_eq!(received.messages()[0].msg_body, "old");
+}
+
+#[tokio::test]
+async fn orders_that_no_other_could_undo_are_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let brokers = start(dir.path()).await;
+    let ports = &brokers[0].0;
+    while members(ports, None).await["settled"] != true {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    let (first, second) = (member(1, ports).await, member(2, &brokers[1].0).await);
+    let with = |member: &Value, field: &str, value: Value| {
+        let mut member = member.clone();
+        member[field] = value;
+        member
+    };
+    let mistyped = with(&first, "address", json!("127.0.0.1:1"));
+    let copied = with(&with(&second, "slot", json!(3)), "address", json!(brokers[2].0.peer.to_string()));
+    for (order, why) in
+        [(json!([mistyped, second]), "removes none"), (json!([first, second, copied]), "same volume")]
+    {
+        let said = ask_for_members(ports, Some(json!({ "members": order }))).await.unwrap_err().to_string();
+        assert!(said.contains(why), "{said}");
+    }
 }
 
 #[tokio::test]

@@ -276,7 +276,8 @@ impl Members {
                 Err("the two brokers are of different clusters: to move one to the other's, start it on an empty volume".into())
             }
             Some(identity) if identity.node != node => {
-                Err(format!("node {node} is wanted, and this is node {}", identity.node))
+                let advice = "correct the order; if it is right, start this broker on an empty directory, and order its new volume";
+                Err(format!("node {node} is wanted, and this is node {}: {advice}", identity.node))
             }
             Some(_) => Ok(()),
             None if volume != self.volume || card.founders.is_empty() => Err(format!(

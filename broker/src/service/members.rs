@@ -2,8 +2,8 @@
 
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Growth, Member};
 
-use super::Service;
 use super::types::ServiceError;
+use super::{Service, run_to_end};
 use crate::replication::figures::Standing;
 
 /// Who belongs to the cluster.
@@ -20,28 +20,31 @@ pub struct Membership {
 }
 
 impl Service {
-    /// Wants these members and no others. The groups go there by themselves after the answer; see [`Service::members`].
+    /// Wants these members and no others; each message stored by so many of them, one of
+    /// [`REPLICATION_FACTORS`](cmq_engine::catalogue::REPLICATION_FACTORS); and at least so many shards, up to
+    /// [`SHARDS_MAX`](cmq_engine::limits::SHARDS_MAX). The groups go there by themselves after the answer; see [`Service::members`].
     ///
     /// # Errors
     /// A slot is named twice, no member with data would stay, most voters would change, or the broker cannot take the call now.
-    pub async fn set_members(&self, members: Vec<Member>) -> Result<(), ServiceError> {
-        self.change_catalogue(CatalogueCommand::SetMembers { members }).await.map(drop)
-    }
-
-    /// Adds shards until there are so many, up to [`SHARDS_MAX`](cmq_engine::limits::SHARDS_MAX). None is ever taken away.
-    ///
-    /// # Errors
-    /// The broker cannot take the call now.
-    pub(crate) async fn grow(&self, shards: u16) -> Result<(), ServiceError> {
-        self.change_catalogue(CatalogueCommand::Grow(Growth::to(shards))).await.map(drop)
-    }
-
-    /// Has each message stored by so many members, one of [`REPLICATION_FACTORS`](cmq_engine::catalogue::REPLICATION_FACTORS).
-    ///
-    /// # Errors
-    /// The broker cannot take the call now.
-    pub(crate) async fn set_replication_factor(&self, factor: u8) -> Result<(), ServiceError> {
-        self.change_catalogue(CatalogueCommand::SetReplicationFactor(factor)).await.map(drop)
+    pub async fn order(
+        &self,
+        members: Vec<Member>,
+        factor: Option<u8>,
+        shards: Option<u16>,
+    ) -> Result<(), ServiceError> {
+        let commands = [
+            Some(CatalogueCommand::SetMembers { members }),
+            factor.map(CatalogueCommand::SetReplicationFactor),
+            shards.map(|shards| CatalogueCommand::Grow(Growth::to(shards))),
+        ];
+        let service = self.clone();
+        let changes = async move {
+            for command in commands.into_iter().flatten() {
+                service.change_catalogue(command).await?;
+            }
+            Ok(())
+        };
+        run_to_end(changes).await?
     }
 
     /// Who belongs to the cluster.

@@ -1,5 +1,7 @@
 //! The calls that order and show the brokers of a cluster. They are answered before there is one: somebody has to begin it.
 
+use std::collections::HashSet;
+
 use cmq_admin::{MemberStatus, MembersAnswer, MembersRequest};
 use cmq_engine::catalogue::{MEMBERS_MAX, Member, REPLICATION_FACTORS, ZONE_BYTES_MAX};
 use cmq_engine::limits::SHARDS_MAX;
@@ -43,7 +45,13 @@ pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
     if let Some(factor) = request.replication_factor.filter(|factor| !REPLICATION_FACTORS.contains(factor)) {
         return Err(invalid(format!("the replication factor cannot be {factor}")));
     }
-    let members = request.members.into_iter().map(member).collect::<Result<_, _>>()?;
+    let members: Vec<_> = request.members.into_iter().map(member).collect::<Result<_, _>>()?;
+    let (mut volumes, mut addresses) = (HashSet::new(), HashSet::new());
+    if let Some(twice) =
+        members.iter().find(|it| !volumes.insert(it.volume) || !addresses.insert(&it.address))
+    {
+        return Err(invalid(format!("slot {} has the same volume or address as another", twice.slot)));
+    }
     Ok(MembersRequest { members, shards: request.shards, replication_factor: request.replication_factor })
 }
 
@@ -70,13 +78,7 @@ pub(super) async fn answer(
     if let Some(order) = order {
         match (service, &identity) {
             (Some(service), _) => {
-                service.set_members(order.members).await?;
-                if let Some(factor) = order.replication_factor {
-                    service.set_replication_factor(factor).await?;
-                }
-                if let Some(shards) = order.shards {
-                    service.grow(shards).await?;
-                }
+                service.order(order.members, order.replication_factor, order.shards).await?
             }
             (None, Some(_)) => return Err(ApiError::starting()),
             (None, None) => found(own, *wanted, &order.members)?,

@@ -22,7 +22,19 @@ impl<T: Token> Driver<T> {
             let others = self.shared.pulses.present(self.shared.world.monotonic_ms, |pulse| pulse.hears_you);
             others.chain([self.shared.config.node]).filter(|node| kept.contains(node))
         };
-        kept.len() == seats.len() || self.groups.iter().all(|group| group.has_majority(in_reach()))
+        kept.len() == seats.len()
+            || !self.moves_and_removes(command, seats)
+                && self.groups.iter().all(|group| group.has_majority(in_reach()))
+    }
+
+    /// Who gets a wrong address is level until then. So it could get the votes of those who leave, and nobody would reach it.
+    fn moves_and_removes(&self, command: &CatalogueCommand, seats: &[Seat]) -> bool {
+        let CatalogueCommand::SetMembers { members } = command else { return false };
+        let wanted = || seats.iter().filter(|seat| seat.is_wanted);
+        let new = |seat: &Seat| members.iter().find(|new| new.slot == seat.member.slot);
+        let moves =
+            |seat| new(seat).is_some_and(|new| new.volume == seat.member.volume && self.displaces(new, seat));
+        wanted().any(moves) && wanted().any(|seat| new(seat).is_none())
     }
 
     fn displaces(&self, new: &Member, seat: &Seat) -> bool {
