@@ -229,9 +229,10 @@ async fn orders_that_no_other_could_undo_are_refused() {
     };
     let mistyped = with(&first, "address", json!("127.0.0.1:1"));
     let copied = with(&with(&second, "slot", json!(3)), "address", json!(brokers[2].0.peer.to_string()));
-    for (order, why) in
-        [(json!([mistyped, second]), "removes none"), (json!([first, second, copied]), "same volume")]
-    {
+    for (order, why) in [
+        (json!([mistyped, second]), "while a member is removed"),
+        (json!([first, second, copied]), "same volume"),
+    ] {
         let said = ask_for_members(ports, Some(json!({ "members": order }))).await.unwrap_err().to_string();
         assert!(said.contains(why), "{said}");
     }

@@ -226,27 +226,27 @@ fn commands_do_their_work_though_nobody_reads_what_they_say() {
 }
 
 #[test]
-fn a_broker_goes_on_without_its_log_but_not_without_its_directory() {
+fn a_log_that_cannot_be_written_is_no_reason_to_panic() {
+    let place = tempfile::tempdir().unwrap();
+    let (_, unread) = std::io::pipe().unwrap();
+    let mut command = program(&["--clock", "manual", "--join"]).command(place.path());
+    // It is refused, and says so. A panic would end it with 101.
+    assert_eq!(command.stderr(unread).status().unwrap().code(), Some(1));
+}
+
+#[test]
+fn a_broker_keeps_its_directory_to_itself_and_ends_without_it() {
     let place = tempfile::tempdir().unwrap();
     let dir = place.path().join("data");
-    let (_, unread) = std::io::pipe().unwrap();
-    let mut broker = program(&[]).command(&dir).stderr(unread).spawn().unwrap();
-    let begun = Instant::now();
-    let wait = || {
-        assert!(begun.elapsed() < Duration::from_secs(60));
-        std::thread::sleep(Duration::from_millis(10));
-    };
-    while !dir.join("db/log").exists() {
-        assert_eq!(broker.try_wait().unwrap(), None);
-        wait();
-    }
+    let broker = Broker::start(&program(&[]), &dir);
+    cluster_id(&broker);
     assert_eq!(std::fs::metadata(dir.join("db")).unwrap().mode() & 0o007, 0, "other users read no messages");
     std::fs::remove_file(dir.join("lock")).unwrap();
-    while broker.try_wait().unwrap().is_none() {
-        wait();
+    let begun = Instant::now();
+    while !std::fs::read_to_string(dir.with_extension("log")).unwrap().contains("was deleted or replaced") {
+        assert!(begun.elapsed() < Duration::from_secs(60));
+        std::thread::sleep(Duration::from_millis(10));
     }
-    // A panic would end it with 101.
-    assert_eq!(broker.wait().unwrap().code(), Some(1));
 }
 
 #[test]

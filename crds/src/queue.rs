@@ -16,7 +16,7 @@ use crate::reference::{BrokerRef, QueueRef};
 mod rules;
 pub mod status;
 
-pub use cmq_admin::DeletionPolicy;
+pub use cmq_admin::{DeduplicationScope, DeletionPolicy};
 pub use status::QueueStatus;
 
 /// The attributes of a queue, and the Broker that it is on. The defaults are those of CMQ, with the larger message
@@ -270,16 +270,6 @@ pub struct Fifo {
     /// Whether the SHA-256 of the body is used if a send has no deduplication id. If not, such a send is refused.
     /// CMQ: no counterpart. SQS: `ContentBasedDeduplication`.
     pub content_based_deduplication: bool,
-}
-
-/// Where a deduplication id is unique.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum DeduplicationScope {
-    /// In the whole queue. SQS: `queue`.
-    #[default]
-    Queue,
-    /// In each message group. SQS: `messageGroup`.
-    MessageGroup,
 }
 
 /// Where undeliverable messages go, and when.

@@ -269,7 +269,8 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
         _ if verdict.reason == Reason::NotEmpty => retry::jittered(NOT_EMPTY_WAIT),
         _ => retry::jittered(retry::WAITING),
     };
-    match found.binding.trouble.as_ref().map(|trouble| trouble.kind) {
+    let may_serve = matches!(verdict.kind, Kind::Settled | Kind::UserError);
+    match found.binding.trouble.as_ref().filter(|_| may_serve).map(|trouble| trouble.kind) {
         None | Some(Kind::Settled) => for_queue,
         Some(Kind::Refused) => for_queue.min(retry::FORBIDDEN),
         // No watch shows a Secret.

@@ -47,7 +47,8 @@ pub enum UninstallError {
     InUse(String),
     /// Deletions wait, which only the finalizers hold back.
     #[error(
-        "refused: without an operator these would go at once, with their pods: {0}. kubectl describe says what they wait for"
+        "refused: without an operator these would go at once, with their pods: {0}. Undo the attempt by helm \
+         rollback, and end what they wait for (kubectl describe), or remove their finalizers to let them go"
     )]
     BeingDeleted(String),
     /// They did not go, or not all of their finalizers.

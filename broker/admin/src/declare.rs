@@ -37,15 +37,29 @@ pub struct Withdrawal {
     pub namespace: String,
     /// Name of the object.
     pub name: String,
-    /// The name on the wire that the object wants. A queue of another name is that of a former object, and is kept.
+    /// The name on the wire that the object wants. A queue of another name or kind is that of a former object, and is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queue_name: Option<String>,
+    /// With `queue_name`: that of the FIFO queue that the object wants; none for a standard one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deduplication_scope: Option<DeduplicationScope>,
     /// What becomes of the messages; left out, what the queue was last declared with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,
     /// The [`DeclareAnswer::revision`] of an earlier call. A queue that was created or changed since is left alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<u64>,
+}
+
+/// Where a deduplication id is unique.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+pub enum DeduplicationScope {
+    /// In the whole queue. SQS: `queue`.
+    #[default]
+    Queue,
+    /// In each message group. SQS: `messageGroup`.
+    MessageGroup,
 }
 
 /// What becomes of a queue when its object is deleted.

@@ -12,8 +12,8 @@ mod size;
 
 pub use broker::{BrokerInfo, BrokerTls, EngineInfo, EngineWait, LastBackup, LoadedCertificate};
 pub use declare::{
-    Change, ChangedQueue, DeclareAnswer, DeclareRequest, DeclaredQueue, DeletionPolicy, Problem, ProblemCode,
-    WaitReason, Withdrawal, Withdrawn, WithdrawnState,
+    Change, ChangedQueue, DeclareAnswer, DeclareRequest, DeclaredQueue, DeduplicationScope, DeletionPolicy,
+    Problem, ProblemCode, WaitReason, Withdrawal, Withdrawn, WithdrawnState,
 };
 pub use keys::{ACCESS_KEYS_MAX, AccessKey, KEY_NAMESPACES_MAX, check_access_keys};
 pub use members::{Member, MemberStatus, MembersAnswer, MembersRequest};

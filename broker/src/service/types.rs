@@ -211,7 +211,7 @@ pub enum ServiceError {
     /// A list of members would leave too few in reach to take another one.
     #[error(
         "most of the members that vote must be there, and keep their slot, volume and address: change one, and wait until it votes. \
-         An order that changes an address removes none"
+         An address cannot change while a member is removed"
     )]
     NoMajorityStays,
     /// The queue changed while the call was on its way.

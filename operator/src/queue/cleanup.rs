@@ -246,6 +246,7 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
         namespace: facts.key.namespace.to_string(),
         name: facts.key.name.to_string(),
         queue_name: Some(queue.wire_name().into()),
+        deduplication_scope: queue.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope),
         deletion_policy: Some(policy),
         // The batcher puts it in.
         revision: None,

@@ -7,6 +7,7 @@ mod answer;
 use std::collections::{HashMap, HashSet};
 
 use cmq_admin::{DeclareAnswer, DeclareRequest, DeclaredQueue, ProblemCode};
+use cmq_engine::attributes::{DeduplicationScope, QueueKind};
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use serde_json::value::RawValue;
 
@@ -97,12 +98,10 @@ impl Declaration {
         for item in body.withdraw {
             let owner = REALM.object(&item.namespace, &item.name);
             if settled.insert(owner.clone()) {
-                let has = by_owner.get(&owner).map(|entry| &*entry.name);
-                let is_of_former =
-                    has.zip(item.queue_name.as_deref()).is_some_and(|(has, wants)| has != wants);
-                let policy =
-                    if is_of_former { Some(cmq_admin::DeletionPolicy::Retain) } else { item.deletion_policy };
-                let deletion = policy.map(deletion);
+                let deletion = match by_owner.get(&owner) {
+                    Some(has) if is_of_former_object(has, &item) => Some(DeletionPolicy::Retain),
+                    _ => item.deletion_policy.map(deletion),
+                };
                 declaration.withdrawals.push(Withdrawal { owner, deletion, revision: item.revision });
             }
         }
@@ -161,6 +160,20 @@ impl Declaration {
         self.answer.revision = Some(service.queues().iter().map(|entry| entry.revision).max().unwrap_or(0));
         self.answer
     }
+}
+
+/// Whether a queue differs from what the object wants in something that cannot be changed. Then that object never declared it.
+fn is_of_former_object(queue: &QueueEntry, item: &cmq_admin::Withdrawal) -> bool {
+    let scope = match queue.attributes.kind {
+        QueueKind::Standard => None,
+        QueueKind::Fifo { deduplication: DeduplicationScope::Queue } => {
+            Some(cmq_admin::DeduplicationScope::Queue)
+        }
+        QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup } => {
+            Some(cmq_admin::DeduplicationScope::MessageGroup)
+        }
+    };
+    item.queue_name.as_ref().is_some_and(|name| **name != *queue.name || item.deduplication_scope != scope)
 }
 
 fn deletion(policy: cmq_admin::DeletionPolicy) -> DeletionPolicy {

@@ -30,11 +30,15 @@ impl<T: Token> Driver<T> {
     /// Who gets a wrong address is level until then. So it could get the votes of those who leave, and nobody would reach it.
     fn moves_and_removes(&self, command: &CatalogueCommand, seats: &[Seat]) -> bool {
         let CatalogueCommand::SetMembers { members } = command else { return false };
-        let wanted = || seats.iter().filter(|seat| seat.is_wanted);
         let new = |seat: &Seat| members.iter().find(|new| new.slot == seat.member.slot);
         let moves =
             |seat| new(seat).is_some_and(|new| new.volume == seat.member.volume && self.displaces(new, seat));
-        wanted().any(moves) && wanted().any(|seat| new(seat).is_none())
+        // Also by an earlier order that is not complete.
+        let leaves = |seat: &Seat| {
+            new(seat).is_none()
+                && self.groups.iter().any(|group| group.nodes().any(|node| node == seat.node()))
+        };
+        seats.iter().filter(|seat| seat.is_wanted).any(moves) && seats.iter().any(leaves)
     }
 
     fn displaces(&self, new: &Member, seat: &Seat) -> bool {

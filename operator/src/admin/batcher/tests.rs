@@ -133,6 +133,7 @@ fn withdrawal(name: &str) -> Withdrawal {
         namespace: "shop".into(),
         name: name.into(),
         queue_name: None,
+        deduplication_scope: None,
         deletion_policy: None,
         revision: None,
     }

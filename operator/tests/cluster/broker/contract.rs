@@ -1,6 +1,6 @@
 //! The brokers in memory against a real one: the same calls get the same answers.
 
-use cmq_admin::{BrokerInfo, DeclareAnswer, QUEUES_PAGE_MAX, QueuePage, Realm};
+use cmq_admin::{BrokerInfo, DeclareAnswer, DeduplicationScope, QUEUES_PAGE_MAX, QueuePage, Realm};
 use cmq_broker::api::admin::testing::{BY, Broker};
 use cmq_crds::queue::{DeletionPolicy, QueueSpec};
 use cmq_operator::admin::{DeclareRequest, DeclaredQueue, Withdrawal};
@@ -27,6 +27,7 @@ fn withdraw(name: &str, policy: Option<DeletionPolicy>) -> Withdrawal {
         namespace: "shop".into(),
         name: name.into(),
         queue_name: None,
+        deduplication_scope: None,
         deletion_policy: policy,
         revision: None,
     }
@@ -82,6 +83,11 @@ async fn both_answer_alike() {
         withdraw_all(vec![Withdrawal {
             queue_name: Some("Third".into()),
             ..withdraw("named", Some(DeletionPolicy::Delete))
+        }]),
+        withdraw_all(vec![Withdrawal {
+            queue_name: Some("first.fifo".into()),
+            deduplication_scope: Some(DeduplicationScope::MessageGroup),
+            ..withdraw("first.fifo", Some(DeletionPolicy::Delete))
         }]),
         declare_all(vec![
             policy("full", "DeleteIfEmpty"),

@@ -120,9 +120,9 @@ fn withdraw(queues: &mut Queues, item: &Withdrawal, lost: &mut Vec<String>) -> W
     let used = queues.values().any(|other| other.dead_letter.as_ref() == Some(&queue_name));
     let policy = policy(&queue, item.deletion_policy);
     let entry = queues.get_mut(&queue_name).expect("it was found");
-    if policy == DeletionPolicy::Retain
-        || item.queue_name.as_ref().is_some_and(|wanted| *wanted != queue_name)
-    {
+    let scope = queue.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope);
+    let differs = |wanted: &String| *wanted != queue_name || item.deduplication_scope != scope;
+    if policy == DeletionPolicy::Retain || item.queue_name.as_ref().is_some_and(differs) {
         entry.declared_by = None;
         return answer(item, Some(queue_name), WithdrawnState::Kept, messages, None);
     }
