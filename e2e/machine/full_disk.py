@@ -283,6 +283,11 @@ def eat_the_reserve(broker, volume, ledger, program, data):
                 consume(client, ledger, 1)
             except (OSError, ValueError, http.client.HTTPException):
                 break
+            except AssertionError as error:
+                # The call that is in flight when it fails may still get an answer.
+                if "the broker is stopping" not in str(error):
+                    raise
+                break
             time.sleep(0.2)
     code = broker.wait_end(60)
     say(f"a foreign file takes all room; the broker ended with {code}: {broker.lines[-1]}")
