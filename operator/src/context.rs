@@ -195,6 +195,16 @@ impl Context {
         }
     }
 
+    /// A pod serves and answers. If calls for Queues could not reach it, these Queues try again now.
+    pub(crate) fn pod_answered(&self, broker: &Key, pod: &str) {
+        if self.batcher.end_rest(broker, pod) {
+            let queues = self.neighbours.on_broker(broker).into_iter().map(|(queue, _)| queue);
+            queues
+                .filter(|queue| self.queue_failures.attempts(queue) > 0)
+                .for_each(|queue| self.wake_queue(queue));
+        }
+    }
+
     /// Has everything looked at that a change concerns.
     pub fn tell(&self, concerned: Concerned) {
         concerned.queues.into_iter().for_each(|queue| self.wake_queue(queue));

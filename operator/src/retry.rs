@@ -37,10 +37,11 @@ pub struct Failing {
 }
 
 impl Failing {
-    /// Wait before the next attempt: from a second on doubling to five minutes, with jitter downwards.
+    /// Wait before the next attempt: from a second on doubling to five minutes, with jitter downwards. It is at most twice as long as the
+    /// failures have lasted: changes bring more attempts, also those that an attempt makes to the status.
     pub fn backoff(&self) -> Duration {
         let doubled = FIRST.saturating_mul(1 << self.attempts.saturating_sub(1).min(16)).min(MOST);
-        doubled.mul_f64(0.5 + fastrand::f64() / 2.0)
+        doubled.min((2 * self.since.elapsed()).max(FIRST)).mul_f64(0.5 + fastrand::f64() / 2.0)
     }
 }
 
@@ -90,8 +91,16 @@ impl Failures {
 mod tests {
     use super::*;
 
-    #[test]
-    fn waits_double_up_to_the_most_and_are_forgotten() {
+    #[tokio::test(start_paused = true)]
+    async fn many_failures_in_a_short_time_make_no_long_wait() {
+        let (failures, key) = (Failures::default(), Key::new("shop", "orders"));
+        for _ in 0..10 {
+            assert!(failures.note(&key).backoff() <= FIRST);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waits_double_up_to_the_most_and_are_forgotten() {
         let (failures, key) = (Failures::default(), Key::new("shop", "orders"));
         let mut last = Duration::ZERO;
         for attempt in 1..=40 {
@@ -101,6 +110,7 @@ mod tests {
                 (failing.backoff(), FIRST.saturating_mul(1 << (attempt - 1).min(16)).min(MOST));
             assert!(wait >= whole / 2 && wait <= whole, "{attempt}: {wait:?} of {whole:?}");
             last = whole;
+            tokio::time::advance(whole).await;
         }
         assert_eq!(last, MOST);
         let since = failures.note(&key).since;

@@ -6,7 +6,7 @@ use crate::check;
 use crate::command;
 use crate::failure::Result;
 use crate::kubectl::{self, Kubectl};
-use crate::scene::{QUEUE, Scene};
+use crate::scene::{QUEUE, Scene, Status};
 use crate::wait;
 use crate::wire;
 
@@ -27,6 +27,10 @@ pub(super) fn policies(scene: &Scene<'_>) -> Result<()> {
     kubectl.run(&["delete", "broker", "shared", "--wait=false", "--cascade=foreground"])?;
     scene.wait_for_reason("broker", "shared", "InUse", 30)?;
     wait::seconds(5);
+    // The old pod still answers while it ends.
+    let pod = || kubectl.get("pod", "shared-cmq-0").map(Status);
+    let stays = |pod: &Status| pod.0["metadata"]["deletionTimestamp"].is_null() && kubectl::is_ready(&pod.0);
+    wait::until("a Broker in use has a pod that stays", 60, pod, stays)?;
     let look = || wire::attributes(kubectl, "shared", "kept");
     wait::until("a Broker in use serves on", 60, look, Option::is_some)?;
 
@@ -130,7 +134,7 @@ fn gone(kubectl: &Kubectl, kind: &str, name: &str) -> Result<()> {
     wait::until(
         &format!("{kind} {name} is gone"),
         GONE_WITHIN_SECONDS,
-        || kubectl.find(kind, name),
+        || Ok(kubectl.find(kind, name)?.map(Status)),
         Option::is_none,
     )
     .map(drop)

@@ -101,6 +101,13 @@ impl Batcher {
         }
     }
 
+    /// A pod has answered another call. Ends a rest that began because it could not be reached, and says whether there was one.
+    pub fn end_rest(&self, broker: &Key, pod: &str) -> bool {
+        let mut brokers = self.0.lock();
+        let breaker = brokers.get_mut(broker).map(|requests| &mut requests.breaker);
+        breaker.filter(|breaker| breaker.misses(pod)).map(Breaker::answered).is_some()
+    }
+
     async fn request(&self, pods: &[PodAddress], item: Item) -> Result<Answer, CallError> {
         let Some(pod) = pods.first() else { return Err(resting("", "it has no pods")) };
         let key = pod.broker_key();
@@ -112,8 +119,8 @@ impl Batcher {
                 brokers.retain(|_, broker| broker.served || !broker.breaker.is_stale(now));
             }
             let broker = brokers.entry(key.clone()).or_default();
-            if let Err(problem) = broker.breaker.check(Instant::now(), broker.calling) {
-                return Err(resting(&key.to_string(), problem));
+            if let Err(error) = broker.breaker.check(Instant::now(), broker.calling) {
+                return Err(resting(&key.to_string(), &error.to_string()));
             }
             if broker.waiting.len() >= WAITING_MAX {
                 return Err(resting(&key.to_string(), "too many requests wait"));

@@ -12,6 +12,7 @@ mod faults;
 mod lease;
 mod operator;
 mod quota;
+mod recovery;
 mod scale;
 mod scenario;
 mod scenarios;
