@@ -4,10 +4,12 @@ mod losses;
 mod rebuild;
 mod swap;
 
-use std::path::PathBuf;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
+use rustix::process::geteuid;
 
 use crate::inspect::findings::{self, Finding};
 use crate::inspect::volume::Volume;
@@ -15,7 +17,7 @@ use crate::output::say;
 use crate::peers;
 use crate::replication::NodeId;
 use crate::storage::StoreError;
-use crate::storage::offline::{Guard, SideFileState, mend_tree, write_side_file};
+use crate::storage::offline::{Guard, SideFileState, check_not_half_repaired, mend_tree, write_side_file};
 
 /// What to repair, and how far to go.
 #[derive(Clone, Debug, Args)]
@@ -59,11 +61,10 @@ pub fn run(args: &RepairArgs) -> ExitCode {
 
 fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     let dir = &args.data_dir;
-    if swap::is_half_done(dir) {
-        if !args.apply {
-            say("an earlier repair was interrupted at its last step; --apply finishes it");
-            return Ok(false);
-        }
+    if args.apply {
+        check_user(dir)?;
+    }
+    if args.apply && check_not_half_repaired(dir).is_err() {
         let _guard = Guard::take(dir)?;
         swap::finish(dir)?;
         say("the earlier repair is finished");
@@ -103,7 +104,9 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         return Ok(false);
     }
     if plan.rebuilds {
-        rebuild::write(&mut volume, &losses, plan.is_lossy, &swap::fresh(dir))?;
+        // What is half written may be what fills the volume.
+        rebuild::write(&mut volume, &losses, plan.is_lossy, &swap::fresh(dir))
+            .inspect_err(|_| _ = swap::clear(dir))?;
         let kept = swap::exchange(dir)?;
         say(format!("done; what was there before is kept in {}", kept.display()));
     } else {
@@ -116,6 +119,19 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         say("done");
     }
     trust_again(&RepairArgs { accept_loss: true, ..args.clone() })
+}
+
+/// What root writes, a broker of another user could not open.
+fn check_user(dir: &Path) -> Result<(), StoreError> {
+    match dir.join("lock").metadata().map(|lock| lock.uid()) {
+        Ok(owner) if owner != 0 && geteuid().is_root() => {
+            let detail = format!(
+                "the broker runs as user {owner}, and could not open new files: run this as that user"
+            );
+            Err(StoreError::Io("repair as root", detail))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// A repair changes the log. Only a sole voter may do that: a leader would take any other for a replica that has all its entries.

@@ -186,6 +186,11 @@ pub enum StoreError {
     /// A restore of a backup was interrupted.
     #[error("a backup was being restored into {0}, and that was interrupted: restore it again")]
     HalfRestored(String),
+    /// A repair was interrupted between the old database and the new one.
+    #[error(
+        "a repair was interrupted at its last step: `cmq-broker repair --data-dir {0} --apply` finishes it"
+    )]
+    HalfRepaired(String),
     /// The volume could never hold what the store needs.
     #[error("the volume of {dir} has {total} bytes; at least {minimum} are needed (a claim of 1 GiB)")]
     VolumeTooSmall {

@@ -6,25 +6,16 @@
 use std::path::{Path, PathBuf};
 
 use crate::storage::StoreError;
-use crate::storage::offline::{database, sync_names};
+use crate::storage::offline::{database, repaired, sync_names};
 
 /// Where the new volume is written.
 pub(super) fn fresh(dir: &Path) -> PathBuf {
     dir.join("repairing")
 }
 
-fn complete(dir: &Path) -> PathBuf {
-    dir.join("repaired")
-}
-
-/// Whether a crash left the directory without a database, and the new one waits to be put there.
-pub(super) fn is_half_done(dir: &Path) -> bool {
-    !database(dir).exists() && database(&complete(dir)).exists()
-}
-
 /// Removes what interrupted repairs left beside the volume.
 pub(super) fn clear(dir: &Path) -> Result<(), StoreError> {
-    let mut left = [fresh(dir), complete(dir)].into_iter().filter(|path| path.exists());
+    let mut left = [fresh(dir), repaired(dir)].into_iter().filter(|path| path.exists());
     left.try_for_each(std::fs::remove_dir_all).map_err(|error| failure(dir, &error))
 }
 
@@ -44,7 +35,7 @@ pub(super) fn finish(dir: &Path) -> Result<(), StoreError> {
 }
 
 pub(super) fn name_complete(dir: &Path) -> Result<(), StoreError> {
-    rename(dir, &fresh(dir), &complete(dir))
+    rename(dir, &fresh(dir), &repaired(dir))
 }
 
 pub(super) fn keep_old(dir: &Path) -> Result<PathBuf, StoreError> {
@@ -66,13 +57,13 @@ pub(super) fn keep_old(dir: &Path) -> Result<PathBuf, StoreError> {
 }
 
 pub(super) fn put_side_file(dir: &Path) -> Result<(), StoreError> {
-    let fresh = complete(dir).join("durable");
+    let fresh = repaired(dir).join("durable");
     // It is there already when this step is done again.
     if fresh.exists() { rename(dir, &fresh, &dir.join("durable")) } else { Ok(()) }
 }
 
 pub(super) fn put_database(dir: &Path) -> Result<(), StoreError> {
-    rename(dir, &database(&complete(dir)), &database(dir))
+    rename(dir, &database(&repaired(dir)), &database(dir))
 }
 
 fn rename(dir: &Path, from: &Path, to: &Path) -> Result<(), StoreError> {

@@ -394,7 +394,11 @@ fn a_repair_that_stops_at_any_step_is_finished_by_the_next() {
             STEPS[..done].iter().for_each(|step| step(dir).unwrap());
             if !database(dir).exists() {
                 let options = Options::new(dir, MemoryBudget::split(MEMORY_BYTES_MIN).unwrap());
-                assert!(DiskStore::open(&options).is_err(), "{what}: a broker begins anew");
+                let of_broker = DiskStore::open(&options).err().expect("a broker begins anew");
+                let of_inspect = Volume::open(dir, &std::env::temp_dir()).unwrap_err();
+                for said in [of_broker, of_inspect].map(|error| error.to_string()) {
+                    assert!(said.ends_with("--apply` finishes it"), "{what}: {said}");
+                }
             }
             assert!(repair(&arguments(dir, true, true)).unwrap(), "{what}");
             assert!(repair(&arguments(dir, true, false)).unwrap(), "{what}: something is still wrong");
@@ -405,6 +409,17 @@ fn a_repair_that_stops_at_any_step_is_finished_by_the_next() {
             stop(node);
         }
     }
+}
+
+#[test]
+fn root_does_not_repair_the_data_of_another_user() {
+    let dir = tempfile::tempdir().unwrap();
+    fill(dir.path());
+    // Only root can give a file away, and only root is refused.
+    let is_root = std::os::unix::fs::chown(dir.path().join("lock"), Some(65_532), None).is_ok();
+    assert!(repair(&arguments(dir.path(), false, false)).unwrap(), "anybody may look");
+    let said = repair(&arguments(dir.path(), true, false)).err().map(|error| error.to_string());
+    assert_eq!(said.is_some_and(|said| said.contains("user 65532")), is_root);
 }
 
 #[test]

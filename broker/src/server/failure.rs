@@ -95,7 +95,10 @@ impl Failure {
             Self::OtherCluster { .. }
                 | Self::NoCluster { .. }
                 | Self::Store(
-                    StoreError::HalfRestored(_) | StoreError::TooNew { .. } | StoreError::TooOld { .. }
+                    StoreError::HalfRestored(_)
+                        | StoreError::HalfRepaired(_)
+                        | StoreError::TooNew { .. }
+                        | StoreError::TooOld { .. }
                 )
                 | Self::Fatal(Fatal::ManualClock)
         )

@@ -30,7 +30,9 @@ use super::side_file::{Durable, Note, SideFile};
 use super::space::{Ballast, Room, Space};
 use super::tables::{ALL_TREES, Tables, TreeFigures};
 use super::{Batch, StoreError, Tree, Write};
-pub(super) use open::{database, has_tables, log_dir, restoring, tables_dir};
+pub(super) use open::{
+    check_not_half_repaired, database, has_tables, log_dir, repaired, restoring, tables_dir,
+};
 pub(super) use read::{bounds, get, read_all, scan};
 
 /// Parts of all rows of the index that one life may hold: lives are moved as a whole.

@@ -84,6 +84,19 @@ pub fn restoring(dir: &Path) -> PathBuf {
     super::disk::restoring(dir)
 }
 
+/// Where the complete result of a repair waits to be put in the place of the old data.
+pub fn repaired(dir: &Path) -> PathBuf {
+    super::disk::repaired(dir)
+}
+
+/// Makes sure that no crash left the directory without a database, while a repaired one waits to be put there.
+///
+/// # Errors
+/// [`StoreError::HalfRepaired`].
+pub fn check_not_half_repaired(dir: &Path) -> Result<(), StoreError> {
+    super::disk::check_not_half_repaired(dir)
+}
+
 /// Makes the names in a directory durable.
 ///
 /// # Errors

@@ -38,6 +38,17 @@ pub(in super::super) fn restoring(dir: &Path) -> PathBuf {
     dir.join("restoring")
 }
 
+pub(in super::super) fn repaired(dir: &Path) -> PathBuf {
+    dir.join("repaired")
+}
+
+pub(in super::super) fn check_not_half_repaired(dir: &Path) -> Result<(), StoreError> {
+    if !database(dir).exists() && database(&repaired(dir)).exists() {
+        return Err(StoreError::HalfRepaired(dir.display().to_string()));
+    }
+    Ok(())
+}
+
 pub(super) fn is_in(dir: &Path) -> bool {
     [dir.join(SIDE_FILE), database(dir), restoring(dir)].iter().any(|path| path.exists())
 }
@@ -86,6 +97,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
     if restoring(dir).exists() {
         return Err(StoreError::HalfRestored(dir.display().to_string()));
     }
+    check_not_half_repaired(dir)?;
     let volume = Volume::of(dir)?;
     volume.check_size(dir)?;
     let ballast = Ballast::at(dir.join("ballast"));
