@@ -236,16 +236,28 @@ fn a_log_that_cannot_be_written_is_no_reason_to_panic() {
 
 #[test]
 fn a_broker_keeps_its_directory_to_itself_and_ends_without_it() {
-    let place = tempfile::tempdir().unwrap();
-    let dir = place.path().join("data");
-    let broker = Broker::start(&program(&[]), &dir);
-    cluster_id(&broker);
-    assert_eq!(std::fs::metadata(dir.join("db")).unwrap().mode() & 0o007, 0, "other users read no messages");
-    std::fs::remove_file(dir.join("lock")).unwrap();
-    let begun = Instant::now();
-    while !std::fs::read_to_string(dir.with_extension("log")).unwrap().contains("was deleted or replaced") {
-        assert!(begun.elapsed() < Duration::from_secs(60));
-        std::thread::sleep(Duration::from_millis(10));
+    for taken in ["data/lock", "link"] {
+        let place = tempfile::tempdir().unwrap();
+        let (dir, link) = (place.path().join("data"), place.path().join("link"));
+        std::fs::create_dir(&dir).unwrap();
+        std::os::unix::fs::symlink(&dir, &link).unwrap();
+        let mut broker = Broker::start(&program(&[]), &link);
+        cluster_id(&broker);
+        assert_eq!(
+            std::fs::metadata(dir.join("db")).unwrap().mode() & 0o007,
+            0,
+            "other users read no messages"
+        );
+        std::fs::remove_file(place.path().join(taken)).unwrap();
+        let begun = Instant::now();
+        while broker.ended().is_none() {
+            assert!(begun.elapsed() < Duration::from_secs(60), "{taken}");
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        // A panic would end it with 101.
+        assert_eq!(broker.ended().unwrap().code(), Some(1), "{taken}");
+        let log = std::fs::read_to_string(link.with_extension("log")).unwrap();
+        assert!(log.contains("was deleted or replaced"), "{taken}: {log}");
     }
 }
 

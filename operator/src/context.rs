@@ -195,13 +195,13 @@ impl Context {
         }
     }
 
-    /// A pod serves and answers. If calls for Queues could not reach it, these Queues try again now.
-    pub(crate) fn pod_answered(&self, broker: &Key, pod: &str) {
-        if self.batcher.end_rest(broker, pod) {
-            let queues = self.neighbours.on_broker(broker).into_iter().map(|(queue, _)| queue);
-            queues
-                .filter(|queue| self.queue_failures.attempts(queue) > 0)
-                .for_each(|queue| self.wake_queue(queue));
+    /// A pod of a Broker serves and answers: its Queues that failed try again now, however long they would have waited.
+    pub(crate) fn broker_answered(&self, broker: &Key) {
+        self.batcher.end_rest(broker);
+        for (queue, _) in self.neighbours.on_broker(broker) {
+            if self.queue_failures.attempts(&queue) > 0 {
+                self.wake_queue(queue);
+            }
         }
     }
 

@@ -48,6 +48,11 @@ impl Broker {
         self.exchange(admin, format!("POST {path} HTTP/1.1\r\n{head}\r\n\r\n").as_bytes())
     }
 
+    /// The status with which it ended, if it did.
+    pub fn ended(&mut self) -> Option<std::process::ExitStatus> {
+        self.server.ended()
+    }
+
     fn exchange(&self, address: &std::net::SocketAddr, request: &[u8]) -> (u16, String) {
         let exchange = async {
             let mut connection = Connection::open(*address).await?;

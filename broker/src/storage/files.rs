@@ -36,6 +36,11 @@ pub(super) struct DirLock {
 }
 
 impl DirLock {
+    /// From now on [`Self::check`] looks for the directory under this name, as the next start would.
+    pub(super) fn known_as(self, dir: &Path) -> Self {
+        Self { path: dir.join("lock"), ..self }
+    }
+
     /// Fails if the directory was emptied or replaced. Writes to open files would still succeed, and be gone at the next start.
     pub(super) fn check(&self) -> Result<(), StoreError> {
         let identity = |file: Metadata| (file.dev(), file.ino());

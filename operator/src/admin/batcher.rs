@@ -101,11 +101,11 @@ impl Batcher {
         }
     }
 
-    /// A pod has answered another call. Ends a rest that began because it could not be reached, and says whether there was one.
-    pub fn end_rest(&self, broker: &Key, pod: &str) -> bool {
-        let mut brokers = self.0.lock();
-        let breaker = brokers.get_mut(broker).map(|requests| &mut requests.breaker);
-        breaker.filter(|breaker| breaker.misses(pod)).map(Breaker::answered).is_some()
+    /// Lets the next call to a Broker through: it has answered another one.
+    pub fn end_rest(&self, broker: &Key) {
+        if let Some(requests) = self.0.lock().get_mut(broker) {
+            requests.breaker.answered();
+        }
     }
 
     async fn request(&self, pods: &[PodAddress], item: Item) -> Result<Answer, CallError> {
@@ -119,8 +119,8 @@ impl Batcher {
                 brokers.retain(|_, broker| broker.served || !broker.breaker.is_stale(now));
             }
             let broker = brokers.entry(key.clone()).or_default();
-            if let Err(error) = broker.breaker.check(Instant::now(), broker.calling) {
-                return Err(resting(&key.to_string(), &error.to_string()));
+            if let Err(problem) = broker.breaker.check(Instant::now(), broker.calling) {
+                return Err(resting(&key.to_string(), problem));
             }
             if broker.waiting.len() >= WAITING_MAX {
                 return Err(resting(&key.to_string(), "too many requests wait"));

@@ -21,14 +21,14 @@ pub(super) struct Breaker {
 #[derive(Debug)]
 struct Rest {
     until: Instant,
-    error: CallError,
+    problem: String,
 }
 
 impl Breaker {
     /// Whether a call may be made now; if not, the last failure. `under_way` says that one is being made.
-    pub(super) fn check(&self, now: Instant, under_way: bool) -> Result<(), &CallError> {
+    pub(super) fn check(&self, now: Instant, under_way: bool) -> Result<(), &str> {
         match &self.resting {
-            Some(rest) if now < rest.until || under_way => Err(&rest.error),
+            Some(rest) if now < rest.until || under_way => Err(&rest.problem),
             _ => Ok(()),
         }
     }
@@ -36,12 +36,6 @@ impl Breaker {
     /// Whether nothing is to be remembered: nobody failed, or that was long ago.
     pub(super) fn is_stale(&self, now: Instant) -> bool {
         self.resting.as_ref().is_none_or(|rest| now > rest.until + 10 * MOST)
-    }
-
-    /// Whether the last failure was that this pod could not be reached.
-    pub(super) fn misses(&self, name: &str) -> bool {
-        let error = self.resting.as_ref().map(|rest| &rest.error);
-        matches!(error, Some(CallError::Unreachable { pod, .. }) if pod == name)
     }
 
     /// A call was answered, if only with a refusal.
@@ -54,7 +48,7 @@ impl Breaker {
         let rest = FIRST.saturating_mul(1 << self.failures.min(8)).min(MOST);
         self.failures = self.failures.saturating_add(1);
         let until = now + rest.mul_f64(0.5 + fastrand::f64() / 2.0);
-        self.resting = Some(Rest { until, error: error.clone() });
+        self.resting = Some(Rest { until, problem: error.to_string() });
     }
 }
 
@@ -73,7 +67,7 @@ mod tests {
             assert!(breaker.check(now + rest / 3, false).is_err(), "{attempt}");
             now += rest;
             assert!(breaker.check(now, false).is_ok(), "{attempt}");
-            assert_eq!(breaker.check(now, true), Err(&error));
+            assert_eq!(breaker.check(now, true), Err("orders-cmq-0 cannot be reached: refused"));
         }
         breaker.answered();
         assert!(breaker.check(now, true).is_ok());

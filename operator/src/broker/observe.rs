@@ -241,15 +241,15 @@ async fn ask(context: &Context, broker: &Broker, pods: &[PodView]) -> kube::Resu
     let answers: Vec<_> = stream::iter(running).map(call).buffered(ASKED_AT_ONCE).collect().await;
     let mut all = Answers::default();
     for (ordinal, info, said) in answers {
-        if let Some(Ok(_)) = info {
-            context.pod_answered(&key, &names::pod(&key.name, ordinal));
-        }
         all.infos.extend(info.map(|info| (ordinal, info.map_err(failed))));
         match said {
             Ok(said) => _ = all.said.insert(ordinal, said),
             Err(error @ CallError::Unreachable { .. }) => _ = all.silent.insert(ordinal, failed(error)),
             Err(error) => _ = failed(error),
         }
+    }
+    if all.infos.iter().any(|(_, info)| info.is_ok()) {
+        context.broker_answered(&key);
     }
     Ok(all)
 }

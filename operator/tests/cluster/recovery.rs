@@ -11,26 +11,32 @@ use crate::scenario::simulated;
 use crate::scenarios::{annotate, broker, condition, delete, get, queue};
 use crate::world::{Snapshot, World};
 
+const QUEUES: [&str; 2] = ["first", "second"];
+
 #[test]
-fn a_deletion_goes_on_as_soon_as_a_pod_answers_again() {
-    for outage in [10, 20, 45, 100, 600].map(Duration::from_secs) {
+fn deletions_go_on_as_soon_as_most_pods_answer_again() {
+    let outages = [10, 20, 100].map(Duration::from_secs);
+    for (replicas, outage) in [1, 3].into_iter().flat_map(|replicas| outages.map(|it| (replicas, it))) {
         simulated(async {
             let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
             let mut operator = Operator::start(&world, &faults);
-            broker(&world, "bus", json!({}));
-            queue(&world, "work", json!({ "brokerRef": { "name": "bus" } }));
+            let pod = |ordinal| format!("shop/bus-cmq-{ordinal}");
+            broker(&world, "bus", json!({ "replicas": replicas }));
+            QUEUES.iter().for_each(|name| queue(&world, name, json!({ "brokerRef": { "name": "bus" } })));
             run_to_rest(&world, &faults, &mut operator).await;
 
-            world.brokers().unreachable.insert("shop/bus-cmq-0".into());
-            delete(&world, "Queue", "work");
+            world.brokers().unreachable.extend((0..replicas).map(pod));
+            QUEUES.iter().for_each(|name| delete(&world, "Queue", name));
             sleep(outage).await;
-            assert_eq!(condition(&world, "Queue", "work", "Ready"), "False BrokerUnreachable");
+            assert_eq!(condition(&world, "Queue", "first", "Ready"), "False BrokerUnreachable");
 
-            world.brokers().unreachable.clear();
+            world.brokers().unreachable.retain(|unreachable| *unreachable == pod(2));
             // As a pod that becomes ready does, this has the Broker looked at.
             annotate(&world, "Broker", "bus", "cmq.dev/reconcile-at", json!("now"));
             sleep(Duration::from_secs(2)).await;
-            assert!(get(&world, "Queue", "work").is_null(), "after an outage of {outage:?}");
+            for name in QUEUES {
+                assert!(get(&world, "Queue", name).is_null(), "{name}, {replicas} pods, after {outage:?}");
+            }
         });
     }
 }

@@ -31,14 +31,14 @@ impl<T: Token> Driver<T> {
     fn moves_and_removes(&self, command: &CatalogueCommand, seats: &[Seat]) -> bool {
         let CatalogueCommand::SetMembers { members } = command else { return false };
         let new = |seat: &Seat| members.iter().find(|new| new.slot == seat.member.slot);
-        let moves =
-            |seat| new(seat).is_some_and(|new| new.volume == seat.member.volume && self.displaces(new, seat));
-        // Also by an earlier order that is not complete.
-        let leaves = |seat: &Seat| {
-            new(seat).is_none()
-                && self.groups.iter().any(|group| group.nodes().any(|node| node == seat.node()))
+        // Also where an earlier order removes it, and is not complete.
+        let is_in_group =
+            |seat: &Seat| self.groups.iter().any(|group| group.nodes().any(|node| node == seat.node()));
+        let moves = |seat: &Seat| {
+            (seat.is_wanted || is_in_group(seat))
+                && new(seat).is_some_and(|new| new.volume == seat.member.volume && self.displaces(new, seat))
         };
-        seats.iter().filter(|seat| seat.is_wanted).any(moves) && seats.iter().any(leaves)
+        seats.iter().any(moves) && seats.iter().any(|seat| new(seat).is_none() && is_in_group(seat))
     }
 
     fn displaces(&self, new: &Member, seat: &Seat) -> bool {

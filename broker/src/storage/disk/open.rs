@@ -93,7 +93,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
     // A symbolic link may be turned to another directory. Until the lock tells, nothing must be written there.
     let dir = std::fs::create_dir_all(&options.dir).and_then(|()| options.dir.canonicalize());
     let dir = &dir.map_err(|error| io_error("make the data directory", &options.dir, &error))?;
-    let lock = lock_dir(&options.dir)?;
+    let lock = lock_dir(dir)?.known_as(&options.dir);
     if restoring(dir).exists() {
         return Err(StoreError::HalfRestored(dir.display().to_string()));
     }

@@ -183,6 +183,16 @@ impl Cluster {
 }
 
 #[test]
+fn no_address_changes_while_an_earlier_order_removes_a_member() {
+    let moved = |slot| Member { address: format!("{slot}:2").into(), ..member(slot) };
+    for second in [[member(1), moved(2)], [member(1), moved(3)]] {
+        let (mut cluster, _) = Cluster::of_three();
+        assert!(cluster.order([1, 2].map(member)));
+        assert!(!cluster.order(second.clone()), "{second:?}");
+    }
+}
+
+#[test]
 fn no_order_puts_most_voters_out_of_reach() {
     let mut cluster = Cluster::new(3, &[1; 3]);
     let mistakes: [fn(u8) -> Member; 4] = [
