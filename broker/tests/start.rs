@@ -235,6 +235,26 @@ fn a_log_that_cannot_be_written_is_no_reason_to_panic() {
 }
 
 #[test]
+fn a_broker_waits_for_the_one_before_it_to_end() {
+    let place = tempfile::tempdir().unwrap();
+    let dir = place.path().join("data");
+    let before = Broker::start(&program(&[]), &dir);
+    let id = cluster_id(&before);
+    let log = place.path().join("link.log");
+    std::os::unix::fs::symlink(&dir, log.with_extension("")).unwrap();
+    std::thread::scope(|scope| {
+        let next = scope.spawn(|| cluster_id(&Broker::start(&program(&[]), &log.with_extension(""))));
+        while !next.is_finished()
+            && !std::fs::read_to_string(&log).is_ok_and(|log| log.contains("waits for it to end"))
+        {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        drop(before);
+        assert_eq!(next.join().unwrap(), id);
+    });
+}
+
+#[test]
 fn a_broker_keeps_its_directory_to_itself_and_ends_without_it() {
     for taken in ["data/lock", "link"] {
         let place = tempfile::tempdir().unwrap();

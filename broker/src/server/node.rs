@@ -1,14 +1,14 @@
 //! The node of this process: its volume, the other brokers, the driver.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cmq_engine::catalogue::{CatalogueEvent, MEMBERS_MAX, Member, Seat};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::failure::Failure;
 use crate::config::{Config, QueueClock};
@@ -16,8 +16,10 @@ use crate::peers::{self, Cluster, Contacts, Identity, Members, Outbox, is_of_clu
 use crate::replication::runtime::{Node, NodeHandle, Outlets, QueryError};
 use crate::replication::{NodeId, Reply, Request, driver};
 use crate::service::Feed;
+use crate::storage::StoreError;
 use crate::storage::budget::MemoryBudget;
 use crate::storage::disk::DiskStore;
+use crate::storage::offline::Guard;
 use crate::storage::options::Options;
 use crate::tls::Tls;
 
@@ -25,6 +27,28 @@ use crate::tls::Tls;
 const FORGET_PAUSE: Duration = Duration::from_millis(100);
 /// One part in so many of a small volume is for the log that other members lack.
 const KEPT_LOG_PART: u64 = 10;
+/// Time for which a data directory that is in use is waited for.
+const IN_USE_WAIT: Duration = Duration::from_secs(5);
+/// Pause between two looks at its lock.
+const IN_USE_PAUSE: Duration = Duration::from_millis(50);
+
+/// Waits until no process has the data open. After `kubectl delete --force`, the old pod runs for seconds beside the new one.
+pub(crate) async fn wait_until_unused(dir: &Path) -> Result<(), StoreError> {
+    // Whatever else is wrong is said when the volume is opened.
+    let is_in_use = || matches!(Guard::take(dir), Err(StoreError::InUse(_)));
+    if !is_in_use() {
+        return Ok(());
+    }
+    tracing::warn!("another process has the data open; waits for it to end");
+    let until = Instant::now() + IN_USE_WAIT;
+    while is_in_use() {
+        if Instant::now() > until {
+            return Err(StoreError::InUse(dir.display().to_string()));
+        }
+        sleep(IN_USE_PAUSE).await;
+    }
+    Ok(())
+}
 
 /// A broker that talks to others, and may not belong to a cluster yet.
 pub(crate) struct Meeting {

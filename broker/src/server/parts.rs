@@ -107,6 +107,7 @@ impl Parts {
         client_tls: &Option<Tls>,
     ) -> Result<(Node, DiskStore, Service, watch::Receiver<bool>), Failure> {
         let config = &self.config;
+        node::wait_until_unused(&config.data_dir).await?;
         let peers = match Meeting::begin(config, listener, tls, self.is_over.subscribe())? {
             None => None,
             Some((meeting, talking)) => {
