@@ -23,6 +23,7 @@ import tempfile
 import threading
 import time
 import zlib
+from urllib.parse import urlsplit
 
 from cmq.account import Account
 from cmq.cmq_exception import CMQServerException
@@ -33,6 +34,7 @@ PAUSE_AFTER_FAILURE_S = 0.05
 # What a client waits for a connection or an answer. The SDK's own limit does not cover connecting.
 CALL_TIMEOUT_S = 5
 POLL_S = 1
+ROUTE_WITHIN_S = 10
 # The broker's words where it does not know what became of a call.
 IN_DOUBT = "may have been done"
 # Different texts of errors that are kept.
@@ -44,6 +46,7 @@ def main():
     if flags.trust_base64:
         trust(flags.trust_base64)
     socket.setdefaulttimeout(CALL_TIMEOUT_S)
+    wait_for_route(flags.endpoint)
     ledger, phase = Ledger(flags), Phase()
     senders = [Worker(send, flags, ledger, phase, at) for at in range(flags.senders)]
     receivers = [Worker(receive, flags, ledger, phase, at) for at in range(flags.receivers)]
@@ -64,6 +67,16 @@ def main():
     report = ledger.report() | ledger.verdict() | {"final": True}
     say(report)
     sys.exit(0 if report["clean"] else 1)
+
+
+def wait_for_route(endpoint):
+    """A node learns of a Service a little after its pod is ready. If it never does, the calls will say so."""
+    url, until = urlsplit(endpoint), time.monotonic() + ROUTE_WITHIN_S
+    while time.monotonic() < until:
+        try:
+            return socket.create_connection((url.hostname, url.port)).close()
+        except OSError:
+            time.sleep(PAUSE_AFTER_FAILURE_S)
 
 
 def read_flags():
@@ -156,6 +169,7 @@ def receive(worker, queue):
         if phase.over.is_set():
             return
     while not phase.over.is_set():
+        asked = time.monotonic()
         try:
             message = queue.receive_message(POLL_S)
         except CMQServerException as error:
@@ -169,7 +183,7 @@ def receive(worker, queue):
             ledger.failed("receive", error)
             time.sleep(PAUSE_AFTER_FAILURE_S)
             continue
-        ledger.received(message)
+        ledger.received(message, asked)
         try:
             queue.delete_message(message.receiptHandle)
         except Exception as error:
@@ -252,7 +266,8 @@ class Ledger:
         with self.lock:
             self.unknown.add(number)
 
-    def received(self, message):
+    def received(self, message, asked=None):
+        """`asked` is when the call began. The lease began no earlier, however long the answer took."""
         self.receives.success()
         now = time.monotonic()
         with self.lock:
@@ -265,10 +280,10 @@ class Ledger:
             if message.msgId in self.ended:
                 self.returned += 1
             elif message.msgId in self.leased:
-                # A quarter of a second for the way of the answer.
-                self.early += now - self.leased[message.msgId] < self.flags.lease - 0.25
+                # The clocks of brokers differ a little.
+                self.early += now - self.leased[message.msgId] < self.flags.lease - 0.05
             self.again += number in self.seen
-            self.leased[message.msgId] = now
+            self.leased[message.msgId] = now if asked is None else asked
             self.seen.add(number)
 
     def deleted(self, message):

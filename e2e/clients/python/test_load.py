@@ -1,5 +1,6 @@
 """The ledger of load.py finds what it is there for: python -m unittest discover e2e/clients/python."""
 
+import time
 import unittest
 from types import SimpleNamespace
 
@@ -34,6 +35,11 @@ class TheLedger(unittest.TestCase):
         self.ledger.received(self.message(self.number))
         self.ledger.received(self.message(self.number))
         self.assert_found("early")
+
+    def test_a_lease_that_ended_while_its_answer_was_on_the_way(self):
+        self.ledger.received(self.message(self.number), asked=time.monotonic() - 30)
+        self.ledger.received(self.message(self.number))
+        self.assertTrue(self.ledger.verdict()["clean"])
 
     def test_a_message_that_was_sent_twice(self):
         self.ledger.received(self.message(self.number))

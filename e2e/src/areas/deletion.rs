@@ -20,6 +20,7 @@ pub(super) fn policies(scene: &Scene<'_>) -> Result<()> {
     for (name, policy) in [("kept", "Retain"), ("deleted", "Delete"), ("emptied", "DeleteIfEmpty")] {
         apply_queue(kubectl, name, policy)?;
         scene.settle("queue", name, 30)?;
+        served(kubectl, name)?;
         check::same("code of a send", &json!(0), &wire::send(kubectl, "shared", name)?["code"])?;
     }
 
@@ -31,8 +32,7 @@ pub(super) fn policies(scene: &Scene<'_>) -> Result<()> {
     let pod = || kubectl.get("pod", "shared-cmq-0").map(Status);
     let stays = |pod: &Status| pod.0["metadata"]["deletionTimestamp"].is_null() && kubectl::is_ready(&pod.0);
     wait::until("a Broker in use has a pod that stays", 60, pod, stays)?;
-    let look = || wire::attributes(kubectl, "shared", "kept");
-    wait::until("a Broker in use serves on", 60, look, Option::is_some)?;
+    served(kubectl, "kept")?;
 
     for name in ["kept", "deleted", "emptied"] {
         kubectl.run(&["delete", "queue", name, "--wait=false"])?;
@@ -47,7 +47,8 @@ pub(super) fn policies(scene: &Scene<'_>) -> Result<()> {
         "DeleteIfEmpty deleted a message",
     )?;
     check::same("code of the last delete", &json!(0), &wire::take(kubectl, "shared", "emptied")?["code"])?;
-    kubectl.annotate("queue", "emptied", "cmq.dev/reconcile-at=now")?;
+    // Only to save time. The operator may have looked already.
+    let _ = kubectl.annotate("queue", "emptied", "cmq.dev/reconcile-at=now");
     gone(kubectl, "queue", "emptied")?;
 
     // Nothing holds the Broker any more; with `Delete` its volume goes too.
@@ -62,6 +63,7 @@ fn retained(scene: &Scene<'_>) -> Result<()> {
     apply_broker(kubectl, "Retain")?;
     apply_queue(kubectl, "kept", "Retain")?;
     scene.settle("queue", "kept", 60)?;
+    served(kubectl, "kept")?;
     check::same("code of a send", &json!(0), &wire::send(kubectl, "shared", "kept")?["code"])?;
     kubectl.run(&["delete", "queue", "kept"])?;
     kubectl.run(&["delete", "broker", "shared"])?;
@@ -72,6 +74,7 @@ fn retained(scene: &Scene<'_>) -> Result<()> {
     scene.wait_for_reason("broker", "shared", "VolumesRetained", 30)?;
     kubectl.annotate("broker", "shared", "cmq.dev/adopt=true")?;
     scene.settle("broker", "shared", 60)?;
+    served(kubectl, "kept")?;
     check::same(
         "code of the kept message's delete",
         &json!(0),
@@ -118,6 +121,7 @@ fn fill_and_delete(doomed: &Kubectl) -> Result<()> {
     apply_broker(doomed, "Retain")?;
     apply_queue(doomed, "orders", "DeleteIfEmpty")?;
     wait::until("the queue is Ready", 60, || doomed.get("queue", "orders"), kubectl::settled)?;
+    served(doomed, "orders")?;
     check::same("code of a send", &json!(0), &wire::send(doomed, "shared", "orders")?["code"])?;
 
     command::output("kubectl", &["delete", "namespace", namespace, "--wait=false"])?;
@@ -128,6 +132,12 @@ fn fill_and_delete(doomed: &Kubectl) -> Result<()> {
         took.as_secs_f64()
     ));
     Ok(())
+}
+
+/// The Service has its endpoint a little after the pod is ready.
+fn served(kubectl: &Kubectl, queue: &str) -> Result<()> {
+    let look = || wire::attributes(kubectl, "shared", queue);
+    wait::until(&format!("{queue} is served"), 60, look, Option::is_some).map(drop)
 }
 
 fn gone(kubectl: &Kubectl, kind: &str, name: &str) -> Result<()> {
