@@ -67,7 +67,9 @@ pub(super) fn set_aside(dir: &Path) -> Result<(), StoreError> {
     let _lock = lock_dir(dir)?;
     let aside = aside(dir);
     std::fs::create_dir_all(&aside).map_err(|error| io_error("make a directory", &aside, &error))?;
-    for (from, to) in [(database(dir), database(&aside)), (dir.join(SIDE_FILE), aside.join(SIDE_FILE))] {
+    // What a repair has left goes first: without the database beside it, it would pass for the data.
+    for place in [repaired, database, |dir: &Path| dir.join(SIDE_FILE)] {
+        let (from, to) = (place(dir), place(&aside));
         let moved = match (from.exists(), to.exists()) {
             (false, _) => Ok(()),
             (true, false) => std::fs::rename(&from, &to),

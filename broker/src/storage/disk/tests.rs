@@ -141,7 +141,16 @@ fn a_half_made_volume_is_made_again() {
     assert_eq!(store.last_batch(), 0);
 }
 
-/// What is deleted before the log is half full never reaches the tables.
+#[test]
+fn a_repair_that_was_cut_off_is_set_aside_with_the_data() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = options(dir.path());
+    Driven::open(&options).apply(vec![put(1, 10)]);
+    std::fs::create_dir_all(dir.path().join("repaired/db")).unwrap();
+    DiskStore::set_aside(dir.path()).unwrap();
+    assert_eq!(DiskStore::open(&options).unwrap().last_batch(), 0);
+}
+
 #[test]
 fn data_that_is_set_aside_is_whole_and_only_the_first_stays() {
     let dir = tempfile::tempdir().unwrap();
