@@ -68,7 +68,7 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         let _guard = Guard::take(dir)?;
         swap::finish(dir)?;
         say("the earlier repair is finished");
-        return Ok(true);
+        return trust_repaired(args);
     }
     let scratch = args.scratch.clone().unwrap_or_else(std::env::temp_dir);
     let mut volume = Volume::open(dir, &scratch)?;
@@ -118,6 +118,11 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         }
         say("done");
     }
+    trust_repaired(args)
+}
+
+/// Whoever had the data repaired wants the broker to use it.
+fn trust_repaired(args: &RepairArgs) -> Result<bool, StoreError> {
     trust_again(&RepairArgs { accept_loss: true, ..args.clone() })
 }
 

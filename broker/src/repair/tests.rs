@@ -391,6 +391,7 @@ fn a_repair_that_stops_at_any_step_is_finished_by_the_next() {
             if !has_side_file {
                 std::fs::remove_file(dir.join("durable")).unwrap();
             }
+            std::fs::write(dir.join("member"), "volume 1\nnode 1\nfounder 1 1\nanew 2\n").unwrap();
             STEPS[..done].iter().for_each(|step| step(dir).unwrap());
             if !database(dir).exists() {
                 let options = Options::new(dir, MemoryBudget::split(MEMORY_BYTES_MIN).unwrap());
@@ -401,6 +402,7 @@ fn a_repair_that_stops_at_any_step_is_finished_by_the_next() {
                 }
             }
             assert!(repair(&arguments(dir, true, true)).unwrap(), "{what}");
+            assert!(!peers::begins_anew(dir).unwrap(), "{what}: it would not use what was repaired");
             assert!(repair(&arguments(dir, true, false)).unwrap(), "{what}: something is still wrong");
             let left = ["repairing", "repaired"].map(|name| dir.join(name).exists());
             assert_eq!(left, [false; 2], "{what}");
