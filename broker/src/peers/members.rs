@@ -20,7 +20,7 @@ use super::hello::Card;
 use crate::replication::NodeId;
 use crate::storage::StoreError;
 use crate::storage::disk::DiskStore;
-use crate::storage::offline::sync_names;
+use crate::storage::offline::{Guard, sync_names};
 use file::Memory;
 
 /// Why this broker cannot be part of the cluster.
@@ -75,6 +75,8 @@ struct State {
     has_others: bool,
     /// Of a cluster that is to be founded: the volumes of all its brokers, None where it is not known yet.
     candidates: Vec<Option<u128>>,
+    /// Keeps other processes off the directory until this broker has joined, and its store takes the lock.
+    guard: Option<Guard>,
 }
 
 /// What the volume of this broker remembers; cheap to clone.
@@ -95,8 +97,10 @@ impl Members {
     /// together, on empty volumes.
     ///
     /// # Errors
-    /// The file cannot be read or written, the volume has data where it must be empty, or lost what it had.
+    /// Another process uses the directory, the file cannot be read or written, the volume has data where it must be empty, or lost
+    /// what it had.
     pub fn open(dir: &Path, place: Option<(NodeId, usize)>, fresh: u128) -> Result<Self, MembersError> {
+        let guard = Guard::create(dir)?;
         let memory = match Memory::read(dir)? {
             Some(memory) => memory,
             None => {
@@ -104,12 +108,8 @@ impl Members {
                 if has_data && place.is_some() {
                     return Err(MembersError::OfLoneBroker(dir.to_owned()));
                 }
-                std::fs::create_dir_all(dir)
-                    .map_err(|error| StoreError::Io("make the data directory", error.to_string()))?;
                 let identity = has_data.then(|| Identity::first(1, fresh));
                 if has_data {
-                    // The broker that runs on it would have to be started in another way from now on.
-                    DiskStore::check_unused(dir)?;
                     tracing::warn!("begins a cluster with the data of a broker that ran alone");
                 }
                 let memory = Memory::new(fresh, identity);
@@ -139,7 +139,9 @@ impl Members {
             None => Vec::new(),
         };
         let (joined, _) = watch::channel(identity.clone());
-        let state = Arc::new(Mutex::new(State { identity, has_others: memory.has_others, candidates }));
+        let guard = identity.is_none().then_some(guard);
+        let state =
+            Arc::new(Mutex::new(State { identity, has_others: memory.has_others, candidates, guard }));
         Ok(Self { dir: dir.to_owned(), volume, replaces, accepts_loss, state, joined })
     }
 
@@ -202,6 +204,8 @@ impl Members {
 
     fn join(&self, state: &mut State, identity: Identity) -> Result<(), StoreError> {
         if self.replaces.is_some() {
+            // The next step takes the lock itself.
+            state.guard = None;
             // A group that takes this broker in without the others may need it yet.
             DiskStore::set_aside(&self.dir)?;
         }
@@ -212,6 +216,7 @@ impl Members {
             "belongs to a cluster from now on"
         );
         state.identity = Some(identity.clone());
+        state.guard = None;
         self.joined.send_replace(Some(identity));
         Ok(())
     }

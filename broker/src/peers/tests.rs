@@ -14,6 +14,8 @@ use super::hello::Card;
 use super::wire::HEAD_BYTES;
 use super::*;
 use crate::replication::Input;
+use crate::storage::StoreError;
+use crate::storage::offline::Guard;
 use crate::tls::testing::{self, Authority};
 
 #[test]
@@ -179,6 +181,17 @@ fn a_member_that_others_cannot_replace_keeps_its_data() {
     assert_eq!((repaired.volume(), node(&repaired)), (7, Some(1)));
     assert!(repaired.accepts_loss());
     assert!(!Members::open(dir.path(), None, 8).unwrap().accepts_loss(), "only once");
+}
+
+#[test]
+fn a_broker_that_waits_for_its_cluster_keeps_others_off_its_directory() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = |place| Members::open(dir.path(), Some((place, 3)), 7);
+    let first = open(1).unwrap();
+    assert!(matches!(open(2), Err(MembersError::Store(StoreError::InUse(_)))));
+    assert!(Guard::take(dir.path()).is_err(), "a tool could change what it has read");
+    first.found(1).unwrap();
+    assert!(Guard::take(dir.path()).is_ok(), "its store could not be opened");
 }
 
 #[test]

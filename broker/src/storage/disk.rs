@@ -95,14 +95,6 @@ impl DiskStore {
         open::prepare(dir)
     }
 
-    /// Makes sure that no process has a volume open.
-    ///
-    /// # Errors
-    /// When one has.
-    pub fn check_unused(dir: &Path) -> Result<(), StoreError> {
-        lock_dir(dir).map(drop)
-    }
-
     /// Puts the data of a directory into the directory `replaced` in it, and makes an empty volume. Data that is there already
     /// stays, and the other is deleted.
     ///

@@ -337,7 +337,7 @@ mod tests {
         drop(moving);
         closing.join().unwrap();
         drop(store);
-        DiskStore::check_unused(dir.path()).unwrap();
+        crate::storage::offline::Guard::take(dir.path()).unwrap();
     }
 
     /// What a failed compaction wrote stays until the next open.
