@@ -195,11 +195,11 @@ impl Context {
         }
     }
 
-    /// A pod of a Broker serves and answers: its Queues that failed try again now, however long they would have waited.
+    /// A pod of a Broker serves and answers: the Queues that it did not serve try again now, however long they would have waited.
     pub(crate) fn broker_answered(&self, broker: &Key) {
         self.batcher.end_rest(broker);
         for (queue, _) in self.neighbours.on_broker(broker) {
-            if self.queue_failures.attempts(&queue) > 0 {
+            if self.queue_failures.met_outage(&queue) {
                 self.wake_queue(queue);
             }
         }

@@ -232,17 +232,11 @@ async fn report(
 ) -> kube::Result<Action> {
     let deleting = queue.metadata.deletion_timestamp.is_some();
     let key = Key::of(queue);
-    let failing = match (verdict.kind, verdict.reason) {
-        (Kind::Failing, _) => Some(context.queue_failures.note(&key)),
-        (Kind::Down, _) => Some(context.queue_failures.waits(&key)),
-        _ => None,
-    };
-    if failing.is_none() {
-        context.queue_failures.forget(&key);
-    }
+    let failures = &context.queue_failures;
+    let since = failures.since(&key).filter(|_| matches!(verdict.kind, Kind::Failing | Kind::Down));
     let found = Found {
         verdict,
-        failing_for: failing.map(|failing| failing.since.elapsed()).unwrap_or_default(),
+        failing_for: since.map(|since| since.elapsed()).unwrap_or_default(),
         deleting,
         broker,
         binding,
@@ -250,6 +244,16 @@ async fn report(
     };
     let status = status::status(queue, &found, context.clock.now());
     write_status(queue, context, status).await?;
+    // Only now: a status that cannot be written is one more failure in a row.
+    let failing = match (verdict.kind, verdict.reason) {
+        (Kind::Failing, Reason::BrokerUnreachable | Reason::BrokerBusy) => Some(failures.note_outage(&key)),
+        (Kind::Failing, _) => Some(failures.note(&key)),
+        (Kind::Down, _) => Some(failures.waits(&key)),
+        _ => {
+            failures.forget(&key);
+            None
+        }
+    };
     Ok(Action::requeue(wait(&found, failing)))
 }
 

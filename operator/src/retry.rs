@@ -34,6 +34,8 @@ pub struct Failing {
     pub attempts: u32,
     /// When the first was.
     pub since: Instant,
+    /// Whether the last one was that its Broker did not serve.
+    is_outage: bool,
 }
 
 impl Failing {
@@ -52,12 +54,30 @@ pub struct Failures(Mutex<HashMap<Key, Failing>>);
 impl Failures {
     /// Notes one more failure.
     pub fn note(&self, key: &Key) -> Failing {
-        self.update(key, |attempts| attempts.saturating_add(1))
+        self.update(key, |last| Failing {
+            attempts: last.attempts.saturating_add(1),
+            is_outage: false,
+            ..last
+        })
+    }
+
+    /// Notes one more failure, of a call that the Broker did not serve.
+    pub fn note_outage(&self, key: &Key) -> Failing {
+        self.update(key, |last| Failing {
+            attempts: last.attempts.saturating_add(1),
+            is_outage: true,
+            ..last
+        })
+    }
+
+    /// Whether the last failure of an object was that its Broker did not serve.
+    pub fn met_outage(&self, key: &Key) -> bool {
+        self.lock().get(key).is_some_and(|failing| failing.is_outage)
     }
 
     /// Notes that an object waits for something that should come by itself: since when is kept, failures begin anew.
     pub fn waits(&self, key: &Key) -> Failing {
-        self.update(key, |_| 0)
+        self.update(key, |last| Failing { attempts: 0, is_outage: false, ..last })
     }
 
     /// How often an object failed in a row.
@@ -75,10 +95,14 @@ impl Failures {
         self.lock().remove(key);
     }
 
-    fn update(&self, key: &Key, attempts: impl FnOnce(u32) -> u32) -> Failing {
+    fn update(&self, key: &Key, next: impl FnOnce(Failing) -> Failing) -> Failing {
         let mut all = self.lock();
-        let failing = all.entry(key.clone()).or_insert(Failing { attempts: 0, since: Instant::now() });
-        failing.attempts = attempts(failing.attempts);
+        let failing = all.entry(key.clone()).or_insert(Failing {
+            attempts: 0,
+            since: Instant::now(),
+            is_outage: false,
+        });
+        *failing = next(*failing);
         *failing
     }
 
