@@ -52,12 +52,11 @@ impl Failing {
 pub struct Failures(Mutex<HashMap<Key, Failing>>);
 
 impl Failures {
-    /// Notes one more failure.
+    /// Notes one more failure. After an outage the count begins anew: the end of the outage no longer wakes the object.
     pub fn note(&self, key: &Key) -> Failing {
-        self.update(key, |last| Failing {
-            attempts: last.attempts.saturating_add(1),
-            is_outage: false,
-            ..last
+        self.update(key, |last| {
+            let attempts = if last.is_outage { 1 } else { last.attempts.saturating_add(1) };
+            Failing { attempts, is_outage: false, ..last }
         })
     }
 
@@ -144,6 +143,18 @@ mod tests {
         failures.forget(&key);
         assert!(failures.since(&key).is_none() && failures.attempts(&key) == 0);
         assert_eq!(failures.note(&key).attempts, 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_long_outage_makes_no_long_wait_after_another_failure() {
+        let (failures, key) = (Failures::default(), Key::new("shop", "orders"));
+        for _ in 0..20 {
+            failures.note_outage(&key);
+            tokio::time::advance(MOST).await;
+        }
+        assert!(failures.met_outage(&key));
+        assert!(failures.note(&key).backoff() <= FIRST);
+        assert_eq!((failures.met_outage(&key), failures.note(&key).attempts), (false, 2));
     }
 
     #[test]
