@@ -204,10 +204,9 @@ impl Members {
 
     fn join(&self, state: &mut State, identity: Identity) -> Result<(), StoreError> {
         if self.replaces.is_some() {
-            // The next step takes the lock itself.
-            state.guard = None;
+            let guard = state.guard.as_ref().expect("it is held until this broker has joined");
             // A group that takes this broker in without the others may need it yet.
-            DiskStore::set_aside(&self.dir)?;
+            DiskStore::set_aside(&self.dir, guard)?;
         }
         Memory::new(self.volume, Some(identity.clone())).write(&self.dir)?;
         tracing::info!(

@@ -20,9 +20,10 @@ use std::sync::{Arc, LockResult, Mutex, MutexGuard, PoisonError, RwLock, RwLockR
 use std::time::Instant;
 
 use super::budget::MemoryBudget;
-use super::files::{DirLock, lock_dir};
+use super::files::DirLock;
 use super::log::segment::Segment;
 use super::log::{Files, Log};
+use super::offline::Guard;
 use super::options::{Options, ReclaimPolicy};
 use super::pressure::{Counters, StorePressure};
 use super::recent::{ROW_BYTES, Recent};
@@ -99,8 +100,8 @@ impl DiskStore {
     /// stays, and the other is deleted.
     ///
     /// # Errors
-    /// When a process uses the volume, or a file cannot be moved.
-    pub fn set_aside(dir: &Path) -> Result<(), StoreError> {
+    /// When a file cannot be moved.
+    pub fn set_aside(dir: &Path, _held: &Guard) -> Result<(), StoreError> {
         open::set_aside(dir)
     }
 

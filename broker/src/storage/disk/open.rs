@@ -64,7 +64,6 @@ fn aside(dir: &Path) -> PathBuf {
 
 /// Each step may be repeated after a crash. What was set aside first stays: what came later had less in it.
 pub(super) fn set_aside(dir: &Path) -> Result<(), StoreError> {
-    let _lock = lock_dir(dir)?;
     let aside = aside(dir);
     std::fs::create_dir_all(&aside).map_err(|error| io_error("make a directory", &aside, &error))?;
     // What a repair has left goes first: without the database beside it, it would pass for the data.

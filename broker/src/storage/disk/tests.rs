@@ -147,7 +147,7 @@ fn a_repair_that_was_cut_off_is_set_aside_with_the_data() {
     let options = options(dir.path());
     Driven::open(&options).apply(vec![put(1, 10)]);
     std::fs::create_dir_all(dir.path().join("repaired/db")).unwrap();
-    DiskStore::set_aside(dir.path()).unwrap();
+    DiskStore::set_aside(dir.path(), &Guard::create(dir.path()).unwrap()).unwrap();
     assert_eq!(DiskStore::open(&options).unwrap().last_batch(), 0);
 }
 
@@ -158,12 +158,12 @@ fn data_that_is_set_aside_is_whole_and_only_the_first_stays() {
     let aside = Options { dir: dir.path().join("replaced"), ..options.clone() };
     for number in 1..=2 {
         let mut running = Driven::open(&options);
-        assert!(matches!(DiskStore::set_aside(dir.path()), Err(StoreError::InUse(_))));
+        assert!(matches!(Guard::create(dir.path()), Err(StoreError::InUse(_))));
         running.apply(vec![put(number, 10)]);
         drop(running);
         // As often as crashes want it.
-        DiskStore::set_aside(dir.path()).unwrap();
-        DiskStore::set_aside(dir.path()).unwrap();
+        DiskStore::set_aside(dir.path(), &Guard::create(dir.path()).unwrap()).unwrap();
+        DiskStore::set_aside(dir.path(), &Guard::create(dir.path()).unwrap()).unwrap();
         assert_eq!(DiskStore::open(&options).unwrap().last_batch(), 0);
         let store = DiskStore::open(&aside).unwrap();
         assert!(store.get(Tree::Log, &key(1)).unwrap().is_some());
