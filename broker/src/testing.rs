@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::config::Cli;
-use crate::replication::answers::{ANSWERS_BYTES_MIN, AnswerMemory, AnswerShare};
+use crate::replication::answers::{ANSWERS_BYTES_MIN, AnswerMemory, AnswerShare, Line};
 use crate::replication::driver;
 use crate::replication::runtime::{Node, NodeHandle, Outlets};
 use crate::server::node::{self, Meeting};
@@ -57,11 +57,11 @@ pub fn shown(service: &Service) -> Vec<String> {
 
 /// Memory for answers, in bytes.
 #[derive(Debug)]
-pub(crate) struct Memory(AtomicUsize);
+pub(crate) struct Memory(AtomicUsize, Line);
 
 impl Memory {
     pub(crate) fn new(bytes: usize) -> Arc<Self> {
-        Arc::new(Self(AtomicUsize::new(bytes)))
+        Arc::new(Self(AtomicUsize::new(bytes), Line::default()))
     }
 }
 
@@ -76,6 +76,10 @@ impl AnswerMemory for Memory {
 
     fn give_back(&self, bytes: usize) {
         self.0.fetch_add(bytes, Relaxed);
+    }
+
+    fn line(&self) -> &Line {
+        &self.1
     }
 }
 

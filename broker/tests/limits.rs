@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cmq_broker::api::{admin, http::limits as http};
 use cmq_broker::replication::{
-    browse, calls, copy, driver, fitness, pending, pulse, runtime, snapshot, tails, waiters,
+    answers, browse, calls, copy, driver, fitness, pending, pulse, runtime, snapshot, tails, waiters,
 };
 use cmq_broker::service::{operator, types};
 use cmq_broker::storage::options;
@@ -31,7 +31,7 @@ fn bytes(bytes: impl TryInto<u64>) -> String {
 }
 
 fn time(time: Duration) -> String {
-    format!("{} s", time.as_secs())
+    if time.as_secs() == 0 { format!("{} ms", time.as_millis()) } else { format!("{} s", time.as_secs()) }
 }
 
 /// Every constant of the page, with its value as the page writes it.
@@ -54,7 +54,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("api::http::limits::BUFFER_BYTES_MAX", bytes(http::BUFFER_BYTES_MAX)),
         ("api::http::limits::HEADERS_MAX", number(http::HEADERS_MAX)),
         ("api::http::limits::HEADER_LIST_BYTES_MAX", bytes(http::HEADER_LIST_BYTES_MAX)),
-        ("api::http::limits::MOVES_WITHIN", format!("{} ms", http::MOVES_WITHIN.as_millis())),
+        ("api::http::limits::MOVES_WITHIN", time(http::MOVES_WITHIN)),
         ("api::http::limits::BODY_BYTES_MAX", bytes(http::BODY_BYTES_MAX)),
         ("api::http::limits::DRAINED_BYTES_MAX", bytes(http::DRAINED_BYTES_MAX)),
         ("api::http::limits::STREAM_WINDOW_BYTES", bytes(http::STREAM_WINDOW_BYTES)),
@@ -78,6 +78,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("engine::limits::ENTRY_BODIES_MAX", number(engine::ENTRY_BODIES_MAX)),
         ("replication::pending::TURN_BYTES_MAX", bytes(pending::TURN_BYTES_MAX)),
         ("replication::runtime::ANSWER_MEMORY_WITHIN", time(runtime::ANSWER_MEMORY_WITHIN)),
+        ("replication::answers::TURN_MAX", time(answers::TURN_MAX)),
         ("engine::limits::PRIORITY_MAX", number(engine::PRIORITY_MAX)),
         ("engine::limits::RECEIVE_BYTES_MAX", bytes(engine::RECEIVE_BYTES_MAX as usize)),
         ("engine::catalogue::MEMBERS_MAX", number(MEMBERS_MAX)),

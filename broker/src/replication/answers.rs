@@ -2,15 +2,20 @@
 //!
 //! An answer that finds no memory after its messages were leased would count as a receive that nobody saw, and a few of those
 //! make a dead letter.
+//!
+//! Receives that find too little take it as soon as there is enough. That alone would let small ones keep a large one waiting for ever,
+//! and a strict order would make all wait behind the large ones. So they also stand in a [`Line`], whose first one gets a short turn.
 
 use std::fmt::Debug;
 use std::mem;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use cmq_engine::head::BESIDE_BYTES_MAX;
 use cmq_engine::limits::RECEIVE_BYTES_MAX;
-use tokio::time::sleep;
+use tokio::sync::{Mutex, MutexGuard};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// What a byte of a message takes at most: itself, and six in JSON where it is a control character.
 const BYTES_PER_BYTE: usize = 7;
@@ -20,6 +25,12 @@ const FIELDS_BYTES: usize = 8 << 10;
 pub const ANSWERS_BYTES_MIN: usize = answer_bytes(RECEIVE_BYTES_MAX as usize + 2 * BESIDE_BYTES_MAX);
 /// Pause before a receive without memory looks for some again.
 const PAUSE: Duration = Duration::from_millis(10);
+/// The same during its turn, for which the others wait.
+const PAUSE_IN_TURN: Duration = Duration::from_millis(1);
+/// The longest turn of a receive: no other one gets memory meanwhile.
+pub const TURN_MAX: Duration = Duration::from_millis(250);
+/// The time until the next turn, in times of what the last one took. So a receive that never gets enough costs the others little.
+const REST_PER_TURN: u32 = 4;
 
 /// Bytes that an answer takes at most whose messages have `body_bytes` together.
 const fn answer_bytes(body_bytes: usize) -> usize {
@@ -36,6 +47,44 @@ pub trait AnswerMemory: Debug + Send + Sync {
 
     /// Gives back some of what was taken.
     fn give_back(&self, bytes: usize);
+
+    /// The line of all who share this memory.
+    fn line(&self) -> &Line;
+}
+
+/// The receives that wait for memory, in the order of their arrival.
+#[derive(Debug, Default)]
+pub struct Line {
+    /// When the next turn may begin. Who holds the lock is the first.
+    next_turn: Mutex<Option<Instant>>,
+    is_in_turn: AtomicBool,
+}
+
+impl Line {
+    async fn turn(&self) -> Turn<'_> {
+        let next_turn = self.next_turn.lock().await;
+        if let Some(next_turn) = *next_turn {
+            sleep_until(next_turn).await;
+        }
+        self.is_in_turn.store(true, Relaxed);
+        Turn { line: self, next_turn, began: Instant::now() }
+    }
+}
+
+/// As long as it lives, memory that comes back is kept from all other receives.
+struct Turn<'a> {
+    line: &'a Line,
+    next_turn: MutexGuard<'a, Option<Instant>>,
+    began: Instant,
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.line.is_in_turn.store(false, Relaxed);
+        // Long enough for each of the others to look once.
+        let rest = REST_PER_TURN * self.began.elapsed().clamp(PAUSE / 2, TURN_MAX);
+        *self.next_turn = Some(Instant::now() + rest);
+    }
 }
 
 /// What is set aside for the answer to one call; given back when dropped.
@@ -71,13 +120,29 @@ impl AnswerShare {
     /// Sets memory aside for messages of `body_bytes` together, instead of what was set aside before. False: there is too
     /// little now.
     pub(super) fn set_aside(&mut self, body_bytes: usize) -> bool {
-        self.replace(answer_bytes(body_bytes), |memory, bytes| memory.take(bytes))
+        let may_take = !self.memory.line().is_in_turn.load(Relaxed);
+        self.replace(answer_bytes(body_bytes), |memory, bytes| may_take && memory.take(bytes))
     }
 
     /// As [`AnswerShare::set_aside`], but waits until there is enough.
     pub(super) async fn wait_for(&mut self, body_bytes: usize) {
-        while !self.replace(answer_bytes(body_bytes), |memory, bytes| memory.take_from_others(bytes)) {
-            sleep(PAUSE).await;
+        let (bytes, memory) = (answer_bytes(body_bytes), self.memory.clone());
+        let line = memory.line();
+        loop {
+            let _turn = tokio::select! {
+                biased;
+                () = self.look_for(bytes, PAUSE, || !line.is_in_turn.load(Relaxed)) => return,
+                turn = line.turn() => turn,
+            };
+            if timeout(TURN_MAX, self.look_for(bytes, PAUSE_IN_TURN, || true)).await.is_ok() {
+                return;
+            }
+        }
+    }
+
+    async fn look_for(&mut self, bytes: usize, pause: Duration, may_take: impl Fn() -> bool) {
+        while !self.replace(bytes, |memory, bytes| may_take() && memory.take_from_others(bytes)) {
+            sleep(pause).await;
         }
     }
 
@@ -102,6 +167,50 @@ impl Drop for AnswerShare {
 mod tests {
     use super::*;
     use crate::storage::budget::{MEMORY_BYTES_MIN, MemoryBudget};
+    use crate::testing::Memory;
+
+    #[tokio::test(start_paused = true)]
+    async fn small_receives_that_overlap_do_not_keep_a_large_one_waiting() {
+        let memory = Memory::new(ANSWERS_BYTES_MIN);
+        let share = || AnswerShare::new(memory.clone());
+        let small_receives = async {
+            let mut _unread;
+            loop {
+                let mut next = share();
+                next.set_aside(64 << 10);
+                _unread = next;
+                sleep(PAUSE / 2).await;
+            }
+        };
+        let mut large = share();
+        tokio::select! {
+            biased;
+            () = small_receives => {}
+            served = timeout(TURN_MAX, large.wait_for(RECEIVE_BYTES_MAX as usize)) => served.unwrap(),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn large_receives_that_never_get_enough_cost_small_ones_a_fifth_of_the_time() {
+        let memory = Memory::new(ANSWERS_BYTES_MIN);
+        let share = || AnswerShare::new(memory.clone());
+        assert!(memory.take(ANSWERS_BYTES_MIN / 2), "an answer that is not read");
+        let mut large = tokio::task::JoinSet::new();
+        for mut share in std::iter::repeat_with(share).take(20) {
+            large.spawn(async move { share.wait_for(RECEIVE_BYTES_MAX as usize).await });
+        }
+        let mut refused = 0;
+        for _ in 0..1_000 {
+            sleep(PAUSE).await;
+            refused += usize::from(!share().set_aside(4_096));
+        }
+        assert!((150..250).contains(&refused), "{refused}");
+        while share().set_aside(4_096) {
+            sleep(PAUSE).await;
+        }
+        large.shutdown().await;
+        assert!(share().set_aside(4_096), "who leaves ends its turn");
+    }
 
     #[test]
     fn the_smallest_broker_hands_out_the_largest_message() {

@@ -266,10 +266,12 @@ impl<T> Shared<T> {
         T: Token,
     {
         waiter.claim = None;
-        waiter.token.release();
         if is_partial {
-            self.retries.push(waiter);
-        } else if waiter.deadline_ms <= self.world.monotonic_ms || self.is_stopping {
+            // It keeps its memory, for which it may have waited long.
+            return self.retries.push(waiter);
+        }
+        waiter.token.release();
+        if waiter.deadline_ms <= self.world.monotonic_ms || self.is_stopping {
             self.answer_empty(waiter);
         } else {
             self.park(waiter);

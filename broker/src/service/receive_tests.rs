@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::head::MessageHead;
 use cmq_engine::limits::RECEIVE_BYTES_MAX;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::types::{Outgoing, ReceivedMessage, ServiceError};
 use super::{Rules, Service};
-use crate::replication::answers::{ANSWERS_BYTES_MIN, AnswerMemory, AnswerShare};
+use crate::replication::answers::{ANSWERS_BYTES_MIN, AnswerMemory, AnswerShare, Line};
 use crate::testing::{Memory, SOON, TestNode};
 
 const LARGEST: usize = RECEIVE_BYTES_MAX as usize;
@@ -77,6 +78,36 @@ async fn a_burst_of_large_receives_is_served_one_after_the_other() {
     for received in burst(&node.service, &memory, 16).await {
         assert_eq!(received.unwrap()[0].receive_count, 1);
     }
+}
+
+/// Others take whatever is free at once: only who waits gets some.
+#[derive(Debug, Default)]
+struct Crowded(Line);
+
+impl AnswerMemory for Crowded {
+    fn take(&self, _: usize) -> bool {
+        false
+    }
+
+    fn take_from_others(&self, _: usize) -> bool {
+        true
+    }
+
+    fn give_back(&self, _: usize) {}
+
+    fn line(&self) -> &Line {
+        &self.0
+    }
+}
+
+#[tokio::test]
+async fn a_receive_keeps_its_memory_for_the_second_try_that_the_largest_message_needs() {
+    let node = start().await;
+    let head = Some(Box::new(MessageHead { sender: Some("shop".into()), ..MessageHead::default() }));
+    node.service.send("q", vec![Outgoing { head, ..Outgoing::text(vec![b'x'; LARGEST]) }]).await.unwrap();
+    let received =
+        node.service.receive_now(1, &mut AnswerShare::new(Arc::<Crowded>::default())).await.unwrap();
+    assert_eq!(received[0].receive_count, 1);
 }
 
 #[tokio::test]

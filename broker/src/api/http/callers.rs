@@ -16,7 +16,7 @@ use prometheus::IntCounter;
 use tokio::task::AbortHandle;
 
 use super::limits::READ_BUFFER_BYTES;
-use crate::replication::answers::{AnswerMemory, AnswerShare};
+use crate::replication::answers::{AnswerMemory, AnswerShare, Line};
 
 /// Of what a caller holds, so much must move within [`MOVES_WITHIN`](super::limits::MOVES_WITHIN): one in so many bytes, or calls.
 const MOVES_ONE_IN: usize = 8;
@@ -54,6 +54,8 @@ pub(crate) struct Callers(Arc<Port>);
 struct Port {
     all: Amounts,
     free: [AtomicIsize; RESOURCES],
+    /// Receives that wait for [`Resource::AnswerBytes`].
+    receives: Line,
     started: Instant,
     closed: IntCounter,
     open: Mutex<Open>,
@@ -73,7 +75,8 @@ impl Callers {
     /// `closed` counts connections that gave way.
     pub(crate) fn new(all: Amounts, closed: IntCounter) -> Self {
         let free = all.map(|amount| AtomicIsize::new(isize::try_from(amount).unwrap_or(isize::MAX)));
-        Self(Arc::new(Port { all, free, started: Instant::now(), closed, open: Mutex::default() }))
+        let (receives, open) = Default::default();
+        Self(Arc::new(Port { all, free, receives, started: Instant::now(), closed, open }))
     }
 
     /// Takes note of a new connection.
@@ -337,6 +340,10 @@ impl AnswerMemory for Account {
 
     fn give_back(&self, bytes: usize) {
         self.port.give_back(Resource::AnswerBytes, bytes);
+    }
+
+    fn line(&self) -> &Line {
+        &self.port.receives
     }
 }
 
