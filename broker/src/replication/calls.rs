@@ -195,6 +195,11 @@ impl<T> Calls<T> {
         self.open.get(&number).map(|open| (open.call.group, open.term.is_none()))
     }
 
+    /// Whether a call would hand out messages.
+    pub(crate) fn is_receive(&self, number: u64) -> bool {
+        self.open.get(&number).is_some_and(|open| matches!(open.call.caller, Caller::Receive(_)))
+    }
+
     /// The message that puts a call to the leader of `term`; None: the leader of an earlier term has it, and the log will
     /// tell what came of it.
     pub(crate) fn put(&mut self, number: u64, term: u64, revision: u64, now_ms: u64) -> Option<PeerCall> {

@@ -53,6 +53,8 @@ pub(crate) struct Operation<T> {
     pub(crate) caller: Caller<T>,
     pub(crate) command: Command,
     pub(crate) bodies: Vec<Bytes>,
+    /// Monotonic milliseconds from which it is too late for its caller; None: never.
+    pub(crate) until_ms: Option<u64>,
     /// Bytes that it moves, about: what the queue pays for it.
     cost: usize,
 }
@@ -62,16 +64,24 @@ impl<T> Operation<T> {
     pub(crate) fn new(caller: Caller<T>, command: Command, bodies: Vec<Bytes>, message_bytes: usize) -> Self {
         let cost = OPERATION_BYTES
             + match &command {
-                Command::Receive { max, .. } => usize::from(*max) * (OPERATION_BYTES + message_bytes),
+                Command::Receive { max, max_bytes, .. } => {
+                    let max = usize::from(*max);
+                    max * OPERATION_BYTES + (max * message_bytes).min(*max_bytes as usize)
+                }
                 Command::Delete { deliveries, .. } => deliveries.len() * OPERATION_BYTES,
                 Command::ChangeVisibility { deliveries, .. } => deliveries.len() * OPERATION_BYTES,
                 _ => bodies.iter().map(Bytes::len).sum(),
             };
-        Self { caller, command, bodies, cost }
+        Self { caller, command, bodies, until_ms: None, cost }
     }
 
     fn own(command: Command) -> Self {
-        Self { caller: Caller::Own, command, bodies: Vec::new(), cost: OPERATION_BYTES }
+        Self { caller: Caller::Own, command, bodies: Vec::new(), until_ms: None, cost: OPERATION_BYTES }
+    }
+
+    /// Whether it is too late for its caller.
+    pub(crate) fn is_late(&self, now_ms: u64) -> bool {
+        self.until_ms.is_some_and(|until_ms| until_ms <= now_ms)
     }
 
     /// Bytes of memory and of the entry.
@@ -186,13 +196,15 @@ impl<T> Pending<T> {
         taken
     }
 
-    /// The operations of the next entry.
-    pub(crate) fn take(&mut self, allowance: &mut Allowance) -> Vec<Operation<T>> {
+    /// The operations of the next entry, and the late ones among them. Those cost nothing, or a long line would refuse all for ever.
+    pub(crate) fn take(&mut self, allowance: &mut Allowance, now_ms: u64) -> Vec<Operation<T>> {
         let mut taken: Vec<Operation<T>> = self.own.drain(..).collect();
         let own = taken.len();
         self.others.take(&mut taken, |next| {
             let fits = allowance.others > 0;
-            allowance.others = if fits { allowance.others.saturating_sub(next.cost) } else { 0 };
+            if !next.is_late(now_ms) {
+                allowance.others = allowance.others.saturating_sub(next.cost);
+            }
             fits
         });
         let mut is_empty = taken.is_empty();

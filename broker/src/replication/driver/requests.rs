@@ -121,13 +121,12 @@ impl<T: Token> Driver<T> {
     /// Puts a call on its way, here or to another node.
     pub(super) fn place(&mut self, call: Call<T>) {
         let group = &mut self.groups[usize::from(call.group.0)];
-        if group.is_serving() {
+        let is_receive = matches!(call.caller, Caller::Receive(_));
+        if group.is_serving() && !(is_receive && group.holds_back_receives(&self.shared)) {
             group.take(call, &mut self.shared);
         } else if call.group != GroupId::CATALOGUE && self.shared.is_left_behind() {
             self.shared.answer(call.caller, Reply::DiskFull);
-        } else if matches!(call.caller, Caller::Receive(_))
-            && (group.lags() && self.is_held_up() || self.disk_hangs())
-        {
+        } else if is_receive && (group.lags() && self.is_held_up() || self.disk_hangs()) {
             // The leader would hide and count messages that this node cannot hand out in time.
             self.shared.answer(call.caller, Reply::Busy("it is behind the others"));
         } else if self.shared.calls.has_room(call.work.body_bytes()) {
@@ -143,6 +142,9 @@ impl<T: Token> Driver<T> {
         for number in numbers {
             let Some((id, is_unsent)) = self.shared.calls.group_of(number) else { continue };
             let group = &mut self.groups[usize::from(id.0)];
+            if self.shared.calls.is_receive(number) && group.holds_back_receives(&self.shared) {
+                continue;
+            }
             if group.is_serving() && is_unsent {
                 let call = self.shared.calls.settle(number);
                 call.into_iter().for_each(|call| group.take(call, &mut self.shared));
@@ -237,10 +239,11 @@ impl<T: Token> Driver<T> {
     /// The shard from which a receive takes next, of those that have something ready and a leader: the one with the most urgent
     /// message, unless other receives are about to take all that it has. Of equals it is the one whose message is the oldest;
     /// older ones that are delayed for days do not count. Where there are message groups it is any of them, or a long backlog of
-    /// one group would hold up groups of other shards. One that repeats a receive which is still on its way follows that.
+    /// one group would hold up groups of other shards. A shard that holds receives back comes last. One that repeats a receive which
+    /// is still on its way follows that.
     fn choose_for_receive(&mut self, waiter: &Waiter<T>) -> Option<usize> {
         let (queue, mut oldest, mut any, mut has_groups) = (waiter.queue, None, None, false);
-        let first = |so_far: Option<(bool, u8, u64, usize)>, other| {
+        let first = |so_far: Option<(bool, bool, u8, u64, usize)>, other| {
             Some(so_far.map_or(other, |best| best.min(other)))
         };
         let followed =
@@ -261,9 +264,10 @@ impl<T: Token> Driver<T> {
             }
             let sent_ms = next.sent_ms.saturating_add(if is_led { 0 } else { LEAD_OF_LOCAL_MS });
             let chance = self.shared.random() >> if is_led { LEAD_OF_LOCAL_BITS } else { 0 };
+            let is_held = self.groups[at].holds_back_receives(&self.shared);
             let is_claimed = self.unclaimed(queue, at) == 0;
-            oldest = first(oldest, (is_claimed, next.rank, sent_ms, at));
-            any = first(any, (is_claimed, next.rank, chance, at));
+            oldest = first(oldest, (is_held, is_claimed, next.rank, sent_ms, at));
+            any = first(any, (is_held, is_claimed, next.rank, chance, at));
             has_groups |= next.has_groups;
         }
         let chosen = if has_groups { any } else { oldest };
@@ -433,7 +437,7 @@ impl<T: Token> Driver<T> {
             visibility_ms: waiter.visibility_ms,
             attempt: waiter.attempt,
         };
-        if group.is_serving() {
+        if group.is_serving() && !group.holds_back_receives(&self.shared) {
             let caller = Caller::Receive(waiter);
             group.pending.push(Operation::new(caller, command, Vec::new(), message_bytes));
         } else if let Some(caller) = self.shared.admit(waiter, max_bytes as usize) {

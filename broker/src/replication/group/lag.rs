@@ -1,6 +1,8 @@
-//! Whether a follower keeps up with its leader. It answers its clients by its own log, so one that is far behind cannot answer in time.
+//! Whether a replica can answer in time. A follower answers its clients by its own log, so it must keep up with its leader.
 
 use super::Group;
+use crate::replication::calls::CALL_WITHIN_MS;
+use crate::replication::shared::Shared;
 use crate::replication::{NodeId, Token};
 
 /// Milliseconds that a follower may take to apply what its leader has applied.
@@ -47,6 +49,19 @@ impl<T: Token> Group<T> {
     /// Whether this replica is too far behind for its clients.
     pub(crate) fn lags(&self) -> bool {
         self.lag.is_too_long
+    }
+
+    /// Whether a receive would get its messages only after its caller has given up: this node does not hear its leader, or it leads and
+    /// an entry has waited too long for the others. Each new try of the client would be counted too, until the messages are dead letters
+    /// that nobody has seen. So receives wait outside the log, as they do while there is no leader.
+    pub(crate) fn holds_back_receives(&self, shared: &Shared<T>) -> bool {
+        if !self.is_serving() {
+            return !self.is_in_touch();
+        }
+        let committed = self.raw.raft.raft_log.committed;
+        let oldest = self.proposals.iter().find(|proposal| proposal.index > committed);
+        !shared.is_alone
+            && oldest.is_some_and(|oldest| oldest.proposed_ms + CALL_WITHIN_MS <= shared.world.monotonic_ms)
     }
 }
 

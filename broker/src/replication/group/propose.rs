@@ -27,6 +27,9 @@ const UNCOMMITTED_BYTES_MAX: usize = 32 << 20;
 /// Milliseconds for which requests gather behind an entry that is not committed yet. Slow disks and long ways would else make each
 /// request wait for two commits.
 const GATHER_MS: u64 = 20;
+/// Milliseconds for which a receive of another node may wait for its entry. That node gives up after [`CALL_WITHIN_MS`], and needs the
+/// rest to get and apply the entry. Messages that are handed out later are hidden and counted, and nobody sees them.
+const RECEIVE_WAIT_MS: u64 = CALL_WITHIN_MS / 3;
 /// Bytes of requests that are worth an entry at any time.
 const GATHER_BYTES: usize = 256 << 10;
 
@@ -67,6 +70,11 @@ impl<T: Token> Group<T> {
         let raft = &self.raw.raft;
         let is_of_term = raft.term == call.term || faults::is_active(Fault::CallOfOtherTerm);
         let is_of_kind = matches!(call.work, Work::Catalogue(_)) == (self.id == GroupId::CATALOGUE);
+        let is_receive = matches!(call.work, Work::Shard(Command::Receive { .. }, _));
+        if is_receive && self.is_serving() && self.holds_back_receives(shared) {
+            // As if it had got lost: its node sends it again.
+            return;
+        }
         // Who is told nothing learns from the log that somebody else leads.
         // One that has left would never learn it, and its receives would hide messages from everybody.
         if raft.state != StateRole::Leader
@@ -127,7 +135,11 @@ impl<T: Token> Group<T> {
                     Command::Receive { queue, .. } => shared.sizes.of(*queue),
                     _ => 0,
                 };
-                self.pending.push(Operation::new(caller, command, bodies, message_bytes));
+                let can_be_late =
+                    matches!((&caller, &command), (Caller::Elsewhere(_), Command::Receive { .. }));
+                let mut operation = Operation::new(caller, command, bodies, message_bytes);
+                operation.until_ms = can_be_late.then_some(shared.world.monotonic_ms + RECEIVE_WAIT_MS);
+                self.pending.push(operation);
             }
         }
     }
@@ -188,13 +200,16 @@ impl<T: Token> Group<T> {
         for (caller, _) in self.pending.drain() {
             match caller {
                 Caller::Own => self.lead.proposed = Proposed::default(),
-                Caller::Elsewhere(CallId { node, number }) => {
-                    let (term, rejection) = (self.raw.raft.term, Rejection::Busy);
-                    shared.send(node, self.id, PeerBody::Rejected { term, number, rejection });
-                }
+                Caller::Elsewhere(call) => self.turn_away(call, shared),
                 caller => shared.answer(caller, Reply::NoLeader),
             }
         }
+    }
+
+    /// Tells another node that its call has waited for too long, and was not done.
+    fn turn_away(&self, CallId { node, number }: CallId, shared: &mut Shared<T>) {
+        let (term, rejection) = (self.raw.raft.term, Rejection::Busy);
+        shared.send(node, self.id, PeerBody::Rejected { term, number, rejection });
     }
 
     pub(super) fn notice_leadership(&mut self, shared: &mut Shared<T>) {
@@ -318,8 +333,15 @@ impl<T: Token> Group<T> {
             return (callers, Commands::Catalogue(commands), Vec::new());
         }
         let (mut callers, mut commands, mut bodies) = (Vec::new(), Vec::new(), Vec::new());
-        for Operation { caller, command, bodies: own, .. } in self.pending.take(allowance) {
+        let now_ms = shared.world.monotonic_ms;
+        for operation in self.pending.take(allowance, now_ms) {
+            let is_late = operation.is_late(now_ms);
+            let Operation { caller, command, bodies: own, .. } = operation;
             let caller = match (caller, &command) {
+                (Caller::Elsewhere(call), _) if is_late => {
+                    self.turn_away(call, shared);
+                    continue;
+                }
                 (Caller::Receive(waiter), Command::Receive { max_bytes, .. }) => {
                     let Some(caller) = shared.admit(waiter, *max_bytes as usize) else { continue };
                     caller

@@ -43,7 +43,7 @@ fn turn(pending: &mut Pending<u64>) -> Vec<Vec<QueueId>> {
     let mut allowance = Allowance::default();
     let mut entries = Vec::new();
     while pending.has_more(&allowance) {
-        let entry = pending.take(&mut allowance);
+        let entry = pending.take(&mut allowance, 0);
         assert!(!entry.is_empty(), "a turn that has more takes something");
         entries.push(entry.iter().map(Operation::queue).collect());
     }
@@ -62,7 +62,7 @@ fn a_quiet_queue_is_in_the_first_entry_behind_any_backlog() {
             (0..4_000).for_each(|_| pending.push(noise()));
             pending.push(quiet());
             let mut allowance = Allowance::default();
-            let first = pending.take(&mut allowance);
+            let first = pending.take(&mut allowance, 0);
             assert!(first.iter().any(|operation| operation.queue() == QUIET), "{:?}", quiet().command);
         }
     }
@@ -88,6 +88,25 @@ fn a_turn_takes_a_bounded_share_and_the_next_ones_the_rest() {
         assert_eq!(pending.total, Share::default());
         assert!(pending.shares.is_empty());
     }
+}
+
+#[test]
+fn a_receive_pays_for_no_more_than_it_may_hand_out() {
+    let mut pending = Pending::default();
+    let command =
+        Command::Receive { queue: NOISY, max: 10, max_bytes: 4_096, visibility_ms: None, attempt: None };
+    (0..100).for_each(|_| pending.push(client(command.clone(), Vec::new(), 1 << 20)));
+    assert_eq!(count(&turn(&mut pending), NOISY), 100);
+}
+
+#[test]
+fn late_receives_leave_the_line_at_once() {
+    let mut pending = Pending::default();
+    for until_ms in [[1_000; 50], [1_001; 50]].concat() {
+        pending.push(Operation { until_ms: Some(until_ms), ..receive(NOISY, 1, TURN_BYTES_MAX / 4) });
+    }
+    let taken = pending.take(&mut Allowance::default(), 1_000);
+    assert_eq!(taken.iter().filter(|operation| !operation.is_late(1_000)).count(), 4);
 }
 
 #[test]
@@ -128,7 +147,7 @@ fn a_queue_keeps_its_order() {
     let mut allowance = Allowance::default();
     let mut next = 0;
     while pending.has_more(&allowance) {
-        for operation in pending.take(&mut allowance) {
+        for operation in pending.take(&mut allowance, 0) {
             if let Command::Receive { visibility_ms: Some(at), .. } = operation.command {
                 assert_eq!(at, next);
                 next += 1;

@@ -426,6 +426,29 @@ fn a_node_that_is_far_behind_hides_no_messages() {
 }
 
 #[test]
+fn a_node_that_hears_nothing_of_its_leader_hides_no_messages() {
+    let mut cluster = Cluster::with_one_behind();
+    cluster.deaf = None;
+    cluster.fill(1, 16, 1);
+    cluster.unheard = Some(LEADER);
+    cluster.pass(5_000);
+    let receive = Receive { queue: QUEUE, max: 16, wait_ms: 20_000, visibility_ms: None, attempt: None };
+    for ticket in 0..3 {
+        assert!(cluster.ask_at(BEHIND, Request::Receive { ticket, receive }).is_none());
+    }
+    cluster.pass(3_500);
+    assert_eq!(cluster.node(LEADER).driver.counts(QUEUE).in_flight, 0);
+    assert!(matches!(cluster.replies[..], [Reply::NoLeader]), "the others wait on: {:?}", cluster.replies);
+    cluster.unheard = None;
+    cluster.pass(1_000);
+    assert!(
+        matches!(&cluster.replies[1..], [Reply::Received(all)] if all.len() == 16),
+        "{:?}",
+        cluster.replies
+    );
+}
+
+#[test]
 fn clients_are_sent_away_only_where_they_are_served_no_more() {
     let (mut cluster, [_, follower, _]) = Cluster::of_three();
     cluster.muted = Some(SHARD);
@@ -435,4 +458,73 @@ fn clients_are_sent_away_only_where_they_are_served_no_more() {
     cluster.nodes.retain(|node, _| *node == follower);
     cluster.pass(5_000);
     assert!(cluster.node(follower).driver.sends_clients_away());
+}
+
+#[test]
+fn a_long_line_at_the_leader_hides_no_messages_from_receives_that_gave_up() {
+    const RECEIVES: u64 = 200;
+    let (mut cluster, [leader, follower, _]) = Cluster::of_three();
+    cluster.fill(RECEIVES as usize, 1, 1);
+    // Such receives take a quarter of a turn each.
+    [leader, follower].iter().for_each(|node| cluster.node(*node).driver.shared.sizes.saw(QUEUE, 1 << 20));
+    cluster.sync_ms = (1..=3).map(|node| (node, 100)).collect();
+    let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+    for ticket in 0..RECEIVES {
+        cluster.settle(follower, Some(Input::Request(0, Request::Receive { ticket, receive })));
+    }
+    cluster.pass(20_000);
+    let received = cluster.replies.iter().filter(|reply| matches!(reply, Reply::Received(_))).count() as u64;
+    let counts = cluster.node(leader).driver.counts(QUEUE);
+    assert!(received > 0 && received < RECEIVES, "{received}");
+    assert_eq!(counts.in_flight, received);
+}
+
+#[test]
+fn receives_that_are_repeated_while_nothing_is_committed_count_once() {
+    let (mut cluster, [leader, follower, third]) = Cluster::of_three();
+    cluster.fill(1, 1, 1);
+    cluster.nodes.remove(&third);
+    cluster.sync_ms.insert(follower, 20_000);
+    let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: Some(2_000), attempt: None };
+    for ticket in 0..6 {
+        cluster.ask_at(if ticket == 1 { follower } else { leader }, Request::Receive { ticket, receive });
+        cluster.pass(3_100);
+    }
+    cluster.sync_ms.clear();
+    cluster.pass(10_000);
+    let reply = cluster.ask_at(leader, Request::Receive { ticket: 6, receive });
+    let Some(Reply::Received(received)) = reply else { panic!("{reply:?}") };
+    assert_eq!(received[0].delivery.receive_count, 2);
+}
+
+#[test]
+fn a_new_leader_takes_receives_before_its_first_commit() {
+    let (mut cluster, [old, others @ ..]) = Cluster::of_three();
+    cluster.fill(1, 2, 1);
+    cluster.nodes.remove(&old);
+    cluster.sync_ms = others.map(|node| (node, 100)).into();
+    while cluster.nodes.values().any(|node| node.driver.leaders()[1] == Some(old)) {
+        cluster.pass(TICK_MS);
+    }
+    let receive = Receive { queue: QUEUE, max: 1, wait_ms: 20_000, visibility_ms: None, attempt: None };
+    others.iter().for_each(|node| _ = cluster.ask_at(*node, Request::Receive { ticket: 1, receive }));
+    while !cluster.nodes.values().any(|node| node.driver.serves(SHARD)) {
+        cluster.pass(TICK_MS);
+    }
+    cluster.pass(600);
+    assert!(matches!(cluster.replies[..], [Reply::Received(_), Reply::Received(_)]), "{:?}", cluster.replies);
+}
+
+#[test]
+fn a_receive_goes_to_another_shard_than_one_that_would_hold_it_back() {
+    let mut cluster = Cluster::new(1, &[2; 2]);
+    assert!(cluster.order([1, 2].map(member)) && cluster.takes(creation("q")));
+    cluster.pass(5_000);
+    cluster.send(SHARD);
+    cluster.deaf = Some((BEHIND, SHARD));
+    cluster.pass(1_500);
+    cluster.send(GroupId(2));
+    let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+    let reply = cluster.ask_at(BEHIND, Request::Receive { ticket: 1, receive });
+    assert!(matches!(&reply, Some(Reply::Received(all)) if all[0].shard == GroupId(2)), "{reply:?}");
 }
