@@ -249,6 +249,8 @@ fn a_broker_waits_for_the_one_before_it_to_end() {
         {
             std::thread::sleep(Duration::from_millis(10));
         }
+        // A pod that is deleted by force still has its pause of 5 s, and then it stops.
+        std::thread::sleep(Duration::from_secs(6));
         drop(before);
         assert_eq!(next.join().unwrap(), id);
     });

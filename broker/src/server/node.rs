@@ -27,8 +27,9 @@ use crate::tls::Tls;
 const FORGET_PAUSE: Duration = Duration::from_millis(100);
 /// One part in so many of a small volume is for the log that other members lack.
 const KEPT_LOG_PART: u64 = 10;
-/// Time for which a data directory that is in use is waited for.
-const IN_USE_WAIT: Duration = Duration::from_secs(5);
+/// Time for which a data directory that is in use is waited for. A pod that is deleted by force goes on beside its successor: for its
+/// pause of 5 s, and then until it has stopped in order.
+const IN_USE_WAIT: Duration = Duration::from_secs(20);
 /// Pause between two looks at its lock.
 const IN_USE_PAUSE: Duration = Duration::from_millis(50);
 
