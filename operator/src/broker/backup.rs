@@ -121,7 +121,9 @@ fn failure(job: &Job, pods: &[Pod], now: Timestamp) -> Option<String> {
         Some((pod.creation_timestamp(), trouble.message))
     });
     let mut conditions = job.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    let failed = conditions.find(|condition| condition.type_ == "Failed" && condition.status == "True");
+    // `Failed` comes only after all pods have ended, which one on a dead node does not.
+    let failed =
+        conditions.find(|it| matches!(&*it.type_, "FailureTarget" | "Failed") && it.status == "True");
     let why = said.max().map(|(_, words)| words).or(failed.map(|it| it.message.clone().unwrap_or_default()));
     let waits =
         |pod: &Pod| pod.status.as_ref().is_none_or(|status| status.phase.as_deref() == Some("Pending"));
@@ -184,6 +186,13 @@ mod tests {
         let well = Runs { success: Some(at(21)), failure: None };
         assert_eq!(seen(Some(at(1)), &[done(20), failed.clone()]), well);
         assert_eq!(seen(Some(at(21)), &[done(0), failed]), well, "the newest Job was deleted");
+    }
+
+    #[test]
+    fn a_job_fails_at_its_deadline_also_if_its_pod_is_on_a_dead_node() {
+        let late = json!({ "type": "FailureTarget", "status": "True", "message": "late" });
+        let pod = made(0, json!({ "phase": "Running" }));
+        assert_eq!(failure(&made(0, json!({ "conditions": [late] })), &[pod], at(121).0).unwrap(), "late");
     }
 
     #[test]
