@@ -11,6 +11,7 @@ use cmq_crds::queue::{Queue, QueueStatus};
 use futures_util::{StreamExt, future};
 use kube::runtime::controller::{Action, Config, Controller};
 use kube::runtime::reflector::store::Writer;
+use kube::runtime::watcher::Event;
 use kube::{Api, ResourceExt};
 use tokio::time::timeout;
 
@@ -67,6 +68,11 @@ pub async fn controller(
             let (store, seen) = (writer.as_reader(), context.clone());
             let mut listed = Part::new(part);
             let queues = watch::own_kind(&context.client, part, writer, move |event| {
+                // Without a finalizer, a Queue goes without a last look.
+                if let Event::Delete(queue) = event {
+                    seen.queue_failures.forget(&Key::of(queue));
+                    seen.silences.forget(&Key::of(queue));
+                }
                 seen.tell(seen.neighbours.queue_event(&mut listed, event));
             });
             Controller::for_stream(queues, store)
