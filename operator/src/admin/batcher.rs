@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::breaker::Breaker;
 use super::{
     BrokerConnector, CallError, Change, DeclareAnswer, DeclareRequest, DeclaredQueue, PodAddress, Problem,
-    Withdrawal, Withdrawn,
+    ProblemCode, Withdrawal, Withdrawn,
 };
 use crate::wakes::Key;
 
@@ -20,6 +20,8 @@ const GATHER: Duration = Duration::from_millis(100);
 const BATCH_MAX: usize = 1_000;
 /// Requests that wait for one Broker at most.
 const WAITING_MAX: usize = 10_000;
+/// Time for which calls begin with a pod that has answered in place of the first.
+const SUBSTITUTE_FOR: Duration = Duration::from_secs(15 * 60);
 
 /// What became of a queue that was declared.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +52,20 @@ struct Requests {
     /// It makes a call right now.
     calling: bool,
     breaker: Breaker,
+    /// The pod that is asked before the others, and until when. One that hangs would cost each call its whole time.
+    substitute: Option<(i32, Instant)>,
+}
+
+impl Requests {
+    /// The ordinal of the pod that is asked first.
+    fn first_pod(&self, now: Instant) -> i32 {
+        self.substitute.filter(|(_, until)| now < *until).map_or(0, |(ordinal, _)| ordinal)
+    }
+
+    /// Whether there is anything to remember of the Broker.
+    fn is_needed(&self, now: Instant) -> bool {
+        self.served || !self.breaker.is_stale(now) || self.first_pod(now) != 0
+    }
 }
 
 struct Request {
@@ -116,11 +132,14 @@ impl Batcher {
             let mut brokers = self.0.lock();
             if !brokers.contains_key(&key) {
                 let now = Instant::now();
-                brokers.retain(|_, broker| broker.served || !broker.breaker.is_stale(now));
+                brokers.retain(|_, broker| broker.is_needed(now));
             }
             let broker = brokers.entry(key.clone()).or_default();
-            if let Err(problem) = broker.breaker.check(Instant::now(), broker.calling) {
-                return Err(resting(&key.to_string(), problem));
+            match broker.breaker.check(Instant::now(), broker.calling) {
+                Ok(()) => {}
+                // It can be reached, and the status of a Queue must not say otherwise between two calls.
+                Err(refusal @ CallError::Refused { .. }) => return Err(refusal.clone()),
+                Err(failure) => return Err(resting(&key.to_string(), &failure.to_string())),
             }
             if broker.waiting.len() >= WAITING_MAX {
                 return Err(resting(&key.to_string(), "too many requests wait"));
@@ -144,7 +163,7 @@ impl Inner {
     async fn serve(self: Arc<Self>, key: Key) {
         sleep(GATHER).await;
         while let Some(batch) = self.next_batch(&key) {
-            let answered = self.call(batch).await;
+            let answered = self.call(&key, batch).await;
             let mut brokers = self.lock();
             let broker = brokers.entry(key.clone()).or_default();
             broker.calling = false;
@@ -169,7 +188,7 @@ impl Inner {
         broker.waiting.retain(|request| !request.answer.is_closed());
         if broker.waiting.is_empty() {
             broker.served = false;
-            if broker.breaker.check(Instant::now(), true).is_ok() {
+            if !broker.is_needed(Instant::now()) {
                 brokers.remove(key);
             }
             return None;
@@ -180,10 +199,10 @@ impl Inner {
     }
 
     /// Gives each request its answer; the error is one that no pod answered with.
-    async fn call(&self, batch: Vec<Request>) -> Result<(), CallError> {
+    async fn call(&self, key: &Key, batch: Vec<Request>) -> Result<(), CallError> {
         let mut parts = vec![batch];
         while let Some(part) = parts.pop() {
-            match self.ask(&part).await {
+            match self.ask(key, &part).await {
                 Ok(answer) => settle(part, answer),
                 // One request that the broker cannot read at all must not keep the others from being declared.
                 Err(CallError::Refused { status: 400..500, .. }) if part.len() > 1 => {
@@ -205,7 +224,7 @@ impl Inner {
     }
 
     /// Asks one pod after the other until one answers.
-    async fn ask(&self, batch: &[Request]) -> Result<DeclareAnswer, CallError> {
+    async fn ask(&self, key: &Key, batch: &[Request]) -> Result<DeclareAnswer, CallError> {
         let mut body = DeclareRequest::default();
         for request in batch {
             match &request.item {
@@ -216,12 +235,20 @@ impl Inner {
         // The latest request knows the pods best.
         let pods = batch.last().map_or(&[][..], |request| &request.pods);
         let mut result = Err(resting("", "it has no pods"));
-        for pod in pods {
+        let first = self.lock().get(key).map_or(0, |broker| broker.first_pod(Instant::now()));
+        let (before, from_first) =
+            pods.split_at(pods.iter().position(|pod| pod.ordinal == first).unwrap_or(0));
+        for pod in from_first.iter().chain(before) {
             result = self.ask_pod(pod, &mut body).await;
             if !matches!(
                 result,
                 Err(CallError::Unreachable { .. } | CallError::Refused { status: 500.., .. })
             ) {
+                if let Some(broker) = self.lock().get_mut(key) {
+                    // A refusal may be of this pod alone.
+                    broker.substitute =
+                        result.is_ok().then(|| (pod.ordinal, Instant::now() + SUBSTITUTE_FOR));
+                }
                 break;
             }
         }
@@ -269,10 +296,14 @@ fn settle(batch: Vec<Request>, answer: DeclareAnswer) {
                     (None, None) => Declared::Unchanged,
                 }))
             }
-            Item::Withdraw(withdrawal) => withdrawn
-                .remove(&key(&withdrawal.namespace, &withdrawal.name))
-                .map(Answer::Withdrawn)
-                .ok_or_else(|| mixed_up(&request.pods)),
+            Item::Withdraw(withdrawal) => {
+                let key = key(&withdrawal.namespace, &withdrawal.name);
+                match (withdrawn.remove(&key), problems.remove(&key)) {
+                    (Some(withdrawn), _) => Ok(Answer::Withdrawn(withdrawn)),
+                    (None, Some(problem)) => Err(not_withdrawn(&request.pods, problem)),
+                    (None, None) => Err(mixed_up(&request.pods)),
+                }
+            }
         };
         // A reconcile that was cut off asks again.
         let _ = request.answer.send(answer);
@@ -289,11 +320,21 @@ fn resting(broker: &str, problem: &str) -> CallError {
     CallError::Resting { broker: broker.to_owned(), problem: problem.to_owned() }
 }
 
+/// As if the broker had refused a call with this withdrawal alone.
+fn not_withdrawn(pods: &[PodAddress], Problem { code, message, .. }: Problem) -> CallError {
+    let status = if code == ProblemCode::Busy { 503 } else { 200 };
+    CallError::Refused { pod: broker_of(pods), status, code: "not_withdrawn".into(), message }
+}
+
 /// The broker said nothing about a request. Trying again is harmless.
 fn mixed_up(pods: &[PodAddress]) -> CallError {
-    let pod = pods.first().map(|pod| crate::names::pod(&pod.broker, pod.ordinal)).unwrap_or_default();
     let message = "the answer says nothing about this queue".to_owned();
-    CallError::Refused { pod, status: 200, code: "incomplete_answer".into(), message }
+    CallError::Refused { pod: broker_of(pods), status: 200, code: "incomplete_answer".into(), message }
+}
+
+/// For errors of which any of the pods may be the source.
+fn broker_of(pods: &[PodAddress]) -> String {
+    pods.first().map(|pod| format!("Broker {}", pod.broker_key())).unwrap_or_default()
 }
 
 #[cfg(test)]

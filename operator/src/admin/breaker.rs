@@ -21,14 +21,14 @@ pub(super) struct Breaker {
 #[derive(Debug)]
 struct Rest {
     until: Instant,
-    problem: String,
+    failure: CallError,
 }
 
 impl Breaker {
     /// Whether a call may be made now; if not, the last failure. `under_way` says that one is being made.
-    pub(super) fn check(&self, now: Instant, under_way: bool) -> Result<(), &str> {
+    pub(super) fn check(&self, now: Instant, under_way: bool) -> Result<(), &CallError> {
         match &self.resting {
-            Some(rest) if now < rest.until || under_way => Err(&rest.problem),
+            Some(rest) if now < rest.until || under_way => Err(&rest.failure),
             _ => Ok(()),
         }
     }
@@ -48,7 +48,7 @@ impl Breaker {
         let rest = FIRST.saturating_mul(1 << self.failures.min(8)).min(MOST);
         self.failures = self.failures.saturating_add(1);
         let until = now + rest.mul_f64(0.5 + fastrand::f64() / 2.0);
-        self.resting = Some(Rest { until, problem: error.to_string() });
+        self.resting = Some(Rest { until, failure: error.clone() });
     }
 }
 
@@ -67,7 +67,7 @@ mod tests {
             assert!(breaker.check(now + rest / 3, false).is_err(), "{attempt}");
             now += rest;
             assert!(breaker.check(now, false).is_ok(), "{attempt}");
-            assert_eq!(breaker.check(now, true), Err("orders-cmq-0 cannot be reached: refused"));
+            assert_eq!(breaker.check(now, true), Err(&error));
         }
         breaker.answered();
         assert!(breaker.check(now, true).is_ok());

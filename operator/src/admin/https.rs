@@ -30,7 +30,7 @@ use crate::metrics::Metrics;
 use crate::names;
 use crate::wakes::Key;
 
-/// Time for a connection with its TLS session.
+/// Time for a TCP connection. Its TLS handshake is a part of the time of the call.
 const CONNECT_TIME: Duration = Duration::from_secs(3);
 /// Time for a call that reads.
 const READ_TIME: Duration = Duration::from_secs(5);

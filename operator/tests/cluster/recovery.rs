@@ -69,6 +69,22 @@ fn looks_at_a_broker_do_not_hurry_the_queues_that_it_refuses() {
 }
 
 #[test]
+fn a_broker_that_says_that_it_is_busy_is_never_called_unreachable() {
+    simulated(async {
+        let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
+        let mut operator = Operator::start(&world, &faults);
+        broker(&world, "bus", json!({}));
+        run_to_rest(&world, &faults, &mut operator).await;
+        let _ = fail_always(&faults, "declare shop/bus", WriteFailure::Conflict);
+        QUEUES.iter().for_each(|name| queue(&world, name, json!({ "brokerRef": { "name": "bus" } })));
+        for _ in 0..150 {
+            sleep(Duration::from_secs(2)).await;
+            assert_eq!(QUEUES.map(|name| condition(&world, "Queue", name, "Ready")), ["False BrokerBusy"; 2]);
+        }
+    });
+}
+
+#[test]
 fn a_status_that_cannot_be_written_is_tried_less_and_less_often() {
     // Without its Broker a Queue waits, and with it a Queue is settled.
     for name in ["other", "bus"] {

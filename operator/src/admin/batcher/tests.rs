@@ -73,10 +73,13 @@ impl BrokerConnector for Broker {
             }
             let changed = request.queues.iter().filter(|queue| queue.name.starts_with("new"));
             let problems = request.queues.iter().filter(|queue| queue.name.starts_with("bad"));
-            let withdrawn = request.withdraw.iter().filter(|withdrawal| withdrawal.name != "unheard");
+            let is_for = |name| move |withdrawal: &&Withdrawal| withdrawal.name == name;
+            let changed_since = |_| Problem { code: ProblemCode::Busy, ..problem("late") };
+            let late = request.withdraw.iter().filter(is_for("late")).map(changed_since);
+            let withdrawn = request.withdraw.iter().filter(is_for("x"));
             Ok(DeclareAnswer {
                 changed: changed.map(|queue| changed_queue(&queue.name)).collect(),
-                problems: problems.map(|queue| problem(&queue.name)).collect(),
+                problems: problems.map(|queue| problem(&queue.name)).chain(late).collect(),
                 withdrawn: withdrawn.map(|withdrawal| gone(&withdrawal.name)).collect(),
                 revision: Some(self.sizes().len() as u64),
             })
@@ -189,12 +192,34 @@ async fn a_withdrawal_without_a_word_is_an_error() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_withdrawal_that_fails_has_the_reason_of_the_broker() {
+    let batcher = Batcher::new(Arc::new(Broker::default()));
+    let answer = batcher.withdraw(&pods("orders", 1), withdrawal("late")).await;
+    assert!(
+        matches!(&answer, Err(CallError::Refused { status: 503, message, .. }) if message == "it exists"),
+        "{answer:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_next_pod_is_asked_when_one_does_not_answer() {
     let broker = Arc::new(Broker { dead_pods: vec![0, 1], ..Broker::default() });
     let batcher = Batcher::new(broker.clone());
     assert_eq!(batcher.declare(&pods("orders", 3), queue("old")).await, Ok(Declared::Unchanged));
-    let asked: Vec<_> = broker.calls.lock().unwrap().iter().map(|(ordinal, _)| *ordinal).collect();
-    assert_eq!(asked, [0, 1, 2]);
+    let asked = || Vec::from_iter(broker.calls.lock().unwrap().drain(..).map(|(ordinal, _)| ordinal));
+    assert_eq!(asked(), [0, 1, 2]);
+
+    sleep(Duration::from_secs(60)).await;
+    batcher.declare(&pods("orders", 3), queue("old")).await.unwrap();
+    assert_eq!(asked(), [2], "nobody waits for the others again");
+    batcher.declare(&pods("orders", 2), queue("old")).await.unwrap_err();
+    assert_eq!(asked(), [0, 1], "that pod is gone");
+
+    sleep(Duration::from_secs(60)).await;
+    for name in ["poison", "old"] {
+        let _ = batcher.declare(&pods("orders", 3), queue(name)).await;
+    }
+    assert_eq!(asked(), [2, 0, 1, 2], "after a refusal the others get their chance");
 }
 
 #[tokio::test(start_paused = true)]
