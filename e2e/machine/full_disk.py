@@ -284,8 +284,8 @@ def eat_the_reserve(broker, volume, ledger, program, data):
             except (OSError, ValueError, http.client.HTTPException):
                 break
             except AssertionError as error:
-                # The call that is in flight when it fails may still get an answer.
-                if "the broker is stopping" not in str(error):
+                # The call that is in flight when it fails may still get an answer: which one depends on whether it had begun.
+                if not any(words in str(error) for words in ("the broker is stopping", "may have been done")):
                     raise
                 break
             time.sleep(0.2)
