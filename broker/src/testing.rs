@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::config::Cli;
-use crate::replication::answers::{ANSWERS_BYTES_MIN, AnswerMemory, AnswerShare, Line};
+use crate::replication::answers::{ANSWERS_BYTES_MIN, AnswerMemory, AnswerShare, WaitList};
 use crate::replication::driver;
 use crate::replication::runtime::{Node, NodeHandle, Outlets};
 use crate::server::node::{self, Meeting};
@@ -57,11 +57,11 @@ pub fn shown(service: &Service) -> Vec<String> {
 
 /// Memory for answers, in bytes.
 #[derive(Debug)]
-pub(crate) struct Memory(AtomicUsize, Line);
+pub(crate) struct Memory(AtomicUsize, WaitList);
 
 impl Memory {
     pub(crate) fn new(bytes: usize) -> Arc<Self> {
-        Arc::new(Self(AtomicUsize::new(bytes), Line::default()))
+        Arc::new(Self(AtomicUsize::new(bytes), WaitList::default()))
     }
 }
 
@@ -78,7 +78,7 @@ impl AnswerMemory for Memory {
         self.0.fetch_add(bytes, Relaxed);
     }
 
-    fn line(&self) -> &Line {
+    fn wait_list(&self) -> &WaitList {
         &self.1
     }
 }

@@ -4,7 +4,8 @@
 //! make a dead letter.
 //!
 //! Receives that find too little take it as soon as there is enough. That alone would let small ones keep a large one waiting for ever,
-//! and a strict order would make all wait behind the large ones. So they also stand in a [`Line`], whose first one gets a short turn.
+//! and a strict order would make all wait behind the large ones. So they also stand on a [`WaitList`], whose first one gets priority
+//! for a short time.
 
 use std::fmt::Debug;
 use std::mem;
@@ -25,12 +26,12 @@ const FIELDS_BYTES: usize = 8 << 10;
 pub const ANSWERS_BYTES_MIN: usize = answer_bytes(RECEIVE_BYTES_MAX as usize + 2 * BESIDE_BYTES_MAX);
 /// Pause before a receive without memory looks for some again.
 const PAUSE: Duration = Duration::from_millis(10);
-/// The same during its turn, for which the others wait.
-const PAUSE_IN_TURN: Duration = Duration::from_millis(1);
-/// The longest turn of a receive: no other one gets memory meanwhile.
-pub const TURN_MAX: Duration = Duration::from_millis(250);
-/// The time until the next turn, in times of what the last one took. So a receive that never gets enough costs the others little.
-const REST_PER_TURN: u32 = 4;
+/// The same while it has priority, for which the others wait.
+const PAUSE_WITH_PRIORITY: Duration = Duration::from_millis(1);
+/// The longest time for which a receive has priority: no other one gets memory meanwhile.
+pub const PRIORITY_MAX: Duration = Duration::from_millis(250);
+/// The time until the next one gets priority, in times of what the last one took. So a receive that never gets enough costs the others little.
+const REST_PER_PRIORITY: u32 = 4;
 
 /// Bytes that an answer takes at most whose messages have `body_bytes` together.
 const fn answer_bytes(body_bytes: usize) -> usize {
@@ -48,42 +49,42 @@ pub trait AnswerMemory: Debug + Send + Sync {
     /// Gives back some of what was taken.
     fn give_back(&self, bytes: usize);
 
-    /// The line of all who share this memory.
-    fn line(&self) -> &Line;
+    /// Those who wait for this memory.
+    fn wait_list(&self) -> &WaitList;
 }
 
 /// The receives that wait for memory, in the order of their arrival.
 #[derive(Debug, Default)]
-pub struct Line {
-    /// When the next turn may begin. Who holds the lock is the first.
-    next_turn: Mutex<Option<Instant>>,
-    is_in_turn: AtomicBool,
+pub struct WaitList {
+    /// When the next one may get priority. Who holds the lock is the first.
+    next_at: Mutex<Option<Instant>>,
+    has_priority: AtomicBool,
 }
 
-impl Line {
-    async fn turn(&self) -> Turn<'_> {
-        let next_turn = self.next_turn.lock().await;
-        if let Some(next_turn) = *next_turn {
-            sleep_until(next_turn).await;
+impl WaitList {
+    async fn priority(&self) -> Priority<'_> {
+        let next_at = self.next_at.lock().await;
+        if let Some(next_at) = *next_at {
+            sleep_until(next_at).await;
         }
-        self.is_in_turn.store(true, Relaxed);
-        Turn { line: self, next_turn, began: Instant::now() }
+        self.has_priority.store(true, Relaxed);
+        Priority { wait_list: self, next_at, began: Instant::now() }
     }
 }
 
 /// As long as it lives, memory that comes back is kept from all other receives.
-struct Turn<'a> {
-    line: &'a Line,
-    next_turn: MutexGuard<'a, Option<Instant>>,
+struct Priority<'a> {
+    wait_list: &'a WaitList,
+    next_at: MutexGuard<'a, Option<Instant>>,
     began: Instant,
 }
 
-impl Drop for Turn<'_> {
+impl Drop for Priority<'_> {
     fn drop(&mut self) {
-        self.line.is_in_turn.store(false, Relaxed);
+        self.wait_list.has_priority.store(false, Relaxed);
         // Long enough for each of the others to look once.
-        let rest = REST_PER_TURN * self.began.elapsed().clamp(PAUSE / 2, TURN_MAX);
-        *self.next_turn = Some(Instant::now() + rest);
+        let rest = REST_PER_PRIORITY * self.began.elapsed().clamp(PAUSE / 2, PRIORITY_MAX);
+        *self.next_at = Some(Instant::now() + rest);
     }
 }
 
@@ -120,21 +121,21 @@ impl AnswerShare {
     /// Sets memory aside for messages of `body_bytes` together, instead of what was set aside before. False: there is too
     /// little now.
     pub(super) fn set_aside(&mut self, body_bytes: usize) -> bool {
-        let may_take = !self.memory.line().is_in_turn.load(Relaxed);
+        let may_take = !self.memory.wait_list().has_priority.load(Relaxed);
         self.replace(answer_bytes(body_bytes), |memory, bytes| may_take && memory.take(bytes))
     }
 
     /// As [`AnswerShare::set_aside`], but waits until there is enough.
     pub(super) async fn wait_for(&mut self, body_bytes: usize) {
         let (bytes, memory) = (answer_bytes(body_bytes), self.memory.clone());
-        let line = memory.line();
+        let wait_list = memory.wait_list();
         loop {
-            let _turn = tokio::select! {
+            let _priority = tokio::select! {
                 biased;
-                () = self.look_for(bytes, PAUSE, || !line.is_in_turn.load(Relaxed)) => return,
-                turn = line.turn() => turn,
+                () = self.look_for(bytes, PAUSE, || !wait_list.has_priority.load(Relaxed)) => return,
+                priority = wait_list.priority() => priority,
             };
-            if timeout(TURN_MAX, self.look_for(bytes, PAUSE_IN_TURN, || true)).await.is_ok() {
+            if timeout(PRIORITY_MAX, self.look_for(bytes, PAUSE_WITH_PRIORITY, || true)).await.is_ok() {
                 return;
             }
         }
@@ -186,7 +187,7 @@ mod tests {
         tokio::select! {
             biased;
             () = small_receives => {}
-            served = timeout(TURN_MAX, large.wait_for(RECEIVE_BYTES_MAX as usize)) => served.unwrap(),
+            served = timeout(PRIORITY_MAX, large.wait_for(RECEIVE_BYTES_MAX as usize)) => served.unwrap(),
         }
     }
 
@@ -209,7 +210,7 @@ mod tests {
             sleep(PAUSE).await;
         }
         large.shutdown().await;
-        assert!(share().set_aside(4_096), "who leaves ends its turn");
+        assert!(share().set_aside(4_096), "who leaves gives up its priority");
     }
 
     #[test]

@@ -45,6 +45,11 @@ pub enum Work {
 }
 
 impl Work {
+    /// Whether it hands out messages.
+    pub(crate) fn is_receive(&self) -> bool {
+        matches!(self, Self::Shard(Command::Receive { .. }, _))
+    }
+
     /// Bytes of what a client may make large.
     pub(crate) fn body_bytes(&self) -> usize {
         match self {
@@ -197,7 +202,7 @@ impl<T> Calls<T> {
 
     /// Whether a call would hand out messages.
     pub(crate) fn is_receive(&self, number: u64) -> bool {
-        self.open.get(&number).is_some_and(|open| matches!(open.call.caller, Caller::Receive(_)))
+        self.open.get(&number).is_some_and(|open| open.call.work.is_receive())
     }
 
     /// The message that puts a call to the leader of `term`; None: the leader of an earlier term has it, and the log will

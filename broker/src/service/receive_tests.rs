@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use super::types::{Outgoing, ReceivedMessage, ServiceError};
 use super::{Rules, Service};
-use crate::replication::answers::{ANSWERS_BYTES_MIN, AnswerMemory, AnswerShare, Line};
+use crate::replication::answers::{ANSWERS_BYTES_MIN, AnswerMemory, AnswerShare, WaitList};
 use crate::testing::{Memory, SOON, TestNode};
 
 const LARGEST: usize = RECEIVE_BYTES_MAX as usize;
@@ -82,7 +82,7 @@ async fn a_burst_of_large_receives_is_served_one_after_the_other() {
 
 /// Others take whatever is free at once: only who waits gets some.
 #[derive(Debug, Default)]
-struct Crowded(Line);
+struct Crowded(WaitList);
 
 impl AnswerMemory for Crowded {
     fn take(&self, _: usize) -> bool {
@@ -95,7 +95,7 @@ impl AnswerMemory for Crowded {
 
     fn give_back(&self, _: usize) {}
 
-    fn line(&self) -> &Line {
+    fn wait_list(&self) -> &WaitList {
         &self.0
     }
 }

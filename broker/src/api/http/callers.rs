@@ -16,7 +16,7 @@ use prometheus::IntCounter;
 use tokio::task::AbortHandle;
 
 use super::limits::READ_BUFFER_BYTES;
-use crate::replication::answers::{AnswerMemory, AnswerShare, Line};
+use crate::replication::answers::{AnswerMemory, AnswerShare, WaitList};
 
 /// Of what a caller holds, so much must move within [`MOVES_WITHIN`](super::limits::MOVES_WITHIN): one in so many bytes, or calls.
 const MOVES_ONE_IN: usize = 8;
@@ -55,7 +55,7 @@ struct Port {
     all: Amounts,
     free: [AtomicIsize; RESOURCES],
     /// Receives that wait for [`Resource::AnswerBytes`].
-    receives: Line,
+    receives: WaitList,
     started: Instant,
     closed: IntCounter,
     open: Mutex<Open>,
@@ -342,7 +342,7 @@ impl AnswerMemory for Account {
         self.port.give_back(Resource::AnswerBytes, bytes);
     }
 
-    fn line(&self) -> &Line {
+    fn wait_list(&self) -> &WaitList {
         &self.port.receives
     }
 }

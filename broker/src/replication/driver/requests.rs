@@ -31,6 +31,21 @@ fn receive_bytes(max: u16, message_bytes: usize) -> u32 {
     bytes.clamp(RECEIVE_BYTES_MIN, RECEIVE_BYTES_MAX)
 }
 
+/// A shard that a receive could take from. The fields decide in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    /// The receive would have to wait there.
+    holds_back: bool,
+    /// Other receives are about to take all that it has.
+    is_claimed: bool,
+    /// Of its next message; the most urgent has the least.
+    rank: u8,
+    /// When that message was sent, or a random number.
+    order: u64,
+    /// Its place among the groups.
+    at: usize,
+}
+
 impl<T: Token> Driver<T> {
     pub(super) fn request(&mut self, token: T, request: Request) {
         if self.shared.is_stopping {
@@ -121,7 +136,7 @@ impl<T: Token> Driver<T> {
     /// Puts a call on its way, here or to another node.
     pub(super) fn place(&mut self, call: Call<T>) {
         let group = &mut self.groups[usize::from(call.group.0)];
-        let is_receive = matches!(call.caller, Caller::Receive(_));
+        let is_receive = call.work.is_receive();
         if group.is_serving() && !(is_receive && group.holds_back_receives(&self.shared)) {
             group.take(call, &mut self.shared);
         } else if call.group != GroupId::CATALOGUE && self.shared.is_left_behind() {
@@ -236,16 +251,13 @@ impl<T: Token> Driver<T> {
         repeating.or_else(|| self.choose_for_receive(waiter))
     }
 
-    /// The shard from which a receive takes next, of those that have something ready and a leader: the one with the most urgent
-    /// message, unless other receives are about to take all that it has. Of equals it is the one whose message is the oldest;
-    /// older ones that are delayed for days do not count. Where there are message groups it is any of them, or a long backlog of
-    /// one group would hold up groups of other shards. A shard that holds receives back comes last. One that repeats a receive which
-    /// is still on its way follows that.
+    /// The shard from which a receive takes next, of those that have something ready and a leader: the least [`Candidate`]. Of equals it
+    /// is the one whose message is the oldest; older ones that are delayed for days do not count. Where there are message groups it is
+    /// any of them, or a long backlog of one group would hold up groups of other shards. One that repeats a receive which is still on
+    /// its way follows that.
     fn choose_for_receive(&mut self, waiter: &Waiter<T>) -> Option<usize> {
         let (queue, mut oldest, mut any, mut has_groups) = (waiter.queue, None, None, false);
-        let first = |so_far: Option<(bool, bool, u8, u64, usize)>, other| {
-            Some(so_far.map_or(other, |best| best.min(other)))
-        };
+        let first = |so_far: Option<Candidate>, other| Some(so_far.map_or(other, |best| best.min(other)));
         let followed =
             waiter.attempt.and_then(|attempt| self.shared.attempts.get(&(queue, attempt)).copied());
         for at in 1..self.groups.len() {
@@ -264,14 +276,19 @@ impl<T: Token> Driver<T> {
             }
             let sent_ms = next.sent_ms.saturating_add(if is_led { 0 } else { LEAD_OF_LOCAL_MS });
             let chance = self.shared.random() >> if is_led { LEAD_OF_LOCAL_BITS } else { 0 };
-            let is_held = self.groups[at].holds_back_receives(&self.shared);
-            let is_claimed = self.unclaimed(queue, at) == 0;
-            oldest = first(oldest, (is_held, is_claimed, next.rank, sent_ms, at));
-            any = first(any, (is_held, is_claimed, next.rank, chance, at));
+            let candidate = Candidate {
+                holds_back: self.groups[at].holds_back_receives(&self.shared),
+                is_claimed: self.unclaimed(queue, at) == 0,
+                rank: next.rank,
+                order: sent_ms,
+                at,
+            };
+            oldest = first(oldest, candidate);
+            any = first(any, Candidate { order: chance, ..candidate });
             has_groups |= next.has_groups;
         }
         let chosen = if has_groups { any } else { oldest };
-        chosen.map(|(.., at)| at).filter(|_| self.has_leases_left(queue))
+        chosen.map(|chosen| chosen.at).filter(|_| self.has_leases_left(queue))
     }
 
     /// A shard that may have messages ready, and no leader that this node knows of.

@@ -70,8 +70,7 @@ impl<T: Token> Group<T> {
         let raft = &self.raw.raft;
         let is_of_term = raft.term == call.term || faults::is_active(Fault::CallOfOtherTerm);
         let is_of_kind = matches!(call.work, Work::Catalogue(_)) == (self.id == GroupId::CATALOGUE);
-        let is_receive = matches!(call.work, Work::Shard(Command::Receive { .. }, _));
-        if is_receive && self.is_serving() && self.holds_back_receives(shared) {
+        if call.work.is_receive() && self.is_serving() && self.holds_back_receives(shared) {
             // As if it had got lost: its node sends it again.
             return;
         }
@@ -128,6 +127,7 @@ impl<T: Token> Group<T> {
     }
 
     fn push(&mut self, caller: Caller<T>, work: Work, shared: &Shared<T>) {
+        let can_be_late = work.is_receive() && matches!(caller, Caller::Elsewhere(_));
         match work {
             Work::Catalogue(command) => self.pending.push_catalogue(caller, command),
             Work::Shard(command, bodies) => {
@@ -135,8 +135,6 @@ impl<T: Token> Group<T> {
                     Command::Receive { queue, .. } => shared.sizes.of(*queue),
                     _ => 0,
                 };
-                let can_be_late =
-                    matches!((&caller, &command), (Caller::Elsewhere(_), Command::Receive { .. }));
                 let mut operation = Operation::new(caller, command, bodies, message_bytes);
                 operation.until_ms = can_be_late.then_some(shared.world.monotonic_ms + RECEIVE_WAIT_MS);
                 self.pending.push(operation);
