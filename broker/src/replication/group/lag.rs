@@ -53,7 +53,8 @@ impl<T: Token> Group<T> {
 
     /// Whether a receive would get its messages only after its caller has given up: this node does not hear its leader, or it leads and
     /// an entry has waited too long for the others. Each new try of the client would be counted too, until the messages are dead letters
-    /// that nobody has seen. So receives wait outside the log, as they do while there is no leader.
+    /// that nobody has seen. So receives wait outside the log, as they do while there is no leader. Those that got an entry before the
+    /// stall showed still count once.
     pub(crate) fn holds_back_receives(&self, shared: &Shared<T>) -> bool {
         if !self.is_serving() {
             return !self.is_in_touch();

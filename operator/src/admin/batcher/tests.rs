@@ -220,6 +220,10 @@ async fn the_next_pod_is_asked_when_one_does_not_answer() {
         let _ = batcher.declare(&pods("orders", 3), queue(name)).await;
     }
     assert_eq!(asked(), [2, 0, 1, 2], "after a refusal the others get their chance");
+
+    sleep(SUBSTITUTE_FOR).await;
+    batcher.declare(&pods("orders", 3), queue("old")).await.unwrap();
+    assert_eq!(asked(), [0, 1, 2], "the first pod may be back");
 }
 
 #[tokio::test(start_paused = true)]
