@@ -498,23 +498,6 @@ fn receives_that_are_repeated_while_nothing_is_committed_count_once() {
 }
 
 #[test]
-fn a_leader_that_commits_nothing_takes_no_receive_of_a_sound_follower() {
-    let (mut cluster, [leader, follower, third]) = Cluster::of_three();
-    cluster.fill(1, 1, 1);
-    cluster.nodes.remove(&third);
-    cluster.sync_ms.insert(leader, 8_000);
-    cluster.send_at(leader);
-    cluster.pass(3_100);
-    let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
-    cluster.ask_at(follower, Request::Receive { ticket: 1, receive });
-    cluster.pass(3_100);
-    cluster.sync_ms.clear();
-    cluster.pass(10_000);
-    let received = cluster.replies.iter().filter(|reply| matches!(reply, Reply::Received(_))).count() as u64;
-    assert_eq!(cluster.node(leader).driver.counts(QUEUE).in_flight, received, "{:?}", cluster.replies);
-}
-
-#[test]
 fn a_new_leader_takes_receives_before_its_first_commit() {
     let (mut cluster, [old, others @ ..]) = Cluster::of_three();
     cluster.fill(1, 2, 1);

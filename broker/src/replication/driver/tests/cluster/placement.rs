@@ -83,6 +83,22 @@ fn a_witness_gets_no_bodies_with_its_entries() {
 }
 
 #[test]
+fn a_leader_that_commits_nothing_takes_no_receives_of_a_sound_witness() {
+    let mut cluster = Cluster::of_five(1);
+    let leader = cluster.leader();
+    assert_eq!(cluster.role(5), Role::Witness);
+    cluster.sync_ms = (1..=3).filter(|voter| *voter != leader).map(|voter| (voter, 20_000)).collect();
+    cluster.send_at(leader);
+    cluster.pass(3_100);
+    cluster.ask_at(5, RECEIVE);
+    cluster.pass(3_100);
+    cluster.sync_ms.clear();
+    cluster.pass(16_000);
+    assert!(!cluster.replies.iter().any(|reply| matches!(reply, Reply::Received(_))));
+    assert_eq!(cluster.node(leader).driver.counts(QueueId(0)).in_flight, 0);
+}
+
+#[test]
 fn those_who_stay_fetch_what_they_lack() {
     let mut cluster = Cluster::of_five(5);
     cluster.change_to(&[3, 4, 5]);
