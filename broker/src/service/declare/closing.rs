@@ -167,9 +167,8 @@ impl Service {
             match queue.attributes.closed {
                 false => settled.push((queue, Ok(State::InUse { messages }))),
                 true if is_drained => drained.push(queue),
-                true if messages > 0 => settled.push((queue, Ok(State::NotEmpty { messages }))),
                 true if self.has_sources(&queue) => settled.push((queue, Ok(State::InUse { messages }))),
-                true if is_last => settled.push((queue, Ok(State::NotEmpty { messages }))),
+                true if messages > 0 || is_last => settled.push((queue, Ok(State::NotEmpty { messages }))),
                 true => behind.push(queue),
             }
         }

@@ -234,6 +234,19 @@ async fn queues_of_calls_are_adopted_only_when_asked() {
 }
 
 #[tokio::test]
+async fn a_closed_dead_letter_queue_that_is_to_be_deleted_waits_for_its_source() {
+    let broker = Broker::start(2, true).await;
+    let dead = queue("dead", json!({ "deletionPolicy": "DeleteIfEmpty" }));
+    assert_eq!(problems(&broker.declare(&queues(&[dead, source("source", "dead")])).await), NOTHING);
+    broker.send("dead", &[b"1"], None).await;
+    broker.declare(&withdraw(&["dead"])).await;
+    assert!(matches!(broker.try_send("dead").await, Err(ServiceError::QueueClosed(_))));
+    let delete = json!({ "withdraw": [{ "namespace": "shop", "name": "dead", "deletionPolicy": "Delete" }] });
+    assert_eq!(withdrawn(&broker.declare(&delete).await), ["dead: waiting 1 in_use"]);
+    broker.end().await;
+}
+
+#[tokio::test]
 async fn queues_leave_by_their_policy() {
     let broker = Broker::start(2, true).await;
     let with = |name: &str, policy: &str| queue(name, json!({ "deletionPolicy": policy }));
