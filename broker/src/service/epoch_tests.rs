@@ -159,4 +159,30 @@ async fn a_broker_that_is_behind_does_not_call_the_handle_of_a_new_queue_invalid
         tokio::join!(biased; behind.delete("q", &handles, StaleHandle::Refuse), async { learn() });
     assert!(matches!(deleted, Err(ServiceError::Busy(_))), "{deleted:?}");
     assert_eq!(behind.delete("q", &handles, StaleHandle::Refuse).await, Ok(vec![Ok(())]));
+
+    // Nor when it cannot find out.
+    service.delete_queue("q", false).await.unwrap();
+    create().await;
+    service.send_all(&["b"]).await;
+    let handle = service.receive("q", 1, None, None, &mut share()).await.unwrap().remove(0).receipt_handle;
+    node.end().await;
+    assert_eq!(behind.delete("q", &[&handle], StaleHandle::Refuse).await, Err(ServiceError::Stopping));
+}
+
+#[tokio::test]
+async fn a_broker_that_is_behind_knows_which_queues_exist_where_calls_create_none() {
+    let (service, node) = start(Waits::default()).await;
+    let create = async |service: &Service| {
+        service.create_queue("q", Default::default(), Default::default(), None).await
+    };
+    let feed = Feed::default();
+    let learn = async || feed.apply(CatalogueEvent::Reloaded(service.queues()));
+    let rules = Rules { creates_queues: false, ..Rules::default() };
+    let behind = Service::new(node.handle.clone(), feed.clone(), rules);
+    create(&service).await.unwrap();
+    let (created, ()) = tokio::join!(biased; create(&behind), learn());
+    assert_eq!(created, Err(ServiceError::QueueExists("q".into())));
+    service.delete_queue("q", false).await.unwrap();
+    let (created, ()) = tokio::join!(biased; create(&behind), learn());
+    assert_eq!(created, Err(ServiceError::QueuesAreDeclared("q".into())));
 }

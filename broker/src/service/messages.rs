@@ -19,8 +19,6 @@ use super::{Service, failure};
 use crate::replication::answers::AnswerShare;
 use crate::replication::{GroupId, Receive, Received, Reply, Request};
 
-const CREATED_ANEW: ServiceError = ServiceError::Busy("the queue was created anew a moment ago");
-
 /// Deliveries, what is asked of each, and at which places of the call they stand.
 type Named<T> = (Vec<usize>, Vec<(DeliveryId, T)>);
 
@@ -140,8 +138,8 @@ impl Service {
                 deliveries.push((delivery, what));
             }
         }
-        if names_newer_queue && self.was_created_anew(entry).await {
-            return Err(CREATED_ANEW);
+        if names_newer_queue {
+            self.check_not_created_anew(entry).await?;
         }
         let request = &request;
         let replies = by_shard.into_iter().map(|(shard, (places, deliveries))| async move {
@@ -163,15 +161,21 @@ impl Service {
 
     /// Says why a call was refused.
     pub(super) async fn refused(&self, refusal: Refusal, queue: &QueueEntry) -> ServiceError {
-        if refusal == Refusal::QueueMissing && self.was_created_anew(queue).await {
-            return CREATED_ANEW;
+        if refusal == Refusal::QueueMissing
+            && let Err(error) = self.check_not_created_anew(queue).await
+        {
+            return error;
         }
         refused(refusal, queue)
     }
 
-    /// Whether another node has deleted a queue and created one of its name, which the next call will find.
-    async fn was_created_anew(&self, queue: &QueueEntry) -> bool {
-        self.refresh().await.is_ok() && self.directory.find(&queue.name).is_some_and(|now| now.id != queue.id)
+    /// Fails if another node has deleted a queue and created one of its name, which the next call will find; or if that cannot be told.
+    async fn check_not_created_anew(&self, queue: &QueueEntry) -> Result<(), ServiceError> {
+        self.refresh().await?;
+        if self.directory.find(&queue.name).is_some_and(|now| now.id != queue.id) {
+            return Err(ServiceError::Busy("the queue was created anew a moment ago"));
+        }
+        Ok(())
     }
 }
 

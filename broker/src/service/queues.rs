@@ -26,8 +26,13 @@ impl Service {
         labels: Labels,
         dead_letter_queue: Option<&str>,
     ) -> Result<QueueId, ServiceError> {
-        if !self.inner.rules.creates_queues && !self.directory.has_folded(name) {
-            return Err(ServiceError::QueuesAreDeclared(name.into()));
+        if !self.inner.rules.creates_queues {
+            self.refresh().await?;
+            return Err(if self.directory.has_folded(name) {
+                ServiceError::QueueExists(name.into())
+            } else {
+                ServiceError::QueuesAreDeclared(name.into())
+            });
         }
         let command = CatalogueCommand::Put {
             name: name.into(),
