@@ -80,5 +80,8 @@ impl Service {
 /// Tells a message from others that a worker sends with the same handle. A repeated call may have another trace.
 fn content_hash(message: &Outgoing) -> u64 {
     let head = MessageHead { trace: None, ..message.head.as_deref().cloned().unwrap_or_default() };
-    xxh3_64_with_seed(&message.body, xxh3_64(&head.encode()))
+    let mut rest = head.encode();
+    rest.extend(message.delay.map_or(u64::MAX, |delay| delay.as_secs()).to_be_bytes());
+    rest.push(message.priority);
+    xxh3_64_with_seed(&message.body, xxh3_64(&rest))
 }

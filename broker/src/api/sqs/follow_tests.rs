@@ -52,6 +52,12 @@ async fn one_message_is_done_and_here_is_the_next() {
     // The page is deleted: nothing else follows it, also not where the first message went.
     let refused = broker.sqs("SendMessage", next("bill", "another bill", &page)).await.unwrap_err();
     assert!(refused.contains("deleted already. Nothing was sent."), "{refused}");
+    for attribute in ["cmq.delaySeconds", "cmq.priority"] {
+        let mut other = next("bill", "a bill", &page);
+        other["MessageAttributes"][attribute] = json!({"DataType": "Number", "StringValue": "1"});
+        let refused = broker.sqs("SendMessage", other).await.unwrap_err();
+        assert!(refused.contains("deleted already. Nothing was sent."), "{attribute}: {refused}");
+    }
     let counted = json!({"QueueUrl": "scan", "AttributeNames": ["All"]});
     let counts = call(&broker, "GetQueueAttributes", counted).await;
     assert_eq!(counts["Attributes"]["ApproximateNumberOfMessagesNotVisible"], "0");
