@@ -32,6 +32,7 @@ pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, PutMode}
 pub use labels::{LabelChange, Labels};
 pub use members::{MEMBERS_MAX, Member, REPLICATION_FACTORS, Seat, ZONE_BYTES_MAX};
 pub use owner::{DeletionPolicy, ObjectRef, Owner, Realm};
+pub use salvage::OrderNumbers;
 pub use shards::Growth;
 
 /// Milliseconds for which a deleted name may be closed at most.

@@ -8,6 +8,7 @@ use cmq_engine::browse::{MessageState, Seen};
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::chunk::ChunkKey;
 use cmq_engine::message::{BodyRef, LaneId, QueueEpoch};
+use cmq_engine::shard::Shard;
 
 use crate::inspect::volume::Volume;
 use crate::replication::offline::{GroupImage, QUEUE_IDS_SKIPPED};
@@ -42,8 +43,11 @@ pub(super) fn find(volume: &mut Volume) -> Result<Losses, StoreError> {
     let catalogue = first.machine.catalogue_mut().expect("the first group is the catalogue");
     let mut search =
         Search { image, catalogue, shards: shards.len() as u16, shelter: None, losses: Losses::default() };
-    for shard in shards.iter().filter_map(GroupImage::shard) {
-        shard.queue_attributes().for_each(|(epoch, attributes)| search.keep_queue(epoch, attributes));
+    for (epoch, attributes, begun) in
+        shards.iter().filter_map(GroupImage::shard).flat_map(Shard::known_queues)
+    {
+        search.keep_queue(epoch, attributes);
+        search.catalogue.keep_orders(epoch.queue, begun);
     }
     for (at, group) in (1..).zip(shards) {
         group.look_for_chunks(image);

@@ -33,6 +33,7 @@ use crate::testing::share;
 
 mod anywhere;
 mod moved;
+mod orders;
 
 const PAGE: usize = 4096;
 const MESSAGES: usize = 600;

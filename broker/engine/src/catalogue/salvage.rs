@@ -2,10 +2,20 @@
 
 use std::sync::Arc;
 
-use super::{Catalogue, QueueEntry};
+use super::{Catalogue, QueueEntry, Redrive, Rewind};
 use crate::attributes::{QueueAttributes, QueueId};
+use crate::limits::REWINDS_MAX;
 use crate::message::QueueEpoch;
 use crate::row::RowKey;
+
+/// How many rewinds and redrives a queue has had.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OrderNumbers {
+    /// Number of the last rewind; 0: there was none.
+    pub rewind: u64,
+    /// Number of the last redrive; 0: there was none.
+    pub redrive: u64,
+}
 
 impl Catalogue {
     /// Makes rows fit together that may be of different times. Those of one time stay as they are.
@@ -43,6 +53,33 @@ impl Catalogue {
         self.next_id = self.next_id.max(id.0.saturating_add(1));
         self.list(Arc::new(QueueEntry { epoch: epoch.epoch, revision: self.revision, ..entry }));
         old.is_none()
+    }
+
+    /// Counts the rewinds and redrives of a queue on behind those that a shard has begun: it would not take a number twice. What
+    /// they asked for is lost, so the rewind reaches no message, and the redrive is stopped.
+    pub fn keep_orders(&mut self, id: QueueId, begun: OrderNumbers) {
+        let Some(old) = self.names.get(&id).map(|name| self.queues[name].clone()) else { return };
+        let mut entry = QueueEntry::clone(&old);
+        if begun.rewind > old.rewinds.last().map_or(0, |last| last.number) {
+            entry.rewinds.truncate(REWINDS_MAX - 1);
+            entry.rewinds.push(Rewind { number: begun.rewind, start_ms: u64::MAX });
+        }
+        if begun.redrive > old.redrive.map_or(0, |latest| latest.number) {
+            entry.redrive = Some(Redrive {
+                number: begun.redrive,
+                target: None,
+                is_by_owner: false,
+                is_stopped: true,
+                started_ms: self.stamp_ms,
+                rate: None,
+                shards: 1,
+            });
+        }
+        if entry != *old {
+            self.unlist(&old);
+            self.revision += 1;
+            self.list(Arc::new(QueueEntry { revision: self.revision, ..entry }));
+        }
     }
 
     /// The name of a queue; None: there is no such queue.

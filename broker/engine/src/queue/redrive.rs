@@ -85,6 +85,19 @@ pub(super) struct Task {
 }
 
 impl Task {
+    /// What an order asks for, from this stamp on. It has no lanes yet.
+    pub(super) fn new(order: &Redrive, stamp_ms: u64) -> Self {
+        let pause_us =
+            |rate: u16| (u64::from(order.shards.max(1)) * 1_000_000).div_ceil(u64::from(rate.max(1)));
+        Self {
+            number: order.number,
+            way: Way { target: order.target, to_sources_only: order.is_by_owner && order.target.is_none() },
+            pause_us: order.rate.map_or(0, pause_us),
+            open_us: stamp_ms.saturating_mul(1_000),
+            ..Self::default()
+        }
+    }
+
     /// The one of this number, with nothing left to do. If it is this one, its counts stay.
     pub(super) fn passed(self, number: u64) -> Self {
         if number == self.number { Self { lanes: 0, ..self } } else { Self { number, ..Self::default() } }
@@ -151,21 +164,7 @@ impl Queue {
         }
         if is_new {
             let total = if order.is_stopped { 0 } else { self.stored - self.in_flight - self.delayed };
-            let lanes = self.redrive.lanes;
-            let pause_us =
-                |rate: u16| (u64::from(order.shards.max(1)) * 1_000_000).div_ceil(u64::from(rate.max(1)));
-            self.redrive = Task {
-                number: order.number,
-                way: Way {
-                    target: order.target,
-                    to_sources_only: order.is_by_owner && order.target.is_none(),
-                },
-                total,
-                pause_us: order.rate.map_or(0, pause_us),
-                open_us: context.stamp_ms.saturating_mul(1_000),
-                lanes,
-                ..Task::default()
-            };
+            self.redrive = Task { total, lanes: self.redrive.lanes, ..Task::new(order, context.stamp_ms) };
         }
         for id in Vec::from_iter(self.lanes.keys().copied()) {
             if let Some(lane) = self.lanes.get_mut(&id) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Prepared, Shard, Stray};
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::browse::{BrowseBounds, MessageView, Place, Seen, Visited};
-use crate::catalogue::Catalogue;
+use crate::catalogue::{Catalogue, OrderNumbers, QueueEntry};
 use crate::chunk::{Chunk, ChunkKey, Pages};
 use crate::limits::{CHUNK_MESSAGES, STEPS_MAX};
 use crate::message::{BodyRef, LaneId, QueueEpoch};
@@ -56,9 +56,9 @@ impl Shard {
         self.queues.values_mut().for_each(Queue::mend_lanes);
     }
 
-    /// Its queues, with their attributes.
-    pub fn queue_attributes(&self) -> impl Iterator<Item = (QueueEpoch, &QueueAttributes)> {
-        self.queues.values().map(|queue| (queue.epoch, &queue.attributes))
+    /// Its queues, with what they can tell a catalogue that has lost rows.
+    pub fn known_queues(&self) -> impl Iterator<Item = (QueueEpoch, &QueueAttributes, OrderNumbers)> {
+        self.queues.values().map(|queue| (queue.epoch, &queue.attributes, queue.orders_begun()))
     }
 
     /// Takes all queues of a catalogue, whichever revision the shard had.
@@ -97,8 +97,8 @@ impl Shard {
     }
 
     /// Takes a queue whose own row is lost. Its lanes are restored after it.
-    pub fn restore_without_row(&mut self, epoch: QueueEpoch, attributes: QueueAttributes) {
-        self.queues.insert(epoch.queue, Queue::without_row(epoch, attributes));
+    pub fn restore_without_row(&mut self, epoch: QueueEpoch, entry: &QueueEntry) {
+        self.queues.insert(epoch.queue, Queue::without_row(epoch, entry));
     }
 
     /// Gives every queue the lane that it must have; answers which ones had lost it.
