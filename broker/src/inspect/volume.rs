@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::attributes::{QueueAttributes, QueueId};
 
 use crate::peers;
 use crate::replication::offline::{Damage, GroupImage, shards};
@@ -50,8 +50,9 @@ impl Volume {
         let (shards, damage) = shards(&image);
         damage_found.extend(damage);
         let catalogue = GroupImage::read(&image, GroupId::CATALOGUE, &BTreeMap::new())?;
-        let queues = catalogue.queues().map(|entry| (entry.id, QueueEntry::clone(entry))).collect();
-        let read = |id| GroupImage::read(&image, GroupId(id), &queues);
+        let attributes: BTreeMap<QueueId, QueueAttributes> =
+            catalogue.queues().map(|entry| (entry.id, entry.attributes.clone())).collect();
+        let read = |id| GroupImage::read(&image, GroupId(id), &attributes);
         let groups =
             std::iter::once(Ok(catalogue)).chain((1..=shards).map(read)).collect::<Result<_, _>>()?;
         // Who needs the number for certain asks for it again, and gets the error.

@@ -10,9 +10,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cmq_engine::attributes::QueueId;
+use cmq_engine::attributes::{QueueAttributes, QueueId};
 use cmq_engine::browse::Seen;
-use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::chunk::{Chunk, ChunkKey, Pages};
 use cmq_engine::codec::DecodeError;
 use cmq_engine::command::{Command, StaleHandle};
@@ -101,14 +100,14 @@ pub fn shards(image: &Image) -> (u16, Option<Damage>) {
 }
 
 impl GroupImage {
-    /// Reads a group. `queues` are those of the catalogue, for a queue whose row is lost.
+    /// Reads a group. `attributes` knows those of a queue whose row is lost.
     ///
     /// # Errors
     /// When it takes another program to read it. What is damaged is in `damage_found`.
     pub fn read(
         image: &Image,
         id: GroupId,
-        queues: &BTreeMap<QueueId, QueueEntry>,
+        attributes: &BTreeMap<QueueId, QueueAttributes>,
     ) -> Result<Self, StoreError> {
         let mut damage_found = Vec::new();
         let place = |what: &str| format!("{what} of group {}", id.0);
@@ -145,7 +144,7 @@ impl GroupImage {
         {
             check_engine(id, &ruling, &ENGINE_VERSIONS)?;
         }
-        group.restore(image, queues);
+        group.restore(image, attributes);
         let is_certain = is_new || group.damage_found.is_empty();
         // Commands name messages by their places, and queues get the next number: on rows of another time they would hit the wrong
         // ones. A shard needs no commands, for its bodies tell which messages there are. The catalogue does, and a header row that its
@@ -180,7 +179,7 @@ impl GroupImage {
         KeyPrefix { group: self.id, incarnation: self.incarnation }
     }
 
-    fn restore(&mut self, image: &Image, queues: &BTreeMap<QueueId, QueueEntry>) {
+    fn restore(&mut self, image: &Image, attributes: &BTreeMap<QueueId, QueueAttributes>) {
         let prefix = self.prefix();
         let (machine, damage_found) = (&mut self.machine, &mut self.damage_found);
         let gaps = image.salvage(Tree::State, &prefix.first(), &prefix.chunks(), |key, row| {
@@ -194,9 +193,9 @@ impl GroupImage {
             damage_found.push(Damage { place, detail: error.to_string() });
             if let Ok(RowKey::Queue(epoch)) = decoded
                 && let Machine::Shard(shard) = &mut *machine
-                && let Some(entry) = queues.get(&epoch.queue)
+                && let Some(attributes) = attributes.get(&epoch.queue)
             {
-                shard.restore_without_row(epoch, entry);
+                shard.restore_without_row(epoch, attributes.clone());
             }
         });
         self.damage_found.extend(gaps.iter().map(|gap| gap_damage(gap, self.id)));

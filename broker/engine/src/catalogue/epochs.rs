@@ -31,7 +31,7 @@ impl Catalogue {
             return Err(CatalogueRefusal::RewindTime { earliest_ms });
         }
         let mut entry = QueueEntry::clone(&old);
-        entry.note_rewind(start_ms);
+        entry.note_rewind(old.last_rewind() + 1, start_ms);
         self.store(entry)
     }
 
@@ -122,10 +122,14 @@ impl QueueEntry {
         });
     }
 
+    /// Number of the last rewind; 0: there was none.
+    pub(super) fn last_rewind(&self) -> u64 {
+        self.rewinds.last().map_or(0, |last| last.number)
+    }
+
     /// Appends a rewind; the oldest one goes into the next when there are too many. None reaches what was out of reach once,
     /// whichever changes of the attributes a shard has seen.
-    fn note_rewind(&mut self, start_ms: u64) {
-        let number = self.rewinds.last().map_or(0, |last| last.number) + 1;
+    pub(super) fn note_rewind(&mut self, number: u64, start_ms: u64) {
         self.rewinds.push(Rewind { number, start_ms: start_ms.max(self.rewind_floor_ms) });
         if self.rewinds.len() > REWINDS_MAX {
             let oldest = self.rewinds.remove(0);

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use super::{Catalogue, QueueEntry, Redrive, Rewind};
+use super::{Catalogue, QueueEntry, Redrive};
 use crate::attributes::{QueueAttributes, QueueId};
-use crate::limits::REWINDS_MAX;
 use crate::message::QueueEpoch;
 use crate::row::RowKey;
 
@@ -60,9 +59,8 @@ impl Catalogue {
     pub fn keep_orders(&mut self, id: QueueId, begun: OrderNumbers) {
         let Some(old) = self.names.get(&id).map(|name| self.queues[name].clone()) else { return };
         let mut entry = QueueEntry::clone(&old);
-        if begun.rewind > old.rewinds.last().map_or(0, |last| last.number) {
-            entry.rewinds.truncate(REWINDS_MAX - 1);
-            entry.rewinds.push(Rewind { number: begun.rewind, start_ms: u64::MAX });
+        if begun.rewind > old.last_rewind() {
+            entry.note_rewind(begun.rewind, u64::MAX);
         }
         if begun.redrive > old.redrive.map_or(0, |latest| latest.number) {
             entry.redrive = Some(Redrive {

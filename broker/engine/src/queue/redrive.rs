@@ -85,8 +85,8 @@ pub(super) struct Task {
 }
 
 impl Task {
-    /// What an order asks for, from this stamp on. It has no lanes yet.
-    pub(super) fn new(order: &Redrive, stamp_ms: u64) -> Self {
+    /// The next one, from this stamp on. It has the lanes of this one, and has counted nothing.
+    pub(super) fn followed_by(self, order: &Redrive, stamp_ms: u64) -> Self {
         let pause_us =
             |rate: u16| (u64::from(order.shards.max(1)) * 1_000_000).div_ceil(u64::from(rate.max(1)));
         Self {
@@ -94,6 +94,7 @@ impl Task {
             way: Way { target: order.target, to_sources_only: order.is_by_owner && order.target.is_none() },
             pause_us: order.rate.map_or(0, pause_us),
             open_us: stamp_ms.saturating_mul(1_000),
+            lanes: self.lanes,
             ..Self::default()
         }
     }
@@ -164,7 +165,7 @@ impl Queue {
         }
         if is_new {
             let total = if order.is_stopped { 0 } else { self.stored - self.in_flight - self.delayed };
-            self.redrive = Task { total, lanes: self.redrive.lanes, ..Task::new(order, context.stamp_ms) };
+            self.redrive = Task { total, ..self.redrive.followed_by(order, context.stamp_ms) };
         }
         for id in Vec::from_iter(self.lanes.keys().copied()) {
             if let Some(lane) = self.lanes.get_mut(&id) {

@@ -1,8 +1,8 @@
 //! A queue as a tool sees it that works on a volume nobody serves.
 
-use super::redrive::Task;
 use super::{Context, Queue};
-use crate::catalogue::{OrderNumbers, QueueEntry};
+use crate::attributes::QueueAttributes;
+use crate::catalogue::{OrderNumbers, Redrive, Rewind};
 use crate::lane::Role;
 use crate::message::{DEFAULT_LANE, LaneId, QueueEpoch};
 use crate::shard::Stray;
@@ -12,12 +12,9 @@ const COUNTERS_RESTART: u64 = 1 << 32;
 
 impl Queue {
     /// A queue whose own row is lost: all that hangs on it is known from elsewhere, except for counters that must not be
-    /// used twice. Rewinds and redrives count as begun: a second time, they would take messages that came after them.
-    pub(crate) fn without_row(epoch: QueueEpoch, entry: &QueueEntry) -> Self {
-        let mut queue = Self::new(epoch, entry.attributes.clone());
-        queue.pass_orders(&entry.rewinds, None);
-        // Lanes that have messages left to give must know where to.
-        queue.redrive = entry.redrive.map(|order| Task::new(&order, order.started_ms)).unwrap_or_default();
+    /// used twice.
+    pub(crate) fn without_row(epoch: QueueEpoch, attributes: QueueAttributes) -> Self {
+        let mut queue = Self::new(epoch, attributes);
         queue.lanes.clear();
         (queue.next_lane, queue.next_ticket) = (COUNTERS_RESTART, COUNTERS_RESTART);
         queue
@@ -26,6 +23,16 @@ impl Queue {
     /// Numbers of the last rewind and the last redrive that it has begun.
     pub(crate) fn orders_begun(&self) -> OrderNumbers {
         OrderNumbers { rewind: self.rewinds_done, redrive: self.redrive.number }
+    }
+
+    /// Takes orders as begun that its row does not know. The row may be older than its lanes: begun now, they would take messages
+    /// that came after them.
+    pub(crate) fn assume_begun(&mut self, rewinds: &[Rewind], redrive: Option<&Redrive>) {
+        self.rewinds_done = self.rewinds_done.max(rewinds.last().map_or(0, |latest| latest.number));
+        if let Some(order) = redrive.filter(|order| order.number > self.redrive.number) {
+            // Lanes that have messages left to give must know where to.
+            self.redrive = self.redrive.followed_by(order, order.started_ms);
+        }
     }
 
     /// Makes the lane of messages without a group, should its row be lost.

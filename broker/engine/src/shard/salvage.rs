@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Prepared, Shard, Stray};
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::browse::{BrowseBounds, MessageView, Place, Seen, Visited};
-use crate::catalogue::{Catalogue, OrderNumbers, QueueEntry};
+use crate::catalogue::{Catalogue, Change, OrderNumbers};
 use crate::chunk::{Chunk, ChunkKey, Pages};
 use crate::limits::{CHUNK_MESSAGES, STEPS_MAX};
 use crate::message::{BodyRef, LaneId, QueueEpoch};
@@ -61,9 +61,16 @@ impl Shard {
         self.queues.values().map(|queue| (queue.epoch, &queue.attributes, queue.orders_begun()))
     }
 
-    /// Takes all queues of a catalogue, whichever revision the shard had.
+    /// Takes all queues of a catalogue, whichever revision the shard had. It begins no rewind and no redrive.
     pub fn take_whole_catalogue(&mut self, catalogue: &Catalogue) -> Effects {
         let (revision, is_complete, changes) = catalogue.changes_since(0, usize::MAX);
+        for change in &changes {
+            if let Change::Put { queue, rewinds, redrive, .. } = change
+                && let Some(queue) = self.queues.get_mut(queue)
+            {
+                queue.assume_begun(rewinds, redrive.as_ref());
+            }
+        }
         self.forget_catalogue();
         self.prepared = Prepared { steps_left: STEPS_MAX, ..Prepared::default() };
         self.take_catalogue(revision, is_complete, &changes);
@@ -97,8 +104,8 @@ impl Shard {
     }
 
     /// Takes a queue whose own row is lost. Its lanes are restored after it.
-    pub fn restore_without_row(&mut self, epoch: QueueEpoch, entry: &QueueEntry) {
-        self.queues.insert(epoch.queue, Queue::without_row(epoch, entry));
+    pub fn restore_without_row(&mut self, epoch: QueueEpoch, attributes: QueueAttributes) {
+        self.queues.insert(epoch.queue, Queue::without_row(epoch, attributes));
     }
 
     /// Gives every queue the lane that it must have; answers which ones had lost it.

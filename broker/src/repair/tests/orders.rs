@@ -38,15 +38,19 @@ async fn with_two_queues(dir: &Path) -> TestNode {
     node
 }
 
-async fn lose_row_of_orders(node: TestNode, dir: &Path, group: KeyPrefix) -> TestNode {
+fn lost_row(group: KeyPrefix) -> Vec<Write> {
+    vec![bad(Tree::State, group.row(&RowKey::Queue(EPOCH)))]
+}
+
+async fn damage_and_repair(node: TestNode, dir: &Path, damage: Vec<Write>) -> TestNode {
     node.end().await;
-    edit(dir, bad(Tree::State, group.row(&RowKey::Queue(EPOCH))));
+    edit_all(dir, damage);
     assert!(repair(&arguments(dir, true, true)).unwrap());
     TestNode::start_in(dir, 1, Rules::default()).await
 }
 
-/// Rewinds and redrives `orders`, sends one more message, and loses its row in a group. `name` is what it is called then.
-async fn old_orders_are_not_repeated_and_new_ones_are_done(group: KeyPrefix, name: &str) {
+/// Rewinds and redrives `orders`, sends one more message, and damages the volume. `name` is what it is called then.
+async fn old_orders_are_not_repeated_and_new_ones_are_done(damage: Vec<Write>, name: &str) {
     let dir = tempfile::tempdir().unwrap();
     let node = with_two_queues(dir.path()).await;
     let service = &node.service;
@@ -59,7 +63,7 @@ async fn old_orders_are_not_repeated_and_new_ones_are_done(group: KeyPrefix, nam
     wait_for_redrive(service, "orders").await;
     service.send("orders", vec![Outgoing::text("later")]).await.unwrap();
 
-    let node = lose_row_of_orders(node, dir.path(), group).await;
+    let node = damage_and_repair(node, dir.path(), damage).await;
     let service = &node.service;
     wait_for_redrive(service, name).await;
     assert_eq!(consume(service, name).await, ["later"]);
@@ -73,12 +77,33 @@ async fn old_orders_are_not_repeated_and_new_ones_are_done(group: KeyPrefix, nam
 
 #[tokio::test]
 async fn a_shard_learns_from_the_catalogue_what_it_has_done() {
-    old_orders_are_not_repeated_and_new_ones_are_done(SHARD, "orders").await;
+    old_orders_are_not_repeated_and_new_ones_are_done(lost_row(SHARD), "orders").await;
+}
+
+#[tokio::test]
+async fn a_row_that_is_older_than_a_redrive_moves_no_later_message() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = with_two_queues(dir.path()).await;
+    node.service.describe_queue("orders").await.unwrap();
+    node.end().await;
+    let key = SHARD.row(&RowKey::Queue(EPOCH));
+    let old = store(dir.path()).get(Tree::State, &key).unwrap().unwrap();
+    let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
+    node.service.redrive("orders", Some("other"), None).await.unwrap();
+    wait_for_redrive(&node.service, "orders").await;
+    node.service.send("orders", vec![Outgoing::text("later")]).await.unwrap();
+
+    // As a gap in the log leaves it. Something else must be wrong for a repair to begin.
+    let damage = vec![Write::Put(Tree::State, key, old), bad(Tree::Meta, keys::hard_state(SHARD.group))];
+    let node = damage_and_repair(node, dir.path(), damage).await;
+    wait_for_redrive(&node.service, "orders").await;
+    assert_eq!(consume(&node.service, "orders").await, ["later"]);
+    node.end().await;
 }
 
 #[tokio::test]
 async fn the_catalogue_learns_from_the_shards_what_it_has_ordered() {
-    old_orders_are_not_repeated_and_new_ones_are_done(CATALOGUE, "recovered-0").await;
+    old_orders_are_not_repeated_and_new_ones_are_done(lost_row(CATALOGUE), "recovered-0").await;
 }
 
 #[tokio::test]
@@ -89,7 +114,7 @@ async fn a_redrive_that_runs_keeps_its_target_and_takes_no_later_message() {
     node.service.redrive("orders", Some("other"), Some(1)).await.unwrap();
     node.service.send("orders", vec![Outgoing::text("later")]).await.unwrap();
 
-    let node = lose_row_of_orders(node, dir.path(), SHARD).await;
+    let node = damage_and_repair(node, dir.path(), lost_row(SHARD)).await;
     wait_for_redrive(&node.service, "orders").await;
     assert_eq!(consume(&node.service, "other").await, ["a", "b", "c"]);
     assert_eq!(consume(&node.service, "orders").await, ["later"]);
