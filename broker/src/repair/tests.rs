@@ -359,6 +359,24 @@ fn a_backup_that_misses_bodies_succeeds_after_a_repair() {
     stop(node);
 }
 
+#[test]
+fn a_backup_that_misses_a_chunk_succeeds_after_a_repair() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    let chunk = RowKey::Chunk(ChunkKey { queue: EPOCH, lane: DEFAULT_LANE, number: 0 });
+    edit(dir, Write::Delete(Tree::State, SHARD.row(&chunk)));
+    let node = start(dir).unwrap();
+    let failed = bodies_of_backup(&node.handle()).unwrap_err().to_string();
+    assert!(failed.starts_with("shard 1 lacks 1 of its chunks"), "{failed}");
+    stop(node);
+
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+    let node = start(dir).unwrap();
+    assert_eq!(bodies_of_backup(&node.handle()).unwrap(), MESSAGES);
+    stop(node);
+}
+
 type Step = fn(&Path) -> Result<(), StoreError>;
 
 /// The steps of a repair that writes the database anew; the first one is as far as a process comes that is killed at once.

@@ -77,6 +77,17 @@ pub enum CopyError {
         /// How many at least.
         missing: u64,
     },
+    /// The volume is damaged.
+    #[error(
+        "shard {shard} lacks {missing} of its chunks on this volume; run `cmq-broker repair` on it, or replace it where other \
+         brokers have the data"
+    )]
+    ChunksMissing {
+        /// The shard.
+        shard: u16,
+        /// How many at least.
+        missing: u64,
+    },
     /// The node that copies a shard for this one cannot go on.
     #[error("node {node}, which stores shard {shard}: {reason}")]
     Holder {
@@ -146,6 +157,8 @@ struct OwnCopy {
     node: NodeHandle,
     prefix: KeyPrefix,
     applied: (u64, u64),
+    /// Rows of closed chunks that are still to come, at least.
+    chunks: u64,
     /// Bodies that are still to come, at least.
     bodies: u64,
     progress: Arc<Progress>,
@@ -205,10 +218,11 @@ impl NodeHandle {
             }
         };
         let after_batch = captured.iter().map(|captured| captured.after_batch).max();
-        let copy = |Captured { prefix, applied, rows, bodies, progress, .. }| OwnCopy {
+        let copy = |Captured { prefix, applied, rows, chunks, bodies, progress, .. }| OwnCopy {
             node: self.clone(),
             prefix,
             applied,
+            chunks,
             bodies,
             progress,
             phase: Phase::State(rows),
@@ -253,8 +267,15 @@ impl OwnCopy {
                     let rows = self.scan(Tree::State, from, self.prefix.end()).await?;
                     self.phase = match rows.last() {
                         Some((last, _)) => Phase::Chunks(after(last)),
+                        None if self.chunks > 0 => {
+                            return Err(CopyError::ChunksMissing {
+                                shard: self.prefix.group.0,
+                                missing: self.chunks,
+                            });
+                        }
                         None => Phase::Bodies(self.prefix.header(1)),
                     };
+                    self.chunks = self.chunks.saturating_sub(rows.len() as u64);
                     rows.into_iter().map(|(key, row)| (Tree::State, stripped(&key), row)).collect()
                 }
                 Phase::Bodies(from) => {

@@ -61,6 +61,10 @@ impl Queue {
         self.lanes.get(&key.lane).is_some_and(|lane| lane.chunk_numbers().contains(&key.number))
     }
 
+    pub(crate) fn chunks(&self) -> u64 {
+        self.lanes.values().map(|lane| lane.chunk_numbers()).map(|numbers| numbers.end - numbers.start).sum()
+    }
+
     pub(crate) fn restore_records(&mut self, id: LaneId, number: u64, row: &[u8]) -> Result<(), DecodeError> {
         let lane = self.lanes.get_mut(&id);
         lane.ok_or(DecodeError { what: "records of a lane that is not there" })?.restore_records(number, row)

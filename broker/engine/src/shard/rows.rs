@@ -114,6 +114,11 @@ impl Shard {
         queue.is_some_and(|queue| queue.needs_chunk(key))
     }
 
+    /// How many rows of closed chunks belong to this state. Looks at every lane.
+    pub fn chunks(&self) -> u64 {
+        self.queues.values().chain(self.removed.values()).map(Queue::chunks).sum()
+    }
+
     fn restored(&mut self, epoch: &QueueEpoch) -> Option<&mut Queue> {
         match self.queues.get_mut(&epoch.queue) {
             Some(queue) if queue.epoch == *epoch => Some(queue),

@@ -56,6 +56,8 @@ pub(crate) struct Captured {
     pub(crate) applied: (u64, u64),
     /// Rows of the state machine, except closed chunks.
     pub(crate) rows: Capture,
+    /// Rows of closed chunks that belong to it.
+    pub(crate) chunks: u64,
     /// Bodies that belong to it at least.
     pub(crate) bodies: u64,
     /// Everything else is on disk when this batch is.
@@ -128,6 +130,7 @@ impl<T: Token> Group<T> {
             prefix: self.prefix(),
             applied,
             rows: self.machine.capture(),
+            chunks: self.machine.shard().map_or(0, |shard| shard.chunks()),
             bodies: self.machine.shard().map_or(0, |shard| shard.bodies()),
             after_batch: shared.building_batch(),
             progress,
