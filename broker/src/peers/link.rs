@@ -11,12 +11,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::hello::{self, Answer, Card, Hello};
 use super::outbox::{Open, Outbox};
 use super::stream::{self, Stream};
-use super::{Cluster, Contact, PeerAddress, wire};
+use super::{Cluster, Contact, GREETING_WITHIN, PeerAddress, wire};
 use crate::replication::NodeId;
 use crate::tls::Tls;
 
-/// How long connecting and greeting may take.
-const GREETING_WITHIN: Duration = Duration::from_secs(3);
 /// Time in which what was taken from the outbox at once must be written, or the connection is given up.
 const WRITTEN_WITHIN: Duration = Duration::from_secs(3);
 /// Pause before the next attempt.

@@ -8,9 +8,10 @@ use rustix::net::sockopt;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::Cluster;
+use super::{Cluster, GREETING_WITHIN};
 use crate::tls::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates, dns_names};
 
 /// Either kind.
@@ -36,13 +37,26 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
     Ok(())
 }
 
+/// Tries the addresses in their order. Each has an equal part of the time: a firewall may drop what goes to the first.
+async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
+    let mut failure = io::Error::other("the name has no address");
+    for address in addresses {
+        match timeout(GREETING_WITHIN / addresses.len() as u32, TcpStream::connect(address)).await {
+            Ok(Ok(stream)) => return Ok(stream),
+            Ok(Err(error)) => failure = error,
+            Err(elapsed) => failure = elapsed.into(),
+        }
+    }
+    Err(failure)
+}
+
 /// Connects to another broker, at one of the addresses of `host`.
 pub(super) async fn connect(
     cluster: &Cluster,
     host: &str,
     addresses: &[SocketAddr],
 ) -> io::Result<Box<dyn Stream>> {
-    let stream = TcpStream::connect(addresses).await?;
+    let stream = connect_to_any(addresses).await?;
     prepare(&stream)?;
     let Some(config) = cluster.tls.as_ref().and_then(|tls| tls.client_config()) else {
         return Ok(Box::new(stream));
@@ -72,5 +86,25 @@ pub(super) async fn if_ever(event: Option<impl Future<Output = ()>>) {
     match event {
         Some(event) => event.await,
         None => std::future::pending().await,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::{TcpListener, TcpSocket};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_address_that_drops_packets_does_not_hide_the_next() {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        // Linux keeps one connection more than this, and ignores others until it is accepted.
+        let silent = socket.listen(0).unwrap();
+        let _waiting = TcpStream::connect(silent.local_addr().unwrap()).await.unwrap();
+        let open = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addresses = [&silent, &open].map(|listener| listener.local_addr().unwrap());
+        let stream = timeout(10 * GREETING_WITHIN, connect_to_any(&addresses)).await.unwrap().unwrap();
+        assert_eq!(stream.peer_addr().unwrap(), addresses[1]);
     }
 }
