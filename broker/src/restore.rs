@@ -136,11 +136,8 @@ fn write(fresh: &Path, from: impl Read, shards: Option<u16>) -> Result<(Beginnin
     let key = key.try_into().expect("48 less 16 bytes");
     let mut blocks = BlockReader::new(from);
     let mut volume = FreshVolume::create(fresh)?;
-    let beginning = restore(&mut blocks, (u128::from_be_bytes(*id), key), &mut |write| volume.put(write))?;
-    if shards.is_some_and(|shards| shards < beginning.shards) {
-        let problem = format!("it has {0} shards; set shards to {0} or more", beginning.shards);
-        return Err(StoreError::Io("restore the backup", problem));
-    }
+    let (identity, shards_max) = ((u128::from_be_bytes(*id), key), shards.unwrap_or(u16::MAX));
+    let beginning = restore(&mut blocks, identity, shards_max, &mut |write| volume.put(write))?;
     volume.finish()?;
     Ok((beginning, blocks.bytes()))
 }

@@ -184,7 +184,9 @@ pub enum StoreError {
     #[error("another process uses the data directory {0}: stop it, or choose another directory")]
     InUse(String),
     /// A restore of a backup was interrupted.
-    #[error("a backup was being restored into {0}, and that was interrupted: restore it again")]
+    #[error(
+        "a backup was being restored into {0}, and that was interrupted: restore it again, or begin with an empty volume"
+    )]
     HalfRestored(String),
     /// A repair was interrupted between the old database and the new one.
     #[error(

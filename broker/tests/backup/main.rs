@@ -286,7 +286,11 @@ async fn a_backup_with_more_shards_than_the_broker_is_refused() {
         let arguments = ["restore", "--from", text(&file), "--data-dir", text(&new)];
         Command::new(BROKER).args(arguments).env("CMQ_SHARDS", shards).output().unwrap()
     };
+    // Without its end: nobody should wait for all of it to hear this.
+    let whole = std::fs::read(&file).unwrap();
+    std::fs::write(&file, &whole[..whole.len() - 1]).unwrap();
     assert!(String::from_utf8(restore("2").stderr).unwrap().contains("set shards to 3 or more"));
+    std::fs::write(&file, &whole).unwrap();
     assert!(restore("3").status.success());
 }
 

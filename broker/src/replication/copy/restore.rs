@@ -16,6 +16,7 @@ use crate::replication::log::{Progress, encode_hard_state};
 use crate::replication::machine::Machine;
 use crate::replication::offline::{clock_row_at, row_name, shards_row};
 use crate::replication::upgrade::check_engine;
+use crate::storage::options::VALUE_BYTES_MAX;
 use crate::storage::{StoreError, Tree, Write};
 
 /// Log indexes that are left out, so that no message gets an id that the old broker gave to another one after the backup: enough for
@@ -23,13 +24,14 @@ use crate::storage::{StoreError, Tree, Write};
 const INDEXES_SKIPPED: u64 = 1 << 32;
 
 /// Hands out every row that a volume needs to go on from a backup. They are of use only if all of it succeeds. `identity` is random:
-/// id and handle key of the new cluster.
+/// id and handle key of the new cluster. `shards_max` is the number of shards that its broker will have.
 ///
 /// # Errors
-/// When the backup is damaged, cut off or too new, or `put` fails.
+/// When the backup is damaged, cut off, too new or has too many shards, or `put` fails.
 pub fn restore(
     blocks: &mut BlockReader<impl Read>,
     identity: (u128, [u8; 32]),
+    shards_max: u16,
     put: &mut dyn FnMut(Write) -> Result<(), StoreError>,
 ) -> Result<Beginning, StoreError> {
     let Block::Beginning(beginning) = blocks.next_block()? else {
@@ -37,6 +39,10 @@ pub fn restore(
     };
     if !(1..=SHARDS_MAX).contains(&beginning.shards) {
         return Err(damaged("its number of shards is impossible"));
+    }
+    if beginning.shards > shards_max {
+        let problem = format!("it has {0} shards; set shards to {0} or more", beginning.shards);
+        return Err(StoreError::Io("restore the backup", problem));
     }
     put(shards_row(beginning.shards))?;
     beginning.clock_ms.map(clock_row_at).map_or(Ok(()), &mut *put)?;
@@ -48,6 +54,9 @@ pub fn restore(
             Block::Rows(rows) => {
                 let group = group.as_mut().ok_or_else(|| damaged("rows are of no group"))?;
                 rows.into_iter().try_for_each(|row| group.take(row, put))?;
+            }
+            Block::Group { applied: (index, _), .. } if index > LOG_INDEX_MAX => {
+                return Err(damaged("a log index is impossible"));
             }
             Block::Group { id, applied } if expected.next() == Some(id.0) => {
                 if let Some(before) = group.replace(Restored { id, applied, machine: Machine::new(id) }) {
@@ -87,6 +96,13 @@ impl Restored {
         (tree, suffix, value): Row,
         put: &mut dyn FnMut(Write) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
+        if value.len() > VALUE_BYTES_MAX {
+            return Err(damaged("a row is too large"));
+        }
+        let whole_key: Bytes = [&self.prefix().first()[..], &suffix[..]].concat().into();
+        if tree != Tree::State && KeyPrefix::body_of(&whole_key).is_none() {
+            return Err(damaged("a body has no proper key"));
+        }
         if tree == Tree::State {
             let key = RowKey::decode(&suffix).map_err(|error| damaged(&error.to_string()))?;
             if key == RowKey::Machine {
@@ -106,8 +122,7 @@ impl Restored {
                 return Ok(());
             }
         }
-        let key: Bytes = [&self.prefix().first()[..], &suffix[..]].concat().into();
-        put(Write::Put(tree, key, value))
+        put(Write::Put(tree, whole_key, value))
     }
 
     fn finish(
@@ -135,5 +150,33 @@ impl Restored {
         put(Write::Put(Tree::Meta, keys::progress(self.id), progress.encode()))?;
         let state = HardState { term, commit: index, ..HardState::default() };
         put(Write::Put(Tree::Meta, keys::hard_state(self.id), encode_hard_state(&state)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::format::BlockWriter;
+    use super::*;
+
+    #[test]
+    fn what_no_broker_writes_is_refused_although_its_checksums_are_right() {
+        let body = |suffix: &[u8], bytes| (Tree::Log, Bytes::copy_from_slice(suffix), vec![0; bytes].into());
+        let cases = [
+            (1, body(&[1; 40], 1), "a body has no proper key"),
+            (1, body(&[0; 10], 1), "a body has no proper key"),
+            (1, body(&[1; 10], VALUE_BYTES_MAX + 1), "a row is too large"),
+            (u64::MAX, body(&[1; 10], 1), "a log index is impossible"),
+        ];
+        for (index, row, expected) in cases {
+            let beginning =
+                Beginning { written_by: "1".into(), made_ms: 1, cluster_id: 1, shards: 1, clock_ms: None };
+            let group = Block::Group { id: GroupId(1), applied: (index, 1) };
+            let mut writer = BlockWriter::default();
+            let blocks = [Block::Beginning(beginning), group, Block::Rows(vec![row])];
+            let backup = blocks.map(|block| writer.write(&block)).concat();
+            let refused = restore(&mut BlockReader::new(&backup[..]), (1, [7; 32]), 1, &mut |_| Ok(()));
+            let refused = refused.unwrap_err().to_string();
+            assert!(refused.contains(expected), "{refused}");
+        }
     }
 }

@@ -419,7 +419,7 @@ fn a_backup_of_a_newer_program_names_the_one_to_use() {
     ];
     let mut writer = BlockWriter::default();
     let backup = blocks.iter().map(|block| writer.write(block)).collect::<Vec<_>>().concat();
-    let refused = restore(&mut BlockReader::new(&backup[..]), (1, [7; 32]), &mut |_| Ok(())).unwrap_err();
+    let refused = restore(&mut BlockReader::new(&backup[..]), (1, [7; 32]), 1, &mut |_| Ok(())).unwrap_err();
     assert!(refused.to_string().contains("or later"), "{refused}");
 }
 
