@@ -18,7 +18,7 @@ use raft::eraftpb::{
 use tokio::sync::watch;
 
 use super::*;
-use crate::replication::copy::CopyError;
+use crate::replication::copy::{CopyError, GroupCopy};
 use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::log::Progress;
 use crate::replication::runtime::{Node, NodeHandle, Outlets};
@@ -326,9 +326,13 @@ fn a_lost_body_that_only_a_rewind_needs_is_told_as_such() {
 
 /// How many bodies a backup gets.
 fn bodies_of_backup(node: &NodeHandle) -> Result<usize, CopyError> {
+    bodies_of(ask(node.copy()).unwrap())
+}
+
+fn bodies_of(copies: Vec<GroupCopy>) -> Result<usize, CopyError> {
     ask(async {
         let mut bodies = 0;
-        for mut copy in node.copy().await.unwrap() {
+        for mut copy in copies {
             while let Some(rows) = copy.next_page().await? {
                 bodies += rows.iter().filter(|(tree, ..)| *tree == Tree::Log).count();
             }
@@ -367,13 +371,16 @@ fn a_backup_that_misses_a_chunk_succeeds_after_a_repair() {
     let chunk = RowKey::Chunk(ChunkKey { queue: EPOCH, lane: DEFAULT_LANE, number: 0 });
     edit(dir, Write::Delete(Tree::State, SHARD.row(&chunk)));
     let node = start(dir).unwrap();
-    let failed = bodies_of_backup(&node.handle()).unwrap_err().to_string();
+    let copies = ask(node.handle().copy()).unwrap();
+    // A newer chunk does not make up for it.
+    send(&node, MESSAGES..2 * MESSAGES);
+    let failed = bodies_of(copies).unwrap_err().to_string();
     assert!(failed.starts_with("shard 1 lacks 1 of its chunks"), "{failed}");
     stop(node);
 
     assert!(repair(&arguments(dir, true, true)).unwrap());
     let node = start(dir).unwrap();
-    assert_eq!(bodies_of_backup(&node.handle()).unwrap(), MESSAGES);
+    assert_eq!(bodies_of_backup(&node.handle()).unwrap(), 2 * MESSAGES);
     stop(node);
 }
 

@@ -8,11 +8,14 @@ pub mod format;
 pub mod relay;
 pub mod restore;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cmq_engine::capture::Capture;
+use cmq_engine::chunk::ChunkKey;
+use cmq_engine::row::RowKey;
 use futures_util::future::try_join_all;
 
 use super::driver::Driver;
@@ -85,8 +88,8 @@ pub enum CopyError {
     ChunksMissing {
         /// The shard.
         shard: u16,
-        /// How many at least.
-        missing: u64,
+        /// How many.
+        missing: usize,
     },
     /// The node that copies a shard for this one cannot go on.
     #[error("node {node}, which stores shard {shard}: {reason}")]
@@ -157,8 +160,8 @@ struct OwnCopy {
     node: NodeHandle,
     prefix: KeyPrefix,
     applied: (u64, u64),
-    /// Rows of closed chunks that are still to come, at least.
-    chunks: u64,
+    /// Closed chunks that are still to come. The disk also has older and newer ones.
+    chunks: BTreeSet<ChunkKey>,
     /// Bodies that are still to come, at least.
     bodies: u64,
     progress: Arc<Progress>,
@@ -222,7 +225,7 @@ impl NodeHandle {
             node: self.clone(),
             prefix,
             applied,
-            chunks,
+            chunks: BTreeSet::from_iter(chunks),
             bodies,
             progress,
             phase: Phase::State(rows),
@@ -267,15 +270,19 @@ impl OwnCopy {
                     let rows = self.scan(Tree::State, from, self.prefix.end()).await?;
                     self.phase = match rows.last() {
                         Some((last, _)) => Phase::Chunks(after(last)),
-                        None if self.chunks > 0 => {
+                        None if !self.chunks.is_empty() => {
                             return Err(CopyError::ChunksMissing {
                                 shard: self.prefix.group.0,
-                                missing: self.chunks,
+                                missing: self.chunks.len(),
                             });
                         }
                         None => Phase::Bodies(self.prefix.header(1)),
                     };
-                    self.chunks = self.chunks.saturating_sub(rows.len() as u64);
+                    for (key, _) in &rows {
+                        if let Ok(RowKey::Chunk(key)) = RowKey::decode(KeyPrefix::strip(key)) {
+                            self.chunks.remove(&key);
+                        }
+                    }
                     rows.into_iter().map(|(key, row)| (Tree::State, stripped(&key), row)).collect()
                 }
                 Phase::Bodies(from) => {

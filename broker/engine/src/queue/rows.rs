@@ -61,8 +61,10 @@ impl Queue {
         self.lanes.get(&key.lane).is_some_and(|lane| lane.chunk_numbers().contains(&key.number))
     }
 
-    pub(crate) fn chunks(&self) -> u64 {
-        self.lanes.values().map(|lane| lane.chunk_numbers()).map(|numbers| numbers.end - numbers.start).sum()
+    pub(crate) fn chunks(&self) -> impl Iterator<Item = ChunkKey> {
+        self.lanes.iter().flat_map(move |(id, lane)| {
+            lane.chunk_numbers().map(move |number| ChunkKey { queue: self.epoch, lane: *id, number })
+        })
     }
 
     pub(crate) fn restore_records(&mut self, id: LaneId, number: u64, row: &[u8]) -> Result<(), DecodeError> {

@@ -114,9 +114,9 @@ impl Shard {
         queue.is_some_and(|queue| queue.needs_chunk(key))
     }
 
-    /// How many rows of closed chunks belong to this state. Looks at every lane.
-    pub fn chunks(&self) -> u64 {
-        self.queues.values().chain(self.removed.values()).map(Queue::chunks).sum()
+    /// The closed chunks whose rows belong to this state. Looks at every lane.
+    pub fn chunks(&self) -> impl Iterator<Item = ChunkKey> {
+        self.queues.values().chain(self.removed.values()).flat_map(Queue::chunks)
     }
 
     fn restored(&mut self, epoch: &QueueEpoch) -> Option<&mut Queue> {

@@ -93,7 +93,7 @@ impl Replica {
         for key in self.chunks.keys() {
             assert!(self.shard.needs_chunk(key), "{key:?} is kept for nothing");
         }
-        assert_eq!(self.shard.chunks(), self.chunks.len() as u64);
+        assert!(BTreeSet::from_iter(self.shard.chunks()).iter().eq(self.chunks.keys()));
         self.unsynced.clear();
         self.log.clear();
     }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use cmq_engine::capture::Capture;
+use cmq_engine::chunk::ChunkKey;
 use cmq_engine::message::BodyRef;
 
 use super::Group;
@@ -56,8 +57,8 @@ pub(crate) struct Captured {
     pub(crate) applied: (u64, u64),
     /// Rows of the state machine, except closed chunks.
     pub(crate) rows: Capture,
-    /// Rows of closed chunks that belong to it.
-    pub(crate) chunks: u64,
+    /// Closed chunks that belong to it.
+    pub(crate) chunks: Vec<ChunkKey>,
     /// Bodies that belong to it at least.
     pub(crate) bodies: u64,
     /// Everything else is on disk when this batch is.
@@ -130,7 +131,7 @@ impl<T: Token> Group<T> {
             prefix: self.prefix(),
             applied,
             rows: self.machine.capture(),
-            chunks: self.machine.shard().map_or(0, |shard| shard.chunks()),
+            chunks: self.machine.shard().map(|shard| shard.chunks().collect()).unwrap_or_default(),
             bodies: self.machine.shard().map_or(0, |shard| shard.bodies()),
             after_batch: shared.building_batch(),
             progress,
