@@ -40,6 +40,8 @@ pub struct Declarer {
     reported: HashMap<Box<str>, ServiceError>,
     /// When to try again, and how long to wait after that.
     retry: Option<(Instant, Duration)>,
+    /// Whether the files are other than `wanted`, and wrong. No queue leaves meanwhile: they may have been meant to keep it.
+    is_refused: bool,
 }
 
 /// Manifests that were read before there are queues to compare them with.
@@ -74,6 +76,7 @@ impl Loaded {
             wanted: Vec::new(),
             reported: HashMap::new(),
             retry: None,
+            is_refused: false,
         };
         declarer.check(service, &texts, &manifests)?;
         declarer.take(manifests);
@@ -127,6 +130,9 @@ impl Declarer {
             if self.retry.is_some_and(|(due, _)| due <= Instant::now()) {
                 self.declare(&service).await;
             }
+            if self.is_refused {
+                continue;
+            }
             match service.delete_closed(REALM).await {
                 Ok(closing) => {
                     self.metrics.closing.set(closing.waiting as i64);
@@ -141,7 +147,8 @@ impl Declarer {
         }
     }
 
-    fn refuse(&self, error: &ManifestError) {
+    fn refuse(&mut self, error: &ManifestError) {
+        self.is_refused = true;
         self.metrics.files.refused();
         tracing::error!("the changed manifests are wrong, and the queues stay as they are: {error}");
     }
@@ -181,7 +188,7 @@ impl Declarer {
         if queues.iter().any(|queue| queue.has_placement) {
             tracing::info!("manifests say where queues run; a broker that runs alone ignores that");
         }
-        self.wanted = wanted(queues);
+        (self.wanted, self.is_refused) = (wanted(queues), false);
         self.retry = Some((Instant::now(), RETRY_PAUSE));
         self.reported.clear();
         self.metrics.files.took(self.wanted.len());
@@ -190,7 +197,8 @@ impl Declarer {
 
     /// Makes the queues what is wanted, or plans the next try.
     async fn declare(&mut self, service: &Service) -> Declared {
-        let declared = service.declare(REALM, &self.wanted, Leaving::Others).await;
+        let leaving = if self.is_refused { Leaving::Named(&[]) } else { Leaving::Others };
+        let declared = service.declare(REALM, &self.wanted, leaving).await;
         self.metrics.pending.set(declared.problems.len() as i64);
         self.report(&declared.problems);
         self.retry = match self.retry {

@@ -53,8 +53,7 @@ pub struct DeclaredQueue {
     pub cluster_warnings: Vec<String>,
 }
 
-/// Reads a file, or all `*.yaml`, `*.yml` and `*.json` files of a directory in the order of their names, hidden ones and
-/// directories aside.
+/// Reads a file, or all `*.yaml`, `*.yml` and `*.json` files of a directory in the order of their names, except hidden ones.
 ///
 /// # Errors
 ///
@@ -184,7 +183,7 @@ impl Manifests {
 /// The files to read.
 ///
 /// # Errors
-/// The path cannot be looked at, or there are too many.
+/// The path cannot be looked at, one of them is no regular file, or there are too many.
 pub fn files(path: &Path) -> Result<Vec<PathBuf>, ManifestError> {
     let failed = |source| ManifestError::Read { path: path.to_owned(), source };
     if !path.metadata().map_err(failed)?.is_dir() {
@@ -195,8 +194,13 @@ pub fn files(path: &Path) -> Result<Vec<PathBuf>, ManifestError> {
         let file = entry.map_err(failed)?.path();
         let hidden = file.file_name().is_none_or(|name| name.as_encoded_bytes().starts_with(b"."));
         let named = file.extension().is_some_and(|end| end == "yaml" || end == "yml" || end == "json");
-        // One that cannot be looked at is an error when it is read. It must not count as removed.
-        if named && !hidden && file.metadata().map_or(true, |metadata| metadata.is_file()) {
+        // It must not count as removed: a mount may have failed. One that cannot be looked at is an error when it is read.
+        if named && !hidden {
+            if file.metadata().is_ok_and(|metadata| !metadata.is_file()) {
+                let source =
+                    std::io::Error::other("it has the name of a manifest, but is not a regular file");
+                return Err(ManifestError::Read { path: file, source });
+            }
             files.push(file);
         }
         if files.len() > FILES_MAX {

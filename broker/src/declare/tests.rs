@@ -205,6 +205,25 @@ async fn queues_that_disappear_follow_their_policy() {
     broker.end().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn no_queue_leaves_while_the_files_are_refused() {
+    let place = Place::new();
+    place.write("a.yaml", &(source("full", "letters", "") + &queue("letters", "  deletionPolicy: Delete\n")));
+    let broker = place.start().await;
+    broker.send("full").await.unwrap();
+    place.write("a.yaml", "# none\n");
+    broker.until("closing", |it| it.metrics.closing.get() == 1).await;
+    // Somebody tries to take that back.
+    place.write("a.yaml", "kind: [");
+    broker.until("the refusal", |it| it.metrics.files.refusals() == 1).await;
+    broker.receive_and_delete("full").await;
+    sleep(3 * follow::PERIOD).await;
+    assert_eq!(broker.names(), ["full", "letters"]);
+    place.write("a.yaml", "# none\n");
+    broker.until("the end of both", |it| it.names().is_empty()).await;
+    broker.end().await;
+}
+
 /// A broker that has refused files which name `other` in place of `a`, because a client has made `jobs.fifo`.
 async fn with_refused_files(place: &Place) -> Running {
     place.write("a.yaml", &queue("a", "  deletionPolicy: Delete\n"));
@@ -356,6 +375,10 @@ async fn a_file_that_is_away_or_blank_deletes_nothing() {
     broker.until("a look", |it| it.metrics.files.refusals() == 1 || it.names().len() < 2).await;
     std::fs::write(&outside, "").unwrap();
     broker.until("another look", |it| it.metrics.files.refusals() == 2 || it.names().len() < 2).await;
+    // Docker makes one where the file of a mount is missing.
+    std::fs::remove_file(&outside).unwrap();
+    std::fs::create_dir(&outside).unwrap();
+    broker.until("a third look", |it| it.metrics.files.refusals() == 3 || it.names().len() < 2).await;
     assert_eq!(broker.names(), ["a", "b"]);
     broker.end().await;
 }
