@@ -186,12 +186,12 @@ pub(super) fn step(
 
     let broken: Vec<_> = old.into_iter().filter(|pod| !pod.ready && !pod.ending && !is_lost(pod)).collect();
     let Some(next) = broken.iter().min_by_key(|pod| pod.runs) else { return Step::Wait };
+    // This one may only have missed a probe. While another one is away, it is a part of the majority.
+    let is_needed = next.runs && pods.iter().any(|pod| pod.ready);
     let is_replacing = is_replacing(pods, replicas);
     if !is_replacing && starting.is_empty() {
-        return evict(next);
+        return if is_needed && pods.iter().any(is_lost) { Step::Wait } else { evict(next) };
     }
-    // Another pod is changing. This one may only have missed a probe, and be a part of the majority.
-    let is_needed = next.runs && pods.iter().any(|pod| pod.ready);
     // A second pod tries the new revision only if the first one runs with it, and waits for pods that will not come by themselves.
     let is_hopeless = |pod: &&PodView| {
         now > pod.created + PATIENCE || pod.trouble.as_ref().is_some_and(|trouble| trouble.hard)
@@ -325,6 +325,7 @@ mod tests {
             ("an old one comes back beside one that runs", "0:a= 1:a- 2:b=", 3, Step::Wait),
             ("one misses a probe beside one that runs", "0:a= 1:b= 2:b+", 3, Step::Wait),
             ("one misses a probe beside one that ends", "0:a= 1:ax 2:b+", 3, Step::Wait),
+            ("one misses a probe beside one on a lost node", "0:a+ 1:a= 2:a?", 3, Step::Wait),
             ("a single pod", "0:a*", 1, Step::Evict(0)),
             ("a single pod that does not serve", "0:a-", 1, Step::Evict(0)),
             ("stopped", "", 0, Step::Settled),
