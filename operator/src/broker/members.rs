@@ -261,7 +261,8 @@ fn needed(cluster: &MembersAnswer) -> i32 {
 /// Keeps all members where the few that are to stay would lose the data with a claim that is being deleted.
 fn hold(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan> {
     let ending = seen.claims.iter().find(|claim| claim.ending && claim.ordinal < seen.replicas)?;
-    let replicas = seen.pods_with_claims();
+    // The claims of those that would leave may be deleted too.
+    let replicas = seen.pods_with_claims().max(needed(cluster));
     if seen.replicas >= replicas.min(REPLACING_PODS) {
         return None;
     }
