@@ -418,6 +418,10 @@ fn storage(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
     if let Some(message) = growing_volume(spec, outcome).or(changing) {
         return finding(State::False, Reason::Resizing, message);
     }
+    if let Some(Growth::Replace(claim)) = &outcome.growth {
+        let message = format!("{} gets replaced by a new volume, once all pods serve", claim.name);
+        return finding(State::False, Reason::Resizing, message);
+    }
     if used().next().is_none() {
         return finding(State::False, Reason::VolumePending, "there are no claims yet".into());
     }

@@ -96,6 +96,14 @@ fn all_is_well() {
 }
 
 #[test]
+fn storage_is_not_ready_between_two_replaced_volumes() {
+    let (pods, claims) = ([pod(false, "a", None)], [claim()]);
+    let outcome = Outcome { growth: Some(Growth::Replace(claim())), ..settled(&pods, &claims) };
+    let conditions = conditions(&broker(json!({})), &outcome);
+    assert!(conditions.contains(&"StorageReady=False/Resizing".to_owned()), "{conditions:?}");
+}
+
+#[test]
 fn the_same_look_gives_the_same_status() {
     let (pods, claims) = ([pod(false, "a", Some((Reason::CrashLooping, "no room")))], [claim()]);
     let mut broker = broker(json!({}));
