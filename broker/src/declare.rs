@@ -199,7 +199,9 @@ impl Declarer {
     async fn declare(&mut self, service: &Service) -> Declared {
         let leaving = if self.is_refused { Leaving::Named(&[]) } else { Leaving::Others };
         let declared = service.declare(REALM, &self.wanted, leaving).await;
-        self.metrics.pending.set(declared.problems.len() as i64);
+        // Queues that wait to leave were not looked at then.
+        let at_least = if self.is_refused { self.metrics.pending.get() } else { 0 };
+        self.metrics.pending.set(at_least.max(declared.problems.len() as i64));
         self.report(&declared.problems);
         self.retry = match self.retry {
             _ if declared.problems.is_empty() => None,

@@ -217,8 +217,10 @@ async fn no_queue_leaves_while_the_files_are_refused() {
     place.write("a.yaml", "kind: [");
     broker.until("the refusal", |it| it.metrics.files.refusals() == 1).await;
     broker.receive_and_delete("full").await;
-    sleep(3 * follow::PERIOD).await;
+    // Long enough for one more try.
+    sleep(3 * follow::PERIOD + 2 * RETRY_PAUSE).await;
     assert_eq!(broker.names(), ["full", "letters"]);
+    assert_eq!(broker.metrics.pending.get(), 1, "the end of the dead-letter queue is still to come");
     place.write("a.yaml", "# none\n");
     broker.until("the end of both", |it| it.names().is_empty()).await;
     broker.end().await;
