@@ -261,8 +261,9 @@ fn needed(cluster: &MembersAnswer) -> i32 {
 /// Keeps all members where the few that are to stay would lose the data with a claim that is being deleted.
 fn hold(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan> {
     let ending = seen.claims.iter().find(|claim| claim.ending && claim.ordinal < seen.replicas)?;
-    // The claims of those that would leave may be deleted too.
-    let replicas = seen.pods_with_claims().max(needed(cluster));
+    // The claims of those that have yet to be told to leave may be deleted too.
+    let staying = cluster.members.iter().filter(|seat| seat.wanted).map(|seat| i32::from(seat.slot));
+    let replicas = staying.fold(seen.pods_with_claims(), i32::max);
     if seen.replicas >= replicas.min(REPLACING_PODS) {
         return None;
     }

@@ -122,6 +122,7 @@ fn pods_come_before_they_join_and_go_after_they_left() {
         ("one claim is deleted", 1, 3, "0 1 2x", all, "1:a/1 2:b/2-- 3:c/3-- ~", "1: release 1"),
         ("who stays loses its claim", 1, 3, "0x 1 2", all, three, "3: blocked"),
         ("all lose their claims", 1, 3, "0x 1x 2x", all, three, "3: blocked"),
+        ("all do so later", 1, 3, "0x 1x 2x", all, "1:a/1 2:b/2- 3:c/3- ~", "3: changing"),
         ("it does so later", 1, 3, "0x 1 2", all, "1:a/1 2:b/2-- 3:c/3-- ~", "3: order 1:a 2:b 3:c"),
         ("they end", 1, 1, "0 1x 2x", "0:a/1", "1:a/1", "1: settled"),
         (
