@@ -78,7 +78,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("engine::limits::ENTRY_BODIES_MAX", number(engine::ENTRY_BODIES_MAX)),
         ("replication::pending::TURN_BYTES_MAX", bytes(pending::TURN_BYTES_MAX)),
         ("replication::runtime::ANSWER_MEMORY_WITHIN", time(runtime::ANSWER_MEMORY_WITHIN)),
-        ("replication::answers::PRIORITY_MAX", time(answers::PRIORITY_MAX)),
+        ("replication::answers::PRECEDENCE_MAX", time(answers::PRECEDENCE_MAX)),
         ("engine::limits::PRIORITY_MAX", number(engine::PRIORITY_MAX)),
         ("engine::limits::RECEIVE_BYTES_MAX", bytes(engine::RECEIVE_BYTES_MAX as usize)),
         ("engine::catalogue::MEMBERS_MAX", number(MEMBERS_MAX)),

@@ -4,7 +4,7 @@
 //! make a dead letter.
 //!
 //! Receives that find too little take it as soon as there is enough. That alone would let small ones keep a large one waiting for ever,
-//! and a strict order would make all wait behind the large ones. So they also stand on a [`WaitList`], whose first one gets priority
+//! and a strict order would make all wait behind the large ones. So they also stand on a [`WaitList`], whose first one gets precedence
 //! for a short time.
 
 use std::fmt::Debug;
@@ -26,12 +26,12 @@ const FIELDS_BYTES: usize = 8 << 10;
 pub const ANSWERS_BYTES_MIN: usize = answer_bytes(RECEIVE_BYTES_MAX as usize + 2 * BESIDE_BYTES_MAX);
 /// Pause before a receive without memory looks for some again.
 const PAUSE: Duration = Duration::from_millis(10);
-/// The same while it has priority, for which the others wait.
-const PAUSE_WITH_PRIORITY: Duration = Duration::from_millis(1);
-/// The longest time for which a receive has priority: no other one gets memory meanwhile.
-pub const PRIORITY_MAX: Duration = Duration::from_millis(250);
-/// The time until the next one gets priority, in times of what the last one took. So a receive that never gets enough costs the others little.
-const REST_PER_PRIORITY: u32 = 4;
+/// The same while it has precedence, for which the others wait.
+const PAUSE_WITH_PRECEDENCE: Duration = Duration::from_millis(1);
+/// The longest time for which a receive has precedence: no other one gets memory meanwhile.
+pub const PRECEDENCE_MAX: Duration = Duration::from_millis(250);
+/// The time until the next one gets precedence, in times of what the last one took. So a receive that never gets enough costs the others little.
+const REST_PER_PRECEDENCE: u32 = 4;
 
 /// Bytes that an answer takes at most whose messages have `body_bytes` together.
 const fn answer_bytes(body_bytes: usize) -> usize {
@@ -56,34 +56,34 @@ pub trait AnswerMemory: Debug + Send + Sync {
 /// The receives that wait for memory, in the order of their arrival.
 #[derive(Debug, Default)]
 pub struct WaitList {
-    /// When the next one may get priority. Who holds the lock is the first.
+    /// When the next one may get precedence. Who holds the lock is the first.
     next_at: Mutex<Option<Instant>>,
-    has_priority: AtomicBool,
+    has_precedence: AtomicBool,
 }
 
 impl WaitList {
-    async fn priority(&self) -> Priority<'_> {
+    async fn precedence(&self) -> Precedence<'_> {
         let next_at = self.next_at.lock().await;
         if let Some(next_at) = *next_at {
             sleep_until(next_at).await;
         }
-        self.has_priority.store(true, Relaxed);
-        Priority { wait_list: self, next_at, began: Instant::now() }
+        self.has_precedence.store(true, Relaxed);
+        Precedence { wait_list: self, next_at, began: Instant::now() }
     }
 }
 
 /// As long as it lives, memory that comes back is kept from all other receives.
-struct Priority<'a> {
+struct Precedence<'a> {
     wait_list: &'a WaitList,
     next_at: MutexGuard<'a, Option<Instant>>,
     began: Instant,
 }
 
-impl Drop for Priority<'_> {
+impl Drop for Precedence<'_> {
     fn drop(&mut self) {
-        self.wait_list.has_priority.store(false, Relaxed);
+        self.wait_list.has_precedence.store(false, Relaxed);
         // Long enough for each of the others to look once.
-        let rest = REST_PER_PRIORITY * self.began.elapsed().clamp(PAUSE / 2, PRIORITY_MAX);
+        let rest = REST_PER_PRECEDENCE * self.began.elapsed().clamp(PAUSE / 2, PRECEDENCE_MAX);
         *self.next_at = Some(Instant::now() + rest);
     }
 }
@@ -121,7 +121,7 @@ impl AnswerShare {
     /// Sets memory aside for messages of `body_bytes` together, instead of what was set aside before. False: there is too
     /// little now.
     pub(super) fn set_aside(&mut self, body_bytes: usize) -> bool {
-        let may_take = !self.memory.wait_list().has_priority.load(Relaxed);
+        let may_take = !self.memory.wait_list().has_precedence.load(Relaxed);
         self.replace(answer_bytes(body_bytes), |memory, bytes| may_take && memory.take(bytes))
     }
 
@@ -130,12 +130,12 @@ impl AnswerShare {
         let (bytes, memory) = (answer_bytes(body_bytes), self.memory.clone());
         let wait_list = memory.wait_list();
         loop {
-            let _priority = tokio::select! {
+            let _precedence = tokio::select! {
                 biased;
-                () = self.look_for(bytes, PAUSE, || !wait_list.has_priority.load(Relaxed)) => return,
-                priority = wait_list.priority() => priority,
+                () = self.look_for(bytes, PAUSE, || !wait_list.has_precedence.load(Relaxed)) => return,
+                precedence = wait_list.precedence() => precedence,
             };
-            if timeout(PRIORITY_MAX, self.look_for(bytes, PAUSE_WITH_PRIORITY, || true)).await.is_ok() {
+            if timeout(PRECEDENCE_MAX, self.look_for(bytes, PAUSE_WITH_PRECEDENCE, || true)).await.is_ok() {
                 return;
             }
         }
@@ -187,7 +187,7 @@ mod tests {
         tokio::select! {
             biased;
             () = small_receives => {}
-            served = timeout(PRIORITY_MAX, large.wait_for(RECEIVE_BYTES_MAX as usize)) => served.unwrap(),
+            served = timeout(PRECEDENCE_MAX, large.wait_for(RECEIVE_BYTES_MAX as usize)) => served.unwrap(),
         }
     }
 
@@ -210,7 +210,7 @@ mod tests {
             sleep(PAUSE).await;
         }
         large.shutdown().await;
-        assert!(share().set_aside(4_096), "who leaves gives up its priority");
+        assert!(share().set_aside(4_096), "who leaves gives up its precedence");
     }
 
     #[test]
