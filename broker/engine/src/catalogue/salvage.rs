@@ -54,8 +54,8 @@ impl Catalogue {
         old.is_none()
     }
 
-    /// Counts the rewinds and redrives of a queue on behind those that a shard has begun: it would not take a number twice. What
-    /// they asked for is lost, so the rewind reaches no message, and the redrive is stopped.
+    /// Raises the numbers of a queue's rewinds and redrives to those that a shard has begun, because a shard skips a number that it
+    /// knows. What these orders asked for is lost: the rewind reaches no message, and the redrive is stopped.
     pub fn keep_orders(&mut self, id: QueueId, begun: OrderNumbers) {
         let Some(old) = self.names.get(&id).map(|name| self.queues[name].clone()) else { return };
         let mut entry = QueueEntry::clone(&old);

@@ -49,8 +49,8 @@ async fn damage_and_repair(node: TestNode, dir: &Path, damage: Vec<Write>) -> Te
     TestNode::start_in(dir, 1, Rules::default()).await
 }
 
-/// Rewinds and redrives `orders`, sends one more message, and damages the volume. `name` is what it is called then.
-async fn old_orders_are_not_repeated_and_new_ones_are_done(damage: Vec<Write>, name: &str) {
+/// Rewinds and redrives `orders`, sends one more message, and loses its row in a group. `name` is what it is called then.
+async fn old_orders_are_not_repeated_and_new_ones_are_done(group: KeyPrefix, name: &str) {
     let dir = tempfile::tempdir().unwrap();
     let node = with_two_queues(dir.path()).await;
     let service = &node.service;
@@ -63,7 +63,7 @@ async fn old_orders_are_not_repeated_and_new_ones_are_done(damage: Vec<Write>, n
     wait_for_redrive(service, "orders").await;
     service.send("orders", vec![Outgoing::text("later")]).await.unwrap();
 
-    let node = damage_and_repair(node, dir.path(), damage).await;
+    let node = damage_and_repair(node, dir.path(), lost_row(group)).await;
     let service = &node.service;
     wait_for_redrive(service, name).await;
     assert_eq!(consume(service, name).await, ["later"]);
@@ -77,7 +77,7 @@ async fn old_orders_are_not_repeated_and_new_ones_are_done(damage: Vec<Write>, n
 
 #[tokio::test]
 async fn a_shard_learns_from_the_catalogue_what_it_has_done() {
-    old_orders_are_not_repeated_and_new_ones_are_done(lost_row(SHARD), "orders").await;
+    old_orders_are_not_repeated_and_new_ones_are_done(SHARD, "orders").await;
 }
 
 #[tokio::test]
@@ -103,7 +103,7 @@ async fn a_row_that_is_older_than_a_redrive_moves_no_later_message() {
 
 #[tokio::test]
 async fn the_catalogue_learns_from_the_shards_what_it_has_ordered() {
-    old_orders_are_not_repeated_and_new_ones_are_done(lost_row(CATALOGUE), "recovered-0").await;
+    old_orders_are_not_repeated_and_new_ones_are_done(CATALOGUE, "recovered-0").await;
 }
 
 #[tokio::test]
