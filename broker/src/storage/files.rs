@@ -28,17 +28,44 @@ pub(super) fn sync_dir(dir: &Path) -> Result<(), StoreError> {
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(|error| io_error("sync a directory", dir, &error))
 }
 
-/// The lock of a data directory. It goes with the file handle, also when the process is killed.
+/// The lock of a data directory. It ends when this is dropped, or the process is killed.
 #[derive(Debug)]
 pub(super) struct DirLock {
-    pub(super) file: File,
+    file: File,
     path: PathBuf,
 }
 
 impl DirLock {
+    /// Takes the lock of a data directory, and makes its file if that is missing.
+    pub(super) fn create(dir: &Path) -> Result<Self, StoreError> {
+        let path = dir.join("lock");
+        let file = File::options().create(true).truncate(false).write(true).open(&path);
+        Self::hold(file, path, dir)
+    }
+
+    /// Takes the lock of a data directory that may be read-only. None: it has no lock file.
+    pub(super) fn open(dir: &Path) -> Result<Option<Self>, StoreError> {
+        let path = dir.join("lock");
+        match File::open(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            file => Self::hold(file, path, dir).map(Some),
+        }
+    }
+
+    fn hold(file: io::Result<File>, path: PathBuf, dir: &Path) -> Result<Self, StoreError> {
+        let fail = |error: io::Error| io_error("lock the data directory", &path, &error);
+        let file = file.map_err(fail)?;
+        match file.try_lock() {
+            Ok(()) => Ok(Self { file, path }),
+            Err(TryLockError::WouldBlock) => Err(StoreError::InUse(dir.display().to_string())),
+            Err(TryLockError::Error(error)) => Err(fail(error)),
+        }
+    }
+
     /// From now on [`Self::check`] looks for the directory under this name, as the next start would.
-    pub(super) fn known_as(self, dir: &Path) -> Self {
-        Self { path: dir.join("lock"), ..self }
+    pub(super) fn known_as(mut self, dir: &Path) -> Self {
+        self.path = dir.join("lock");
+        self
     }
 
     /// Fails if the directory was emptied or replaced. Writes to open files would still succeed, and be gone at the next start.
@@ -53,15 +80,24 @@ impl DirLock {
     }
 }
 
-/// Takes the lock of a data directory.
-pub(super) fn lock_dir(dir: &Path) -> Result<DirLock, StoreError> {
-    let path = dir.join("lock");
-    let fail = |error: &io::Error| io_error("lock the data directory", &path, error);
-    let file =
-        File::options().create(true).truncate(false).write(true).open(&path).map_err(|error| fail(&error))?;
-    match file.try_lock() {
-        Ok(()) => Ok(DirLock { file, path }),
-        Err(TryLockError::WouldBlock) => Err(StoreError::InUse(dir.display().to_string())),
-        Err(TryLockError::Error(error)) => Err(fail(&error)),
+impl Drop for DirLock {
+    fn drop(&mut self) {
+        // Closing is not enough: a child process that another thread is starting has a copy of the file for a moment.
+        let _ = self.file.unlock();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lock_ends_although_a_copy_of_its_file_is_open() {
+        let dir = tempfile::tempdir().unwrap();
+        let lock = DirLock::create(dir.path()).unwrap();
+        let _copy = lock.file.try_clone().unwrap();
+        assert!(matches!(DirLock::open(dir.path()), Err(StoreError::InUse(_))));
+        drop(lock);
+        DirLock::create(dir.path()).unwrap();
     }
 }

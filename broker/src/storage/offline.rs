@@ -7,7 +7,6 @@ mod fresh;
 mod image;
 mod survey;
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
 
 pub use super::log::salvage::LogDamage;
@@ -16,7 +15,7 @@ pub use image::{Gap, Image};
 pub use survey::{SideFileState, Survey, TreeDamage};
 
 use super::disk::log_dir;
-use super::files::{io_error, lock_dir, sync_dir};
+use super::files::{DirLock, io_error, sync_dir};
 use super::log::salvage::Remains;
 use super::side_file::{Durable, SideFile};
 use super::{StoreError, manifest};
@@ -24,7 +23,7 @@ use super::{StoreError, manifest};
 /// Keeps brokers, and other tools, off a volume.
 #[derive(Debug)]
 pub struct Guard {
-    _lock: Option<File>,
+    _lock: Option<DirLock>,
 }
 
 impl Guard {
@@ -34,7 +33,7 @@ impl Guard {
     /// When they cannot be made, or a process uses the directory.
     pub fn create(dir: &Path) -> Result<Self, StoreError> {
         std::fs::create_dir_all(dir).map_err(|error| io_error("make the data directory", dir, &error))?;
-        Ok(Self { _lock: Some(lock_dir(dir)?.file) })
+        Ok(Self { _lock: Some(DirLock::create(dir)?) })
     }
 
     /// Takes the lock of a data directory if it has one; makes nothing.
@@ -42,23 +41,11 @@ impl Guard {
     /// # Errors
     /// When the directory is none, or a process uses it.
     pub fn take(dir: &Path) -> Result<Self, StoreError> {
-        let path = dir.join("lock");
         if !dir.is_dir() {
             let detail = format!("{} is no directory", dir.display());
             return Err(StoreError::Io("look at the data directory", detail));
         }
-        let file = match File::open(&path) {
-            Ok(file) => file,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Self { _lock: None }),
-            Err(error) => return Err(io_error("open the lock", &path, &error)),
-        };
-        match file.try_lock() {
-            Ok(()) => Ok(Self { _lock: Some(file) }),
-            Err(std::fs::TryLockError::WouldBlock) => Err(StoreError::InUse(dir.display().to_string())),
-            Err(std::fs::TryLockError::Error(error)) => {
-                Err(io_error("lock the data directory", &path, &error))
-            }
-        }
+        Ok(Self { _lock: DirLock::open(dir)? })
     }
 }
 

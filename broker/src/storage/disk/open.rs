@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, RwLock};
 
-use super::super::files::{io_error, lock_dir, sync_dir};
+use super::super::files::{DirLock, io_error, sync_dir};
 use super::super::log::Log;
 use super::super::log::replay::{Break, Lives};
 use super::super::options::Options;
@@ -94,7 +94,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
     // A symbolic link may be turned to another directory. Until the lock tells, nothing must be written there.
     let dir = std::fs::create_dir_all(&options.dir).and_then(|()| options.dir.canonicalize());
     let dir = &dir.map_err(|error| io_error("make the data directory", &options.dir, &error))?;
-    let lock = lock_dir(dir)?.known_as(&options.dir);
+    let lock = DirLock::create(dir)?.known_as(&options.dir);
     if restoring(dir).exists() {
         return Err(StoreError::HalfRestored(dir.display().to_string()));
     }
