@@ -20,11 +20,13 @@ const NAMESPACE: &str = "http://queue.amazonaws.com/doc/2012-11-05/";
 type Pair = (&'static str, &'static str);
 
 /// How lists and maps are called in the Query form, and in JSON; of a map also how its keys and values are called.
-const LISTS: [(&str, &str, Option<Pair>); 14] = [
+const LISTS: [(&str, &str, Option<Pair>); 15] = [
     ("Attribute", "Attributes", Some(("Name", "Value"))),
     ("MessageAttribute", "MessageAttributes", Some(("Name", "Value"))),
     ("MessageSystemAttribute", "MessageSystemAttributes", Some(("Name", "Value"))),
     ("Tag", "Tags", Some(("Key", "Value"))),
+    // The SDKs for Java write this in requests.
+    ("Tags", "Tags", Some(("Key", "Value"))),
     ("AttributeName", "AttributeNames", None),
     ("MessageAttributeName", "MessageAttributeNames", None),
     ("MessageSystemAttributeName", "MessageSystemAttributeNames", None),
@@ -250,6 +252,7 @@ mod tests {
             "Attribute.1.Name=DelaySeconds&Attribute.1.Value=5&Tag.7.Key=k&Tag.7.Value=&AttributeName.10=b&AttributeName.2=a",
             json!({"Attributes": {"DelaySeconds": "5"}, "Tags": {"k": ""}, "AttributeNames": ["a", "b"]}),
         );
+        check("Tags.1.Key=k&Tags.1.Value=v", json!({"Tags": {"k": "v"}}));
         check(
             "QueueUrl=q&AttributeName=All&Attribute.Name=DelaySeconds&Attribute.Value=5",
             json!({"QueueUrl": "q", "AttributeNames": ["All"], "Attributes": {"DelaySeconds": "5"}}),
