@@ -144,7 +144,8 @@ impl Handler for Port {
 /// Answers below this many bytes are not counted on HTTP/1: the bound of connections bounds them.
 pub const ANSWER_COUNTED_BYTES_MIN: usize = 16 << 10;
 
-/// A request after its head and its body were read, with the memory that its messages take.
+/// A request after its head and its body were read, with the memory that it takes. A receive has none: it may wait long, and
+/// keeps little.
 enum Read {
     Cmq(cmq::Request, Option<Taken>),
     Sqs(sqs::Request, Option<Taken>),
@@ -258,7 +259,7 @@ impl Port {
         };
         let asked = sqs::Asked { form, id: self.0.ids.next() };
         let request = sqs::Request::read(asked, &self.0.access, head, self.0.is_tls, now_s(), &bytes);
-        let in_use = in_use.filter(|_| request.brings_messages());
+        let in_use = in_use.filter(|_| !request.is_receive());
         Read::Sqs(request, in_use)
     }
 
@@ -270,7 +271,7 @@ impl Port {
             now_s: now_s(),
         };
         let request = cmq::Request::read(self.0.ids.next(), &self.0.access, &cmq_head, parameters);
-        let in_use = in_use.filter(|_| request.brings_messages());
+        let in_use = in_use.filter(|_| !request.is_receive());
         Read::Cmq(request, in_use)
     }
 

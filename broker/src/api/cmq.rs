@@ -110,7 +110,12 @@ impl Request {
         Ok(call)
     }
 
-    /// Whether messages of the request's body are still needed.
+    /// Whether it asks for messages.
+    pub(crate) fn is_receive(&self) -> bool {
+        matches!(self.call, Ok(Call::ReceiveMessage { .. } | Call::BatchReceiveMessage { .. }))
+    }
+
+    /// Whether it sends messages.
     pub(crate) fn brings_messages(&self) -> bool {
         matches!(self.call, Ok(Call::SendMessage { .. } | Call::BatchSendMessage { .. }))
     }

@@ -211,7 +211,12 @@ impl Request {
         Call::read(action, Value::Object(parameters))
     }
 
-    /// Whether messages of the request's body are still needed.
+    /// Whether it asks for messages.
+    pub(crate) fn is_receive(&self) -> bool {
+        matches!(self.call, Ok(Call::ReceiveMessage(_)))
+    }
+
+    /// Whether it sends messages.
     pub(crate) fn brings_messages(&self) -> bool {
         matches!(self.call, Ok(Call::SendMessage(_) | Call::SendMessageBatch(_)))
     }

@@ -404,6 +404,27 @@ async fn overload_is_an_error_to_be_repeated() {
 }
 
 #[tokio::test]
+async fn a_call_that_waits_for_the_driver_keeps_its_memory() {
+    let limits = Limits { request_bytes: 150_000, ..Limits::default() };
+    let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
+    let (_release, released) = std::sync::mpsc::channel::<()>();
+    let (blocks, is_blocked) = tokio::sync::oneshot::channel();
+    let node = broker.node.handle.clone();
+    tokio::spawn(async move { node.query(move |_| (blocks.send(()), released.recv())).await });
+    is_blocked.await.unwrap();
+
+    let list = async |after| {
+        tokio::time::sleep(after).await;
+        broker.sqs("ListQueues", serde_json::json!({ "QueueNamePrefix": "x".repeat(100_000) })).await
+    };
+    let refusal = tokio::select! {
+        answer = list(Duration::ZERO) => answer.unwrap_err(),
+        answer = list(Duration::from_millis(200)) => answer.unwrap_err(),
+    };
+    assert!(refusal.contains("too many requests are on their way in"), "{refusal}");
+}
+
+#[tokio::test]
 async fn what_was_done_is_said_without_memory_for_answers() {
     let limits = Limits { answer_bytes: 0, ..Limits::default() };
     let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;

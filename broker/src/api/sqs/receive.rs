@@ -68,6 +68,16 @@ struct Message {
 
 impl ReceiveMessage {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Received, Error> {
+        // Before anything is waited for: the memory of a receive is not counted.
+        let attempt_id = self.receive_request_attempt_id.map(|id| checked_id(ATTEMPT_ID, id)).transpose()?;
+        let shown = Shown {
+            system_names: [
+                read_names(self.attribute_names)?,
+                read_names(self.message_system_attribute_names)?,
+            ]
+            .concat(),
+            names: read_names(self.message_attribute_names)?,
+        };
         let queue = context.queue(self.queue_url.as_deref()).await?;
         let within = |name, number: Option<Integer>, allowed: &RangeInclusive<i64>, reason: &str| match number
         {
@@ -95,15 +105,6 @@ impl ReceiveMessage {
             "Must be >= 0 and <= 43200, if provided.",
         )?;
         let is_fifo = queue.attributes.kind != QueueKind::Standard;
-        let attempt_id = self.receive_request_attempt_id.map(|id| checked_id(ATTEMPT_ID, id)).transpose()?;
-        let shown = Shown {
-            system_names: [
-                read_names(self.attribute_names)?,
-                read_names(self.message_system_attribute_names)?,
-            ]
-            .concat(),
-            names: read_names(self.message_attribute_names)?,
-        };
         // Before any is handed out: an error here must not hide messages that nobody got.
         let uuids = context.service.uuids().await?;
         let received = context.service.receive_attempt(
