@@ -68,6 +68,17 @@ async fn send(address: SocketAddr) {
     while client.call("SendMessage", "orders", [("msgBody", "one")]).await.is_ok() {}
 }
 
+/// The body of the next message, also if an election takes longer than a call may.
+async fn receive(address: SocketAddr) -> String {
+    let mut client = Client::new(address);
+    loop {
+        let answer = client.call("ReceiveMessage", "orders", [("pollingWaitSeconds", "10")]).await.unwrap();
+        if answer.code != 6000 {
+            return answer.messages()[0].msg_body.to_string();
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_leader_that_is_told_to_end_hands_over() {
     LocalSet::new().run_until(end_leader_under_load()).await;
@@ -203,14 +214,7 @@ async fn a_broker_that_ran_alone_becomes_the_first_of_three() {
     }
     brokers.remove(0).kill();
     // The message is where it never was sent.
-    let mut client = Client::new(brokers[1].client);
-    let received = loop {
-        let answer = client.call("ReceiveMessage", "orders", [("pollingWaitSeconds", "10")]).await.unwrap();
-        if answer.code != 6000 {
-            break answer;
-        }
-    };
-    assert_eq!(received.messages()[0].msg_body, "old");
+    assert_eq!(receive(brokers[1].client).await, "old");
 }
 
 #[tokio::test]
@@ -294,9 +298,7 @@ async fn a_broker_whose_data_is_useless_gets_that_of_the_others() {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     brokers.pop().unwrap().1.kill();
-    let mut client = Client::new(third.client);
-    let received = client.call("ReceiveMessage", "orders", [("pollingWaitSeconds", "10")]).await.unwrap();
-    assert_eq!(received.messages()[0].msg_body, "kept");
+    assert_eq!(receive(third.client).await, "kept");
     // It goes on as the node that it is now.
     third.kill();
     spawn(dir.path(), &one_of(&all), &ports).ready().await.unwrap();
@@ -333,7 +335,11 @@ async fn shards_grow_while_clients_send_and_a_broker_is_away() {
     let mut third = spawn(dir.path(), &one_of(&all), &all[2]);
     third.ready().await.unwrap();
     brokers.remove(0).1.kill();
-    let now = members(&all[2], None).await;
+    let mut now = members(&all[2], None).await;
+    // An election may take longer than that call.
+    while now["members"][0].is_null() {
+        now = members(&all[2], None).await;
+    }
     assert!(now["shards"] == 4 && now["settled"] == true && now["members"][2]["votes"] == 5, "{now}");
     let (mut client, mut shards) = (Client::new(third.client), BTreeSet::new());
     while !sent.is_empty() {

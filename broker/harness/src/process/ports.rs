@@ -1,9 +1,11 @@
 //! The ports of a broker.
 
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::ops::Range;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+use tokio::net::TcpSocket;
 
 use crate::error::{Error, Result};
 use crate::http::{self, Connection};
@@ -44,7 +46,7 @@ impl Ports {
             local(PORTS_RESERVED.start + offset as u16)
         });
         let addresses: Vec<SocketAddr> =
-            tried.filter(|address| TcpListener::bind(address).is_ok()).take(brokers * 3).collect();
+            tried.filter(|address| try_bind(*address).is_ok()).take(brokers * 3).collect();
         let (ports, _) = addresses.as_chunks();
         if ports.len() < brokers {
             return Err(Error::Server(format!("there are no free ports for {brokers} brokers")));
@@ -71,13 +73,20 @@ impl Ports {
     }
 }
 
+/// It does not listen: a process that another thread is starting has a copy of the socket for a moment, which would keep a broker off.
+fn try_bind(address: SocketAddr) -> std::io::Result<()> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)
+}
+
 const fn local(port: u16) -> SocketAddr {
     SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, port))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use std::net::TcpListener;
 
     use super::*;
 
@@ -85,12 +94,8 @@ mod tests {
     fn reserved_ports_differ_and_are_free() {
         let reserved = Ports::reserve(3).unwrap();
         let all = reserved.iter().flat_map(|ports| [ports.client, ports.peer, ports.admin]);
-        // A process that another test starts has a copy of them for a moment.
-        let bind = |address| {
-            let mut tries = (0..PORT_TRIES).inspect(|_| std::thread::sleep(Duration::from_millis(1)));
-            tries.find_map(|_| TcpListener::bind(address).ok()).unwrap()
-        };
-        let held: Vec<TcpListener> = all.map(bind).collect();
+        let held: Vec<TcpListener> = all.map(|address| TcpListener::bind(address).unwrap()).collect();
         assert_eq!(held.len(), 9);
+        assert!(try_bind(reserved[0].client).is_err());
     }
 }

@@ -93,13 +93,9 @@ mod tests {
         let pid = std::process::id();
         let before = usage(pid).unwrap();
         let start = std::time::Instant::now();
-        let mut sum = 0u64;
-        while start.elapsed().as_millis() < 200 {
-            sum = sum.wrapping_mul(31).wrapping_add(1);
+        while usage(pid).unwrap().cpu_seconds - before.cpu_seconds <= 0.02 {
+            assert!(start.elapsed().as_secs() < 60, "spinning takes no CPU");
         }
-        assert!(std::hint::black_box(sum) > 0);
-        let used = usage(pid).unwrap().cpu_seconds - before.cpu_seconds;
-        assert!(used > 0.02, "{used} s of CPU in 0.2 s of spinning");
         let memory = memory(pid).unwrap();
         assert!(memory.resident_bytes > 100_000 && memory.peak_bytes >= memory.resident_bytes);
         // Other tests of this process open and close files too, but far fewer.

@@ -122,9 +122,11 @@ async fn dead_letters_by_count_and_by_age() {
 
     let sent = call(&broker, "SendMessage&queueName=often&msgBody=m").await;
     receive(&broker, "often").await;
-    sleep(Duration::from_millis(1_200)).await;
-    assert_eq!(broker.said("Action=ReceiveMessage&queueName=often").await, NO_MESSAGE);
-    let moved = receive(&broker, "dead").await;
+    // It is a receive that moves it, once its lease has ended.
+    let moved = tokio::select! {
+        moved = receive(&broker, "dead") => moved,
+        said = broker.said("Action=ReceiveMessage&queueName=often&pollingWaitSeconds=30") => panic!("{said}"),
+    };
     assert_eq!((&moved["msgId"], &moved["msgBody"]), (&sent["msgId"], &json!("m")));
 
     let sent = call(&broker, "SendMessage&queueName=old&msgBody=aged").await;

@@ -64,6 +64,8 @@ async fn a_message_of_next_week_does_not_draw_receives_to_its_shard() {
     }
     let mut received = Vec::new();
     for _ in bodies {
+        // A broker chooses the shard by what it has heard.
+        broker.come_level().await;
         let answer = broker.sqs("ReceiveMessage", json!({"QueueUrl": "q"})).await.unwrap();
         received.push(answer["Messages"][0]["Body"].as_str().unwrap_or_default().to_owned());
     }
