@@ -254,8 +254,9 @@ async fn advance(
 fn seen<'a>(broker: &Broker, observed: &'a Observed) -> Outcome<'a> {
     let before = broker.status.as_ref().and_then(|status| status.certificates.as_ref());
     let expire = before.and_then(|ends| Some(ends.internal_not_after.as_ref()?.0));
+    let client_expires = before.and_then(|ends| Some(ends.client_not_after.as_ref()?.0));
     Outcome {
-        certificates: certificates::Standing { expire, ..certificates::Standing::default() },
+        certificates: certificates::Standing { expire, client_expires, ..certificates::Standing::default() },
         pods: &observed.pods,
         claims: &observed.claims,
         infos: &observed.infos,

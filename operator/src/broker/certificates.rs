@@ -26,8 +26,10 @@ const CERTIFICATE: &str = "cert-manager.io/certificate-name";
 /// How the certificates stand.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Standing {
-    /// When the first of those that pods show ends.
+    /// When the first of those between pods, operator and backups ends.
     pub(super) expire: Option<Timestamp>,
+    /// When that of the client port ends.
+    pub(super) client_expires: Option<Timestamp>,
     /// What is waited for.
     pub(super) pending: Option<Refusal>,
     /// Whether a rotation is under way. The months in which it waits for clients do not count.
@@ -102,6 +104,7 @@ pub(super) async fn ensure(
             .leaf(authorities, names::backup_tls_secret(model.name), &[names::BACKUP_DNS_NAME.into()])
             .await?;
     }
+    let expire = keeper.standing.expire.take();
     match (client, authorities.as_ref().filter(|_| own_client)) {
         (Some(_), Some(authorities)) => {
             keeper.leaf(authorities, client_secret, &client_names(model)).await?;
@@ -113,7 +116,7 @@ pub(super) async fn ensure(
         // The Secret goes when no pod needs it any more.
         (None, _) => {}
     }
-    Ok(keeper.standing)
+    Ok(Standing { expire, client_expires: keeper.standing.expire, ..keeper.standing })
 }
 
 /// One look at the certificates of a Broker.

@@ -435,7 +435,8 @@ fn certificates(outcome: &Outcome<'_>, now: Timestamp) -> Finding {
     if let Some(pending) = &outcome.certificates.pending {
         return finding(State::False, pending.reason, pending.message.clone());
     }
-    match outcome.certificates.expire {
+    let certificates = &outcome.certificates;
+    match certificates.expire.into_iter().chain(certificates.client_expires).min() {
         None => {
             finding(State::Unknown, Reason::CertificatesPending, Reason::CertificatesPending.meaning().into())
         }

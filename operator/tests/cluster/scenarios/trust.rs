@@ -288,6 +288,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                     "False CertificateExpired"
                 );
                 assert_eq!(condition(world, "Broker", "bus", "Ready"), "True CertificateExpired");
+                let ends = get(world, "Broker", "bus")["status"]["certificates"].take();
+                let pods = super::decoded(&get(world, "Secret", "bus-cmq-tls")["data"]["tls.crt"]);
+                assert_eq!(ends["internalNotAfter"], certificate::read(&pods).unwrap().not_after.to_string());
                 annotate(world, "Broker", "bus", "cmq.dev/restart-at", json!("now"));
             },
             |world| {
