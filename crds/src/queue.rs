@@ -177,7 +177,7 @@ pub struct QueueSpec {
     #[schemars(range(min = MAX_DELAYED.min, max = MAX_DELAYED.max))]
     pub max_delayed: i32,
     /// While this is true, receives get no message. Sends and deletes go on, and messages still expire. The pause ends when this
-    /// object is deleted. No counterpart in CMQ and SQS.
+    /// object is deleted and no longer in use. No counterpart in CMQ and SQS.
     pub paused: bool,
     /// Makes this a FIFO queue, which keeps the order of messages within a message group. `{}` uses all defaults. The
     /// name of the queue must end in `.fifo`. Cannot be added or removed later. CMQ: no counterpart. SQS:

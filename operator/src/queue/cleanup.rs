@@ -2,17 +2,19 @@
 
 use std::time::Duration;
 
+use cmq_admin::QueueRow;
 use cmq_crds::broker::Broker;
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::queue::{DeletionPolicy, Queue};
+use futures_util::future::join_all;
 use kube::ResourceExt;
 
-use super::declare;
 use super::dereference::is_shut_out;
 use super::neighbours::broker_of;
 use super::status::was_declared;
 use super::verdict::{Kind, Verdict};
-use crate::admin::{CallError, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
+use super::{counts, declare};
+use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
 use crate::context::Context;
 use crate::reason::Reason;
 use crate::wakes::Key;
@@ -42,6 +44,8 @@ struct Facts {
     own_broker: bool,
     state: BrokerState,
     namespace_goes: bool,
+    /// Whether the garbage collector has yet to set its own Broker free.
+    orphans_broker: bool,
     /// Queues that stay and whose dead letters come here.
     sources: Vec<Key>,
     /// The same, being deleted.
@@ -58,6 +62,16 @@ struct Facts {
     volumes_adopted: bool,
     /// For how long the calls to withdraw it have failed in a row.
     waited: Duration,
+}
+
+impl Facts {
+    /// Whether the volumes go with this object, although it asks to keep messages.
+    fn may_lose_messages(&self) -> bool {
+        self.own_broker
+            && self.policy == DeletionPolicy::DeleteIfEmpty
+            && !self.volumes_stay
+            && !self.namespace_goes
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -131,6 +145,12 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         let source = context.queues.get(source);
         source.is_some_and(|source| source.spec.deletion_policy == DeletionPolicy::Retain)
     };
+    // Such a source waits for this queue to be made anew: a closed queue takes no new sources.
+    let lacks_rule = |source: &Key| {
+        let source = context.queues.get(source);
+        let in_force = source.as_ref().and_then(|source| source.status.as_ref()?.attributes.as_ref());
+        in_force.is_some_and(|attributes| attributes.dead_letter_queue.is_none())
+    };
     let kept_in_use = leaving_sources.iter().all(|(source, _)| is_kept(source))
         && leaving_sources.iter().any(|(_, facts)| facts.own_broker && facts.broker == broker_key);
     let volumes_stay = match &broker {
@@ -153,7 +173,8 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         own_broker,
         state: state(broker.as_ref(), own_broker.then(|| queue.uid().unwrap_or_default())),
         namespace_goes,
-        sources: sources.into_iter().map(|(key, _)| key).collect(),
+        orphans_broker: own_broker && finalizer::orphans(queue),
+        sources: sources.into_iter().map(|(key, _)| key).filter(|source| !lacks_rule(source)).collect(),
         leaving_sources: leaving_sources.into_iter().map(|(key, _)| key).collect(),
         kept_in_use,
         guests: guests.into_iter().map(|(key, _)| key).collect(),
@@ -225,6 +246,10 @@ fn plan(facts: &Facts) -> Step {
     if facts.namespace_goes {
         return Step::Withdraw;
     }
+    if facts.orphans_broker {
+        let detail = format!("Broker {broker} stays with its queues, and is not yet free of its owner");
+        return blocked(Verdict::waiting(Reason::Deleting, detail));
+    }
     if !facts.sources.is_empty() {
         let detail = format!("the dead letters of {} come here", named(&facts.sources));
         return blocked(Verdict::waiting(Reason::InUse, detail));
@@ -242,6 +267,18 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
         Ok(pods) => pods,
         Err(error) => return unanswered(facts, &error),
     };
+    if facts.may_lose_messages() && !was_declared(queue) {
+        match is_name_taken(context, &pods, queue).await {
+            Ok(true) => {
+                let name = queue.wire_name();
+                return uncounted(&format!(
+                    "a queue {name} that this object never declared may hold messages"
+                ));
+            }
+            Ok(false) => {}
+            Err(error) => return unanswered(facts, &error),
+        }
+    }
     let ask = |policy| Withdrawal {
         namespace: facts.key.namespace.to_string(),
         name: facts.key.name.to_string(),
@@ -265,6 +302,26 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
             unanswered(facts, &error)
         }
     }
+}
+
+/// Whether the broker has a queue of this name that the object does not declare. A withdrawal would not look at it.
+async fn is_name_taken(context: &Context, pods: &[PodAddress], queue: &Queue) -> Result<bool, CallError> {
+    let of_another = |row: &QueueRow| {
+        let is_named_so = row.name.eq_ignore_ascii_case(queue.wire_name());
+        (is_named_so && counts::object_of(row) != Some(Key::of(queue))).then_some(())
+    };
+    // All are asked, because one may be behind.
+    let lists = join_all(pods.iter().map(|pod| counts::list::<_, Vec<()>>(context, pod, of_another))).await;
+    let answers = lists.into_iter().map(|list| list.map(|found| !found.is_empty()));
+    answers.max_by_key(|answer| answer.as_ref().ok().copied()).unwrap_or(Ok(false))
+}
+
+/// Holds a deletion that would take volumes with messages that nobody has counted.
+fn uncounted(why: &str) -> Cleanup {
+    let how =
+        "set spec.broker.storage.deletionPolicy to Retain to keep them, or spec.deletionPolicy to Delete";
+    let verdict = Verdict::waiting(Reason::NotEmpty, format!("{why}; {how}"));
+    Cleanup::Blocked(Verdict { reachable: Some(true), ..verdict })
 }
 
 /// Whether a queue that the broker does not delete yet is better kept, and not closed to sends for ever.
@@ -291,17 +348,12 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
         Cleanup::Blocked(Verdict { reachable: Some(true), ..Verdict::waiting(reason, detail) })
     };
     let adopts = facts.volumes_adopted || labels::is_on(queue, labels::ADOPT);
-    let may_lose_messages = facts.own_broker
-        && facts.policy == DeletionPolicy::DeleteIfEmpty
-        && !facts.volumes_stay
-        && !facts.namespace_goes;
     match withdrawn.state {
         // Its queue is not on the broker, so the broker has not looked at the messages that came with the volumes.
         WithdrawnState::Gone | WithdrawnState::Kept
-            if may_lose_messages && adopts && !was_declared(queue) =>
+            if facts.may_lose_messages() && adopts && !was_declared(queue) =>
         {
-            let how = "set spec.broker.storage.deletionPolicy to Retain to keep them, or spec.deletionPolicy to Delete";
-            blocked(Reason::NotEmpty, format!("the adopted volumes may hold messages of {wire_name}; {how}"))
+            uncounted(&format!("the adopted volumes may hold messages of {wire_name}"))
         }
         WithdrawnState::Gone | WithdrawnState::Kept if !facts.leaving.is_empty() && !facts.namespace_goes => {
             blocked(
@@ -327,10 +379,14 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
                 let keep = "with spec.deletionPolicy: Retain both stay there";
                 blocked(Reason::InUse, format!("{wire_name} is the dead-letter queue of {source}; {keep}"))
             }
-            Some(WaitReason::InUse) if !facts.kept_in_use => blocked(
-                Reason::InUse,
-                format!("the dead letters of {} come here", named(&facts.leaving_sources)),
-            ),
+            Some(WaitReason::InUse) if !facts.kept_in_use => {
+                let sources = named(&facts.leaving_sources);
+                let keep = "with spec.deletionPolicy: Retain this one stays on the broker too";
+                blocked(
+                    Reason::InUse,
+                    format!("the dead letters of {sources}, or of a kept queue, come here; {keep}"),
+                )
+            }
             _ => blocked(Reason::NotEmpty, format!("{wire_name} holds messages")),
         },
     }

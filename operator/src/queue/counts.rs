@@ -121,22 +121,36 @@ async fn read(
     pod: &PodAddress,
     known: &HashSet<Key>,
 ) -> Result<HashMap<Key, Coarse>, CallError> {
-    let (mut queues, mut cursor) = (HashMap::new(), None);
+    // Queues that clients made themselves have no object to show their counts.
+    let ours = |queue: &QueueRow| {
+        let key = object_of(queue).filter(|key| known.contains(key))?;
+        Some((key, Coarse::from(&queue.counts)))
+    };
+    list(context, pod, ours).await
+}
+
+/// What `keep` takes of each queue that a pod lists.
+pub(super) async fn list<T, Kept: Default + Extend<T>>(
+    context: &Context,
+    pod: &PodAddress,
+    keep: impl Fn(&QueueRow) -> Option<T>,
+) -> Result<Kept, CallError> {
+    let (mut kept, mut cursor) = (Kept::default(), None);
     for _ in 0..PAGES_MAX {
         let page = context.connector.queues(pod, cursor.as_deref()).await?;
-        // Queues that clients made themselves have no object to show their counts.
-        let ours = |queue: &QueueRow| {
-            let by = queue.declared_by.as_ref().filter(|by| by.realm == Realm::Cluster)?;
-            let key = Key::new(&*by.namespace, &*by.name);
-            known.contains(&key).then(|| (key, Coarse::from(&queue.counts)))
-        };
-        queues.extend(page.queues.iter().filter_map(ours));
+        kept.extend(page.queues.iter().filter_map(&keep));
         cursor = page.cursor;
         if cursor.is_none() {
             break;
         }
     }
-    Ok(queues)
+    Ok(kept)
+}
+
+/// The Queue object that declares a queue.
+pub(super) fn object_of(queue: &QueueRow) -> Option<Key> {
+    let by = queue.declared_by.as_ref().filter(|by| by.realm == Realm::Cluster)?;
+    Some(Key::new(&*by.namespace, &*by.name))
 }
 
 /// The Queues on a Broker whose status shows other steps.

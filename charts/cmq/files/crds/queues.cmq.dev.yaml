@@ -2144,8 +2144,8 @@ spec:
                 default: false
                 description: >-
                   While this is true, receives get no message. Sends and deletes go on, and
-                  messages still expire. The pause ends when this object is deleted. No counterpart in
-                  CMQ and SQS.
+                  messages still expire. The pause ends when this object is deleted and no longer in
+                  use. No counterpart in CMQ and SQS.
                 type: boolean
               pollingWaitSeconds:
                 default: 0

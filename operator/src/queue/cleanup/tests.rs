@@ -12,6 +12,7 @@ fn facts() -> Facts {
         own_broker: false,
         state: BrokerState::There,
         namespace_goes: false,
+        orphans_broker: false,
         sources: Vec::new(),
         leaving_sources: Vec::new(),
         kept_in_use: false,

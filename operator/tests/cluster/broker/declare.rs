@@ -94,6 +94,9 @@ fn target_of(
     let is_target =
         |queue: &Queue| queue.declared_by.as_ref().is_some_and(|by| by.0 == item.namespace && by.1 == target);
     let (name, found) = queues.iter().find(|(_, q)| is_target(q)).ok_or(ProblemCode::DeadLetterMissing)?;
+    if found.closed && queues.get(source).is_none_or(|source| source.dead_letter.as_ref() != Some(name)) {
+        return Err(ProblemCode::DeadLetterMissing);
+    }
     if found.dead_letter.is_some() || queues.values().any(|q| q.dead_letter.as_deref() == Some(source)) {
         return Err(ProblemCode::DeadLetterChain);
     }

@@ -440,7 +440,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             },
             |world| super::set(world, "Queue", "orders", "/spec/broker/replicas", json!(3)),
         ],
-        |world| assert_eq!(get(world, "Broker", "orders")["spec"]["replicas"], 1, "it is applied no more"),
+        |world| {
+            assert_eq!(get(world, "Broker", "orders")["spec"]["replicas"], 1, "it is applied no more");
+            assert!(!world.brokers().contents()[0].1["orders"].closed, "it is not withdrawn");
+        },
     )
     .after(&[orders, orders_are_placed]),
     Scenario::new(
@@ -543,7 +546,44 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         orders_wait_for_a_start,
     )
     .after(&[orders, orders_are_placed, stopped_with_volumes_to_delete]),
+    Scenario::new("delete a queue whose name a client took first", &[delete_orders], |world| {
+        assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True NotEmpty");
+        assert_eq!(messages(world, "orders"), Some(7));
+    })
+    .after(&[
+        |world| own(world, "DeleteIfEmpty", "Delete"),
+        |world| {
+            world.brokers().make_queue("orders", 7);
+            forget_status(world);
+            annotate(world, "Queue", "orders", "cmq.dev/reconcile-at", json!("1"));
+        },
+        |world| assert_eq!(condition(world, "Queue", "orders", "Ready"), "False QueueExists"),
+    ]),
+    Scenario::new(
+        "apply a source again while its dead-letter queue is emptied",
+        &[
+            |world| {
+                let rule = json!({ "queueRef": { "name": "dead" }, "maxReceiveCount": 3 });
+                queue(world, "work", json!({ "brokerRef": { "name": "bus" }, "deadLetter": rule }));
+            },
+            |world| {
+                assert_eq!(condition(world, "Queue", "work", "Ready"), "False DeadLetterQueueMissing");
+                world.brokers().put_messages("dead", 0);
+            },
+        ],
+        |world| gone(world, "Queue", "dead"),
+    )
+    .after(&[shared, |world| world.brokers().put_messages("dead", 2), delete_users_of_bus]),
 ];
+
+/// As if the Queue `orders` had never been declared.
+fn forget_status(world: &World) {
+    let forget = |queue: &mut Value| {
+        queue["status"] = json!({});
+        Ok(())
+    };
+    world.server.write(|store| store.change(named("Queue"), SHOP, "orders", "test", true, forget)).unwrap();
+}
 
 fn orphan_children(world: &World) {
     let how = Deletion { orphan: true, ..Deletion::default() };
