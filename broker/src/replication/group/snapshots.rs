@@ -47,7 +47,7 @@ impl<T: Token> Group<T> {
             }
             return Ok(());
         }
-        if !self.remains.is_empty() {
+        if is_needed && !self.remains.is_empty() {
             // The next incarnation may still hold rows of an attempt before; the sender tries again.
             return Ok(());
         }

@@ -7,7 +7,7 @@ use super::*;
 use crate::replication::keys::KeyPrefix;
 use crate::replication::log::GroupLog;
 use crate::replication::pulse::{DiskState, Pulse};
-use crate::replication::snapshot::{PAGES_AHEAD, SILENCE_MS};
+use crate::replication::snapshot::{PAGES_AHEAD, Receipt, SILENCE_MS};
 
 const QUEUE: QueueId = QueueId(0);
 const SPACE: KeyPrefix = KeyPrefix { group: SHARD, incarnation: 0 };
@@ -245,6 +245,23 @@ fn a_whole_snapshot_that_waits_for_a_batch_is_not_given_up() {
         bench.settle(Vec::new());
         assert_eq!(bench.driver.counts(QUEUE).active, 1_600);
     }
+}
+
+/// Deleting a large shard takes longer than a sender waits, which would then send all of it again.
+#[test]
+fn a_lost_last_acknowledgement_is_repeated_while_the_old_rows_are_deleted() {
+    let mut cluster = Cluster::with_snapshot();
+    while cluster.pages.iter().flatten().all(|page| page.last.is_none()) {
+        assert!(!cluster.carry().is_empty());
+    }
+    let pages = cluster.take_pages();
+    let bench = cluster.node(BEHIND);
+    let (batch, _) = bench.turn(pages.iter().map(arrival).collect()).batch.unwrap();
+    let persisted = bench.write(batch);
+    let output = bench.turn(vec![persisted, arrival(pages.last().unwrap())]);
+    let is_enough =
+        |body: &PeerBody| matches!(body, PeerBody::SnapshotAck(ack) if ack.receipt == Receipt::Enough);
+    assert!(output.messages.iter().any(|(_, message)| is_enough(&message.body)), "{:?}", output.messages);
 }
 
 #[test]
