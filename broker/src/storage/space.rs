@@ -65,12 +65,15 @@ pub(super) struct Space {
     short: AtomicBool,
     /// By [`Tree`]: the free bytes that its next merge waits for.
     merges: [AtomicU64; 3],
+    /// The bytes that a full compaction which runs may write.
+    compaction: AtomicU64,
 }
 
 impl Space {
     pub(super) fn look(dir: &Path) -> Result<Self, StoreError> {
         let (free, total, short) = (AtomicU64::new(0), AtomicU64::new(0), AtomicBool::new(false));
-        let space = Self { dir: dir.to_owned(), free, total, short, merges: Default::default() };
+        let (merges, compaction) = Default::default();
+        let space = Self { dir: dir.to_owned(), free, total, short, merges, compaction };
         space.refresh()?;
         Ok(space)
     }
@@ -90,6 +93,14 @@ impl Space {
         self.refresh().map(drop)
     }
 
+    /// Keeps sends from the bytes that a full compaction may write, until it is over: it cannot be stopped.
+    pub(super) fn while_compacting<T>(&self, bytes: u64, compact: impl FnOnce() -> T) -> T {
+        self.compaction.store(bytes, Ordering::Relaxed);
+        let result = compact();
+        self.compaction.store(0, Ordering::Relaxed);
+        result
+    }
+
     /// Whether a merge waits for more room than there is.
     pub(super) fn holds_up_a_merge(&self) -> bool {
         self.merge_bytes() > self.free()
@@ -97,7 +108,7 @@ impl Space {
 
     /// Free bytes below which sends are refused.
     pub(super) fn reserve_bytes(&self) -> u64 {
-        RESERVE_BYTES.max(self.merge_bytes())
+        RESERVE_BYTES.max(self.merge_bytes()) + self.compaction.load(Ordering::Relaxed)
     }
 
     fn merge_bytes(&self) -> u64 {

@@ -3,7 +3,7 @@
 //! A delete is a mark over a row, and both stay until a compaction meets them. fjall compacts by the bytes of its levels, and marks
 //! are small: gigabytes of deleted messages can stay for good. So a thread of its own frees them, in one of two ways:
 //!
-//! * A tree in which most rows are dead is compacted as a whole, once the store has gone quiet. That needs room for all of it.
+//! * A tree in which most rows are dead is compacted as a whole, once the store has gone quiet. That needs room for two copies.
 //! * Without that room, after that has met damage, and whenever the volume gets tight, its tables are rewritten one by one.
 
 use std::collections::HashMap;
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use super::super::committer::Queue;
 use super::super::disk::DiskStore;
 use super::super::merges::RUNS_MAX;
-use super::super::options::{COMPACTION_BYTES_MAX, ReclaimPolicy};
+use super::super::options::{COMPACTION_BYTES_MAX, RESERVE_BYTES, ReclaimPolicy};
 use super::super::space::Space;
 use super::super::tables::FullCompaction;
 use super::super::tables::rewrite::Rewrite;
@@ -170,9 +170,12 @@ impl Pass {
             if is_mostly_dead
                 && !is_tight(&store)
                 && store.tables().full_compaction(tree) != FullCompaction::Failed
-                && store.free_bytes() >= figures.bytes + COMPACTION_BYTES_MAX
+                // Twice: what it has written must not make sends wait for what it might write.
+                && store.free_bytes() >= 2 * figures.bytes + RESERVE_BYTES
             {
-                if unless_damaged(store.tables().compact(tree))?.is_some() {
+                let compacted =
+                    store.space().while_compacting(figures.bytes, || store.tables().compact(tree));
+                if unless_damaged(compacted)?.is_some() {
                     store.counters().forced_compaction();
                 }
             } else if is_mostly_dead || is_tight(&store) {
@@ -262,6 +265,21 @@ mod tests {
 
     const MIB: u64 = 1 << 20;
 
+    /// A pass for which no tree is too small, and no volume tight.
+    fn pass_over_empty_store() -> (tempfile::TempDir, Pass) {
+        let dir = tempfile::tempdir().unwrap();
+        let reclaim = ReclaimPolicy { tree_bytes_min: 1, tight_below_bytes: 0, ..ReclaimPolicy::default() };
+        let options = Options { reclaim, ..Options::new(dir.path(), MemoryBudget::split(64 * MIB).unwrap()) };
+        let (store, queue) = (DiskStore::open(&options).unwrap(), Arc::new(Queue::new(0)));
+        (dir, Pass { store, queue, plans: Plans::new(), is_due: false })
+    }
+
+    /// Writes a run with the first keys; None: marks that delete them.
+    fn ingest(store: &DiskStore, count: u64, value: Option<Bytes>) {
+        let mut rows = (0..count).map(|row| (Bytes::copy_from_slice(&row.to_be_bytes()), value.clone()));
+        store.tables().ingest(Tree::Log, &mut Pace::at_once(), || Ok(rows.next())).unwrap();
+    }
+
     #[test]
     fn smaller_gains_count_while_sends_are_refused() {
         let dir = tempfile::tempdir().unwrap();
@@ -340,27 +358,38 @@ mod tests {
         crate::storage::offline::Guard::take(dir.path()).unwrap();
     }
 
+    #[test]
+    fn sends_leave_room_for_a_full_compaction() {
+        let (_dir, mut pass) = pass_over_empty_store();
+        let store = pass.store.clone();
+        ingest(&store, 200, Some(vec![7; 1_000].into()));
+        ingest(&store, 150, None);
+        let kept = RESERVE_BYTES + store.tree_figures(Tree::Log).bytes;
+        let run = store.tables().with_compactions_held(Tree::Log, || {
+            let run = std::thread::spawn(move || pass.run(Plans::new(), false));
+            let started = Instant::now();
+            while store.space().reserve_bytes() < kept {
+                assert!(started.elapsed() < Duration::from_secs(20), "no room is kept");
+                std::thread::sleep(END_PAUSE);
+            }
+            run
+        });
+        run.join().unwrap().unwrap();
+        assert_eq!(store.space().reserve_bytes(), RESERVE_BYTES);
+    }
+
     /// What a failed compaction wrote stays until the next open.
     #[test]
     fn passes_over_a_damaged_tree_do_not_fill_the_disk() {
-        let dir = tempfile::tempdir().unwrap();
-        let reclaim = ReclaimPolicy { tree_bytes_min: 1, tight_below_bytes: 0, ..ReclaimPolicy::default() };
-        let options = Options { reclaim, ..Options::new(dir.path(), MemoryBudget::split(64 * MIB).unwrap()) };
-        let store = DiskStore::open(&options).unwrap();
-        let ingest = |count: u64, value: Option<Bytes>| {
-            let mut rows = (0..count).map(|row| (Bytes::copy_from_slice(&row.to_be_bytes()), value.clone()));
-            store.tables().ingest(Tree::Log, &mut Pace::at_once(), || Ok(rows.next())).unwrap();
-        };
+        let (dir, mut pass) = pass_over_empty_store();
         let files = || std::fs::read_dir(dir.path().join("db/trees/keyspaces/1/tables")).unwrap();
-        ingest(200, Some(vec![7; 1_000].into()));
+        ingest(&pass.store, 200, Some(vec![7; 1_000].into()));
         let path = files().next().unwrap().unwrap().path();
         let mut bytes = std::fs::read(&path).unwrap();
         bytes[100_000] ^= 1;
         std::fs::write(&path, bytes).unwrap();
-        ingest(150, None);
+        ingest(&pass.store, 150, None);
 
-        let queue = Arc::new(Queue::new(0));
-        let mut pass = Pass { store: store.clone(), queue, plans: Plans::new(), is_due: false };
         pass.run(Plans::new(), false).unwrap();
         let after_first = files().count();
         pass.run(Plans::new(), false).unwrap();

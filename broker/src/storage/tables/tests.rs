@@ -7,6 +7,11 @@ impl Tables {
     pub(in super::super) fn stop_compactor(&self) {
         self.compactor.stop();
     }
+
+    /// No compaction of the tree begins meanwhile.
+    pub(in super::super) fn with_compactions_held<T>(&self, tree: Tree, work: impl FnOnce() -> T) -> T {
+        self.compactor.exclusively(tree, work)
+    }
 }
 
 fn key(prefix: u8, number: u32) -> Bytes {
