@@ -6,8 +6,9 @@
 Makes an ext4 file system of about the smallest size in a file, mounts it by a loop device, and then: fills it until sends
 are refused, receives and deletes meanwhile, kills the broker in that state, lets a foreign file eat the reserve until the
 system has no room at all, opens the full volume again, drains it, and sends again. On a larger volume it purges one of two
-queues, whose space must come back although there is no room to copy the other. Needs root and a loop device; exits with
-3 when this machine has none. Takes about two minutes, most of it waiting until space is won back.
+queues, whose space must come back although there is no room to copy the other. It drains a volume that has only the room
+of the ballast, and lets a sync fail in a thin volume whose pool is full. Needs root and a loop device; exits with 3 when this
+machine has none. Takes about three minutes, most of it waiting until space is won back.
 """
 
 import argparse
@@ -27,6 +28,8 @@ MIB = 1 << 20
 IMAGE_BYTES = 950 * MIB
 LARGE_IMAGE_BYTES = 1600 * MIB
 SMALL_IMAGE_BYTES = 700 * MIB
+# It has a log of the full size.
+USUAL_IMAGE_BYTES = 2000 * MIB
 BODY_BYTES = 60_000
 BATCH = 10
 SENDERS = 4
@@ -69,12 +72,16 @@ def number_of(text):
 class Volume:
     """A file system in a file."""
 
-    def __init__(self, root, size):
+    def __init__(self, root, size, is_thin=False):
         self.image, self.path = os.path.join(root, f"{size}.img"), os.path.join(root, f"volume-{size}")
         os.mkdir(self.path)
         with open(self.image, "wb") as image:
             image.truncate(size)
-        run("mkfs.ext4", "-q", "-m", "0", self.image)
+        # A journal that cannot be written would make all of it read-only.
+        run("mkfs.ext4", "-q", "-m", "0", *(["-O", "^has_journal"] if is_thin else []), self.image)
+        self.mount()
+
+    def mount(self):
         run("mount", "-o", "loop", self.image, self.path)
 
     def free(self):
@@ -189,7 +196,12 @@ def main():
     started = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="cmq-full-disk-") as root:
         try_small(program, root)
-        for size, scenario in [(LARGE_IMAGE_BYTES, fill_and_purge_half), (IMAGE_BYTES, fill_and_drain)]:
+        fail_a_sync(program, root)
+        for size, scenario in [
+            (LARGE_IMAGE_BYTES, fill_and_purge_half),
+            (IMAGE_BYTES, fill_and_drain),
+            (USUAL_IMAGE_BYTES, drain_without_reserve),
+        ]:
             volume = Volume(root, size)
             try:
                 scenario(program, volume)
@@ -262,6 +274,69 @@ def fill_and_drain(program, volume):
     finally:
         if broker.is_alive():
             broker.kill()
+
+
+def drain_without_reserve(program, volume):
+    """The log holds more than is free, and all of it must be moved before deletes free anything."""
+    data, ledger = os.path.join(volume.path, "data"), Ledger()
+    broker = Broker(program, data).wait_ready()
+    try:
+        client = broker.client()
+        client.must("CreateQueue", queueName="orders")
+        while len(ledger.sent) * BODY_BYTES < 250 * MIB:
+            assert send_batch(client, ledger)["code"] == 0
+        broker.kill()
+        with open(os.path.join(volume.path, "foreign"), "wb") as file:
+            take_all_room(file, volume)
+        broker = Broker(program, data).wait_ready()
+        consume(broker.client(), ledger, len(ledger.sent) // 2)
+        until("space comes back", lambda: volume.free() > 150 * MIB or not broker.is_alive(), 90, 1)
+        assert broker.is_alive(), broker.log()
+        consume(broker.client(), ledger, len(ledger.sent), wait=1)
+        assert not ledger.open(), f"{len(ledger.open())} messages do not come"
+        say(f"drained with only the room of the ballast: {volume.free() // MIB} MiB free")
+    finally:
+        broker.kill()
+
+
+def fail_a_sync(program, root):
+    """What a failed sync has left in the page cache is gone after a reboot. The next process must not build on it."""
+    pool = os.path.join(root, "pool")
+    os.mkdir(pool)
+    with contextlib.ExitStack() as cleanup:
+        run("mount", "-t", "tmpfs", "-o", "size=200M", "tmpfs", pool)
+        cleanup.callback(run, "umount", "--lazy", pool)
+        volume, ledger = Volume(pool, IMAGE_BYTES, is_thin=True), Ledger()
+        cleanup.callback(volume.close)
+
+        def start():
+            broker = Broker(program, os.path.join(volume.path, "data"))
+            cleanup.callback(broker.kill)
+            return broker.wait_ready()
+
+        broker = start()
+        client = broker.client()
+        client.must("CreateQueue", queueName="orders")
+        foreign = os.path.join(pool, "foreign")
+        with open(foreign, "wb") as file:
+            figures = os.statvfs(pool)
+            os.posix_fallocate(file.fileno(), 0, figures.f_bavail * figures.f_frsize)
+        failed = Ledger()
+        with contextlib.suppress(OSError, ValueError, http.client.HTTPException):
+            assert send_batch(client, failed)["code"] != 0
+        assert broker.wait_end(60) == 1 and "write the log" in broker.log(), broker.log()
+        os.remove(foreign)
+
+        broker = start()
+        client = broker.client()
+        client.must("CreateQueue", queueName="later")
+        assert send_batch(client, ledger, "later")["code"] == 0
+        broker.kill()
+        run("umount", volume.path)
+        volume.mount()
+        consume(start().client(), ledger, BATCH, wait=1, queue="later")
+        assert not ledger.open(), f"{len(ledger.open())} messages do not come"
+        say("a sync failed; what the next process took is there after a reboot")
 
 
 def take_all_room(file, volume):

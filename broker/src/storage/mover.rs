@@ -18,6 +18,7 @@ use super::committer::Queue;
 use super::disk::DiskStore;
 use super::key::Key;
 use super::options::KEEPER_INTERVAL;
+use super::options::SEGMENT_BYTES;
 use super::pace::{Pace, Step};
 use super::recent::{Newest, Place};
 use super::tables::ALL_TREES;
@@ -25,6 +26,8 @@ use super::{PREFIX_BYTES, Room, StoreError, Tree};
 
 /// Lives that are moved together at most.
 const LIVES_PER_MOVE: usize = 2;
+/// With fewer free bytes, the log keeps no empty files: room for a move, and for the lives that begin meanwhile.
+const NEARLY_FULL_BYTES: u64 = 6 * SEGMENT_BYTES;
 /// Parts of all rows of the index that are moved together at most, unless one life has more.
 const ROWS_PER_MOVE_PART: usize = 4;
 /// Rows that are read at once.
@@ -59,9 +62,14 @@ impl DiskStore {
 
     /// Makes a file ahead once the log is in use.
     fn prepare_segment(&self, pace: &mut Pace<'_>) {
-        if self.counters().totals().0 > self.files().segment_bytes() / 4 {
+        if self.counters().totals().0 > self.files().segment_bytes() / 4 && !self.is_nearly_full() {
             self.files().prepare(pace);
         }
+    }
+
+    /// Whether the log may hold more than is free. Each move then gets the room of the file that the one before has emptied.
+    fn is_nearly_full(&self) -> bool {
+        self.free_bytes() < NEARLY_FULL_BYTES
     }
 
     /// Moves everything that was written so far.
@@ -78,7 +86,14 @@ impl DiskStore {
     pub(super) fn move_oldest(&self, pace: &mut Pace<'_>) -> Result<bool, StoreError> {
         let _moving = self.moving();
         let rows_max = self.rows_max() / ROWS_PER_MOVE_PART;
-        let Some(last) = self.recent_mut().begin_move(LIVES_PER_MOVE, rows_max) else { return Ok(false) };
+        self.space().refresh()?;
+        let lives = if self.is_nearly_full() {
+            self.files().delete_free()?;
+            1
+        } else {
+            LIVES_PER_MOVE
+        };
+        let Some(last) = self.recent_mut().begin_move(lives, rows_max) else { return Ok(false) };
         let mut moved = Vec::new();
         for tree in ALL_TREES {
             let rows = self.rows_up_to(last, tree);

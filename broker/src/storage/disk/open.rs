@@ -123,7 +123,6 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
     if end.next.batch < durable.batch {
         return Err(StoreError::LostTail { found: end.next.batch, expected: durable.batch });
     }
-    lives.sync()?;
     let files = Arc::new(lives.into_files(options.segment_bytes, options.segments(volume.total)));
     let log = Log::begin(files.clone(), end.next)?;
     side_file.store(Durable { newest: end.next.life, ..durable })?;

@@ -120,19 +120,29 @@ impl Files {
     pub(in super::super) fn end(&self, segments: Vec<Arc<Segment>>) -> Result<(), StoreError> {
         let mut state = self.lock();
         state.ended.extend(segments);
-        state.collect();
-        while state.all > self.max
-            && let Some(file) = state.free.pop()
-        {
-            std::fs::remove_file(&file.path)
-                .map_err(|error| io_error("remove a segment of the log", &file.path, &error))?;
-            state.all -= 1;
-        }
-        Ok(())
+        state.shrink(self.max)
+    }
+
+    /// Gives the room of all free files back to the volume.
+    pub(in super::super) fn delete_free(&self) -> Result<(), StoreError> {
+        self.lock().shrink(0)
     }
 }
 
 impl State {
+    /// Deletes free files until there are no more than `max` in all.
+    fn shrink(&mut self, max: usize) -> Result<(), StoreError> {
+        self.collect();
+        while self.all > max
+            && let Some(file) = self.free.pop()
+        {
+            std::fs::remove_file(&file.path)
+                .map_err(|error| io_error("remove a segment of the log", &file.path, &error))?;
+            self.all -= 1;
+        }
+        Ok(())
+    }
+
     /// Gets back the files whose last reader let go.
     fn collect(&mut self) {
         for segment in std::mem::take(&mut self.ended) {

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::super::StoreError;
-use super::super::files::io_error;
 use super::files::{self, Files};
 use super::frame::{self, PAGE, Row};
 use super::segment::{Header, Segment, SegmentFile};
@@ -45,7 +44,7 @@ pub(in super::super) struct End {
 }
 
 impl Lives {
-    /// Finds the lives from `start` on; `newest` had been begun.
+    /// Finds the lives from `start` on; `newest` had been begun. All that is read of them is on the disk.
     ///
     /// # Errors
     /// When the operating system refuses.
@@ -53,9 +52,16 @@ impl Lives {
         let (mut lives, mut free) = (Vec::new(), Vec::new());
         let found = files::list(dir)?;
         let next_name = found.last().map_or(0, |(number, _)| number + 1);
-        for (_, path) in found {
-            let file = SegmentFile::open(path)?;
-            match Header::decode(&file.read(PAGE)?) {
+        let files =
+            found.into_iter().map(|(_, path)| SegmentFile::open(path)).collect::<Result<Vec<_>, _>>()?;
+        let begun = files.iter().map(|file| Ok(file.header()?.map(|header| header.life)));
+        let begun = begun.collect::<Result<Vec<_>, StoreError>>()?;
+        // Only the newest life can hold what is not on the disk.
+        if let Some((_, file)) = begun.iter().zip(&files).max_by_key(|(life, _)| **life) {
+            file.sync_and_uncache()?;
+        }
+        for file in files {
+            match file.header()? {
                 Some(header) if header.life >= start => lives.push(Segment { file, header }),
                 _ => free.push(file),
             }
@@ -130,13 +136,6 @@ impl Lives {
         }
         end.broken = self.missing.clone();
         Ok(end)
-    }
-
-    /// Makes what was read durable: a process that was killed may have left a frame that was never synced.
-    pub(in super::super) fn sync(&self) -> Result<(), StoreError> {
-        let Some(segment) = self.segments.last() else { return Ok(()) };
-        let synced = segment.file.file.sync_all();
-        synced.map_err(|error| io_error("sync the log", &segment.file.path, &error))
     }
 
     /// The files to go on with, at most `max`.
