@@ -151,6 +151,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         let in_force = source.as_ref().and_then(|source| source.status.as_ref()?.attributes.as_ref());
         in_force.is_some_and(|attributes| attributes.dead_letter_queue.is_none())
     };
+    let sources = sources.into_iter().filter(|(key, facts)| facts.bound && !lacks_rule(key));
     let kept_in_use = leaving_sources.iter().all(|(source, _)| is_kept(source))
         && leaving_sources.iter().any(|(_, facts)| facts.own_broker && facts.broker == broker_key);
     let volumes_stay = match &broker {
@@ -174,7 +175,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         state: state(broker.as_ref(), own_broker.then(|| queue.uid().unwrap_or_default())),
         namespace_goes,
         orphans_broker: own_broker && finalizer::orphans(queue),
-        sources: sources.into_iter().map(|(key, _)| key).filter(|source| !lacks_rule(source)).collect(),
+        sources: sources.map(|(key, _)| key).collect(),
         leaving_sources: leaving_sources.into_iter().map(|(key, _)| key).collect(),
         kept_in_use,
         guests: guests.into_iter().map(|(key, _)| key).collect(),
@@ -267,13 +268,15 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
         Ok(pods) => pods,
         Err(error) => return unanswered(facts, &error),
     };
-    if facts.may_lose_messages() && !was_declared(queue) {
+    // With adopted volumes it waits in any case.
+    if facts.may_lose_messages() && !was_declared(queue) && !adopts(facts, queue) {
         match is_name_taken(context, &pods, queue).await {
             Ok(true) => {
-                let name = queue.wire_name();
-                return uncounted(&format!(
-                    "a queue {name} that this object never declared may hold messages"
-                ));
+                let taken = format!("somebody else made the queue {}", queue.wire_name());
+                return uncounted(
+                    Reason::InUse,
+                    &format!("{taken}, and its messages would go with the volumes"),
+                );
             }
             Ok(false) => {}
             Err(error) => return unanswered(facts, &error),
@@ -310,17 +313,28 @@ async fn is_name_taken(context: &Context, pods: &[PodAddress], queue: &Queue) ->
         let is_named_so = row.name.eq_ignore_ascii_case(queue.wire_name());
         (is_named_so && counts::object_of(row) != Some(Key::of(queue))).then_some(())
     };
-    // All are asked, because one may be behind.
     let lists = join_all(pods.iter().map(|pod| counts::list::<_, Vec<()>>(context, pod, of_another))).await;
-    let answers = lists.into_iter().map(|list| list.map(|found| !found.is_empty()));
-    answers.max_by_key(|answer| answer.as_ref().ok().copied()).unwrap_or(Ok(false))
+    any_says_yes(lists.into_iter().map(|list| list.map(|found| !found.is_empty())).collect())
+}
+
+/// One pod may be behind, so a no counts only if most of them answer.
+fn any_says_yes(answers: Vec<Result<bool, CallError>>) -> Result<bool, CallError> {
+    let (is_yes, all) = (answers.iter().flatten().any(|is_yes| *is_yes), answers.len());
+    let mut errors: Vec<_> = answers.into_iter().filter_map(Result::err).collect();
+    let is_sure = is_yes || 2 * errors.len() < all;
+    errors.pop().filter(|_| !is_sure).map_or(Ok(is_yes), Err)
+}
+
+/// Whether its own Broker has the volumes of a former one, or is about to.
+fn adopts(facts: &Facts, queue: &Queue) -> bool {
+    facts.volumes_adopted || labels::is_on(queue, labels::ADOPT)
 }
 
 /// Holds a deletion that would take volumes with messages that nobody has counted.
-fn uncounted(why: &str) -> Cleanup {
+fn uncounted(reason: Reason, why: &str) -> Cleanup {
     let how =
         "set spec.broker.storage.deletionPolicy to Retain to keep them, or spec.deletionPolicy to Delete";
-    let verdict = Verdict::waiting(Reason::NotEmpty, format!("{why}; {how}"));
+    let verdict = Verdict::waiting(reason, format!("{why}; {how}"));
     Cleanup::Blocked(Verdict { reachable: Some(true), ..verdict })
 }
 
@@ -347,13 +361,12 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
     let blocked = |reason, detail: String| {
         Cleanup::Blocked(Verdict { reachable: Some(true), ..Verdict::waiting(reason, detail) })
     };
-    let adopts = facts.volumes_adopted || labels::is_on(queue, labels::ADOPT);
     match withdrawn.state {
         // Its queue is not on the broker, so the broker has not looked at the messages that came with the volumes.
         WithdrawnState::Gone | WithdrawnState::Kept
-            if facts.may_lose_messages() && adopts && !was_declared(queue) =>
+            if facts.may_lose_messages() && adopts(facts, queue) && !was_declared(queue) =>
         {
-            uncounted(&format!("the adopted volumes may hold messages of {wire_name}"))
+            uncounted(Reason::NotEmpty, &format!("the adopted volumes may hold messages of {wire_name}"))
         }
         WithdrawnState::Gone | WithdrawnState::Kept if !facts.leaving.is_empty() && !facts.namespace_goes => {
             blocked(

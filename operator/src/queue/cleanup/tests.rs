@@ -108,6 +108,17 @@ fn what_the_broker_says_decides() {
 }
 
 #[test]
+fn a_no_needs_most_pods() {
+    let said = |answers: [Option<bool>; 3]| {
+        any_says_yes(answers.map(|said| said.ok_or_else(unreachable)).into()).ok()
+    };
+    assert_eq!(said([None, None, Some(false)]), None);
+    assert_eq!(said([None, Some(false), Some(false)]), Some(false));
+    assert_eq!(said([None, None, Some(true)]), Some(true));
+    assert_eq!(said([Some(false), Some(false), Some(true)]), Some(true));
+}
+
+#[test]
 fn adopted_volumes_are_not_taken_for_empty() {
     let mut orders = queue("orders", 0, json!({}));
     orders.annotations_mut().insert(labels::ADOPT.into(), "true".into());

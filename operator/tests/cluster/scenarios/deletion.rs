@@ -547,7 +547,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[orders, orders_are_placed, stopped_with_volumes_to_delete]),
     Scenario::new("delete a queue whose name a client took first", &[delete_orders], |world| {
-        assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True NotEmpty");
+        assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True InUse");
         assert_eq!(messages(world, "orders"), Some(7));
     })
     .after(&[
@@ -561,20 +561,33 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     ]),
     Scenario::new(
         "apply a source again while its dead-letter queue is emptied",
-        &[
-            |world| {
-                let rule = json!({ "queueRef": { "name": "dead" }, "maxReceiveCount": 3 });
-                queue(world, "work", json!({ "brokerRef": { "name": "bus" }, "deadLetter": rule }));
-            },
-            |world| {
-                assert_eq!(condition(world, "Queue", "work", "Ready"), "False DeadLetterQueueMissing");
-                world.brokers().put_messages("dead", 0);
-            },
-        ],
+        &[|world| source_on(world, "bus"), |world| empty_dead(world, "False DeadLetterQueueMissing")],
         |world| gone(world, "Queue", "dead"),
     )
     .after(&[shared, |world| world.brokers().put_messages("dead", 2), delete_users_of_bus]),
+    Scenario::new(
+        "apply a source again while the dead-letter queue that owns the Broker is emptied",
+        &[|world| source_on(world, "dead"), |world| empty_dead(world, "False BrokerDeleting")],
+        |world| gone(world, "Queue", "dead"),
+    )
+    .after(&[
+        |world| queue(world, "dead", json!({ "broker": {} })),
+        |world| source_on(world, "dead"),
+        |world| world.brokers().put_messages("dead", 2),
+        delete_users_of_bus,
+    ]),
 ];
+
+/// The Queue `work`, whose dead letters go to `dead`.
+fn source_on(world: &World, broker: &str) {
+    let rule = json!({ "queueRef": { "name": "dead" }, "maxReceiveCount": 3 });
+    queue(world, "work", json!({ "brokerRef": { "name": broker }, "deadLetter": rule }));
+}
+
+fn empty_dead(world: &World, work_is_ready: &str) {
+    assert_eq!(condition(world, "Queue", "work", "Ready"), work_is_ready);
+    world.brokers().put_messages("dead", 0);
+}
 
 /// As if the Queue `orders` had never been declared.
 fn forget_status(world: &World) {
