@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cmq_broker::replication::keys::message_place;
 use cmq_harness::cmq::Client;
@@ -16,6 +16,8 @@ use serde_json::{Value, json};
 use tokio::task::{LocalSet, spawn_local};
 
 const NONE: [(&str, &str); 0] = [];
+/// On a busy machine, an election may take longer than a call.
+const ELECTED_WITHIN: Duration = Duration::from_secs(60);
 
 /// The program as one of some brokers.
 fn one_of(ports: &[Ports]) -> Program {
@@ -68,14 +70,16 @@ async fn send(address: SocketAddr) {
     while client.call("SendMessage", "orders", [("msgBody", "one")]).await.is_ok() {}
 }
 
-/// The body of the next message, also if an election takes longer than a call may.
+/// The body of the next message.
 async fn receive(address: SocketAddr) -> String {
     let mut client = Client::new(address);
+    let until = Instant::now() + ELECTED_WITHIN;
     loop {
         let answer = client.call("ReceiveMessage", "orders", [("pollingWaitSeconds", "10")]).await.unwrap();
         if answer.code != 6000 {
             return answer.messages()[0].msg_body.to_string();
         }
+        assert!(Instant::now() < until, "{}", answer.message);
     }
 }
 
@@ -336,8 +340,8 @@ async fn shards_grow_while_clients_send_and_a_broker_is_away() {
     third.ready().await.unwrap();
     brokers.remove(0).1.kill();
     let mut now = members(&all[2], None).await;
-    // An election may take longer than that call.
-    while now["members"][0].is_null() {
+    let until = Instant::now() + ELECTED_WITHIN;
+    while now["members"][0].is_null() && Instant::now() < until {
         now = members(&all[2], None).await;
     }
     assert!(now["shards"] == 4 && now["settled"] == true && now["members"][2]["votes"] == 5, "{now}");
