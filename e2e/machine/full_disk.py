@@ -288,6 +288,9 @@ def drain_without_reserve(program, volume):
         broker.kill()
         with open(os.path.join(volume.path, "foreign"), "wb") as file:
             take_all_room(file, volume)
+        # Each start begins a file of the log.
+        for _ in range(6):
+            Broker(program, data).wait_ready().kill()
         broker = Broker(program, data).wait_ready()
         consume(broker.client(), ledger, len(ledger.sent) // 2)
         until("space comes back", lambda: volume.free() > 150 * MIB or not broker.is_alive(), 90, 1)
@@ -317,13 +320,16 @@ def fail_a_sync(program, root):
         broker = start()
         client = broker.client()
         client.must("CreateQueue", queueName="orders")
+        # Only the write to the log is to fail.
+        ballast = os.path.join(volume.path, "data", "ballast")
+        until("the ballast", lambda: os.path.exists(ballast) and os.path.getsize(ballast) == 64 * MIB, 60)
+        run("sync", "--file-system", ballast)
         foreign = os.path.join(pool, "foreign")
-        with open(foreign, "wb") as file:
-            figures = os.statvfs(pool)
-            os.posix_fallocate(file.fileno(), 0, figures.f_bavail * figures.f_frsize)
-        failed = Ledger()
+        with open(foreign, "wb", buffering=0) as file, contextlib.suppress(OSError):
+            while file.write(bytes(MIB)):
+                pass
         with contextlib.suppress(OSError, ValueError, http.client.HTTPException):
-            assert send_batch(client, failed)["code"] != 0
+            assert send_batch(client, Ledger())["code"] != 0
         assert broker.wait_end(60) == 1 and "write the log" in broker.log(), broker.log()
         os.remove(foreign)
 

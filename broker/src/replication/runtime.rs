@@ -24,7 +24,6 @@ use crate::storage::Room;
 use crate::storage::StoreError;
 use crate::storage::committer::{CommitEvent, Committer};
 use crate::storage::disk::DiskStore;
-use crate::storage::options::LAST_RESERVE_BYTES;
 use clock::Clock;
 use inbox::{Inbox, Query, Urgency, Waiting};
 
@@ -138,7 +137,7 @@ fn world(clock: &Clock, store: &DiskStore) -> World {
         monotonic_ms: clock.started.elapsed().as_millis() as u64,
         wall_ms: clock.now_ms(),
         has_room: store.room() == Room::AboveReserve,
-        is_on_last_reserve: store.free_bytes() < LAST_RESERVE_BYTES,
+        is_on_last_reserve: store.is_on_last_reserve(),
     }
 }
 

@@ -133,6 +133,11 @@ impl DiskStore {
         self.inner.space.room()
     }
 
+    /// Whether the messages that other brokers have taken must wait too, as of the same look.
+    pub fn is_on_last_reserve(&self) -> bool {
+        self.inner.space.is_on_last_reserve()
+    }
+
     /// Free bytes of the volume, as of the same look.
     pub fn free_bytes(&self) -> u64 {
         self.inner.space.free()

@@ -5,6 +5,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{Advice, fadvise};
+
 use super::StoreError;
 
 /// An error of the operating system, with the file it is about.
@@ -26,6 +28,13 @@ pub(crate) fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
 /// Makes the names in a directory durable.
 pub(super) fn sync_dir(dir: &Path) -> Result<(), StoreError> {
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(|error| io_error("sync a directory", dir, &error))
+}
+
+/// Makes reads return what is on the disk. A process that was killed may have left what it never synced. And after a sync has failed,
+/// Linux keeps the pages in its cache, but never writes them.
+pub(super) fn sync_and_uncache(file: &File, path: &Path) -> Result<(), StoreError> {
+    let uncache = |()| Ok(fadvise(file, 0, None, Advice::DontNeed)?);
+    file.sync_all().and_then(uncache).map_err(|error| io_error("sync a file", path, &error))
 }
 
 /// The lock of a data directory. It ends when this is dropped, or the process is killed.

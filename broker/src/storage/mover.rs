@@ -26,7 +26,7 @@ use super::{PREFIX_BYTES, Room, StoreError, Tree};
 
 /// Lives that are moved together at most.
 const LIVES_PER_MOVE: usize = 2;
-/// With fewer free bytes, the log keeps no empty files: room for a move, and for the lives that begin meanwhile.
+/// With fewer free bytes, a move first deletes the empty files of the log. That is room for it, and for lives that begin meanwhile.
 const NEARLY_FULL_BYTES: u64 = 6 * SEGMENT_BYTES;
 /// Parts of all rows of the index that are moved together at most, unless one life has more.
 const ROWS_PER_MOVE_PART: usize = 4;
@@ -68,7 +68,7 @@ impl DiskStore {
     }
 
     /// Whether the log may hold more than is free. Each move then gets the room of the file that the one before has emptied.
-    fn is_nearly_full(&self) -> bool {
+    pub(super) fn is_nearly_full(&self) -> bool {
         self.free_bytes() < NEARLY_FULL_BYTES
     }
 

@@ -18,7 +18,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use super::StoreError;
-use super::files::{io_error, write_whole};
+use super::files::{io_error, sync_and_uncache, write_whole};
 use crate::checksum;
 
 /// What this program writes. It stands for the rows too: one that cannot be read counts as damage.
@@ -83,7 +83,7 @@ impl SideFile {
         write_whole(path, &bytes)
     }
 
-    /// Opens it, reads the note and the newer of the slots that are whole, and makes that durable.
+    /// Opens it, makes it durable, and reads the note and the newer of the slots that are whole.
     ///
     /// # Errors
     /// When there is none, and when only a newer or an older program understands the volume.
@@ -93,9 +93,9 @@ impl SideFile {
             .write(true)
             .open(path)
             .map_err(|error| missing_or_unreadable(path, &error))?;
+        // The files of lives before the start that it names are about to be used again.
+        sync_and_uncache(&file, path)?;
         let (round, durable, _) = read_newest(&file, path)?;
-        // A killed process may have left a start that was never synced, and the files of lives before it are about to be used again.
-        file.sync_data().map_err(|error| io_error("sync the file of what is durable", path, &error))?;
         Ok(Self { file, round, durable })
     }
 

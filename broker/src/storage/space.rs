@@ -2,13 +2,16 @@
 
 use std::fs::File;
 use std::io::{self, Write};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 
 use super::files::io_error;
-use super::options::{BALLAST_BYTES, RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES, VOLUME_BYTES_MIN};
+use super::options::{
+    BALLAST_BYTES, LAST_RESERVE_BYTES, RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES, VOLUME_BYTES_MIN,
+};
 use super::{StoreError, Tree};
 
 /// Whether new messages may be taken.
@@ -96,9 +99,10 @@ impl Space {
     /// Keeps sends from the bytes that a full compaction may write, until it is over: it cannot be stopped.
     pub(super) fn while_compacting<T>(&self, bytes: u64, compact: impl FnOnce() -> T) -> T {
         self.compaction.store(bytes, Ordering::Relaxed);
-        let result = compact();
+        // The process outlives a compaction that panics.
+        let result = catch_unwind(AssertUnwindSafe(compact));
         self.compaction.store(0, Ordering::Relaxed);
-        result
+        result.unwrap_or_else(|panic| resume_unwind(panic))
     }
 
     /// Whether a merge waits for more room than there is.
@@ -109,6 +113,11 @@ impl Space {
     /// Free bytes below which sends are refused.
     pub(super) fn reserve_bytes(&self) -> u64 {
         RESERVE_BYTES.max(self.merge_bytes()) + self.compaction.load(Ordering::Relaxed)
+    }
+
+    /// Whether there is no room even for the sends that other brokers have taken.
+    pub(super) fn is_on_last_reserve(&self) -> bool {
+        self.free() < LAST_RESERVE_BYTES + self.compaction.load(Ordering::Relaxed)
     }
 
     fn merge_bytes(&self) -> u64 {

@@ -149,7 +149,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
         }),
     };
     // Each open begins a life. A process that fails after it would leave one more each time.
-    while store.wants_move() && store.move_oldest(&mut Pace::at_once())? {}
+    while (store.wants_move() || store.is_nearly_full()) && store.move_oldest(&mut Pace::at_once())? {}
     Ok(store)
 }
 

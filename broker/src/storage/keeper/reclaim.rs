@@ -260,7 +260,7 @@ mod tests {
 
     use super::*;
     use crate::storage::budget::MemoryBudget;
-    use crate::storage::options::Options;
+    use crate::storage::options::{LAST_RESERVE_BYTES, Options};
     use crate::storage::pace::Pace;
 
     const MIB: u64 = 1 << 20;
@@ -372,6 +372,8 @@ mod tests {
                 assert!(started.elapsed() < Duration::from_secs(20), "no room is kept");
                 std::thread::sleep(END_PAUSE);
             }
+            store.space().note(LAST_RESERVE_BYTES);
+            assert!(store.is_on_last_reserve(), "a follower would take it");
             run
         });
         run.join().unwrap().unwrap();

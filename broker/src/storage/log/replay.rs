@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::super::StoreError;
+use super::super::files::sync_and_uncache;
 use super::files::{self, Files};
 use super::frame::{self, PAGE, Row};
 use super::segment::{Header, Segment, SegmentFile};
@@ -58,7 +59,7 @@ impl Lives {
         let begun = begun.collect::<Result<Vec<_>, StoreError>>()?;
         // Only the newest life can hold what is not on the disk.
         if let Some((_, file)) = begun.iter().zip(&files).max_by_key(|(life, _)| **life) {
-            file.sync_and_uncache()?;
+            sync_and_uncache(&file.file, &file.path)?;
         }
         for file in files {
             match file.header()? {

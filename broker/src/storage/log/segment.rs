@@ -150,13 +150,6 @@ impl SegmentFile {
         Ok(Header::decode(&self.read(PAGE)?))
     }
 
-    /// Makes reads return what is on the disk. A process that was killed may have left a frame that was never synced. And after a
-    /// sync has failed, Linux keeps the pages in its cache, but never writes them.
-    pub(super) fn sync_and_uncache(&self) -> Result<(), StoreError> {
-        let uncache = |()| Ok(fadvise(&self.file, 0, None, Advice::DontNeed)?);
-        self.file.sync_all().and_then(uncache).map_err(|error| io_error("sync the log", &self.path, &error))
-    }
-
     /// Begins a life in it.
     pub(super) fn begin(self, header: Header) -> Result<Segment, StoreError> {
         // The kernel caches what was written or read ahead in large pieces, and would write a whole piece for each small frame in it.
