@@ -94,6 +94,7 @@ class Volume:
 
     def close(self):
         run("umount", self.path)
+        os.rmdir(self.path)
         os.remove(self.image)
 
 
@@ -167,9 +168,13 @@ def consume(client, ledger, most, wait=0, queue="orders"):
     return done
 
 
-def check_counts(client, ledger):
+def count(client):
     counts = client.must("GetQueueAttributes", queueName="orders")
-    there = counts["activeMsgNum"] + counts["inactiveMsgNum"] + counts["delayMsgNum"]
+    return counts["activeMsgNum"] + counts["inactiveMsgNum"] + counts["delayMsgNum"]
+
+
+def check_counts(client, ledger):
+    there = count(client)
     certain = len(ledger.open() - ledger.delete_in_doubt)
     possible = len((ledger.sent | ledger.in_doubt) - ledger.deleted)
     assert certain <= there <= possible, f"{there} messages are there, {certain} to {possible} must be"
@@ -201,6 +206,7 @@ def main():
             (LARGE_IMAGE_BYTES, fill_and_purge_half),
             (IMAGE_BYTES, fill_and_drain),
             (USUAL_IMAGE_BYTES, drain_without_reserve),
+            (IMAGE_BYTES, start_without_ballast),
         ]:
             volume = Volume(root, size)
             try:
@@ -260,12 +266,11 @@ def fill_and_drain(program, volume):
         broker = eat_the_reserve(broker, volume, ledger, program, data)
 
         client = broker.client()
-        while ledger.open():
-            if consume(client, ledger, 10_000, wait=1) == 0:
-                time.sleep(0.5)
-            assert time.monotonic() - BEGAN < 900, f"{len(ledger.open())} messages do not come"
-        counts = client.must("GetQueueAttributes", queueName="orders")
-        say(f"drained: all {len(ledger.sent)} acknowledged messages came, each whole; counts {counts['activeMsgNum']}")
+        until("drained", lambda: consume(client, ledger, 10_000, wait=1) == 0 and count(client) == 0, 400, 0.5)
+        # A delete that got no answer may have been done.
+        ledger.deleted |= ledger.delete_in_doubt
+        assert not ledger.open(), f"{len(ledger.open())} messages do not come"
+        say(f"drained: all {len(ledger.sent)} acknowledged messages came, each whole")
         waited = until("sends come back", lambda: send_batch(client, ledger)["code"] == 0, 400, 1)
         say(f"sends came back by themselves after {waited:.0f} s, {volume.free() // MIB} MiB free")
         consume(client, ledger, 10_000, wait=1)
@@ -298,6 +303,29 @@ def drain_without_reserve(program, volume):
         consume(broker.client(), ledger, len(ledger.sent), wait=1)
         assert not ledger.open(), f"{len(ledger.open())} messages do not come"
         say(f"drained with only the room of the ballast: {volume.free() // MIB} MiB free")
+    finally:
+        broker.kill()
+
+
+def start_without_ballast(program, volume):
+    """There is room for a file of the log, and for no move."""
+    data, ledger = os.path.join(volume.path, "data"), Ledger()
+    broker = Broker(program, data).wait_ready()
+    try:
+        client = broker.client()
+        client.must("CreateQueue", queueName="orders")
+        while len(ledger.sent) * BODY_BYTES < 20 * MIB:
+            assert send_batch(client, ledger)["code"] == 0
+        until("a file is made ahead", lambda: len(os.listdir(os.path.join(data, "db", "log"))) == 3, 60)
+        broker.stop()
+        os.remove(os.path.join(data, "ballast"))
+        os.sync()
+        with open(os.path.join(volume.path, "foreign"), "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, volume.free() - 4 * MIB)
+        broker = Broker(program, data).wait_ready()
+        consume(broker.client(), ledger, len(ledger.sent))
+        assert not ledger.open(), f"{len(ledger.open())} messages do not come"
+        say("started and drained without ballast, and with 4 MiB free")
     finally:
         broker.kill()
 
@@ -382,6 +410,5 @@ def eat_the_reserve(broker, volume, ledger, program, data):
     return broker
 
 
-BEGAN = time.monotonic()
 if __name__ == "__main__":
     main()

@@ -149,7 +149,9 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
         }),
     };
     // Each open begins a life. A process that fails after it would leave one more each time.
-    while (store.wants_move() || store.is_nearly_full()) && store.move_oldest(&mut Pace::at_once())? {}
+    // On a nearly full volume even a few are too many. But without room for a move, it is better to serve from the log.
+    let moves_all = store.is_nearly_full() && store.free_bytes() > 2 * options.segment_bytes;
+    while (moves_all || store.wants_move()) && store.move_oldest(&mut Pace::at_once())? {}
     Ok(store)
 }
 
