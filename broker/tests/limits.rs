@@ -153,6 +153,8 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("storage::options::LOG_BYTES_SMALL", bytes(options::LOG_BYTES_SMALL)),
         ("storage::options::RESERVE_BYTES", bytes(options::RESERVE_BYTES)),
         ("storage::options::LAST_RESERVE_BYTES", bytes(options::LAST_RESERVE_BYTES)),
+        ("storage::options::NEARLY_FULL_BYTES", bytes(options::NEARLY_FULL_BYTES)),
+        ("storage::options::MOVE_ROOM_BYTES", bytes(options::MOVE_ROOM_BYTES)),
         ("storage::options::VOLUME_BYTES_MIN", bytes(options::VOLUME_BYTES_MIN)),
     ])
 }

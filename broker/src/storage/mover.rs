@@ -17,8 +17,7 @@ use bytes::Bytes;
 use super::committer::Queue;
 use super::disk::DiskStore;
 use super::key::Key;
-use super::options::KEEPER_INTERVAL;
-use super::options::SEGMENT_BYTES;
+use super::options::{KEEPER_INTERVAL, NEARLY_FULL_BYTES};
 use super::pace::{Pace, Step};
 use super::recent::{Newest, Place};
 use super::tables::ALL_TREES;
@@ -26,8 +25,6 @@ use super::{PREFIX_BYTES, Room, StoreError, Tree};
 
 /// Lives that are moved together at most.
 const LIVES_PER_MOVE: usize = 2;
-/// With fewer free bytes, a move first deletes the empty files of the log. That is room for it, and for lives that begin meanwhile.
-const NEARLY_FULL_BYTES: u64 = 6 * SEGMENT_BYTES;
 /// Parts of all rows of the index that are moved together at most, unless one life has more.
 const ROWS_PER_MOVE_PART: usize = 4;
 /// Rows that are read at once.

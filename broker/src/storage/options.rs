@@ -132,6 +132,10 @@ pub const RESERVE_BYTES: u64 = LOG_BYTES_MAX + COMPACTION_BYTES_MAX;
 pub const LAST_RESERVE_BYTES: u64 = LOG_BYTES_MAX / 2 + COMPACTION_BYTES_MAX;
 /// Sends come back when this much more than the reserve is free, in bytes, so that they do not flap.
 pub const RESERVE_HYSTERESIS_BYTES: u64 = 32 * MIB;
+/// With fewer free bytes, a move first deletes the empty files of the log. That is room for it, and for lives that begin meanwhile.
+pub const NEARLY_FULL_BYTES: u64 = 6 * SEGMENT_BYTES;
+/// A start on a nearly full volume moves the whole log only with more free bytes than this. With fewer, it serves from the log.
+pub const MOVE_ROOM_BYTES: u64 = 2 * SEGMENT_BYTES;
 /// Size of the file that gives way when a volume is too full to open, in bytes.
 pub const BALLAST_BYTES: u64 = 64 * MIB;
 /// The smallest volume, in bytes as the file system counts them: a claim of 1 GiB with any usual file system on it.

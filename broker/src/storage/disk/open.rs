@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, RwLock};
 use super::super::files::{DirLock, io_error, sync_dir};
 use super::super::log::Log;
 use super::super::log::replay::{Break, Lives};
-use super::super::options::Options;
+use super::super::options::{MOVE_ROOM_BYTES, Options};
 use super::super::pace::Pace;
 use super::super::pressure::Counters;
 use super::super::recent::Recent;
@@ -150,7 +150,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
     };
     // Each open begins a life. A process that fails after it would leave one more each time.
     // On a nearly full volume even a few are too many. But without room for a move, it is better to serve from the log.
-    let moves_all = store.is_nearly_full() && store.free_bytes() > 2 * options.segment_bytes;
+    let moves_all = store.is_nearly_full() && store.free_bytes() > MOVE_ROOM_BYTES;
     while (moves_all || store.wants_move()) && store.move_oldest(&mut Pace::at_once())? {}
     Ok(store)
 }

@@ -57,7 +57,7 @@ impl Lives {
             found.into_iter().map(|(_, path)| SegmentFile::open(path)).collect::<Result<Vec<_>, _>>()?;
         let begun = files.iter().map(|file| Ok(file.header()?.map(|header| header.life)));
         let begun = begun.collect::<Result<Vec<_>, StoreError>>()?;
-        // Only the newest life can hold what is not on the disk.
+        // Only the newest life can hold what is not on the disk. That may be its header, so the headers are read again after this.
         if let Some((_, file)) = begun.iter().zip(&files).max_by_key(|(life, _)| **life) {
             sync_and_uncache(&file.file, &file.path)?;
         }
