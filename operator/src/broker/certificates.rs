@@ -89,34 +89,29 @@ pub(super) async fn ensure(
         context.identities.forget(&model.key());
     }
     let authorities = authorities.transpose()?;
-    match authorities.as_ref().filter(|_| own_pods) {
-        Some(authorities) => {
-            keeper.leaf(authorities, pods_secret, &pod_names(model.name, model.namespace)).await?;
+    let mut ends = Vec::new();
+    if let Some(authorities) = authorities.as_ref().filter(|_| own_pods) {
+        ends.push(keeper.leaf(authorities, pods_secret, &pod_names(model.name, model.namespace)).await?);
+        if model.spec.backup.is_some() {
+            let secret = names::backup_tls_secret(model.name);
+            ends.push(keeper.leaf(authorities, secret, &[names::BACKUP_DNS_NAME.into()]).await?);
         }
-        None => {
-            keeper.issued(&pods_secret, &["tls.crt", "tls.key", "ca.crt"]).await?;
-            keeper.issued(&names::operator_tls_secret(model.name), &["tls.crt", "tls.key", "ca.crt"]).await?;
+    } else {
+        // Only backups wait for theirs.
+        for secret in [pods_secret, names::operator_tls_secret(model.name)] {
+            ends.push(keeper.issued(&secret, &["tls.crt", "tls.key", "ca.crt"]).await?);
         }
     }
-    // Where cert-manager makes this one, only backups wait for it.
-    if let Some(authorities) = authorities.as_ref().filter(|_| own_pods && model.spec.backup.is_some()) {
-        keeper
-            .leaf(authorities, names::backup_tls_secret(model.name), &[names::BACKUP_DNS_NAME.into()])
-            .await?;
-    }
-    let expire = keeper.standing.expire.take();
-    match (client, authorities.as_ref().filter(|_| own_client)) {
-        (Some(_), Some(authorities)) => {
-            keeper.leaf(authorities, client_secret, &client_names(model)).await?;
-        }
+    let client_expires = match (client, authorities.as_ref().filter(|_| own_client)) {
+        (Some(_), Some(authorities)) => keeper.leaf(authorities, client_secret, &client_names(model)).await?,
         (Some(client), None) => {
             let given = client.secret_ref.as_ref().map(|secret| secret.name.clone());
-            keeper.issued(&given.unwrap_or(client_secret), &["tls.crt", "tls.key"]).await?;
+            keeper.issued(&given.unwrap_or(client_secret), &["tls.crt", "tls.key"]).await?
         }
         // The Secret goes when no pod needs it any more.
-        (None, _) => {}
-    }
-    Ok(Standing { expire, client_expires: keeper.standing.expire, ..keeper.standing })
+        (None, _) => None,
+    };
+    Ok(Standing { expire: ends.into_iter().flatten().min(), client_expires, ..keeper.standing })
 }
 
 /// One look at the certificates of a Broker.
@@ -207,13 +202,13 @@ impl Keeper<'_> {
         Ok(None)
     }
 
-    /// A leaf of the Broker's authority, renewed where it is due.
+    /// A leaf of the Broker's authority, renewed where it is due. Answers when it ends.
     async fn leaf(
-        &mut self,
+        &self,
         authorities: &Authorities,
         name: String,
         dns_names: &[String],
-    ) -> Result<(), Error> {
+    ) -> Result<Option<Timestamp>, Error> {
         let existing = self.own(&name).await?;
         let pair = existing.as_ref().and_then(|secret| {
             Some(Pair { certificate: text(secret, "tls.crt").ok()?, key: text(secret, "tls.key").ok()? })
@@ -223,7 +218,7 @@ impl Keeper<'_> {
             Some(pair) => pair,
             None => certificate::leaf(&authorities.current, &title, dns_names, self.now, LEAF_LIFE)?,
         };
-        self.note_end(&pair.certificate);
+        let end = certificate::read(&pair.certificate).ok().map(|facts| facts.not_after);
         let data = [("tls.crt", pair.certificate), ("tls.key", pair.key), ("ca.crt", authorities.bundle())];
         let wanted = Wanted {
             name,
@@ -232,36 +227,25 @@ impl Keeper<'_> {
             annotations: Default::default(),
         };
         store::write(&self.secrets, self.broker, self.model.name, existing.as_ref(), wanted).await?;
-        Ok(())
+        Ok(end)
     }
 
-    /// A Secret that somebody else makes.
-    async fn issued(&mut self, name: &str, keys: &[&str]) -> Result<(), Error> {
+    /// A Secret that somebody else makes. Answers when its certificate ends; nothing while it is waited for.
+    async fn issued(&mut self, name: &str, keys: &[&str]) -> Result<Option<Timestamp>, Error> {
         let Some(secret) = self.secrets.get_opt(name).await? else {
             let message = format!("Secret {name} does not exist yet");
             self.standing.pending.get_or_insert(Refusal::waiting(Reason::CertificatesPending, message));
-            return Ok(());
+            return Ok(None);
         };
         let texts: Result<Vec<_>, _> = keys.iter().map(|key| text(&secret, key)).collect();
         let leaf = texts.map(|texts| texts.into_iter().next().unwrap_or_default());
-        let leaf = leaf.and_then(|leaf| match certificate::read(&leaf) {
-            Ok(_) => Ok(leaf),
-            Err(error) => Err(format!("tls.crt: {error}")),
-        });
-        match leaf {
-            Ok(leaf) => self.note_end(&leaf),
+        match leaf.and_then(|leaf| certificate::read(&leaf).map_err(|error| format!("tls.crt: {error}"))) {
+            Ok(facts) => Ok(Some(facts.not_after)),
             Err(problem) => {
                 let message = format!("Secret {name}: {problem}");
                 self.standing.pending.get_or_insert(Refusal::waiting(Reason::SecretInvalid, message));
+                Ok(None)
             }
-        }
-        Ok(())
-    }
-
-    fn note_end(&mut self, leaf: &str) {
-        if let Ok(facts) = certificate::read(leaf) {
-            let end = self.standing.expire.map_or(facts.not_after, |end| end.min(facts.not_after));
-            self.standing.expire = Some(end);
         }
     }
 }
