@@ -419,7 +419,11 @@ fn storage(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
         return finding(State::False, Reason::Resizing, message);
     }
     if let Some(Growth::Replace(claim)) = &outcome.growth {
-        let message = format!("{} gets replaced by a new volume, once all pods serve", claim.name);
+        let mut message = format!("{} gets replaced by a new volume, once all pods serve", claim.name);
+        let is_away = |ordinal: &i32| !outcome.pods.iter().any(|pod| pod.ordinal == *ordinal && pod.ready);
+        if (0..spec.replicas).filter(is_away).eq([claim.ordinal]) {
+            message += &format!("; if {} cannot use it, delete this claim", names::pod(name, claim.ordinal));
+        }
         return finding(State::False, Reason::Resizing, message);
     }
     if used().next().is_none() {

@@ -136,11 +136,11 @@ impl World {
 }
 
 impl Snapshot {
-    /// An empty cluster: a namespace to work in, a storage class that grows and one that does not.
+    /// An empty cluster: a namespace to work in, a storage class that grows, one that does not, and one that no pod can mount.
     pub(crate) fn empty() -> Self {
         let mut store = Store::new();
         store.create_namespace("shop");
-        for (name, grows) in [("grows", true), ("fixed", false)] {
+        for (name, grows) in [("grows", true), ("fixed", false), ("broken", false)] {
             let class = serde_json::json!({
                 "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": { "name": name },
                 "provisioner": "toy", "allowVolumeExpansion": grows,

@@ -203,6 +203,23 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[three, |world| world.brokers().make_queue("found", 3)]),
     Scenario::new(
+        "back from a storage class that no pod can mount",
+        &[
+            |world| set(world, "Broker", "bus", "/spec/storage/storageClassName", json!("broken")),
+            |world| set(world, "Broker", "bus", "/spec/storage/storageClassName", json!("grows")),
+            |world| {
+                let said = get(world, "Broker", "bus")["status"]["conditions"].to_string();
+                assert!(said.contains("if bus-cmq-2 cannot use it, delete this claim"), "{said}");
+                delete(world, "PersistentVolumeClaim", "data-bus-cmq-2");
+            },
+        ],
+        |world| {
+            ready(world, "Broker", &["bus"]);
+            assert_eq!(messages(world, "found"), Some(3));
+        },
+    )
+    .after(&[three, |world| world.brokers().make_queue("found", 3)]),
+    Scenario::new(
         "three volumes that cannot grow",
         &[|world| set(world, "Broker", "bus", "/spec/storage/size", json!("20Gi"))],
         |world| {

@@ -59,6 +59,9 @@ fn start(store: &Store, brokers: &mut Brokers, timers: &mut Timers, pod: &Value)
     let claim = claim_of(pod).and_then(|claim| store.get(named("PersistentVolumeClaim"), &namespace, claim));
     let claim =
         claim.filter(|claim| claim["status"]["phase"] == "Bound" && !ends(claim)).ok_or(State::Pending)?;
+    if claim["spec"]["storageClassName"] == "broken" {
+        return Err(State::Waiting("ContainerCreating", String::new()));
+    }
     let container = &pod["spec"]["containers"][0];
     let image = container["image"].as_str().unwrap_or_default();
     let before = pod["spec"]["initContainers"].as_array().into_iter().flatten();
