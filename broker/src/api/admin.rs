@@ -137,25 +137,21 @@ impl Port {
     /// Answers a call below `/api/`. Who may not make it, or asks for what is not there, costs no memory for a body.
     async fn call(&self, head: &Parts, body: &mut Incoming, caller: &Caller) -> Response {
         let by = Instant::now() + BODY_WITHIN;
-        let read = match self.console.admit(head) {
-            Err(error) => Err(error),
-            Ok(admitted) => {
-                let max = if admitted.is_declaration() { declare::BODY_BYTES_MAX } else { BODY_BYTES_MAX };
-                let read = body::read(body, max, by, caller).await;
-                read.map(|(bytes, in_use)| (admitted, bytes, in_use)).map_err(|error| unreadable(&error))
-            }
-        };
-        match read {
-            Ok((admitted, body, in_use)) => {
-                let is_ready = *self.ready.borrow();
-                let answer = self.console.answer(admitted, head, body, in_use, is_ready).await;
-                answer.unwrap_or_else(|error| error.response())
-            }
+        let admitted = match self.console.admit(head) {
+            Ok(admitted) => admitted,
             Err(error) => {
                 body::drain(head, body, by, caller).await;
-                error.response()
+                return error.response();
             }
-        }
+        };
+        let max = if admitted.is_declaration() { declare::BODY_BYTES_MAX } else { BODY_BYTES_MAX };
+        let (body, in_use) = match body::read(head, body, max, by, caller).await {
+            Ok(read) => read,
+            Err(error) => return unreadable(&error).response(),
+        };
+        let is_ready = *self.ready.borrow();
+        let answer = self.console.answer(admitted, head, body, in_use, is_ready).await;
+        answer.unwrap_or_else(|error| error.response())
     }
 
     fn answer(&self, method: &Method, path: &str) -> Response {

@@ -232,10 +232,7 @@ impl Port {
         let Some(protocol) = route::by_head(&head.headers, &head.uri) else { return Read::Nowhere };
         let (bytes, in_use) = match self.body(head, body, by, caller).await {
             Ok(read) => read,
-            Err(refusal) => {
-                body::drain(head, body, by, caller).await;
-                return Read::Refused(self.refuse(protocol, refusal));
-            }
+            Err(refusal) => return Read::Refused(self.refuse(protocol, refusal)),
         };
         let form = match protocol {
             Protocol::Sqs(form) => form,
@@ -284,17 +281,22 @@ impl Port {
         caller: &Caller,
     ) -> Result<(Bytes, Option<Taken>), Refusal<'static>> {
         // Where calls are signed, a page of another site cannot make any.
-        if self.0.access.is_open() {
-            pages::check(head, caller.peer()).map_err(Refusal::Foreign)?;
-        }
-        match head.method {
-            Method::POST => {
-                let read = body::read(body, BODY_BYTES_MAX, by, caller).await;
-                read.map(|(bytes, in_use)| (bytes, Some(in_use))).map_err(Refusal::Body)
+        let refusal = if self.0.access.is_open()
+            && let Err(foreign) = pages::check(head, caller.peer())
+        {
+            Refusal::Foreign(foreign)
+        } else {
+            match head.method {
+                Method::POST => {
+                    let read = body::read(head, body, BODY_BYTES_MAX, by, caller).await;
+                    return read.map(|(bytes, in_use)| (bytes, Some(in_use))).map_err(Refusal::Body);
+                }
+                Method::GET => return Ok((Bytes::new(), None)),
+                ref other => Refusal::Method(other.clone()),
             }
-            Method::GET => Ok((Bytes::new(), None)),
-            ref other => Err(Refusal::Method(other.clone())),
-        }
+        };
+        body::drain(head, body, by, caller).await;
+        Err(refusal)
     }
 }
 

@@ -14,9 +14,6 @@ use tokio::time::{Instant, timeout_at};
 use super::callers::{Caller, Taken, UsedUp};
 use super::limits::{BODY_WITHIN, DRAINED_BYTES_MAX};
 
-/// Bytes that are set aside at first for a body that comes in pieces; what needs more grows by doubling.
-const JOINED_BYTES_FIRST: usize = 256 << 10;
-
 /// Why a body was not read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
@@ -41,8 +38,9 @@ impl From<UsedUp> for Error {
 }
 
 /// Reads a body of up to `max` bytes that is there before `by`. One that came with the head is a slice of the connection's buffer, a longer
-/// one has memory of its own. The announced length is checked before anything is read.
+/// one has memory of its own. The announced length is checked before anything is read. A body that is refused is [drained](drain).
 pub(crate) async fn read<B>(
+    head: &Parts,
     body: &mut B,
     max: usize,
     by: Instant,
@@ -53,68 +51,77 @@ where
 {
     let announced = body.size_hint().upper().map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
     if announced.is_some_and(|bytes| bytes > max) {
+        drain(head, body, by, caller).await;
         return Err(Error::TooLarge(max));
     }
-    // Memory is taken as bytes come: what a client only announces keeps nothing from others.
-    let mut taken = caller.begin_body();
-    let bytes = {
-        let mut collected = pin!(collect(body, max, announced, &mut taken));
+    let result = {
+        let mut collected = pin!(collect(body, max, announced, caller));
         // Most bodies are there already; those need no timer.
-        let first = poll_fn(|cx| Poll::Ready(collected.as_mut().poll(cx))).await;
-        match first {
-            Poll::Ready(result) => result?,
-            Poll::Pending => timeout_at(by, collected).await.map_err(|_| Error::Slow)??,
+        match poll_fn(|cx| Poll::Ready(collected.as_mut().poll(cx))).await {
+            Poll::Ready(result) => result,
+            Poll::Pending => timeout_at(by, collected).await.unwrap_or(Err(Error::Slow)),
         }
     };
-    taken.received();
-    Ok((bytes, taken))
+    if result.is_err() {
+        // A client that waited for a word has got it by now.
+        discard(body, by, caller).await;
+    }
+    result
 }
 
 async fn collect<B>(
     body: &mut B,
     max: usize,
     announced: Option<usize>,
-    taken: &mut Taken,
-) -> Result<Bytes, Error>
+    caller: &Caller,
+) -> Result<(Bytes, Taken), Error>
 where
     B: Body<Data = Bytes> + Unpin,
 {
-    let mut first = Bytes::new();
+    // Memory is taken as bytes come: what a client only announces keeps nothing from others.
+    let mut taken = caller.begin_body();
     let mut joined = BytesMut::new();
-    while let Some(frame) = body.frame().await {
+    let bytes = loop {
+        let Some(frame) = body.frame().await else { break joined.freeze() };
         let Ok(data) = frame.map_err(|_| Error::Broken)?.into_data() else { continue };
-        let so_far = first.len() + joined.len() + data.len();
+        let so_far = joined.len() + data.len();
         if so_far > max {
             return Err(Error::TooLarge(max));
         }
         taken.grow(data.len())?;
-        if so_far == data.len() {
-            first = data;
-        } else {
-            if joined.is_empty() {
-                joined.reserve(announced.unwrap_or(so_far).clamp(so_far, JOINED_BYTES_FIRST.max(so_far)));
-                joined.extend_from_slice(&first);
-                first = Bytes::new();
+        let is_whole = announced == Some(so_far);
+        if joined.is_empty() {
+            if is_whole {
+                break data;
             }
-            joined.extend_from_slice(&data);
+            // From here on it grows by doubling, so it is never much larger than what is counted.
+            joined.reserve(announced.unwrap_or(so_far).min(2 * so_far));
         }
-        if announced == Some(so_far) {
-            break;
+        joined.extend_from_slice(&data);
+        if is_whole {
+            break joined.freeze();
         }
-    }
-    Ok(if joined.is_empty() { first } else { joined.freeze() })
+    };
+    taken.received();
+    Ok((bytes, taken))
 }
 
-/// Reads what is left of a refused body and forgets it: many clients look for an answer only after they have sent all,
-/// and would see a broken connection instead. Stops at `by`, and where that would be no small favour any more.
+/// Reads a refused body and forgets it: many clients look for an answer only after they have sent all, and would see a broken
+/// connection instead. Stops at `by`, and where that would be no small favour any more.
 pub(crate) async fn drain<B>(head: &Parts, body: &mut B, by: Instant, caller: &Caller)
 where
     B: Body<Data = Bytes> + Unpin,
 {
     // A client that waits for a word before it sends its body just gets the answer instead.
-    if head.headers.contains_key(EXPECT) {
-        return;
+    if !head.headers.contains_key(EXPECT) {
+        discard(body, by, caller).await;
     }
+}
+
+async fn discard<B>(body: &mut B, by: Instant, caller: &Caller)
+where
+    B: Body<Data = Bytes> + Unpin,
+{
     let _receiving = caller.begin_body();
     let drained = async {
         let mut left = DRAINED_BYTES_MAX;

@@ -206,11 +206,20 @@ impl Caller {
         Ok(taken)
     }
 
+    /// Memory for a long head of HTTP/2. Its client may have sent it in a few bytes, so its connection counts as slow until
+    /// enough bytes of bodies have come.
+    pub(super) fn take_for_compressed_head(&self, bytes: usize) -> Result<Taken, UsedUp> {
+        let mut taken = self.take(Resource::RequestBytes, bytes)?;
+        taken.kind = Kind::CompressedHead;
+        self.0.held[Resource::RequestBytes as usize].moved_ms.store(0, Relaxed);
+        Ok(taken)
+    }
+
     /// Memory for a body, none yet. Its call waits for the client until [`Taken::received`].
     pub(super) fn begin_body(&self) -> Taken {
         self.0.receiving.fetch_add(1, Relaxed);
         let mut taken = Taken::new(self, Resource::RequestBytes, 0);
-        taken.is_body = true;
+        taken.kind = Kind::Body;
         taken
     }
 
@@ -365,13 +374,21 @@ pub(crate) struct Taken {
     overdraft: usize,
     /// Whether it waits for the client. What the broker is working on does not give way.
     is_clients: bool,
-    is_body: bool,
+    kind: Kind,
+}
+
+/// What something was taken for, where that makes a difference.
+#[derive(Clone, Copy, Debug)]
+enum Kind {
+    Body,
+    CompressedHead,
+    Other,
 }
 
 impl Taken {
     /// For an amount that the caller holds already.
     fn new(caller: &Caller, resource: Resource, amount: usize) -> Self {
-        Self { caller: caller.clone(), resource, amount, overdraft: 0, is_clients: true, is_body: false }
+        Self { caller: caller.clone(), resource, amount, overdraft: 0, is_clients: true, kind: Kind::Other }
     }
 
     /// Takes more of the same.
@@ -388,11 +405,20 @@ impl Taken {
 
     /// The client has sent all of it, and it is the broker's turn.
     pub(crate) fn received(&mut self) {
-        if std::mem::take(&mut self.is_clients) {
-            if self.is_body {
-                self.caller.0.receiving.fetch_sub(1, Relaxed);
+        if !std::mem::take(&mut self.is_clients) {
+            return;
+        }
+        let account = &self.caller.0;
+        match self.kind {
+            Kind::Body => {
+                account.receiving.fetch_sub(1, Relaxed);
+                account.forget(self.resource, self.amount);
             }
-            self.caller.0.forget(self.resource, self.amount);
+            // Its end is no progress either: a reset is as cheap.
+            Kind::CompressedHead => {
+                _ = account.held[self.resource as usize].amount.fetch_sub(self.amount, Relaxed)
+            }
+            Kind::Other => account.forget(self.resource, self.amount),
         }
     }
 }

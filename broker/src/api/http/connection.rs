@@ -6,12 +6,14 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use hyper::body::Incoming;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
-use hyper::{Request, Response, StatusCode, Uri};
+use hyper::{Request, Response, StatusCode, Uri, Version};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::graceful::GracefulConnection;
 use pin_project_lite::pin_project;
@@ -21,7 +23,7 @@ use rustls::ServerConfig;
 use tokio::io::{AsyncRead, AsyncWrite, Interest};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
@@ -39,6 +41,8 @@ use crate::tls::PeerCertificates;
 
 /// What every connection of HTTP/2 begins with, up to where no method of HTTP/1 is the same.
 const HTTP2_BEGINS: &[u8] = b"PRI";
+/// How long a stop waits for a client of HTTP/2 that has made no call: its first one may be on the way.
+const UNUSED_ENDS_WITHIN: Duration = Duration::from_secs(1);
 
 /// How connections are served.
 #[derive(Clone, Debug)]
@@ -159,7 +163,10 @@ impl<H: Handler> Connection<H> {
     {
         let Self { protocols, handler, metrics, stop } = self;
         let (panics, caller) = (metrics.panics, caller.clone());
+        let is_used = Arc::new(AtomicBool::new(false));
+        let got_call = is_used.clone();
         let service = service_fn(move |mut request: Request<Incoming>| {
+            got_call.store(true, Ordering::Relaxed);
             caller.head_ended();
             if is_http2 && let Some(uri) = copied(request.uri()) {
                 *request.uri_mut() = uri;
@@ -184,7 +191,12 @@ impl<H: Handler> Connection<H> {
         });
         let io = TokioIo::new(io);
         if is_http2 {
-            drive(Box::pin(protocols.http2.serve_connection(io, service)), stop).await;
+            let unused = Box::pin(stays_unused(is_used, stop.clone()));
+            tokio::select! {
+                biased;
+                () = drive(Box::pin(protocols.http2.serve_connection(io, service)), stop) => {}
+                () = unused => {}
+            }
         } else {
             drive(Box::pin(protocols.http1.serve_connection(io, service)), stop).await;
         }
@@ -214,7 +226,11 @@ fn count_head(request: &mut Request<Incoming>, caller: &Caller) -> Result<(), Us
     let path = request.uri().path_and_query().map_or(0, |path| path.as_str().len());
     let bytes = request.method().as_str().len() + host + path + headers.sum::<usize>();
     if bytes > READ_BUFFER_BYTES {
-        request.extensions_mut().insert(Arc::new(caller.take(Resource::RequestBytes, bytes)?));
+        let taken = match request.version() {
+            Version::HTTP_2 => caller.take_for_compressed_head(bytes)?,
+            _ => caller.take(Resource::RequestBytes, bytes)?,
+        };
+        request.extensions_mut().insert(Arc::new(taken));
     }
     Ok(())
 }
@@ -234,6 +250,19 @@ async fn begins_http2(stream: &TcpStream) -> io::Result<bool> {
         }
     };
     stream.async_io(Interest::READABLE, look).await
+}
+
+/// Returns when a connection of HTTP/2 has had its time for a first call. Before its preface is complete, hyper has no timer for it,
+/// and waits through a stop.
+async fn stays_unused(is_used: Arc<AtomicBool>, mut stop: watch::Receiver<bool>) {
+    let stopped = async {
+        drop(stop.wait_for(|stop| *stop).await);
+        sleep(UNUSED_ENDS_WITHIN).await;
+    };
+    let _ = timeout(NEXT_REQUEST_WITHIN, stopped).await;
+    if is_used.load(Ordering::Relaxed) {
+        std::future::pending::<()>().await;
+    }
 }
 
 async fn drive<C>(mut connection: Pin<Box<C>>, mut stop: watch::Receiver<bool>)

@@ -53,7 +53,8 @@ impl Handler for Obedient {
             }
             _ => {
                 let by = Instant::now() + limits::BODY_WITHIN;
-                let body = body::read(&mut request.into_body(), 1 << 20, by, &caller).await;
+                let (head, mut body) = request.into_parts();
+                let body = body::read(&head, &mut body, 1 << 20, by, &caller).await;
                 text(StatusCode::OK, body.map(|(body, _)| body).unwrap_or_default())
             }
         }
@@ -365,6 +366,26 @@ async fn the_stop_waits_for_calls_in_flight() {
     let answer = read_to_end(&mut busy).await;
     assert!(answer.ends_with("waited") && answer.contains("connection: close\r\n"), "{answer}");
     timeout(SOON, server.serving).await.expect("the server should end").unwrap();
+}
+
+#[tokio::test]
+async fn half_a_preface_of_http2_holds_up_neither_its_place_nor_the_stop() {
+    for stops in [true, false] {
+        let server = Server::start(Limits { stop_within: 10 * SOON, ..Limits::default() }).await;
+        let mut half = server.connect().await;
+        send(&mut half, "PRI").await;
+        let settings = timeout(SOON, half.read(&mut [0; 64])).await.expect("the server should begin");
+        assert!(settings.unwrap() > 0);
+        if stops {
+            server.stop.send(true).unwrap();
+        } else {
+            tokio::time::pause();
+            tokio::time::advance(limits::NEXT_REQUEST_WITHIN + Duration::from_secs(1)).await;
+            tokio::time::resume();
+        }
+        let within = limits::NEXT_REQUEST_WITHIN / 2;
+        let _ = timeout(within, half.read_to_end(&mut Vec::new())).await.expect("the peer should close");
+    }
 }
 
 #[tokio::test]

@@ -44,6 +44,13 @@ impl Body for Pieces {
     }
 }
 
+/// Reads the body of a client that has asked whether it may send one.
+async fn read(body: &mut Pieces, caller: &Caller) -> Result<(Bytes, Taken), Error> {
+    let mut head = head();
+    head.headers.insert(EXPECT, "100-continue".try_into().unwrap());
+    super::read(&head, body, BODY_BYTES_MAX, soon(), caller).await
+}
+
 fn piece(text: &str) -> Option<Bytes> {
     Some(Bytes::copy_from_slice(text.as_bytes()))
 }
@@ -72,26 +79,17 @@ fn is_free(caller: &Caller, bytes: usize) -> bool {
 async fn joins_pieces_and_keeps_a_single_one_as_it_is() {
     let entered = entered(100);
     let caller = entered.caller();
-    let (whole, _) = read(
-        &mut Pieces::new(Some(6), [piece("ab"), piece("cd"), piece("ef")]),
-        BODY_BYTES_MAX,
-        soon(),
-        caller,
-    )
-    .await
-    .unwrap();
+    let (whole, _) =
+        read(&mut Pieces::new(Some(6), [piece("ab"), piece("cd"), piece("ef")]), caller).await.unwrap();
     assert_eq!(whole, "abcdef");
     let (chunked, _) =
-        read(&mut Pieces::new(None, [piece("ab"), piece(""), piece("cd")]), BODY_BYTES_MAX, soon(), caller)
-            .await
-            .unwrap();
+        read(&mut Pieces::new(None, [piece("ab"), piece(""), piece("cd")]), caller).await.unwrap();
     assert_eq!(chunked, "abcd");
-    let (empty, _) = read(&mut Pieces::new(Some(0), []), BODY_BYTES_MAX, soon(), caller).await.unwrap();
+    let (empty, _) = read(&mut Pieces::new(Some(0), []), caller).await.unwrap();
     assert!(empty.is_empty());
 
     let sent = Bytes::from_static(b"alone");
-    let (alone, _) =
-        read(&mut Pieces::new(Some(5), [Some(sent.clone())]), BODY_BYTES_MAX, soon(), caller).await.unwrap();
+    let (alone, _) = read(&mut Pieces::new(Some(5), [Some(sent.clone())]), caller).await.unwrap();
     assert_eq!(alone.as_ptr(), sent.as_ptr());
 }
 
@@ -99,17 +97,12 @@ async fn joins_pieces_and_keeps_a_single_one_as_it_is() {
 async fn memory_is_given_back() {
     let entered = entered(10);
     let caller = entered.caller();
-    let (_, announced) =
-        read(&mut Pieces::new(Some(4), [piece("abcd")]), BODY_BYTES_MAX, soon(), caller).await.unwrap();
-    let (_, chunked) =
-        read(&mut Pieces::new(None, [piece("ab"), piece("cde")]), BODY_BYTES_MAX, soon(), caller)
-            .await
-            .unwrap();
+    let (_, announced) = read(&mut Pieces::new(Some(4), [piece("abcd")]), caller).await.unwrap();
+    let (_, chunked) = read(&mut Pieces::new(None, [piece("ab"), piece("cde")]), caller).await.unwrap();
     assert!(is_free(caller, 1));
-    let too_much = read(&mut Pieces::new(Some(2), [piece("ab")]), BODY_BYTES_MAX, soon(), caller).await;
+    let too_much = read(&mut Pieces::new(Some(2), [piece("ab")]), caller).await;
     assert_eq!(too_much.unwrap_err(), Error::Busy);
-    let too_much =
-        read(&mut Pieces::new(None, [piece("a"), piece("b")]), BODY_BYTES_MAX, soon(), caller).await;
+    let too_much = read(&mut Pieces::new(None, [piece("a"), piece("b")]), caller).await;
     assert_eq!(too_much.unwrap_err(), Error::Busy);
     assert!(is_free(caller, 1));
     drop((announced, chunked));
@@ -122,20 +115,14 @@ async fn too_large_is_refused_before_it_is_read() {
     let caller = entered.caller();
     let limit = BODY_BYTES_MAX as u64;
     let mut announced = Pieces::new(Some(limit + 1), [piece("never read")]);
-    assert_eq!(
-        read(&mut announced, BODY_BYTES_MAX, soon(), caller).await.unwrap_err(),
-        Error::TooLarge(BODY_BYTES_MAX)
-    );
+    assert_eq!(read(&mut announced, caller).await.unwrap_err(), Error::TooLarge(BODY_BYTES_MAX));
     assert_eq!(announced.pieces.len(), 1);
 
     let half = || Some(Bytes::from(vec![b'a'; BODY_BYTES_MAX / 2]));
     let mut chunked = Pieces::new(None, [half(), half(), piece("x")]);
-    assert_eq!(
-        read(&mut chunked, BODY_BYTES_MAX, soon(), caller).await.unwrap_err(),
-        Error::TooLarge(BODY_BYTES_MAX)
-    );
+    assert_eq!(read(&mut chunked, caller).await.unwrap_err(), Error::TooLarge(BODY_BYTES_MAX));
     let mut largest = Pieces::new(Some(limit), [half(), half()]);
-    assert_eq!(read(&mut largest, BODY_BYTES_MAX, soon(), caller).await.unwrap().0.len(), BODY_BYTES_MAX);
+    assert_eq!(read(&mut largest, caller).await.unwrap().0.len(), BODY_BYTES_MAX);
 }
 
 #[tokio::test]
@@ -143,10 +130,24 @@ async fn what_is_only_announced_takes_no_memory() {
     let entered = entered(10);
     let caller = entered.caller();
     let slow = &mut Pieces::new(Some(10), [piece("ab"), None]);
-    let mut slow = pin!(read(slow, BODY_BYTES_MAX, soon(), caller));
+    let mut slow = pin!(read(slow, caller));
     assert!(poll_fn(|cx| Poll::Ready(slow.as_mut().poll(cx).is_pending())).await);
     assert!(is_free(caller, 8));
-    read(&mut Pieces::new(Some(8), [piece("12345678")]), BODY_BYTES_MAX, soon(), caller).await.unwrap();
+    read(&mut Pieces::new(Some(8), [piece("12345678")]), caller).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_body_takes_little_more_than_has_come() {
+    let entered = entered(10);
+    let mut broken_off = Pieces::new(Some(1 << 20), [piece("a"), piece("b")]);
+    let (bytes, _) = read(&mut broken_off, entered.caller()).await.unwrap();
+    assert!(bytes.try_into_mut().unwrap().capacity() <= 16);
+
+    let buffer = Bytes::from(vec![0; 16 << 10]);
+    let slow = &mut Pieces::new(Some(10), [Some(buffer.slice(..1)), None]);
+    let mut slow = pin!(read(slow, entered.caller()));
+    assert!(poll_fn(|cx| Poll::Ready(slow.as_mut().poll(cx).is_pending())).await);
+    assert!(buffer.is_unique(), "a byte keeps the buffer that it came in");
 }
 
 #[tokio::test(start_paused = true)]
@@ -154,7 +155,7 @@ async fn a_slow_client_is_given_up() {
     let entered = entered(100);
     let caller = entered.caller();
     let started = Instant::now();
-    let slow = read(&mut Pieces::new(Some(6), [piece("ab"), None]), BODY_BYTES_MAX, soon(), caller).await;
+    let slow = read(&mut Pieces::new(Some(6), [piece("ab"), None]), caller).await;
     assert_eq!(slow.unwrap_err(), Error::Slow);
     assert_eq!(started.elapsed(), BODY_WITHIN);
     assert!(is_free(caller, 100));

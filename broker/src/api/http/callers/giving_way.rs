@@ -126,8 +126,9 @@ impl Account {
         let is_slow = self.is_slow(resource, now_ms);
         let has_far_more = holding.network > 2 * requester.network;
         let has_far_less = 2 * holding.network < requester.network;
-        // On HTTP/2, a call that waits for the broker says nothing about the answers beside it.
-        let is_up_to_client = waits_for_client || UNREAD.contains(&resource);
+        // On HTTP/2, a call that waits for the broker says nothing about the answers and bodies beside it.
+        let owes_body = resource == Resource::RequestBytes && self.receiving.load(Relaxed) > 0;
+        let is_up_to_client = waits_for_client || owes_body || UNREAD.contains(&resource);
         let is_in_the_way =
             is_slow && (is_up_to_client || holding.connection > requester.connection || has_far_more);
         // It is cheap to make a connection look busy, and the new one of a probe looks idle.

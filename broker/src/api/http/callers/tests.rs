@@ -203,6 +203,34 @@ fn a_long_poll_does_not_protect_the_unread_answers_of_its_connection() {
 }
 
 #[test]
+fn a_long_poll_does_not_protect_the_unfinished_bodies_of_its_connection() {
+    let callers = callers([20, 30, 1_000, 0]);
+    let open = enter(&callers, &[A; 11]);
+    let hold = |one: &Entered| {
+        let mut body = one.caller().begin_body();
+        body.grow(100).unwrap();
+        [one.caller().take(Resource::Calls, 2).unwrap(), body]
+    };
+    let _held: Vec<_> = open[..10].iter().map(hold).collect();
+    later();
+    let _body = open[10].caller().take(Resource::RequestBytes, 150).unwrap();
+    assert_eq!(closed(&callers), 2);
+}
+
+#[test]
+fn compressed_heads_that_come_and_go_are_no_progress() {
+    let callers = callers([10, 10, 1_001, 0]);
+    let open = enter(&callers, &[A, B]);
+    later();
+    let mut body = open[0].caller().begin_body();
+    body.grow(1).unwrap();
+    let [_stays, goes] = [500, 500].map(|bytes| open[0].caller().take_for_compressed_head(bytes).unwrap());
+    drop(goes);
+    let _other = open[1].caller().take(Resource::RequestBytes, 600).unwrap();
+    assert_eq!(closed(&callers), 1);
+}
+
+#[test]
 fn networks_do_not_end_each_others_pause() {
     let callers = callers([10, 10, 0, 1_000]);
     let open = enter(&callers, &[A, A, B]);
