@@ -104,6 +104,8 @@ impl Request {
         let call = Call::read(action, parameters)?;
         if let Some(signed) = signed
             && action.counts_once()
+            && !(matches!(action, Action::SendMessage | Action::BatchSendMessage)
+                && repeats_nonces(parameters))
         {
             access.first_time(&signed, head.now_s).map_err(Error::repeated_call)?;
         }
@@ -150,6 +152,12 @@ fn client_request_id(parameters: &Parameters<'_>) -> Result<u64, Error> {
     const NAME: &str = "clientRequestId";
     let Some(text) = parameters.text(NAME)? else { return Ok(0) };
     text.trim().parse().map_err(|_| Error::wrong_type(NAME))
+}
+
+/// Whether the client signs equal calls of one second alike. The C++ SDK seeds its random numbers with the time, in each call. Nobody
+/// else can claim it: the parameter is signed.
+fn repeats_nonces(parameters: &Parameters<'_>) -> bool {
+    matches!(parameters.text("RequestClient"), Ok(Some(client)) if client.starts_with("SDK_CPP_"))
 }
 
 #[cfg(test)]

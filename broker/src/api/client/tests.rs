@@ -125,6 +125,8 @@ async fn batches() {
     ]);
     assert_eq!(part["errorList"], failure);
     assert_eq!(broker.said(&delete(&["bad", "worse"])).await, "6020 (10290)batch delete message failed");
+    let long = broker.post(&delete(&[&"x".repeat(100_000)])).await;
+    assert_eq!(long["errorList"][0]["receiptHandle"], "x".repeat(256));
 }
 
 #[tokio::test]
@@ -231,6 +233,20 @@ async fn expectations_are_met() {
     let head = head.replace("16", "9000000");
     let answer = broker.raw(head.as_bytes()).await;
     assert_eq!(object(&answer)["code"], 4000, "refused without the body");
+}
+
+#[tokio::test]
+async fn who_was_told_to_go_on_may_finish_a_body_that_is_refused() {
+    let broker = Broker::open().await;
+    let mut stream = TcpStream::connect(broker.address).await.unwrap();
+    let head = "POST /v2/index.php HTTP/1.1\r\nhost: h\r\nexpect: 100-continue\r\nconnection: close\r\ntransfer-encoding: chunked\r\n\r\n";
+    stream.write_all(head.as_bytes()).await.unwrap();
+    timeout(SOON, stream.read_exact(&mut [0; 25])).await.unwrap().unwrap();
+    let body = format!("{:x}\r\n{}\r\n0\r\n\r\n", 30 << 20, "x".repeat(30 << 20));
+    stream.write_all(body.as_bytes()).await.unwrap();
+    let mut answer = String::new();
+    timeout(SOON, stream.read_to_string(&mut answer)).await.unwrap().unwrap();
+    assert_eq!(object(&answer)["code"], 4000);
 }
 
 #[tokio::test]
@@ -377,6 +393,15 @@ async fn signed_calls_have_their_time_and_count_once() {
     let malformed = call("SendMessage", 4, now);
     for _ in 0..2 {
         assert_eq!(broker.said(&malformed).await, "4000 (10390)lacked of required parameter msgBody");
+    }
+    // The C++ SDK has one nonce for each second.
+    let of_cpp = |action: &str, rest: &str| {
+        let head = format!("Action={action}&Nonce=7&RequestClient=SDK_CPP_1.3&SecretId=AKIDexample");
+        signed(&format!("{head}&Timestamp={now}{rest}&queueName=q"))
+    };
+    for purge in [OK, repeated] {
+        assert_eq!(broker.said(&of_cpp("SendMessage", "&msgBody=tick")).await, OK);
+        assert_eq!(broker.said(&of_cpp("ClearQueue", "")).await, purge);
     }
     assert_eq!(broker.said(&call("DeleteQueue", 5, now)).await, OK);
     assert_eq!(broker.said(&call("DeleteQueue", 5, now)).await, repeated);

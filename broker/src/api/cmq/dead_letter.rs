@@ -29,12 +29,12 @@ struct Text {
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Number {
-    Number(u32),
+    Number(i64),
     Text(String),
 }
 
 impl Number {
-    fn value(&self) -> Option<u32> {
+    fn value(&self) -> Option<i64> {
         match self {
             Self::Number(number) => Some(*number),
             Self::Text(text) => text.parse().ok(),
@@ -56,7 +56,7 @@ pub(super) fn read(text: &str) -> Result<(String, DeadLetterRule), Error> {
     let text: Text = serde_json::from_value(object.into()).map_err(|_| Error::DEAD_LETTER_POLICY)?;
     let queue =
         text.dead_letter_queue.filter(|name| !name.is_empty()).ok_or(Error::DEAD_LETTER_QUEUE_LACKING)?;
-    let rule = match text.policy.as_ref().and_then(Number::value) {
+    let rule = match text.policy.as_ref().and_then(Number::value).and_then(|policy| policy.try_into().ok()) {
         Some(BY_RECEIVES) => DeadLetterRule::MaxReceiveCount(within(
             "maxReceiveCount",
             text.max_receive_count,
@@ -74,7 +74,10 @@ pub(super) fn read(text: &str) -> Result<(String, DeadLetterRule), Error> {
 
 fn within(name: &str, number: Option<Number>, allowed: &RangeInclusive<u32>) -> Result<u32, Error> {
     let number = number.and_then(|number| number.value()).ok_or(Error::DEAD_LETTER_POLICY)?;
-    if allowed.contains(&number) { Ok(number) } else { Err(Error::out_of_range(name, allowed)) }
+    u32::try_from(number)
+        .ok()
+        .filter(|number| allowed.contains(number))
+        .ok_or_else(|| Error::out_of_range(name, allowed))
 }
 
 /// Writes a policy as the text that callers read.

@@ -196,6 +196,11 @@ async fn dead_letters(caused: &mut Caused) {
         (nested, (4000, 10740)),
         (policy(r#"{"policy":0,"maxReceiveCount":1}"#), (4000, 10760)),
         (policy(r#"{"deadLetterQueue":"dead","policy":2}"#), (4000, 10770)),
+        (policy(r#"{"deadLetterQueue":"dead","policy":-1}"#), (4000, 10770)),
+        (
+            policy(r#"{"deadLetterQueue":"dead","policy":0,"maxReceiveCount":-1,"maxTimeToLive":-1}"#),
+            (4000, 10350),
+        ),
         (bind, (4000, 10780)),
         (policy(r#"{"deadLetterQueue":"dead","policy":1,"maxTimeToLive":299}"#), (4000, 10350)),
     ] {

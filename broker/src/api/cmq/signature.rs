@@ -67,7 +67,10 @@ pub(super) fn verify<'a>(
     let given = Given::read(signature, parameters.text("SignatureMethod")?);
     let search = Search::start(policy.at_values, head, parameters, &given).among(key, head.now_s);
     if !search.is_found {
-        return Err(Error::AUTHENTICATION_FAILED);
+        let reason =
+            "many calls with this SecretId had wrong signatures, so not every form of signing was tried";
+        let error = Error::AUTHENTICATION_FAILED;
+        return Err(if search.lacked_credit { error.because(&reason) } else { error });
     }
     Ok((key, Signed { key: key.tag, signature: given.first_bytes(), timestamp_s }))
 }
@@ -177,6 +180,8 @@ struct Search<'a> {
     without_at: Option<Vec<u8>>,
     /// Bytes that were hashed so far.
     hashed: u64,
+    /// Whether a form was left out because the key could not pay for it.
+    lacked_credit: bool,
     is_found: bool,
 }
 
@@ -192,7 +197,7 @@ impl<'a> Search<'a> {
             sorted.retain(|parameter| !parameter.value.starts_with(b"@"));
             without_at = (sorted.len() < all).then(|| joined(&sorted));
         }
-        Self { head, given, covered, without_at, hashed: 0, is_found: false }
+        Self { head, given, covered, without_at, hashed: 0, lacked_credit: false, is_found: false }
     }
 
     /// Tries the forms that were right before, then the usual one, then, on credit, the others.
@@ -210,7 +215,9 @@ impl<'a> Search<'a> {
             // The first form is free: without any, nobody could begin.
             let is_free = position < seen.len().max(1) || self.hashed == 0;
             if !is_free && !known_forms.pay(bytes, now_s) {
-                break;
+                // A later one may be shorter.
+                self.lacked_credit = true;
+                continue;
             }
             let is_right = self.given.is_by(&key.secret, &parts);
             self.hashed += bytes;

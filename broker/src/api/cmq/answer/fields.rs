@@ -8,6 +8,9 @@ use super::super::dead_letter;
 use super::super::error::Error;
 use crate::service::types::{QueueDescription, QueuePage, QueueSummary};
 
+/// Bytes of a handle that an answer repeats. Real ones are far shorter, and escapes make a false one up to six times as long.
+const ECHOED_HANDLE_BYTES_MAX: usize = 256;
+
 /// What every answer has, and then the fields of its action.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -182,7 +185,8 @@ pub(super) struct Failure<'a> {
 
 impl<'a> From<&'a (String, Error)> for Failure<'a> {
     fn from((handle, error): &'a (String, Error)) -> Self {
-        Self { code: error.code, message: Text(Some(error)), receipt_handle: handle }
+        let receipt_handle = &handle[..handle.floor_char_boundary(ECHOED_HANDLE_BYTES_MAX)];
+        Self { code: error.code, message: Text(Some(error)), receipt_handle }
     }
 }
 

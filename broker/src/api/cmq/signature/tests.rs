@@ -369,9 +369,21 @@ fn a_wrong_signature_costs_no_more_than_a_right_one() {
     }
     assert!(spent <= TRIAL_BYTES_MAX, "{spent}");
     assert!(spent > TRIAL_BYTES_MAX - 2 * price, "other forms were not tried: {spent}");
-    assert_eq!(cost(key, "mq.example:9324", &form, &wrong), (false, price));
+    // The forms without the value are short, and a rest of the credit pays for them.
+    assert!(cost(key, "mq.example:9324", &form, &wrong).1 < price + 1_000);
     assert_eq!(cost(key, "mq.example:9324", &form, &right), (true, price));
     assert_eq!(cost(key, "mq.example:9324", &form, "no signature"), (false, 0));
+    let without_value = signature(key, USUAL, "Action=SendMessage&Nonce=1&Timestamp=1");
+    assert!(cost(key, "mq.example:9324", &form, &without_value).0);
+}
+
+#[test]
+fn a_call_that_was_not_checked_in_every_form_is_told_so() {
+    let access = access();
+    assert!(access.keys().unwrap().0.find("AKIDexample").unwrap().known_forms.pay(TRIAL_BYTES_MAX, NOW));
+    let form = format!("{FORM}&Signature=C16WEtEXsD5v5tnaUMLAbZewXhI=");
+    let error = verdict(&access, "POST", "mq.example", PATH, &form).unwrap_err();
+    assert!(error.code == 4100 && error.to_string().contains("wrong signatures"), "{error}");
 }
 
 /// A client that signs in a form of its own is understood at its first call, and then at the price of one hash.
