@@ -141,6 +141,11 @@ impl<T> Calls<T> {
         self.open.len() < CALLS_MAX && (self.bytes + bytes <= CALL_BYTES_MAX || self.bytes == 0)
     }
 
+    /// Whether a call may wait for a group whose leader is not heard. Such calls stay long, and must leave room for those of other groups.
+    pub(crate) fn has_spare_room(&self) -> bool {
+        self.open.len() < CALLS_MAX / 2 && self.bytes < CALL_BYTES_MAX / 2
+    }
+
     /// Keeps a call until its outcome is known, or its time is over.
     pub(crate) fn wait(&mut self, call: Call<T>) {
         self.bytes += call.work.body_bytes();
@@ -200,9 +205,16 @@ impl<T> Calls<T> {
         self.open.get(&number).map(|open| (open.call.group, open.term.is_none()))
     }
 
-    /// Whether a call would hand out messages.
-    pub(crate) fn is_receive(&self, number: u64) -> bool {
-        self.open.get(&number).is_some_and(|open| open.call.work.is_receive())
+    /// The client of a call that would hand out messages, and their bytes at most.
+    pub(crate) fn receiver(&mut self, number: u64) -> Option<(&mut T, usize)> {
+        match &mut self.open.get_mut(&number)?.call {
+            Call {
+                caller: Caller::Receive(waiter),
+                work: Work::Shard(Command::Receive { max_bytes, .. }, _),
+                ..
+            } => Some((&mut waiter.token, *max_bytes as usize)),
+            _ => None,
+        }
     }
 
     /// The message that puts a call to the leader of `term`; None: the leader of an earlier term has it, and the log will

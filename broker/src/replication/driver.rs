@@ -501,7 +501,7 @@ impl<T: Token> Driver<T> {
         .into_iter()
         .flatten()
         .min();
-        if !self.shared.woken.is_empty() {
+        if !self.shared.woken.is_empty() || self.has_reads_to_answer() {
             return Some(self.shared.world.monotonic_ms);
         }
         if self.shared.is_writing() {

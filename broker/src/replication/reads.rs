@@ -64,6 +64,11 @@ impl<A> Reads<A> {
         (over < self.begun).then_some(self.begun)
     }
 
+    /// Whether an answer may leave, now that all groups are through with this round.
+    pub(crate) fn has_ready(&self, over: u64) -> bool {
+        self.waiting.front().is_some_and(|first| first.round <= over)
+    }
+
     /// Takes an answer that may leave, now that all groups are through with this round.
     pub(crate) fn take(&mut self, over: u64) -> Option<A> {
         self.waiting.pop_front_if(|first| first.round <= over).map(|waiting| waiting.answer)

@@ -232,15 +232,22 @@ impl<T> Shared<T> {
     where
         T: Token,
     {
-        let is_gone = waiter.token.is_gone();
-        if !is_gone && waiter.token.set_aside(body_bytes) {
+        if !waiter.token.is_gone() && waiter.token.set_aside(body_bytes) {
             return Some(Caller::Receive(waiter));
         }
+        self.turn_away(waiter, body_bytes);
+        None
+    }
+
+    /// Ends a receive whose client has left, or has no memory for messages of so many bytes.
+    pub(crate) fn turn_away(&mut self, waiter: Waiter<T>, body_bytes: usize)
+    where
+        T: Token,
+    {
         self.release_claim(&waiter);
-        if !is_gone {
+        if !waiter.token.is_gone() {
             self.out.replies.push((waiter.token, Reply::NoMemory(body_bytes)));
         }
-        None
     }
 
     /// What was set aside for a receive may go to others that wait.

@@ -13,7 +13,7 @@ use super::Driver;
 use crate::replication::calls::{Call, Work};
 use crate::replication::group::Group;
 use crate::replication::pending::{Caller, Operation};
-use crate::replication::shared::{Read, Refresh, WaitingChange};
+use crate::replication::shared::{Read, Refresh, Shared, WaitingChange};
 use crate::replication::waiters::Waiter;
 use crate::replication::{GroupId, PeerBody, Receive, Reply, Request, Token};
 
@@ -136,7 +136,9 @@ impl<T: Token> Driver<T> {
     /// Puts a call on its way, here or to another node.
     pub(super) fn place(&mut self, call: Call<T>) {
         let group = &mut self.groups[usize::from(call.group.0)];
-        let is_receive = call.work.is_receive();
+        let (is_receive, calls) = (call.work.is_receive(), &self.shared.calls);
+        let has_room =
+            calls.has_room(call.work.body_bytes()) && (group.is_in_touch() || calls.has_spare_room());
         if group.is_serving() && !(is_receive && group.holds_back_receives(&self.shared)) {
             group.take(call, &mut self.shared);
         } else if call.group != GroupId::CATALOGUE && self.shared.is_left_behind() {
@@ -144,7 +146,7 @@ impl<T: Token> Driver<T> {
         } else if is_receive && (group.lags() && self.is_held_up() || self.disk_hangs()) {
             // The leader would hide and count messages that this node cannot hand out in time.
             self.shared.answer(call.caller, Reply::Busy("it is behind the others"));
-        } else if self.shared.calls.has_room(call.work.body_bytes()) {
+        } else if has_room {
             self.shared.calls.wait(call);
         } else {
             self.shared.answer(call.caller, Reply::Busy("too many requests wait for other nodes"));
@@ -157,8 +159,24 @@ impl<T: Token> Driver<T> {
         for number in numbers {
             let Some((id, is_unsent)) = self.shared.calls.group_of(number) else { continue };
             let group = &mut self.groups[usize::from(id.0)];
-            if self.shared.calls.is_receive(number) && group.holds_back_receives(&self.shared) {
-                continue;
+            let holds_back = group.holds_back_receives(&self.shared);
+            // Memory for the answer is taken when a leader gets the receive: those that wait for one must not keep it from others.
+            if let Some((token, bytes)) = self.shared.calls.receiver(number) {
+                let is_gone = token.is_gone();
+                if is_unsent && (is_gone || !holds_back && !token.set_aside(bytes)) {
+                    if let Some(Call { caller: Caller::Receive(waiter), .. }) =
+                        self.shared.calls.settle(number)
+                    {
+                        self.shared.turn_away(waiter, bytes);
+                    }
+                    continue;
+                }
+                if is_unsent && holds_back {
+                    token.release();
+                }
+                if is_gone || holds_back {
+                    continue;
+                }
             }
             if group.is_serving() && is_unsent {
                 let call = self.shared.calls.settle(number);
@@ -203,8 +221,7 @@ impl<T: Token> Driver<T> {
         if !(1..self.groups.len()).contains(&at) {
             return self.shared.out.replies.push((token, Reply::NoLeader));
         }
-        let others =
-            (1..self.groups.len()).filter(|at| home.is_none() && self.groups[*at].leader().is_some());
+        let others = (1..self.groups.len()).filter(|at| home.is_none() && self.groups[*at].is_in_touch());
         match self.admit_send(queue, &messages, at, others) {
             Err(refusal) => self.shared.out.replies.push((token, Reply::Refused(refusal))),
             Ok(at) => {
@@ -223,7 +240,7 @@ impl<T: Token> Driver<T> {
         let find = |is_so: &dyn Fn(&Group<T>) -> bool| in_turn().find(|at| is_so(&self.groups[*at]));
         let has_room = |group: &Group<T>| group.may_have_room(&self.shared);
         let chosen = find(&|group| group.is_serving() && has_room(group))
-            .or_else(|| find(&|group| group.leader_elsewhere().is_some() && has_room(group)))
+            .or_else(|| find(&|group| group.is_in_touch() && has_room(group)))
             .or_else(|| find(&Group::is_serving))
             .or_else(|| find(&|group| group.leader_elsewhere().is_some()));
         self.last_shard = chosen.map_or(start, |at| at - 1);
@@ -378,6 +395,13 @@ impl<T: Token> Driver<T> {
         }
     }
 
+    /// Whether answers can leave because a round ended after [`Self::answer_reads`]. That of a sole voter takes no message.
+    pub(super) fn has_reads_to_answer(&self) -> bool {
+        let Shared { reads, refreshes, .. } = &self.shared;
+        refreshes.has_ready(self.groups[0].round())
+            || !reads.is_empty() && reads.has_ready(self.round_of_shards())
+    }
+
     fn round_of_shards(&self) -> u64 {
         if self.groups[0].round() < self.catalogue_round && !faults::is_active(Fault::NewShardsUnasked) {
             return self.shared.first_round;
@@ -454,10 +478,10 @@ impl<T: Token> Driver<T> {
             visibility_ms: waiter.visibility_ms,
             attempt: waiter.attempt,
         };
+        let caller = Caller::Receive(waiter);
         if group.is_serving() && !group.holds_back_receives(&self.shared) {
-            let caller = Caller::Receive(waiter);
             group.pending.push(Operation::new(caller, command, Vec::new(), message_bytes));
-        } else if let Some(caller) = self.shared.admit(waiter, max_bytes as usize) {
+        } else {
             let (group, until_ms) = (group.id, self.shared.patience_ms());
             self.place(Call { caller, group, work: Work::Shard(command, Vec::new()), until_ms });
         }

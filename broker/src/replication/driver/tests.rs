@@ -73,10 +73,34 @@ fn creation(name: &str) -> CatalogueCommand {
 }
 
 /// A driver, its disk and its clock.
-struct Bench {
-    driver: Driver<u64>,
+struct BenchOf<T> {
+    driver: Driver<T>,
     disk: Arc<Memory>,
     world: World,
+}
+
+type Bench = BenchOf<u64>;
+
+impl<T: Token> BenchOf<T> {
+    /// One turn; what it writes is not durable yet.
+    fn turn(&mut self, inputs: Vec<Input<T>>) -> Output<T> {
+        let output = self.driver.turn(inputs, self.world);
+        assert!(output.fatal.is_none(), "{:?}", output.fatal);
+        output
+    }
+
+    /// The disk has written a batch.
+    fn write(&mut self, batch: Batch) -> Input<T> {
+        self.disk.with(|rows| {
+            for write in batch.writes {
+                match write {
+                    Write::Put(tree, key, row) => _ = rows.insert((tree, key), row),
+                    Write::Delete(tree, key) => _ = rows.remove(&(tree, key)),
+                }
+            }
+        });
+        Input::Persisted(batch.number)
+    }
 }
 
 impl Bench {
@@ -88,26 +112,6 @@ impl Bench {
         let mut bench = Self { driver, disk, world };
         bench.settle(Vec::new());
         bench
-    }
-
-    /// One turn; what it writes is not durable yet.
-    fn turn(&mut self, inputs: Vec<Input<u64>>) -> Output<u64> {
-        let output = self.driver.turn(inputs, self.world);
-        assert!(output.fatal.is_none(), "{:?}", output.fatal);
-        output
-    }
-
-    /// The disk has written a batch.
-    fn write(&mut self, batch: Batch) -> Input<u64> {
-        self.disk.with(|rows| {
-            for write in batch.writes {
-                match write {
-                    Write::Put(tree, key, row) => _ = rows.insert((tree, key), row),
-                    Write::Delete(tree, key) => _ = rows.remove(&(tree, key)),
-                }
-            }
-        });
-        Input::Persisted(batch.number)
     }
 
     /// Turns until nothing is on its way to the disk; gives the answers.

@@ -132,7 +132,10 @@ impl<T: Token> Group<T> {
             Work::Catalogue(command) => self.pending.push_catalogue(caller, command),
             Work::Shard(command, bodies) => {
                 let message_bytes = match &command {
-                    Command::Receive { queue, .. } => shared.sizes.of(*queue),
+                    // Only the node that answers sees the messages. It asks for twice what it expects.
+                    Command::Receive { queue, max, max_bytes, .. } => {
+                        shared.sizes.of(*queue).max(*max_bytes as usize / (2 * usize::from(*max)).max(1))
+                    }
                     _ => 0,
                 };
                 let mut operation = Operation::new(caller, command, bodies, message_bytes);

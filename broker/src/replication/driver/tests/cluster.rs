@@ -1,6 +1,7 @@
 //! Several drivers on a network without delay, where one of them is set up wrongly, or is given a wrong order.
 
 mod behind;
+mod calls;
 mod fitness;
 mod full;
 mod placement;
@@ -22,8 +23,8 @@ fn member(slot: u8) -> Member {
 }
 
 #[derive(Default)]
-struct Cluster {
-    nodes: BTreeMap<NodeId, Bench>,
+struct ClusterOf<T> {
+    nodes: BTreeMap<NodeId, BenchOf<T>>,
     /// A group whose messages get lost.
     muted: Option<GroupId>,
     /// A node that hears nothing of a group.
@@ -42,10 +43,12 @@ struct Cluster {
     /// Pages of snapshots that have left, where a test carries them itself.
     pages: Option<Vec<SnapshotPage>>,
     /// Calls to other nodes that have left, where a test carries them itself.
-    calls: Option<Vec<(NodeId, Input<u64>)>>,
+    calls: Option<Vec<(NodeId, Input<T>)>>,
 }
 
-impl Cluster {
+type Cluster = ClusterOf<u64>;
+
+impl<T: Token + Default> ClusterOf<T> {
     /// A node for each number of shards. The first `founders` of them begin the cluster.
     fn new(founders: u8, shards: &[u16]) -> Self {
         let mut cluster = Self::default();
@@ -64,24 +67,24 @@ impl Cluster {
             let world =
                 World { monotonic_ms: 0, wall_ms: START_MS, has_room: true, is_on_last_reserve: false };
             let (driver, _) = Driver::open(config, disk.clone(), 0, world).unwrap();
-            cluster.nodes.insert(node, Bench { driver, disk, world });
+            cluster.nodes.insert(node, BenchOf { driver, disk, world });
         }
         cluster.pass(5_000);
         cluster
     }
 
-    fn node(&mut self, node: NodeId) -> &mut Bench {
+    fn node(&mut self, node: NodeId) -> &mut BenchOf<T> {
         self.nodes.get_mut(&node).unwrap()
     }
 
     /// Kills a node, and starts it again.
     fn restart(&mut self, node: NodeId) {
-        let Bench { driver, disk, world } = self.node(node);
+        let BenchOf { driver, disk, world } = self.node(node);
         (*driver, _) = Driver::open(driver.shared.config.clone(), disk.clone(), 0, *world).unwrap();
     }
 
     /// Turns a node, and all that hear of it, until nothing is on its way.
-    fn settle(&mut self, node: NodeId, input: Option<Input<u64>>) {
+    fn settle(&mut self, node: NodeId, input: Option<Input<T>>) {
         let mut inputs = VecDeque::from([(node, input)]);
         while let Some((node, input)) = inputs.pop_front() {
             let Some(bench) = self.nodes.get_mut(&node) else { continue };
@@ -132,7 +135,7 @@ impl Cluster {
 
     /// Asks the first node that is there.
     fn ask(&mut self, request: Request) -> Reply {
-        self.settle(*self.nodes.keys().next().unwrap(), Some(Input::Request(0, request)));
+        self.settle(*self.nodes.keys().next().unwrap(), Some(Input::Request(T::default(), request)));
         while self.replies.is_empty() {
             self.pass(TICK_MS);
         }
@@ -168,7 +171,7 @@ impl Cluster {
 
     /// Asks a node; gives an answer if there is one at once.
     fn ask_at(&mut self, node: NodeId, request: Request) -> Option<Reply> {
-        self.settle(node, Some(Input::Request(0, request)));
+        self.settle(node, Some(Input::Request(T::default(), request)));
         self.replies.pop()
     }
 

@@ -482,8 +482,8 @@ fn a_long_line_at_the_leader_hides_no_messages_from_receives_that_gave_up() {
     const RECEIVES: u64 = 200;
     let (mut cluster, [leader, follower, _]) = Cluster::of_three();
     cluster.fill(RECEIVES as usize, 1, 1);
-    // Such receives take a quarter of a turn each.
-    [leader, follower].iter().for_each(|node| cluster.node(*node).driver.shared.sizes.saw(QUEUE, 1 << 20));
+    // Such receives take a quarter of a turn each. The leader has handed out none of them yet.
+    cluster.node(follower).driver.shared.sizes.saw(QUEUE, 1 << 20);
     cluster.sync_ms = (1..=3).map(|node| (node, 100)).collect();
     let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
     for ticket in 0..RECEIVES {
