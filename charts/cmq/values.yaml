@@ -66,7 +66,8 @@ serviceAccount:
   annotations: {}
 
 rbac:
-  # -- Whether to create roles and bindings. If not, give the ServiceAccount the rights of `templates/_rules.tpl` yourself.
+  # -- Whether to create roles and bindings. If not, give the ServiceAccount the rights yourself: `helm template` with
+  # `rbac.create=true` shows them, including those for the Lease.
   create: true
   # -- Whether the roles `view`, `edit` and `admin` of the cluster include Brokers and Queues.
   aggregate: true

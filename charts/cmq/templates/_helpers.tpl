@@ -1,13 +1,13 @@
-{{/* The name that all objects share. */}}
+{{/* The name that all objects share. With "-operator-uninstall" it must fit into 63 characters, and a Service takes no dots. */}}
 {{- define "cmq.fullname" -}}
 {{- if .Values.fullnameOverride -}}
-{{- .Values.fullnameOverride | trunc 50 | trimSuffix "-" -}}
+{{- .Values.fullnameOverride -}}
 {{- else -}}
 {{- $name := default .Chart.Name .Values.nameOverride -}}
 {{- if contains $name .Release.Name -}}
-{{- .Release.Name | trunc 50 | trimSuffix "-" -}}
+{{- .Release.Name | replace "." "-" | trunc 44 | trimSuffix "-" -}}
 {{- else -}}
-{{- printf "%s-%s" .Release.Name $name | trunc 50 | trimSuffix "-" -}}
+{{- printf "%s-%s" .Release.Name $name | replace "." "-" | trunc 44 | trimSuffix "-" -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -36,11 +36,7 @@ app.kubernetes.io/component: operator
 {{- end -}}
 
 {{- define "cmq.serviceAccount" -}}
-{{- if .Values.serviceAccount.create -}}
 {{ default (include "cmq.operator" .) .Values.serviceAccount.name }}
-{{- else -}}
-{{ default "default" .Values.serviceAccount.name }}
-{{- end -}}
 {{- end -}}
 
 {{- define "cmq.lease" -}}

@@ -81,8 +81,8 @@ groups:
         annotations:
           summary: The backlog of queue {{ $labels.queue }} grows.
           description: >-
-            Queue {{ $labels.queue }} ({{ $labels.job }}) holds {{ $value | humanize }} messages that nobody has taken, half
-            as many again as 30 minutes ago.
+            Queue {{ $labels.queue }} ({{ $labels.job }}) holds {{ $value | humanize }} messages that nobody has received.
+            That is over 50 % more than 30 minutes ago.
           runbook_url: docs/metrics.md#cmqqueuebackloggrowing
 
       - alert: CmqConsumersLate
@@ -115,8 +115,8 @@ groups:
         annotations:
           summary: Messages of queue {{ $labels.queue }} expire.
           description: >-
-            {{ $value | humanize }} messages of queue {{ $labels.queue }} ({{ $labels.job }}) were dropped in 15 minutes, for
-            nobody finished them within their retention.
+            {{ $value | humanize }} messages of queue {{ $labels.queue }} ({{ $labels.job }}) were dropped in 15 minutes.
+            Nobody deleted them before their retention time ended.
           runbook_url: docs/metrics.md#cmqmessagesexpired
 
       - alert: CmqStorageFillingUp
@@ -175,7 +175,7 @@ groups:
           severity: critical
         annotations:
           summary: Calls of {{ $labels.job }} fail.
-          description: "{{ $value | humanizePercentage }} of the calls of {{ $labels.job }} fail by the broker: they are to be tried again."
+          description: "{{ $value | humanizePercentage }} of the calls of {{ $labels.job }} fail because of the broker. Clients should retry them."
           runbook_url: docs/metrics.md#cmqerrorshigh
 
       - alert: CmqOverloaded
@@ -186,7 +186,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }} is at a bound: {{ $labels.reason }}."
+          summary: "{{ $labels.job }} has reached a limit: {{ $labels.reason }}."
           description: "{{ $labels.job }} refuses {{ $value | humanize }} requests a second ({{ $labels.reason }})."
           runbook_url: docs/metrics.md#cmqoverloaded
 
@@ -197,7 +197,7 @@ groups:
           severity: warning
         annotations:
           summary: Broker {{ $labels.instance }} turns connections away.
-          description: The {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) has as many connections as it may.
+          description: The {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) has reached its limit of connections.
           runbook_url: docs/metrics.md#cmqconnectionsrefused
 
       - alert: CmqPanics
@@ -228,8 +228,8 @@ groups:
         annotations:
           summary: New access keys of {{ $labels.instance }} were refused.
           description: >-
-            The file of access keys of {{ $labels.instance }} ({{ $labels.job }}) changed and could not be taken; the keys before
-            it hold.
+            The file of access keys of {{ $labels.instance }} ({{ $labels.job }}) changed and was refused. The old keys
+            stay valid.
           runbook_url: docs/metrics.md#cmqaccesskeysnotapplied
 
       - alert: CmqCertificateExpiring
@@ -253,8 +253,8 @@ groups:
         annotations:
           summary: A new certificate of {{ $labels.instance }} was refused.
           description: >-
-            The certificate of the {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) changed and could not be
-            taken; the one before it stays in use.
+            The certificate of the {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) changed and was refused.
+            The old one stays in use.
           runbook_url: docs/metrics.md#cmqcertificatenotapplied
 
       # A pod without an address is no target of Prometheus. The wait leaves time for a new node to start.

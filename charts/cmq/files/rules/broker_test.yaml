@@ -156,7 +156,7 @@ tests:
             exp_annotations:
               summary: The backlog of queue grows grows.
               description: >-
-                Queue grows (cmq) holds 5.6k messages that nobody has taken, half as many again as 30 minutes ago.
+                Queue grows (cmq) holds 5.6k messages that nobody has received. That is over 50 % more than 30 minutes ago.
               runbook_url: docs/metrics.md#cmqqueuebackloggrowing
 
   - name: consumers that are late for a while
@@ -206,7 +206,7 @@ tests:
             exp_annotations:
               summary: Messages of queue orders expire.
               description: >-
-                4 messages of queue orders (cmq) were dropped in 15 minutes, for nobody finished them within their retention.
+                4 messages of queue orders (cmq) were dropped in 15 minutes. Nobody deleted them before their retention time ended.
               runbook_url: docs/metrics.md#cmqmessagesexpired
       - eval_time: 15m
         alertname: CmqPanics
@@ -317,14 +317,14 @@ tests:
           - exp_labels: {severity: critical, namespace: n, job: cmq}
             exp_annotations:
               summary: Calls of cmq fail.
-              description: "5% of the calls of cmq fail by the broker: they are to be tried again."
+              description: "5% of the calls of cmq fail because of the broker. Clients should retry them."
               runbook_url: docs/metrics.md#cmqerrorshigh
       - eval_time: 20m
         alertname: CmqOverloaded
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, job: cmq, reason: inbox_full}
             exp_annotations:
-              summary: "cmq is at a bound: inbox_full."
+              summary: "cmq has reached a limit: inbox_full."
               description: "cmq refuses 1 requests a second (inbox_full)."
               runbook_url: docs/metrics.md#cmqoverloaded
       - eval_time: 20m
@@ -333,7 +333,7 @@ tests:
           - exp_labels: {severity: warning, namespace: n, job: cmq, instance: a, port: client}
             exp_annotations:
               summary: Broker a turns connections away.
-              description: The client port of a (cmq) has as many connections as it may.
+              description: The client port of a (cmq) has reached its limit of connections.
               runbook_url: docs/metrics.md#cmqconnectionsrefused
 
   - name: files that were refused, and a queue that cannot be made what its manifest says
@@ -357,7 +357,7 @@ tests:
           - exp_labels: {severity: warning, job: cmq, instance: a}
             exp_annotations:
               summary: New access keys of a were refused.
-              description: The file of access keys of a (cmq) changed and could not be taken; the keys before it hold.
+              description: The file of access keys of a (cmq) changed and was refused. The old keys stay valid.
               runbook_url: docs/metrics.md#cmqaccesskeysnotapplied
       - eval_time: 30m
         alertname: CmqManifestsNotApplied
@@ -413,7 +413,7 @@ tests:
           - exp_labels: {severity: warning, job: cmq, instance: a, port: admin}
             exp_annotations:
               summary: A new certificate of a was refused.
-              description: The certificate of the admin port of a (cmq) changed and could not be taken; the one before it stays in use.
+              description: The certificate of the admin port of a (cmq) changed and was refused. The old one stays in use.
               runbook_url: docs/metrics.md#cmqcertificatenotapplied
 
   - name: a pod that finds no node while another operator takes over, and pods that restart one by one
