@@ -6,9 +6,10 @@
 Makes an ext4 file system of about the smallest size in a file, mounts it by a loop device, and then: fills it until sends
 are refused, receives and deletes meanwhile, kills the broker in that state, lets a foreign file eat the reserve until the
 system has no room at all, opens the full volume again, drains it, and sends again. On a larger volume it purges one of two
-queues, whose space must come back although there is no room to copy the other. It drains a volume that has only the room
-of the ballast, and lets a sync fail in a thin volume whose pool is full. Needs root and a loop device; exits with 3 when this
-machine has none. Takes about three minutes, most of it waiting until space is won back.
+queues, whose space must come back although there is no room to copy the other. It drains volumes that a foreign file has
+nearly filled: while the broker runs, after starts with only the room of the ballast, and after one without it. It lets a sync
+fail in a thin volume whose pool is full. Needs root and a loop device; exits with 3 when this machine has none.
+Takes about three minutes, most of it waiting until space is won back.
 """
 
 import argparse
@@ -206,6 +207,7 @@ def main():
             (LARGE_IMAGE_BYTES, fill_and_purge_half),
             (IMAGE_BYTES, fill_and_drain),
             (USUAL_IMAGE_BYTES, drain_without_reserve),
+            (USUAL_IMAGE_BYTES, start_without_reserve),
             (IMAGE_BYTES, start_without_ballast),
         ]:
             volume = Volume(root, size)
@@ -281,53 +283,76 @@ def fill_and_drain(program, volume):
             broker.kill()
 
 
+class Backlog:
+    """A broker with so many bytes of messages, on a volume that a foreign file is going to fill."""
+
+    def __init__(self, program, volume, size):
+        self.program, self.volume, self.size = program, volume, size
+        self.data, self.ledger = os.path.join(volume.path, "data"), Ledger()
+
+    def __enter__(self):
+        with contextlib.ExitStack() as cleanup:
+            self.start()
+            cleanup.push(self)
+            client = self.broker.client()
+            client.must("CreateQueue", queueName="orders")
+            while len(self.ledger.sent) * BODY_BYTES < self.size:
+                assert send_batch(client, self.ledger)["code"] == 0
+            cleanup.pop_all()
+        return self
+
+    def __exit__(self, *_):
+        self.broker.kill()
+
+    def start(self):
+        self.broker = Broker(self.program, self.data).wait_ready()
+
+    def leave_free(self, size):
+        os.sync()
+        with open(os.path.join(self.volume.path, "foreign"), "wb") as file:
+            take_all_room(file, self.volume, spared=size)
+
+    def win_space_back(self):
+        """Takes half of the messages."""
+        consume(self.broker.client(), self.ledger, len(self.ledger.sent) // 2)
+        until("space comes back", lambda: self.volume.free() > 150 * MIB or not self.broker.is_alive(), 90, 1)
+        assert self.broker.is_alive(), self.broker.log()
+
+    def drain(self, how):
+        consume(self.broker.client(), self.ledger, len(self.ledger.sent), wait=1)
+        assert not self.ledger.open(), f"{len(self.ledger.open())} messages do not come"
+        say(f"drained {how}: {self.volume.free() // MIB} MiB free")
+
+
 def drain_without_reserve(program, volume):
     """The log holds more than is free, and all of it must be moved before deletes free anything."""
-    data, ledger = os.path.join(volume.path, "data"), Ledger()
-    broker = Broker(program, data).wait_ready()
-    try:
-        client = broker.client()
-        client.must("CreateQueue", queueName="orders")
-        while len(ledger.sent) * BODY_BYTES < 250 * MIB:
-            assert send_batch(client, ledger)["code"] == 0
-        broker.kill()
-        with open(os.path.join(volume.path, "foreign"), "wb") as file:
-            take_all_room(file, volume)
-        # Each start begins a file of the log.
-        for _ in range(6):
-            Broker(program, data).wait_ready().kill()
-        broker = Broker(program, data).wait_ready()
-        consume(broker.client(), ledger, len(ledger.sent) // 2)
-        until("space comes back", lambda: volume.free() > 150 * MIB or not broker.is_alive(), 90, 1)
-        assert broker.is_alive(), broker.log()
-        consume(broker.client(), ledger, len(ledger.sent), wait=1)
-        assert not ledger.open(), f"{len(ledger.open())} messages do not come"
-        say(f"drained with only the room of the ballast: {volume.free() // MIB} MiB free")
-    finally:
-        broker.kill()
+    with Backlog(program, volume, 250 * MIB) as backlog:
+        backlog.leave_free(64 * MIB)
+        backlog.win_space_back()
+        backlog.drain("after a foreign file left 64 MiB")
+
+
+def start_without_reserve(program, volume):
+    """The same by a broker that starts again and again, with only the room of the ballast. Each start begins a file of the log."""
+    with Backlog(program, volume, 250 * MIB) as backlog:
+        backlog.broker.kill()
+        backlog.leave_free(0)
+        for _ in range(7):
+            backlog.broker.kill()
+            backlog.start()
+        backlog.win_space_back()
+        backlog.drain("with only the room of the ballast")
 
 
 def start_without_ballast(program, volume):
     """There is room for a file of the log, and for no move."""
-    data, ledger = os.path.join(volume.path, "data"), Ledger()
-    broker = Broker(program, data).wait_ready()
-    try:
-        client = broker.client()
-        client.must("CreateQueue", queueName="orders")
-        while len(ledger.sent) * BODY_BYTES < 20 * MIB:
-            assert send_batch(client, ledger)["code"] == 0
-        until("a file is made ahead", lambda: len(os.listdir(os.path.join(data, "db", "log"))) == 3, 60)
-        broker.stop()
-        os.remove(os.path.join(data, "ballast"))
-        os.sync()
-        with open(os.path.join(volume.path, "foreign"), "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, volume.free() - 4 * MIB)
-        broker = Broker(program, data).wait_ready()
-        consume(broker.client(), ledger, len(ledger.sent))
-        assert not ledger.open(), f"{len(ledger.open())} messages do not come"
-        say("started and drained without ballast, and with 4 MiB free")
-    finally:
-        broker.kill()
+    with Backlog(program, volume, 20 * MIB) as backlog:
+        until("a file is made ahead", lambda: len(os.listdir(os.path.join(backlog.data, "db", "log"))) == 3, 60)
+        backlog.broker.stop()
+        os.remove(os.path.join(backlog.data, "ballast"))
+        backlog.leave_free(4 * MIB)
+        backlog.start()
+        backlog.drain("after a start without ballast, and with 4 MiB")
 
 
 def fail_a_sync(program, root):
@@ -373,9 +398,9 @@ def fail_a_sync(program, root):
         say("a sync failed; what the next process took is there after a reboot")
 
 
-def take_all_room(file, volume):
+def take_all_room(file, volume, spared=0):
     with contextlib.suppress(OSError):
-        os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, volume.free())
+        os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, volume.free() - spared)
 
 
 def eat_the_reserve(broker, volume, ledger, program, data):
