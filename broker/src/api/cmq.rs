@@ -101,13 +101,15 @@ impl Request {
             Named::NotServed(name) => return Err(Error::action_not_served(name)),
             Named::Unknown => return Err(Error::action_unknown(name.unwrap_or_default())),
         };
+        // Before the messages are taken out of the parameters.
+        let may_be_new = signed.is_some() && may_be_new_send(action, parameters);
         let call = Call::read(action, parameters)?;
         if let Some(signed) = signed
             && action.counts_once()
-            && !(matches!(action, Action::SendMessage | Action::BatchSendMessage)
-                && repeats_nonces(parameters))
+            && let Err(repeated) = access.first_time(&signed, head.now_s)
+            && !may_be_new
         {
-            access.first_time(&signed, head.now_s).map_err(Error::repeated_call)?;
+            return Err(Error::repeated_call(repeated));
         }
         Ok(call)
     }
@@ -154,10 +156,12 @@ fn client_request_id(parameters: &Parameters<'_>) -> Result<u64, Error> {
     text.trim().parse().map_err(|_| Error::wrong_type(NAME))
 }
 
-/// Whether the client signs equal calls of one second alike. The C++ SDK seeds its random numbers with the time, in each call. Nobody
-/// else can claim it: the parameter is signed.
-fn repeats_nonces(parameters: &Parameters<'_>) -> bool {
-    matches!(parameters.text("RequestClient"), Ok(Some(client)) if client.starts_with("SDK_CPP_"))
+/// Whether a signature that was seen before may be that of another send. The C++ SDK seeds its random numbers with the time in each
+/// call, so it signs equal calls of one second alike. Its name is signed; values that begin with `@` may have been added by anybody.
+fn may_be_new_send(action: Action, parameters: &Parameters<'_>) -> bool {
+    matches!(action, Action::SendMessage | Action::BatchSendMessage)
+        && matches!(parameters.text("RequestClient"), Ok(Some(client)) if client.starts_with("SDK_CPP_"))
+        && !parameters.iter().any(|parameter| parameter.value.starts_with(b"@"))
 }
 
 #[cfg(test)]

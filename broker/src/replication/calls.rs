@@ -141,9 +141,9 @@ impl<T> Calls<T> {
         self.open.len() < CALLS_MAX && (self.bytes + bytes <= CALL_BYTES_MAX || self.bytes == 0)
     }
 
-    /// Whether a call may wait for a group whose leader is not heard. Such calls stay long, and must leave room for those of other groups.
-    pub(crate) fn has_spare_room(&self) -> bool {
-        self.open.len() < CALLS_MAX / 2 && self.bytes < CALL_BYTES_MAX / 2
+    /// Whether such a call may wait for a group whose leader is not heard. It stays long, and must leave room for those of other groups.
+    pub(crate) fn has_spare_room(&self, bytes: usize) -> bool {
+        self.open.len() < CALLS_MAX / 2 && (bytes == 0 || self.bytes < CALL_BYTES_MAX / 2)
     }
 
     /// Keeps a call until its outcome is known, or its time is over.

@@ -399,6 +399,9 @@ async fn signed_calls_have_their_time_and_count_once() {
         let head = format!("Action={action}&Nonce=7&RequestClient=SDK_CPP_1.3&SecretId=AKIDexample");
         signed(&format!("{head}&Timestamp={now}{rest}&queueName=q"))
     };
+    let batch = of_cpp("BatchSendMessage", "&msgBody.1=tick");
+    assert_eq!(broker.said(&batch).await, OK);
+    assert_eq!(broker.said(&format!("{batch}&msgBody.2=@forged")).await, repeated);
     for purge in [OK, repeated] {
         assert_eq!(broker.said(&of_cpp("SendMessage", "&msgBody=tick")).await, OK);
         assert_eq!(broker.said(&of_cpp("ClearQueue", "")).await, purge);

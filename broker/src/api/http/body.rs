@@ -4,7 +4,7 @@ use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::task::Poll;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::Body;
 use hyper::header::EXPECT;
@@ -80,9 +80,9 @@ where
 {
     // Memory is taken as bytes come: what a client only announces keeps nothing from others.
     let mut taken = caller.begin_body();
-    let mut joined = BytesMut::new();
+    let mut joined = Vec::new();
     let bytes = loop {
-        let Some(frame) = body.frame().await else { break joined.freeze() };
+        let Some(frame) = body.frame().await else { break joined.into() };
         let Ok(data) = frame.map_err(|_| Error::Broken)?.into_data() else { continue };
         let so_far = joined.len() + data.len();
         if so_far > max {
@@ -90,16 +90,16 @@ where
         }
         taken.grow(data.len())?;
         let is_whole = announced == Some(so_far);
-        if joined.is_empty() {
-            if is_whole {
-                break data;
-            }
-            // From here on it grows by doubling, so it is never much larger than what is counted.
-            joined.reserve(announced.unwrap_or(so_far).min(2 * so_far));
+        if is_whole && joined.is_empty() {
+            break data;
+        }
+        if joined.capacity() < so_far {
+            // Never much more than what is counted.
+            joined.reserve_exact(announced.unwrap_or(max).clamp(so_far, 2 * so_far) - joined.len());
         }
         joined.extend_from_slice(&data);
         if is_whole {
-            break joined.freeze();
+            break joined.into();
         }
     };
     taken.received();

@@ -211,7 +211,9 @@ impl Caller {
     pub(super) fn take_for_compressed_head(&self, bytes: usize) -> Result<Taken, UsedUp> {
         let mut taken = self.take(Resource::RequestBytes, bytes)?;
         taken.kind = Kind::CompressedHead;
-        self.0.held[Resource::RequestBytes as usize].moved_ms.store(0, Relaxed);
+        let held = &self.0.held[Resource::RequestBytes as usize];
+        held.moved.store(0, Relaxed);
+        held.moved_ms.store(0, Relaxed);
         Ok(taken)
     }
 

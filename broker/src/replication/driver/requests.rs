@@ -136,9 +136,8 @@ impl<T: Token> Driver<T> {
     /// Puts a call on its way, here or to another node.
     pub(super) fn place(&mut self, call: Call<T>) {
         let group = &mut self.groups[usize::from(call.group.0)];
-        let (is_receive, calls) = (call.work.is_receive(), &self.shared.calls);
-        let has_room =
-            calls.has_room(call.work.body_bytes()) && (group.is_in_touch() || calls.has_spare_room());
+        let (is_receive, bytes, calls) = (call.work.is_receive(), call.work.body_bytes(), &self.shared.calls);
+        let has_room = calls.has_room(bytes) && (group.is_in_touch() || calls.has_spare_room(bytes));
         if group.is_serving() && !(is_receive && group.holds_back_receives(&self.shared)) {
             group.take(call, &mut self.shared);
         } else if call.group != GroupId::CATALOGUE && self.shared.is_left_behind() {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Growth};
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
-use cmq_engine::limits::{CHANGES_MAX, LOG_INDEX_MAX};
+use cmq_engine::limits::{CHANGES_MAX, LOG_INDEX_MAX, RECEIVE_BYTES_MAX};
 use cmq_engine::version::EngineVersion;
 use raft::StateRole;
 
@@ -132,7 +132,8 @@ impl<T: Token> Group<T> {
             Work::Catalogue(command) => self.pending.push_catalogue(caller, command),
             Work::Shard(command, bodies) => {
                 let message_bytes = match &command {
-                    // Only the node that answers sees the messages. It asks for twice what it expects.
+                    // Only the node that answers sees the messages. It asks for twice what it expects, if it may.
+                    Command::Receive { max_bytes: RECEIVE_BYTES_MAX, .. } => RECEIVE_BYTES_MAX as usize,
                     Command::Receive { queue, max, max_bytes, .. } => {
                         shared.sizes.of(*queue).max(*max_bytes as usize / (2 * usize::from(*max)).max(1))
                     }

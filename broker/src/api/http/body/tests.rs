@@ -143,6 +143,10 @@ async fn a_body_takes_little_more_than_has_come() {
     let (bytes, _) = read(&mut broken_off, entered.caller()).await.unwrap();
     assert!(bytes.try_into_mut().unwrap().capacity() <= 16);
 
+    let mut growing = Pieces::new(Some(9), [piece("abcd"), piece("efgh"), piece("i")]);
+    let (bytes, _) = read(&mut growing, self::entered(9).caller()).await.unwrap();
+    assert_eq!(bytes.try_into_mut().unwrap().capacity(), 9, "nor more than was announced");
+
     let buffer = Bytes::from(vec![0; 16 << 10]);
     let slow = &mut Pieces::new(Some(10), [Some(buffer.slice(..1)), None]);
     let mut slow = pin!(read(slow, entered.caller()));

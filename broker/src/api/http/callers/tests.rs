@@ -224,7 +224,9 @@ fn compressed_heads_that_come_and_go_are_no_progress() {
     later();
     let mut body = open[0].caller().begin_body();
     body.grow(1).unwrap();
-    let [_stays, goes] = [500, 500].map(|bytes| open[0].caller().take_for_compressed_head(bytes).unwrap());
+    let head =
+        |bytes| (open[0].caller().take_for_compressed_head(bytes).unwrap(), open[0].caller().begin_body());
+    let [_stays, goes] = [880, 120].map(head);
     drop(goes);
     let _other = open[1].caller().take(Resource::RequestBytes, 600).unwrap();
     assert_eq!(closed(&callers), 1);

@@ -104,6 +104,8 @@ fn sends_to_such_a_shard_leave_room_for_those_to_others() {
     };
     let refusal = (0..=CALL_BYTES_MAX / BYTES).find_map(|_| cluster.ask_at(FOLLOWER, send(SHARD)));
     assert!(matches!(refusal, Some(Reply::Busy(_))), "{refusal:?}");
+    // It takes no bytes, so it may wait too.
+    cluster.begin_receive();
     cluster.calls = None;
     let reply = cluster.ask_at(FOLLOWER, send(OTHER_SHARD));
     assert!(matches!(reply, Some(Reply::Sent(..))), "{reply:?}");
