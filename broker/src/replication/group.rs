@@ -53,6 +53,8 @@ use lag::Lag;
 
 /// Ticks of silence after which a follower stands for election.
 const ELECTION_TICKS: usize = 12;
+/// How many times as long the time-out gets at most, while elections do not end.
+const ELECTION_STRETCH_MAX: u64 = 6;
 /// Ticks within which followers stand for election whose leader is gone for certain.
 const LOST_LEADER_TICKS: u64 = 4;
 /// Ticks between two heartbeats.
@@ -159,6 +161,8 @@ pub(crate) struct Group<T> {
     lead: Lead,
     /// Whether this node lets fitter ones stand for election first.
     holds_back: bool,
+    /// Ticks so far, also those that Raft did not get.
+    ticks: u64,
     /// Who takes requests, as the driver was last told.
     known_leader: Option<NodeId>,
     last_expire_ms: u64,
@@ -267,6 +271,7 @@ impl<T: Token> Group<T> {
             pages: PageCache::default(),
             lead: Lead::default(),
             holds_back: false,
+            ticks: 0,
             known_leader: None,
             last_expire_ms: 0,
             hashes: Hashes::default(),
@@ -412,7 +417,8 @@ impl<T: Token> Group<T> {
     }
 
     pub(crate) fn tick(&mut self, shared: &mut Shared<T>) {
-        if !shared.is_alone && !self.is_backed_up() {
+        self.ticks += 1;
+        if !shared.is_alone && !self.is_backed_up() && self.ticks.is_multiple_of(self.election_stretch()) {
             if !self.may_stand() {
                 let latest = self.raw.raft.randomized_election_timeout().saturating_sub(2);
                 self.raw.raft.election_elapsed = self.raw.raft.election_elapsed.min(latest);
@@ -422,6 +428,16 @@ impl<T: Token> Group<T> {
         self.look_at_lag(shared.world.monotonic_ms);
         self.announce_hash(shared);
         self.report_filled(shared);
+    }
+
+    /// Raft gets one in so many ticks. An election takes a sync of the candidate, and then one of a voter: with slow disks, each would
+    /// time out before its votes come. So from the third term without an entry on, each takes longer. Two may be a split vote.
+    fn election_stretch(&self) -> u64 {
+        let raft = &self.raw.raft;
+        match self.leader() {
+            Some(_) => 1,
+            None => raft.term.saturating_sub(raft.raft_log.last_term() + 1).clamp(1, ELECTION_STRETCH_MAX),
+        }
     }
 
     /// Whether this replica can stand for election. Raft would panic while a snapshot is on its way to the disk, or entries of a

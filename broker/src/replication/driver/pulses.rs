@@ -3,8 +3,13 @@
 use raft::eraftpb::MessageType;
 
 use super::Driver;
+use crate::replication::fitness::SLOW_SYNC_MS;
+use crate::replication::offline::shards_row;
 use crate::replication::pulse::Pulse;
 use crate::replication::{GroupId, NodeId, PeerBody, Token};
+
+/// Milliseconds without a write after which a slow disk is timed again.
+const SLOW_DISK_TIMED_MS: u64 = 5_000;
 
 impl<T: Token> Driver<T> {
     /// Tells the other members how this node is, when it is time.
@@ -20,6 +25,18 @@ impl<T: Token> Driver<T> {
                 _ => {}
             }
             others.into_iter().for_each(|node| self.send_pulse(node));
+            self.time_slow_disk();
+        }
+    }
+
+    /// Writes a row again, if the disk counts as slow and is idle. Others may refuse sends for that, and then nothing else would
+    /// show that it is fast again.
+    fn time_slow_disk(&mut self) {
+        let shared = &mut self.shared;
+        let is_idle = !shared.is_writing() && self.left_ms + SLOW_DISK_TIMED_MS <= shared.world.monotonic_ms;
+        if is_idle && !shared.is_alone && shared.fitness.sync_ms() > SLOW_SYNC_MS {
+            shared.writes.push(shards_row(shared.shards));
+            shared.must_sync = true;
         }
     }
 

@@ -33,6 +33,11 @@ impl<T: Token> Group<T> {
         if can_work && !self.has_fast_majority(shared) {
             return;
         }
+        // The heir would need this disk for its election, and for every commit.
+        let others = || shared.pulses.present(shared.world.monotonic_ms, |_| true);
+        if shared.fitness.hangs() && !self.has_majority(others()) {
+            return;
+        }
         let (level, again_ms) = match self.level {
             Some((level, _)) if !shared.fitness.hangs() => (level, AGAIN_MS),
             _ => (0, 0),

@@ -152,3 +152,43 @@ fn a_purged_queue_is_freed_no_faster_than_the_disk_writes() {
     cluster.pass(2_000);
     assert!(!cluster.node(follower).driver.shared.is_batch_full());
 }
+
+#[test]
+fn an_election_ends_although_its_syncs_take_longer_than_the_time_out() {
+    for syncs_ms in [[700, 700], [0, 1_200], [1_500, 1_500]] {
+        let (mut cluster, [leader, second, third]) = Cluster::of_three();
+        cluster.sync_ms = [second, third].into_iter().zip(syncs_ms).collect();
+        cluster.nodes.remove(&leader);
+        cluster.pass(60_000);
+        assert!(cluster.nodes.values().any(|bench| bench.driver.serves(SHARD)), "{syncs_ms:?}");
+    }
+}
+
+#[test]
+fn a_slow_leader_stays_while_no_majority_can_do_without_it() {
+    let (mut cluster, [leader, _, third]) = Cluster::of_three();
+    cluster.nodes.remove(&third);
+    cluster.pass(4_000);
+    cluster.sync_ms.insert(leader, 1_200);
+    cluster.send_at(leader);
+    for _ in 0..20 {
+        cluster.pass(500);
+        assert!(cluster.node(leader).driver.serves(SHARD));
+    }
+}
+
+#[test]
+fn a_disk_that_was_slow_is_judged_again_also_if_nothing_is_written() {
+    let (mut cluster, [leader, full, slow]) = Cluster::of_three();
+    cluster.sync_ms.insert(slow, 1_200);
+    for _ in 0..20 {
+        cluster.send_at(leader);
+        cluster.pass(500);
+    }
+    cluster.set_free(full, Free::Reserve);
+    cluster.pass(10_000);
+    assert_eq!(cluster.send_at(leader), Some(Reply::DiskFull));
+    cluster.sync_ms.clear();
+    cluster.pass(40_000);
+    assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+}
