@@ -236,7 +236,7 @@ where
 }
 
 /// Reads a cluster id, as `/api/v1/broker` and `cmq-broker inspect` show it.
-fn cluster_id(text: &str) -> Result<u128, String> {
+pub(crate) fn cluster_id(text: &str) -> Result<u128, String> {
     let id = cmq_admin::long_id(text).filter(|id| *id != 0);
     id.ok_or_else(|| "allowed: 32 hexadecimal digits, as `cmq-broker inspect` shows them".to_owned())
 }

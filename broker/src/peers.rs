@@ -29,7 +29,8 @@ use crate::tls::Tls;
 
 pub use accept::{GREETING_WITHIN, GREETINGS_MAX};
 pub use members::{
-    Identity, Members, MembersError, begin_anew, begins_anew, is_of_cluster, node_of, stay_alone, trust_again,
+    Company, Identity, Members, MembersError, begin_anew, begins_anew, company, is_of_cluster, node_of,
+    stay_alone, trust_again,
 };
 pub use outbox::{OUTBOX_BYTES_MAX, OUTBOX_RESERVE_BYTES, Outbox};
 pub use wire::FRAME_BYTES_MAX;

@@ -7,14 +7,16 @@ mod swap;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use rustix::process::geteuid;
 
+use crate::config;
 use crate::inspect::findings::{self, Finding};
 use crate::inspect::volume::Volume;
 use crate::output::say;
-use crate::peers;
+use crate::peers::{self, Company};
 use crate::replication::NodeId;
 use crate::storage::StoreError;
 use crate::storage::offline::{Guard, SideFileState, check_not_half_repaired, mend_tree, write_side_file};
@@ -31,6 +33,9 @@ pub struct RepairArgs {
     /// Do it even if messages, or other acknowledged changes, are lost by it.
     #[arg(long, requires = "apply")]
     pub accept_loss: bool,
+    /// The id that the cluster had, if the volume has lost it: 32 hexadecimal digits. Default: the broker makes a new one.
+    #[arg(long, env = "CMQ_CLUSTER_ID", value_name = "HEX", value_parser = config::cluster_id)]
+    pub cluster_id: Option<u128>,
     /// Directory for a copy of the lists of tables, some MiB; by default the system's temporary one.
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
@@ -75,7 +80,8 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     if args.apply {
         swap::clear(dir)?;
     }
-    let losses = losses::find(&mut volume)?;
+    let mut losses = losses::find(&mut volume, now_ms())?;
+    losses.saved.extend(args.cluster_id.and_then(|id| give_cluster_id(&mut volume, id)));
     let plan = plan(&volume, &losses);
     if plan.lines.is_empty() {
         say(format!("{}: nothing is wrong", dir.display()));
@@ -83,8 +89,13 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     }
     plan.lines.iter().for_each(say);
     losses.lines.iter().for_each(|line| say(format!("lost: {line}")));
+    if volume.catalogue().machine.catalogue().is_some_and(|catalogue| !catalogue.is_founded()) {
+        say(
+            "lost: the id of the cluster. If the broker is started with --cluster-id, as in Kubernetes, give it here too",
+        );
+    }
     let node = peers::node_of(dir).map_err(unreadable)?.unwrap_or(1);
-    if !decides_alone(&volume, node) {
+    if !decides_alone(&volume, node, peers::company(dir).map_err(unreadable)?) {
         say(
             "other brokers vote, and have the data: this one is not repaired. If it is one of three or more, start it: it gets \
              theirs when it meets the damage. If it goes on with its own, or is one of two, give it an empty volume",
@@ -140,11 +151,34 @@ fn check_user(dir: &Path) -> Result<(), StoreError> {
 }
 
 /// A repair changes the log. Only a sole voter may do that: a leader would take any other for a replica that has all its entries.
-fn decides_alone(volume: &Volume, node: NodeId) -> bool {
+fn decides_alone(volume: &Volume, node: NodeId, company: Company) -> bool {
+    // Behind damage, the rows may be from a time before the others came.
+    let is_whole =
+        !volume.image.has_gaps() && volume.groups.iter().all(|group| group.damage_found.is_empty());
+    if company == Company::Present && !is_whole {
+        return false;
+    }
     let known = Vec::from_iter(volume.groups.iter().filter_map(|group| group.is_decided_by(node)));
-    let has_others =
-        volume.catalogue().machine.catalogue().is_some_and(|catalogue| catalogue.members().count() > 1);
-    if known.is_empty() { !has_others } else { !known.contains(&false) }
+    if !known.is_empty() {
+        return !known.contains(&false);
+    }
+    match volume.catalogue().machine.catalogue().map_or(0, |catalogue| catalogue.members().count()) {
+        0 => company == Company::Founder,
+        members => members == 1,
+    }
+}
+
+/// Gives the catalogue the id of its cluster, if it has lost that. Answers what to say then.
+fn give_cluster_id(volume: &mut Volume, id: u128) -> Option<String> {
+    let engines = volume.shards().iter().map(|shard| shard.machine.engine());
+    let engine = engines.max_by_key(|engine| engine.number)?.clone();
+    let catalogue = volume.groups[0].machine.catalogue_mut().filter(|catalogue| !catalogue.is_founded())?;
+    catalogue.keep_founding(id, engine);
+    Some(format!("the id of the cluster is missing; it is set to {id:032x}"))
+}
+
+fn now_ms() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_millis() as u64)
 }
 
 fn unreadable(error: peers::MembersError) -> StoreError {

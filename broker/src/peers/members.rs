@@ -319,6 +319,33 @@ pub fn node_of(dir: &Path) -> Result<Option<NodeId>, MembersError> {
     Ok(Memory::read(dir)?.and_then(|memory| memory.identity).map(|identity| identity.node))
 }
 
+/// What the file of a directory says of other brokers. It is still right when the rows that name them are lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Company {
+    /// This broker has begun by itself, and has at most one other.
+    Founder,
+    /// It has joined others, or has begun with them. At most one of them is left.
+    Former,
+    /// Others can go on without it.
+    Present,
+}
+
+/// What the broker of a directory remembers of others.
+///
+/// # Errors
+/// The file cannot be read.
+pub fn company(dir: &Path) -> Result<Company, MembersError> {
+    Ok(match Memory::read(dir)? {
+        Some(Memory { has_others: true, .. }) => Company::Present,
+        Some(Memory { identity: Some(Identity { node, founders }), .. })
+            if founders.iter().any(|(founder, _)| *founder != node) =>
+        {
+            Company::Former
+        }
+        _ => Company::Founder,
+    })
+}
+
 /// Lets the broker of a directory whose data cannot be trusted ask the other members for theirs, at its next start: as the volume of
 /// the number `fresh`. Says whether it does; a broker without others has only its own data.
 ///

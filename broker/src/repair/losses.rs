@@ -1,7 +1,6 @@
 //! Brings the messages that a shard knows in line with the bodies that can be read, and says what that costs.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use cmq_engine::attributes::{MAX_MESSAGE_BYTES, QueueAttributes, QueueId, RETENTION_SECONDS};
 use cmq_engine::browse::{MessageState, Seen};
@@ -37,7 +36,7 @@ pub(super) struct Losses {
 }
 
 /// Looks at every message, takes the lost ones out of the state machines, and puts those back that have lost only their place.
-pub(super) fn find(volume: &mut Volume) -> Result<Losses, StoreError> {
+pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreError> {
     let Volume { node, image, groups, .. } = volume;
     let (first, shards) = groups.split_first_mut().expect("a volume has a catalogue");
     let catalogue = first.machine.catalogue_mut().expect("the first group is the catalogue");
@@ -57,7 +56,7 @@ pub(super) fn find(volume: &mut Volume) -> Result<Losses, StoreError> {
             group.follow(image, search.catalogue);
             let known = Known::of(group, image);
             search.take_out_lost(at, group, Some(&known));
-            search.put_back_strays(group, &known)?;
+            search.put_back_strays(group, &known, now_ms)?;
         } else if is_held {
             search.take_out_lost(at, group, None);
         }
@@ -173,8 +172,12 @@ impl Search<'_> {
         }
     }
 
-    fn put_back_strays(&mut self, group: &mut GroupImage, known: &Known) -> Result<(), StoreError> {
-        let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_millis() as u64);
+    fn put_back_strays(
+        &mut self,
+        group: &mut GroupImage,
+        known: &Known,
+        now_ms: u64,
+    ) -> Result<(), StoreError> {
         let is_known = |body| known.times_stored(body) > 0 || known.is_deleted(body);
         let (mut strays, unreadable) = group.strays(self.image, is_known, now_ms)?;
         for body in unreadable {
@@ -191,9 +194,16 @@ impl Search<'_> {
         let mut counts: BTreeMap<QueueId, u64> = BTreeMap::new();
         for stray in &mut strays {
             stray.queue.inspect(|queue| self.keep_queue(QueueEpoch { queue: *queue, epoch: 0 }, &roomy));
-            // If that queue is deleted, the message may have left it before.
-            let queue = stray.queue.filter(|queue| self.catalogue.name_of(*queue).is_some());
-            let queue = queue.unwrap_or_else(|| self.shelter(&roomy));
+            // If that queue is deleted, or would let it expire at once, the message may have left it before.
+            let keeps = |queue: &QueueId| {
+                let retention_s =
+                    self.catalogue.attributes_of(*queue).map(|of| u64::from(of.retention_seconds));
+                retention_s.is_some_and(|seconds| now_ms < stray.slot.sent_ms + 1_000 * seconds)
+            };
+            let queue = stray.queue.filter(keeps).unwrap_or_else(|| {
+                stray.slot.sent_ms = now_ms;
+                self.shelter(&roomy)
+            });
             stray.queue = Some(queue);
             *counts.entry(queue).or_default() += 1;
         }

@@ -218,12 +218,12 @@ fn cases(bodies: &[BodyRef]) -> Vec<Case> {
 }
 
 fn arguments(dir: &Path, apply: bool, accept_loss: bool) -> RepairArgs {
-    RepairArgs { data_dir: dir.to_owned(), apply, accept_loss, scratch: None }
+    RepairArgs { data_dir: dir.to_owned(), apply, accept_loss, cluster_id: None, scratch: None }
 }
 
 /// What a repair would say is lost.
 fn lost_lines(dir: &Path) -> Vec<String> {
-    losses::find(&mut Volume::open(dir, &std::env::temp_dir()).unwrap()).unwrap().lines
+    losses::find(&mut Volume::open(dir, &std::env::temp_dir()).unwrap(), now_ms()).unwrap().lines
 }
 
 /// The names and numbers of the queues.
@@ -318,7 +318,7 @@ fn a_lost_body_that_only_a_rewind_needs_is_told_as_such() {
     edit(dir, Write::Delete(Tree::Log, SHARD.body(body)));
 
     let mut volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
-    let losses = losses::find(&mut volume).unwrap();
+    let losses = losses::find(&mut volume, now_ms()).unwrap();
     let Plan { lines, is_lossy, .. } = plan(&volume, &losses);
     assert!(is_lossy);
     assert!(matches!(&lines[..], [line] if line.starts_with("1 deleted messages")), "{lines:?}");
@@ -394,7 +394,7 @@ const STEPS: [Step; 6] = [
     },
     |dir| {
         let mut volume = Volume::open(dir, &std::env::temp_dir())?;
-        let losses = losses::find(&mut volume)?;
+        let losses = losses::find(&mut volume, now_ms())?;
         rebuild::write(&mut volume, &losses, true, &swap::fresh(dir))
     },
     swap::name_complete,
@@ -479,6 +479,65 @@ fn a_member_without_the_vote_is_not_repaired() {
     let dir = tempfile::tempdir().unwrap();
     of_second_node(dir.path(), &[1], &[2]);
     assert!(!repair(&arguments(dir.path(), true, true)).unwrap(), "it would be ahead of its leader");
+}
+
+#[test]
+fn a_member_whose_rows_of_the_others_are_lost_is_not_repaired() {
+    for (member, lost_progress) in [
+        // Its rows may be from the time before the others came.
+        ("volume 1\nnode 1\nfounder 1 1\nothers\n", &[SHARD][..]),
+        // The second of two, which does not vote.
+        ("volume 2\nnode 2\nfounder 1 1\n", &[CATALOGUE, SHARD]),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        fill(dir);
+        std::fs::write(dir.join("member"), member).unwrap();
+        edit_all(dir, lost_progress.iter().map(|of| bad(Tree::Meta, keys::progress(of.group))).collect());
+        assert!(!repair(&arguments(dir, true, true)).unwrap(), "{member}");
+    }
+}
+
+#[test]
+fn a_lost_cluster_id_can_be_given() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    edit(dir, bad(Tree::State, CATALOGUE.row(&RowKey::Machine)));
+    let open = || Volume::open(dir, &std::env::temp_dir()).unwrap();
+    let cluster_id = || open().catalogue().machine.catalogue().unwrap().cluster_id();
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert_eq!(cluster_id(), 0);
+    assert!(repair(&RepairArgs { cluster_id: Some(77), ..arguments(dir, true, true) }).unwrap());
+    let node = start(dir).unwrap();
+    assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT));
+    stop(node);
+    assert_eq!(cluster_id(), 77);
+}
+
+#[test]
+fn the_lock_of_the_tables_is_made_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    std::fs::remove_file(database(dir).join("trees/lock")).unwrap();
+    assert!(repair(&arguments(dir, false, false)).unwrap());
+    stop(start(dir).unwrap());
+}
+
+/// It may be a dead letter, whose move no row tells any more.
+#[test]
+fn a_message_that_is_too_old_for_its_last_known_queue_goes_to_a_new_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    edit(dir, bad(Tree::State, SHARD.row(&RowKey::Lane(EPOCH, DEFAULT_LANE))));
+    let retention_ms = u64::from(QueueAttributes::default().retention_seconds) * 1_000;
+    for (later_ms, place) in [(0, "the end of queue orders"), (retention_ms, "the new queue recovered-")] {
+        let mut volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
+        let saved = losses::find(&mut volume, now_ms() + later_ms).unwrap().saved;
+        assert!(saved.len() == 1 && saved[0].contains(place), "{saved:?}");
+    }
 }
 
 #[test]

@@ -77,6 +77,11 @@ impl Tables {
     /// # Errors
     /// When they are damaged, or the operating system refuses.
     pub(super) fn open(dir: &Path, cache_bytes: u64) -> Result<Self, StoreError> {
+        // fjall makes its lock only with a new database, and people delete such files as stale.
+        let lock = dir.join("lock");
+        if dir.join(FJALL_MARKER).exists() && !lock.exists() {
+            std::fs::write(&lock, []).map_err(|error| io_error("make a lock", &lock, &error))?;
+        }
         let open = || {
             let db = Database::builder(dir)
                 .cache_size(cache_bytes)

@@ -6,6 +6,7 @@ use super::{Catalogue, QueueEntry, Redrive};
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::message::QueueEpoch;
 use crate::row::RowKey;
+use crate::version::EngineVersion;
 
 /// How many rewinds and redrives a queue has had.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +86,11 @@ impl Catalogue {
         self.names.get(&id).map(|name| &**name)
     }
 
+    /// The attributes of a queue.
+    pub fn attributes_of(&self, id: QueueId) -> Option<&QueueAttributes> {
+        Some(&self.queues.get(self.names.get(&id)?)?.attributes)
+    }
+
     /// The number that the next queue gets.
     pub fn next_id(&self) -> QueueId {
         QueueId(self.next_id)
@@ -98,6 +104,12 @@ impl Catalogue {
         self.revision += 1;
         self.complete_below = self.revision;
         self.handle_key = handle_key;
+        self.dirty.mark(RowKey::Machine);
+    }
+
+    /// Takes back what its founding had set, after that was lost. The key of receipt handles comes by [`Self::go_on_after_loss`].
+    pub fn keep_founding(&mut self, cluster_id: u128, engine: EngineVersion) {
+        (self.cluster_id, self.engine) = (cluster_id, engine);
         self.dirty.mark(RowKey::Machine);
     }
 
