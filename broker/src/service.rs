@@ -34,7 +34,7 @@ use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
 use cmq_engine::catalogue::{Catalogue, CatalogueEvent, QueueEntry};
 use tokio::sync::{OnceCell, Semaphore};
 
-use crate::replication::runtime::{AdvanceError, NodeHandle, QueryError};
+use crate::replication::runtime::{AdvanceError, NodeHandle, QUERIES_MAX, QueryError};
 use crate::replication::upgrade::EngineWait;
 use crate::replication::{Reply, Request};
 use directory::Directory;
@@ -104,6 +104,8 @@ struct Inner {
     handles: OnceCell<Handles>,
     /// Places for walks over messages.
     walks: Semaphore,
+    /// Looks at redrives that wait for the driver. Clients cause them too, and must leave places for metrics.
+    redrive_looks: Semaphore,
     is_leaving: AtomicBool,
 }
 
@@ -113,7 +115,15 @@ impl Service {
         let (limiter, handles) = (Limiter::new(rules.rates, feed.directory.clone()), OnceCell::new());
         let (directory, walks) = (feed.directory, Semaphore::new(WALKS_MAX));
         let is_leaving = AtomicBool::new(false);
-        let inner = Inner { node, rules, limiter, handles, walks, is_leaving };
+        let inner = Inner {
+            node,
+            rules,
+            limiter,
+            handles,
+            walks,
+            redrive_looks: Semaphore::new(QUERIES_MAX / 4),
+            is_leaving,
+        };
         Self { inner: Arc::new(inner), directory, sources_max: DEAD_LETTER_SOURCES_MAX }
     }
 

@@ -156,12 +156,12 @@ pub enum OperatorError {
     #[error("the queue was purged since this walk began: begin again without a cursor")]
     CursorOutdated,
     /// No such message, any more.
-    #[error("the message is deleted, expired or moved, or never was in this queue")]
+    #[error("the message is deleted, expired or moved, has another ref now, or never was in this queue")]
     MessageMissing,
     /// The message may be there, but was not found.
     #[error(
-        "the message is not among the first {CALL_LOOKS_MAX} of the queue: list the messages with id=… and follow the \
-         cursor, then use the ref of the message"
+        "the message is not among the first {CALL_LOOKS_MAX} messages and groups of the queue: list the messages with id=… and \
+         follow the cursor, then use the ref of the message"
     )]
     NotFoundWithinBound,
     /// It is ready already, or was handed out again.

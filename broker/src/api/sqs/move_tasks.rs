@@ -8,6 +8,7 @@ use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::limits::REDRIVES_MAX;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use uuid::Uuid;
 
 use super::error::{Error, Kind};
 use super::names::Names;
@@ -209,7 +210,8 @@ fn handle(task: &Redriven, source_arn: &str) -> String {
 }
 
 fn task_id(task: &Redriven) -> String {
-    super::number_as_uuid(task.progress.number)
+    // A queue that is created again counts its tasks from the start.
+    Uuid::from_u64_pair(task.started_ms.unwrap_or(0), task.progress.number).to_string()
 }
 
 fn of_operator(error: OperatorError) -> Error {

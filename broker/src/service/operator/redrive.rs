@@ -8,6 +8,8 @@ use cmq_engine::shard::RedriveProgress;
 
 use super::{MessageName, OperatorError};
 use crate::replication::Request;
+use crate::replication::driver::Driver;
+use crate::replication::runtime::{QueryError, Token};
 use crate::service::Service;
 use crate::service::reference::MessageRef;
 use crate::service::types::ServiceError;
@@ -48,7 +50,7 @@ impl Service {
             return Err(OperatorError::RedriveRunning);
         }
         let id = self.find(queue).await?.id;
-        let counts = self.inner.node.query(move |driver| driver.counts_by_shard(id));
+        let counts = self.look_for_redrive(move |driver| driver.counts_by_shard(id));
         let counts = counts.await.map_err(ServiceError::from)?;
         let shards = counts.iter().filter(|(_, counts)| counts.active > 0).count().max(1) as u16;
         let (name, target) = (queue.into(), to.map(Into::into));
@@ -87,7 +89,7 @@ impl Service {
     pub async fn redrive_progress(&self, queue: &str) -> Result<Redriven, OperatorError> {
         let entry = self.find(queue).await?;
         let id = entry.id;
-        let progress = self.inner.node.query(move |driver| driver.redrive_progress(id));
+        let progress = self.look_for_redrive(move |driver| driver.redrive_progress(id));
         let mut progress = progress.await.map_err(ServiceError::from)?;
         if let Some(latest) = entry.redrive {
             if latest.number > progress.number {
@@ -97,6 +99,14 @@ impl Service {
             progress.is_running |= progress.shards < self.shards() && !latest.is_stopped;
         }
         Ok(self.redriven(entry.redrive.as_ref(), progress))
+    }
+
+    async fn look_for_redrive<R: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Driver<Token>) -> R + Send + 'static,
+    ) -> Result<R, QueryError> {
+        let _turn = self.inner.redrive_looks.acquire().await;
+        self.inner.node.query(look).await
     }
 
     fn redriven(&self, order: Option<&Redrive>, progress: RedriveProgress) -> Redriven {

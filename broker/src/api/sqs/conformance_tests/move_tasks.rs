@@ -51,6 +51,20 @@ async fn a_task_fails_when_messages_cannot_go() {
 }
 
 #[tokio::test]
+async fn the_handle_of_a_former_queue_cancels_nothing() {
+    let broker = three_shards().await;
+    let (dead, source) = queues(&broker).await;
+    let former = start(&broker, 1).await.unwrap();
+    for queue in [source, dead] {
+        queue.call("DeleteQueue", json!({})).await;
+    }
+    queues(&broker).await;
+    start(&broker, 1).await.unwrap();
+    let refusal = broker.sqs("CancelMessageMoveTask", former).await.unwrap_err();
+    assert!(refusal.contains("Task does not exist"), "{refusal}");
+}
+
+#[tokio::test]
 async fn one_of_several_starts_succeeds() {
     let broker = three_shards().await;
     queues(&broker).await;
