@@ -110,6 +110,12 @@ pub(crate) const AREAS: &[Area] = &[
     area("backup", "backups under load to a volume and to S3, and restores", false, backup::restored),
     area("move", "a Broker gets another name and namespace, and keeps its messages", false, moving::moved),
     area("deletion", "each deletion policy of queues and of volumes", true, deletion::policies),
+    area(
+        "spared",
+        "an orphaned queue is taken back; a client's queue holds up the deletion of its volumes",
+        false,
+        deletion::spared,
+    ),
     area("namespace", "a namespace with a full queue is deleted", true, deletion::namespace),
     area(
         "watch-namespaces",

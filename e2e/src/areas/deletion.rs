@@ -1,6 +1,6 @@
 //! What becomes of queues, messages and volumes when objects are deleted.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::check;
 use crate::command;
@@ -80,6 +80,55 @@ fn retained(scene: &Scene<'_>) -> Result<()> {
         &json!(0),
         &wire::take(kubectl, "shared", "kept")?["code"],
     )
+}
+
+/// Deletions of a Queue with its own Broker that must not take messages along, although its volumes are to be deleted.
+pub(super) fn spared(scene: &Scene<'_>) -> Result<()> {
+    let kubectl = &scene.kubectl;
+    let own = json!({ "broker": { "storage": { "size": "1Gi", "deletionPolicy": "Delete" } } });
+    kubectl.declare("Queue", "shared", own.clone())?;
+    scene.settle("queue", "shared", 60)?;
+    served(kubectl, "shared")?;
+    check::same("code of a send", &json!(0), &wire::send(kubectl, "shared", "shared")?["code"])?;
+
+    kubectl.run(&["delete", "queue", "shared", "--wait=false", "--cascade=orphan"])?;
+    gone(kubectl, "queue", "shared")?;
+    apply_queue(kubectl, "shared", "Delete")?;
+    scene.settle("queue", "shared", 30)?;
+    check::same("code of the orphan's delete", &json!(0), &wire::take(kubectl, "shared", "shared")?["code"])?;
+    kubectl.run(&["delete", "queue", "shared"])?;
+    check::that(wire::attributes(kubectl, "shared", "shared")?.is_none(), "the queue was not taken back")?;
+    kubectl.run(&["delete", "broker", "shared"])?;
+    gone(kubectl, "pvc", "data-shared-cmq-0")?;
+
+    // With a wrong dead-letter queue it is not declared, so a client can take its name. Such a Queue neither
+    // makes nor changes a Broker: that is made stopped, and started by hand.
+    let mut stopped = own.clone();
+    stopped["broker"]["stopped"] = json!(true);
+    kubectl.declare("Queue", "shared", stopped)?;
+    scene.wait_for_reason("queue", "shared", "BrokerStopped", 30)?;
+    kubectl.declare("Queue", "elsewhere", json!({ "brokerRef": { "name": "missing" } }))?;
+    scene.wait_for_reason("queue", "elsewhere", "BrokerNotFound", 30)?;
+    let mut wrong = own;
+    wrong["deadLetter"] = json!({ "queueRef": { "name": "elsewhere" }, "maxReceiveCount": 3 });
+    kubectl.declare("Queue", "shared", wrong)?;
+    scene.wait_for_reason("queue", "shared", "DeadLetterOnOtherBroker", 30)?;
+    kubectl.run(&["patch", "broker", "shared", "--type=merge", "-p", r#"{"spec":{"stopped":false}}"#])?;
+    let queue = [("queueName", "shared")];
+    let create = || wire::call(kubectl, "shared", "CreateQueue", &queue);
+    wait::until("a client makes the queue", 60, create, |answer| answer["code"] == 0)?;
+    check::same("code of a send", &json!(0), &wire::send(kubectl, "shared", "shared")?["code"])?;
+    // The pod may serve a moment before the Queue has its finalizer.
+    let finalizers = || Ok(kubectl.get("queue", "shared")?["metadata"]["finalizers"].clone());
+    wait::until("the Queue has its finalizer", 30, finalizers, Value::is_array)?;
+    kubectl.run(&["delete", "queue", "shared", "--wait=false"])?;
+    scene.wait_for_reason("queue", "shared", "InUse", 30)?;
+    check::same("code of the client's delete", &json!(0), &wire::take(kubectl, "shared", "shared")?["code"])?;
+    wire::call(kubectl, "shared", "DeleteQueue", &queue)?;
+    // Only to save time.
+    let _ = kubectl.annotate("queue", "shared", "cmq.dev/reconcile-at=now");
+    gone(kubectl, "queue", "shared")?;
+    gone(kubectl, "pvc", "data-shared-cmq-0")
 }
 
 pub(super) fn namespace(scene: &Scene<'_>) -> Result<()> {
