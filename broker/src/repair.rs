@@ -95,10 +95,19 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         );
     }
     let node = peers::node_of(dir).map_err(unreadable)?.unwrap_or(1);
-    if !decides_alone(&volume, node, peers::company(dir).map_err(unreadable)?) {
+    let company = peers::company(dir).map_err(unreadable)?;
+    if !decides_alone(&volume, node, company) {
         say(
             "other brokers vote, and have the data: this one is not repaired. If it is one of three or more, start it: it gets \
              theirs when it meets the damage. If it goes on with its own, or is one of two, give it an empty volume",
+        );
+        return Ok(false);
+    }
+    // The rows may be from a time before the others came, and damage can hide that.
+    if company == Company::Present {
+        say(
+            "this broker has others, and its rows may be too old to tell who votes: it is not repaired. Start it, and it gets \
+             their data. Only if they never got any: remove the line `others` from the file `member`, and repair again",
         );
         return Ok(false);
     }
@@ -152,12 +161,6 @@ fn check_user(dir: &Path) -> Result<(), StoreError> {
 
 /// A repair changes the log. Only a sole voter may do that: a leader would take any other for a replica that has all its entries.
 fn decides_alone(volume: &Volume, node: NodeId, company: Company) -> bool {
-    // Behind damage, the rows may be from a time before the others came.
-    let is_whole =
-        !volume.image.has_gaps() && volume.groups.iter().all(|group| group.damage_found.is_empty());
-    if company == Company::Present && !is_whole {
-        return false;
-    }
     let known = Vec::from_iter(volume.groups.iter().filter_map(|group| group.is_decided_by(node)));
     if !known.is_empty() {
         return !known.contains(&false);

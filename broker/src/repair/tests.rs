@@ -499,6 +499,20 @@ fn a_member_whose_rows_of_the_others_are_lost_is_not_repaired() {
 }
 
 #[test]
+fn only_a_person_can_tell_that_the_others_never_got_the_data() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    // Nothing shows that rows are missing.
+    edit(dir, bad(Tree::Log, SHARD.body(fill(dir)[300])));
+    for (others, is_repaired) in [("others\n", false), ("", true)] {
+        std::fs::write(dir.join("member"), format!("volume 1\nnode 1\nfounder 1 1\n{others}anew 2\n"))
+            .unwrap();
+        assert_eq!(repair(&arguments(dir, true, true)).unwrap(), is_repaired);
+    }
+    assert!(!peers::begins_anew(dir).unwrap());
+}
+
+#[test]
 fn a_lost_cluster_id_can_be_given() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
@@ -516,12 +530,15 @@ fn a_lost_cluster_id_can_be_given() {
 }
 
 #[test]
-fn the_lock_of_the_tables_is_made_again() {
+fn a_missing_lock_of_the_tables_is_no_reason_for_a_backup() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     fill(dir);
-    std::fs::remove_file(database(dir).join("trees/lock")).unwrap();
-    assert!(repair(&arguments(dir, false, false)).unwrap());
+    let lock = database(dir).join("trees/lock");
+    std::fs::remove_file(&lock).unwrap();
+    let error = repair(&arguments(dir, false, false)).unwrap_err();
+    assert!(!error.is_damage() && error.to_string().contains("db/trees/lock"), "{error}");
+    std::fs::write(lock, []).unwrap();
     stop(start(dir).unwrap());
 }
 

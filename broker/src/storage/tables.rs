@@ -77,10 +77,10 @@ impl Tables {
     /// # Errors
     /// When they are damaged, or the operating system refuses.
     pub(super) fn open(dir: &Path, cache_bytes: u64) -> Result<Self, StoreError> {
-        // fjall makes its lock only with a new database, and people delete such files as stale.
-        let lock = dir.join("lock");
-        if dir.join(FJALL_MARKER).exists() && !lock.exists() {
-            std::fs::write(&lock, []).map_err(|error| io_error("make a lock", &lock, &error))?;
+        // fjall makes its lock only with a new database. Whoever has deleted it as stale may have been wrong.
+        if dir.join(FJALL_MARKER).exists() && !dir.join("lock").exists() {
+            let detail = "db/trees/lock is missing: make sure that no broker uses this data, and create it as an empty file";
+            return Err(StoreError::Io("open the tables", detail.to_owned()));
         }
         let open = || {
             let db = Database::builder(dir)
