@@ -34,7 +34,7 @@ impl Waiting {
                 PeerBody::SnapshotPage(_) | PeerBody::Call(_) | PeerBody::Transfer(_) | PeerBody::Relay(_)
             );
         let bytes_max = OUTBOX_BYTES_MAX + if has_data { 0 } else { OUTBOX_RESERVE_BYTES };
-        if self.bytes + bytes > bytes_max {
+        if self.bytes + bytes > bytes_max || self.has_page_of(&message) {
             return;
         }
         self.bytes += bytes;
@@ -43,6 +43,16 @@ impl Waiting {
             has_data && bytes > SMALL_BYTES || is_append(&message) && self.large.iter().rev().any(is_before);
         let queue = if goes_behind { &mut self.large } else { &mut self.small };
         queue.push_back(message);
+    }
+
+    /// Whether this is a page of a snapshot that still waits here. Its sender repeats it, and on a slow link the copies would
+    /// push out all else.
+    fn has_page_of(&self, message: &PeerMessage) -> bool {
+        let page = |message: &PeerMessage| match &message.body {
+            PeerBody::SnapshotPage(page) => Some((message.group, page.id, page.number)),
+            _ => None,
+        };
+        page(message).is_some_and(|own| self.large.iter().any(|other| page(other) == Some(own)))
     }
 }
 
@@ -139,7 +149,8 @@ mod tests {
     use raft::eraftpb::{Entry, Message};
 
     use super::*;
-    use crate::replication::GroupId;
+    use crate::replication::{GroupId, SnapshotId, SnapshotPage};
+    use crate::storage::Tree;
 
     /// The places of messages, each of a group, a type and so many bytes, in the order in which they leave.
     async fn order(messages: &[(u16, MessageType, usize)]) -> Vec<u64> {
@@ -164,6 +175,18 @@ mod tests {
     async fn appends_of_a_group_keep_their_order_and_others_pass_them() {
         let sent = [(1, MsgAppend, 1 << 20), (1, MsgAppend, 1), (2, MsgAppend, 1), (1, MsgHeartbeat, 0)];
         assert_eq!(order(&sent).await, [2, 3, 0, 1]);
+    }
+
+    #[test]
+    fn a_page_waits_once_however_often_it_is_repeated() {
+        let mut waiting = Waiting::default();
+        for (group, attempt, number) in [(1, 0, 0), (1, 0, 0), (1, 0, 1), (1, 1, 0), (2, 0, 0), (1, 0, 1)] {
+            let id = SnapshotId { index: 5, term: 1, attempt };
+            let rows = vec![(Tree::Log, "key".into(), vec![0; 1 << 20].into())];
+            let page = SnapshotPage { id, number, is_for_witness: false, rows, last: None };
+            waiting.push(PeerMessage { group: GroupId(group), body: PeerBody::SnapshotPage(Box::new(page)) });
+        }
+        assert_eq!(waiting.large.len(), 4);
     }
 
     #[tokio::test]
