@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use cmq_engine::catalogue::{Catalogue, Seat};
 use rustix::process::geteuid;
 
 use crate::config;
@@ -57,7 +58,13 @@ pub fn run(args: &RepairArgs) -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            let advice = if error.is_damage() { ". This cannot be repaired: restore a backup" } else { "" };
+            let advice = match peers::company(&args.data_dir) {
+                _ if !error.is_damage() => "",
+                Ok(Company::Present) => {
+                    ". This cannot be repaired: start the broker, and it gets the data of the others"
+                }
+                _ => ". This cannot be repaired: restore a backup",
+            };
             eprintln!("{error}{advice}");
             ExitCode::FAILURE
         }
@@ -165,9 +172,11 @@ fn decides_alone(volume: &Volume, node: NodeId, company: Company) -> bool {
     if !known.is_empty() {
         return !known.contains(&false);
     }
-    match volume.catalogue().machine.catalogue().map_or(0, |catalogue| catalogue.members().count()) {
-        0 => company == Company::Founder,
-        members => members == 1,
+    let seats = volume.catalogue().machine.catalogue().into_iter().flat_map(Catalogue::members);
+    match Vec::from_iter(seats.map(Seat::node))[..] {
+        [] => company == Company::Founder,
+        [only] => only == node,
+        _ => false,
     }
 }
 

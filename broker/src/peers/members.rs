@@ -183,7 +183,8 @@ impl Members {
         let Some(identity) = state.identity.clone() else { return Ok(()) };
         let others = seats.iter().filter(|seat| seat.is_wanted && seat.node() != identity.node);
         let has_others = others.count() >= OTHERS_MIN;
-        if has_others != state.has_others {
+        // Who leaves keeps a seat. So with fewer seats, the rows are from before the others came.
+        if has_others != state.has_others && (has_others || seats.len() > OTHERS_MIN) {
             Memory { has_others, ..Memory::new(self.volume, Some(identity)) }.write(&self.dir)?;
             state.has_others = has_others;
         }

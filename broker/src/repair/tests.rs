@@ -6,7 +6,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use cmq_engine::attributes::{QueueAttributes, QueueId};
-use cmq_engine::catalogue::{CatalogueCommand, PutMode};
+use cmq_engine::catalogue::{CatalogueCommand, Member, PutMode};
 use cmq_engine::chunk::ChunkKey;
 use cmq_engine::command::{NewMessage, StaleHandle};
 use cmq_engine::message::{BodyRef, DEFAULT_LANE, QueueEpoch};
@@ -495,6 +495,22 @@ fn a_member_whose_rows_of_the_others_are_lost_is_not_repaired() {
         std::fs::write(dir.join("member"), member).unwrap();
         edit_all(dir, lost_progress.iter().map(|of| bad(Tree::Meta, keys::progress(of.group))).collect());
         assert!(!repair(&arguments(dir, true, true)).unwrap(), "{member}");
+    }
+}
+
+#[test]
+fn a_broker_that_has_left_is_not_taken_for_the_one_that_stays() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let stays = Member { slot: 1, volume: 1, address: "a:1".into(), zone: "".into() };
+    let config = driver::Config { members: vec![stays], ..driver::Config::standalone(1, (1, [7; 32])) };
+    let node = start_with(config, store(dir)).unwrap();
+    create_queue(&node);
+    stop(node);
+    edit_all(dir, [CATALOGUE, SHARD].map(|of| bad(Tree::Meta, keys::progress(of.group))).into());
+    for (node, is_repaired) in [(2, false), (1, true)] {
+        std::fs::write(dir.join("member"), format!("volume {node}\nnode {node}\nfounder 1 1\n")).unwrap();
+        assert_eq!(repair(&arguments(dir, true, true)).unwrap(), is_repaired);
     }
 }
 
