@@ -1,12 +1,16 @@
 //! Every action of both protocols. One that has no row here fails the test.
 
+use std::collections::BTreeMap;
+
+use uuid::Uuid;
+
 use super::*;
 use crate::api::{cmq, sqs};
 
 const DECLARED: Option<&str> = Some("is declared by Queue shop/shop");
 
 /// What an action of SQS is asked with, and what refuses it for a queue of the key's own.
-fn sqs_row(action: &str, queue: &str, handle: &str) -> (Value, Option<&'static str>) {
+fn sqs_row(action: &str, queue: &str, handle: &str, task: Uuid) -> (Value, Option<&'static str>) {
     let delivery = json!({"Id": "a", "ReceiptHandle": handle, "VisibilityTimeout": 0});
     let message = json!({"Id": "a", "MessageBody": "m"});
     let (mut asked, refusal) = match action {
@@ -14,7 +18,7 @@ fn sqs_row(action: &str, queue: &str, handle: &str) -> (Value, Option<&'static s
             (json!({"Label": "a", "AWSAccountIds": ["111111111111"], "Actions": ["*"]}), DECLARED)
         }
         "CancelMessageMoveTask" => {
-            let task = json!({"taskId": uuid::Uuid::from_u128(1).to_string(), "sourceArn": arn(queue)});
+            let task = json!({"taskId": task.to_string(), "sourceArn": arn(queue)});
             (json!({"TaskHandle": STANDARD.encode(task.to_string())}), Some("Only active tasks"))
         }
         "ChangeMessageVisibility" | "DeleteMessage" => (delivery, None),
@@ -82,12 +86,14 @@ async fn check(
 async fn no_action_of_sqs_reaches_the_queue_of_another() {
     let teams = Teams::start().await;
     // A task that is over: its handle is known, and no message moves while states are compared.
+    let mut tasks = BTreeMap::from([("none", Uuid::nil())]);
     for queue in ["shop", "bank", "free"] {
-        teams.broker.service.redrive(queue, None, None).await.unwrap();
+        let task = teams.broker.service.redrive(queue, None, None).await.unwrap();
+        tasks.insert(queue, Uuid::from_u64_pair(task.started_ms.unwrap(), task.progress.number));
     }
     for action in sqs::ACTIONS {
         let call = async |queue: &str, handle: &str| {
-            let (asked, refusal) = sqs_row(action, queue, handle);
+            let (asked, refusal) = sqs_row(action, queue, handle, tasks[queue]);
             (teams.sqs("shop", action, asked).await, refusal)
         };
         check(&teams, action, call).await;
