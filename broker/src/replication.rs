@@ -365,6 +365,15 @@ pub enum Fatal {
         /// Index of the newest entry.
         last: u64,
     },
+    /// A cluster counts on this node, and its volume has data that was restored or repaired apart from that cluster.
+    #[error(
+        "node {peer} is of a cluster that knows this broker with other data: the volume has a restored backup, or a repaired copy \
+         from before the cluster grew"
+    )]
+    OtherLineage {
+        /// A member of that cluster.
+        peer: NodeId,
+    },
     /// Most replicas have another state than this one at the same index.
     #[error(
         "group {group} differs from node {peer} and most others at entry {index}: this replica's data cannot be trusted"

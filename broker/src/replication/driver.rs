@@ -267,6 +267,7 @@ impl<T: Token> Driver<T> {
         if let Err(fatal) = self.try_turn(inputs) {
             return Output { fatal: Some(fatal), ..Output::default() };
         }
+        self.withhold_from_unheard();
         std::mem::take(&mut self.shared.out)
     }
 

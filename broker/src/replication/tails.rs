@@ -15,6 +15,8 @@ const FORMAT: u8 = 1;
 const GROUPS_MAX: usize = SHARDS_MAX as usize + 1;
 /// Milliseconds between two reports to a member.
 const REPORT_MS: u64 = 1_000;
+/// Milliseconds between two lines of the log about nodes of another lineage.
+const COMPLAINT_MS: u64 = 10_000;
 /// Nodes that count as heard. Beyond that, those that are no members have to report again.
 pub const HEARD_MAX: usize = 64;
 
@@ -24,6 +26,8 @@ pub type Tail = (u64, u64);
 /// What a member tells another one of their logs. Lists go by the number of the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
+    /// Names the history of the sender's data: a restore, or a repair with losses, begins another one. 0: it has none yet.
+    pub lineage: u64,
     /// The newest entries that the sender has for good.
     pub own: Vec<Tail>,
     /// The newest that the receiver ever said it has.
@@ -38,7 +42,7 @@ pub struct Report {
 
 impl Report {
     pub(crate) fn encode(&self, out: &mut Writer) {
-        put_tails(out, &self.own);
+        put_tails(out.int(self.lineage), &self.own);
         put_tails(out, &self.yours);
         out.int(self.floors.len() as u64);
         self.floors.iter().for_each(|floor| _ = out.int(*floor));
@@ -47,6 +51,7 @@ impl Report {
 
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
+            lineage: from.int()?,
             own: get_tails(from)?,
             yours: get_tails(from)?,
             floors: from.list(GROUPS_MAX, Reader::int)?,
@@ -62,10 +67,12 @@ pub(super) struct Tails {
     known: BTreeMap<NodeId, Vec<Tail>>,
     /// Whether the disk lacks some of that.
     is_changed: bool,
-    /// Who has reported since this node started, and knew of nothing that it lacks.
+    /// Who has reported since this node started, is of its lineage, and knew of nothing that it lacks.
     pub(super) heard: BTreeSet<NodeId>,
     /// When the next reports are due, monotonic milliseconds.
     due_ms: u64,
+    /// When the log may name a node of another lineage again, monotonic milliseconds.
+    complains_ms: u64,
 }
 
 impl Tails {
@@ -92,6 +99,19 @@ impl Tails {
             self.due_ms = now_ms + REPORT_MS;
         }
         is_due
+    }
+
+    /// Ends all talk with a node whose data is of another lineage.
+    pub(super) fn shut_out(&mut self, node: NodeId, now_ms: u64) {
+        self.heard.remove(&node);
+        if self.complains_ms <= now_ms {
+            self.complains_ms = now_ms + COMPLAINT_MS;
+            tracing::error!(
+                peer = node,
+                "does not work with another broker, because one of the two was restored, or repaired with losses: give an empty \
+                 volume to the one whose data is not wanted"
+            );
+        }
     }
 
     pub(super) fn of(&self, member: NodeId) -> &[Tail] {

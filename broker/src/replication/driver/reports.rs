@@ -1,9 +1,14 @@
-//! Reports on the logs, out and in. After a start, Raft hears nobody who has not said how far this node had come.
+//! Reports on the logs, out and in. After a start, a node exchanges nothing else with another one until that has reported: whether
+//! its data is of the same lineage, and how far this node had come.
 
+use std::collections::BTreeSet;
+
+use cmq_engine::catalogue::{Catalogue, Seat};
 use cmq_engine::faults::{self, Fault};
 use raft::eraftpb::MessageType::{
     MsgRequestPreVote, MsgRequestPreVoteResponse, MsgRequestVote, MsgRequestVoteResponse,
 };
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::Driver;
 use crate::replication::group::Group;
@@ -39,11 +44,29 @@ impl<T: Token> Driver<T> {
         others.into_iter().for_each(|node| self.send_report(node));
     }
 
+    /// Sends a report instead of what this turn has for a node that was not heard. That node may still trust this one from before
+    /// its start.
+    pub(super) fn withhold_from_unheard(&mut self) {
+        let is_early = |(to, message): &mut (NodeId, PeerMessage)| {
+            !self.tails.heard.contains(to) && !matches!(message.body, PeerBody::Report(_))
+        };
+        let unheard =
+            BTreeSet::from_iter(self.shared.out.messages.extract_if(.., is_early).map(|(to, _)| to));
+        unheard.into_iter().for_each(|node| self.send_report(node));
+    }
+
+    /// Whatever rewrites the history of a volume gives it a new key for receipt handles, so that key tells histories apart.
+    fn lineage(&self) -> u64 {
+        let key = self.groups[0].machine.catalogue().map(Catalogue::handle_key);
+        key.filter(|key| **key != [0; 32]).map_or(0, |key| xxh3_64(key))
+    }
+
     fn send_report(&mut self, to: NodeId) {
         // Nobody can replace the data of an only voter, and a repair may shorten it.
         let echo =
             |(group, tail): (&Group<T>, &Tail)| if group.has_several_voters() { *tail } else { (0, 0) };
         let report = Report {
+            lineage: self.lineage(),
             own: self.groups.iter().map(Group::tail).collect(),
             yours: self.groups.iter().zip(self.tails.of(to)).map(echo).collect(),
             floors: self.groups.iter().map(Group::floor).collect(),
@@ -53,11 +76,11 @@ impl<T: Token> Driver<T> {
         self.shared.send(to, GroupId::CATALOGUE, PeerBody::Report(Box::new(report)));
     }
 
-    /// Takes reports. Of other messages it says whether their group may have them; Raft repeats those that it may not.
+    /// Takes reports. Of other messages it says whether their group may have them; their senders repeat those that it may not.
     pub(super) fn admit(&mut self, from: NodeId, message: &PeerMessage) -> Result<bool, Fatal> {
         match &message.body {
             PeerBody::Report(report) => self.take_report(from, report).map(|()| false),
-            PeerBody::Raft(_) if !self.tails.heard.contains(&from) => {
+            _ if !self.tails.heard.contains(&from) => {
                 // It may be a member of which this node knows nothing yet.
                 self.send_report(from);
                 Ok(false)
@@ -97,7 +120,24 @@ impl<T: Token> Driver<T> {
             .any(|(index, term)| (last_term, last) < (term, index))
     }
 
+    /// Whether a report of another lineage shows that this node runs on the wrong data. The sender votes with others and counts on this
+    /// node's log, while this node decides alone and never knew the sender. A member from before a repair must not stop it.
+    fn is_displaced_by(&self, from: NodeId, report: &Report) -> bool {
+        let mut seats = self.groups[0].machine.catalogue().into_iter().flat_map(Catalogue::members);
+        report.yours.iter().any(|(index, _)| *index > 0)
+            && !self.groups[0].has_several_voters()
+            && !seats.any(|seat| seat.member.slot == Seat::slot_of(from))
+    }
+
     fn take_report(&mut self, from: NodeId, report: &Report) -> Result<(), Fatal> {
+        let lineage = self.lineage();
+        if lineage != report.lineage && lineage != 0 && report.lineage != 0 {
+            if self.is_displaced_by(from, report) {
+                return Err(Fatal::OtherLineage { peer: from });
+            }
+            self.tails.shut_out(from, self.shared.world.monotonic_ms);
+            return Ok(());
+        }
         if !self.shared.config.accepts_loss && !faults::is_active(Fault::TailIgnored) {
             for (group, &(committed, term)) in (0_u16..).zip(&report.yours) {
                 let (last, last_term) = self.groups.get(usize::from(group)).map_or((0, 0), Group::last);
@@ -117,8 +157,8 @@ impl<T: Token> Driver<T> {
             .zip(&report.own)
             .for_each(|(group, (index, _))| group.hear_applied(from, *index, now_ms));
         if report.asks {
-            self.welcome(from);
             self.send_report(from);
+            self.welcome(from);
         }
         Ok(())
     }

@@ -4,6 +4,7 @@ mod behind;
 mod calls;
 mod fitness;
 mod full;
+mod lineage;
 mod placement;
 mod rolled_back;
 mod shards;
