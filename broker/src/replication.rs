@@ -365,12 +365,12 @@ pub enum Fatal {
         /// Index of the newest entry.
         last: u64,
     },
-    /// A cluster counts on this node, and its volume has data that was restored or repaired apart from that cluster.
+    /// A cluster counts on this node, and its volume has data that went on apart from that cluster.
     #[error(
-        "node {peer} is of a cluster that knows this broker with other data: the volume has a restored backup, or a repaired copy \
+        "node {peer} is of a cluster that knows this broker with other data: the volume has a restored backup, or a copy \
          from before the cluster grew"
     )]
-    OtherLineage {
+    Displaced {
         /// A member of that cluster.
         peer: NodeId,
     },

@@ -28,6 +28,8 @@ pub type Tail = (u64, u64);
 pub struct Report {
     /// Names the history of the sender's data: a restore, or a repair with losses, begins another one. 0: it has none yet.
     pub lineage: u64,
+    /// The node that alone votes in all groups, as far as the sender knows; 0: none does.
+    pub sole_voter: NodeId,
     /// The newest entries that the sender has for good.
     pub own: Vec<Tail>,
     /// The newest that the receiver ever said it has.
@@ -42,7 +44,7 @@ pub struct Report {
 
 impl Report {
     pub(crate) fn encode(&self, out: &mut Writer) {
-        put_tails(out.int(self.lineage), &self.own);
+        put_tails(out.int(self.lineage).int(self.sole_voter), &self.own);
         put_tails(out, &self.yours);
         out.int(self.floors.len() as u64);
         self.floors.iter().for_each(|floor| _ = out.int(*floor));
@@ -52,6 +54,7 @@ impl Report {
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             lineage: from.int()?,
+            sole_voter: from.int()?,
             own: get_tails(from)?,
             yours: get_tails(from)?,
             floors: from.list(GROUPS_MAX, Reader::int)?,
@@ -67,7 +70,7 @@ pub(super) struct Tails {
     known: BTreeMap<NodeId, Vec<Tail>>,
     /// Whether the disk lacks some of that.
     is_changed: bool,
-    /// Who has reported since this node started, is of its lineage, and knew of nothing that it lacks.
+    /// Who has reported since this node started, has data that fits, and knew of nothing that it lacks.
     pub(super) heard: BTreeSet<NodeId>,
     /// When the next reports are due, monotonic milliseconds.
     due_ms: u64,

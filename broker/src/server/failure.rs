@@ -83,7 +83,7 @@ impl Failure {
     pub(crate) fn is_of_data(&self) -> bool {
         match self {
             Self::Store(error) | Self::Fatal(Fatal::Store(error)) => error.is_damage(),
-            Self::Fatal(Fatal::LostTail { .. } | Fatal::OtherLineage { .. } | Fatal::Diverged { .. }) => true,
+            Self::Fatal(Fatal::LostTail { .. } | Fatal::Displaced { .. } | Fatal::Diverged { .. }) => true,
             _ => false,
         }
     }
@@ -114,7 +114,7 @@ impl Failure {
                      can be saved; both change nothing"
                 )
             }
-            Self::Fatal(Fatal::LostTail { .. } | Fatal::OtherLineage { .. }) => {
+            Self::Fatal(Fatal::LostTail { .. } | Fatal::Displaced { .. }) => {
                 ". Mount the newest volume of this broker, or give it an empty one".into()
             }
             _ => String::new(),

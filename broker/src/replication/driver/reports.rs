@@ -67,6 +67,7 @@ impl<T: Token> Driver<T> {
             |(group, tail): (&Group<T>, &Tail)| if group.has_several_voters() { *tail } else { (0, 0) };
         let report = Report {
             lineage: self.lineage(),
+            sole_voter: self.sole_voter(),
             own: self.groups.iter().map(Group::tail).collect(),
             yours: self.groups.iter().zip(self.tails.of(to)).map(echo).collect(),
             floors: self.groups.iter().map(Group::floor).collect(),
@@ -120,21 +121,37 @@ impl<T: Token> Driver<T> {
             .any(|(index, term)| (last_term, last) < (term, index))
     }
 
-    /// Whether a report of another lineage shows that this node runs on the wrong data. The sender votes with others and counts on this
-    /// node's log, while this node decides alone and never knew the sender. A member from before a repair must not stop it.
+    /// The node that alone votes in all groups; 0: none does.
+    fn sole_voter(&self) -> NodeId {
+        let first = self.groups[0].members().voters.first().copied().unwrap_or_default();
+        let is_sole = self.groups.iter().all(|group| group.has_vote(first) && !group.has_several_voters());
+        if is_sole { first } else { 0 }
+    }
+
+    /// Whether the data of two nodes must stay apart. Where both take the same node for the only voter, its data counts, also after
+    /// a repair.
+    fn is_foreign(&self, report: &Report) -> bool {
+        let lineage = self.lineage();
+        let differs = lineage != report.lineage && lineage != 0 && report.lineage != 0;
+        differs && (report.sole_voter == 0 || report.sole_voter != self.sole_voter())
+    }
+
+    /// Whether the sender votes with others and counts on this node's log, while here one decides alone and never knew the sender.
+    /// Those that have left keep their seats, so they do not stop a node that was repaired since.
     fn is_displaced_by(&self, from: NodeId, report: &Report) -> bool {
-        let mut seats = self.groups[0].machine.catalogue().into_iter().flat_map(Catalogue::members);
+        let mut seats = self.groups[0].machine.catalogue().into_iter().flat_map(Catalogue::seats);
         report.yours.iter().any(|(index, _)| *index > 0)
             && !self.groups[0].has_several_voters()
             && !seats.any(|seat| seat.member.slot == Seat::slot_of(from))
     }
 
     fn take_report(&mut self, from: NodeId, report: &Report) -> Result<(), Fatal> {
-        let lineage = self.lineage();
-        if lineage != report.lineage && lineage != 0 && report.lineage != 0 {
-            if self.is_displaced_by(from, report) {
-                return Err(Fatal::OtherLineage { peer: from });
-            }
+        let is_foreign = self.is_foreign(report);
+        // Until it serves, a node may yet apply the entries by which the others came.
+        if (is_foreign || self.groups[0].is_serving()) && self.is_displaced_by(from, report) {
+            return Err(Fatal::Displaced { peer: from });
+        }
+        if is_foreign {
             self.tails.shut_out(from, self.shared.world.monotonic_ms);
             return Ok(());
         }
@@ -146,7 +163,7 @@ impl<T: Token> Driver<T> {
                 }
             }
         }
-        self.tails.heard.insert(from);
+        let is_new = self.tails.heard.insert(from);
         if self.groups[0].has_member(from) && self.groups[0].has_several_voters() {
             self.tails.note(from, report);
         }
@@ -158,6 +175,8 @@ impl<T: Token> Driver<T> {
             .for_each(|(group, (index, _))| group.hear_applied(from, *index, now_ms));
         if report.asks {
             self.send_report(from);
+        }
+        if report.asks || is_new {
             self.welcome(from);
         }
         Ok(())
