@@ -29,7 +29,7 @@ use crate::tls::Tls;
 
 pub use accept::{GREETING_WITHIN, GREETINGS_MAX};
 pub use members::{
-    Company, Identity, Members, MembersError, begin_anew, begins_anew, company, is_of_cluster, node_of,
+    Identity, Members, MembersError, Others, begin_anew, begins_anew, is_of_cluster, node_of, others,
     stay_alone, trust_again,
 };
 pub use outbox::{OUTBOX_BYTES_MAX, OUTBOX_RESERVE_BYTES, Outbox};

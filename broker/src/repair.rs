@@ -17,7 +17,7 @@ use crate::config;
 use crate::inspect::findings::{self, Finding};
 use crate::inspect::volume::Volume;
 use crate::output::say;
-use crate::peers::{self, Company};
+use crate::peers::{self, Others};
 use crate::replication::NodeId;
 use crate::storage::StoreError;
 use crate::storage::offline::{Guard, SideFileState, check_not_half_repaired, mend_tree, write_side_file};
@@ -58,9 +58,9 @@ pub fn run(args: &RepairArgs) -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            let advice = match peers::company(&args.data_dir) {
+            let advice = match peers::others(&args.data_dir) {
                 _ if !error.is_damage() => "",
-                Ok(Company::Present) => {
+                Ok(Others::Present) => {
                     ". This cannot be repaired: start the broker, and it gets the data of the others"
                 }
                 _ => ". This cannot be repaired: restore a backup",
@@ -84,6 +84,15 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     }
     let scratch = args.scratch.clone().unwrap_or_else(std::env::temp_dir);
     let mut volume = Volume::open(dir, &scratch)?;
+    if let Some((found, given)) = volume.catalogue().cluster_id().zip(args.cluster_id)
+        && found != given
+    {
+        say(format!(
+            "the data is of cluster {found:032x}, and --cluster-id is {given:032x}: check that this is the right volume. Nothing was \
+             changed"
+        ));
+        return Ok(false);
+    }
     if args.apply {
         swap::clear(dir)?;
     }
@@ -102,8 +111,8 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         );
     }
     let node = peers::node_of(dir).map_err(unreadable)?.unwrap_or(1);
-    let company = peers::company(dir).map_err(unreadable)?;
-    if !decides_alone(&volume, node, company) {
+    let others = peers::others(dir).map_err(unreadable)?;
+    if !decides_alone(&volume, node, others) {
         say(
             "other brokers vote, and have the data: this one is not repaired. If it is one of three or more, start it: it gets \
              theirs when it meets the damage. If it goes on with its own, or is one of two, give it an empty volume",
@@ -111,7 +120,7 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         return Ok(false);
     }
     // The rows may be from a time before the others came, and damage can hide that.
-    if company == Company::Present {
+    if others == Others::Present {
         say(
             "this broker has others, and its rows may be too old to tell who votes: it is not repaired. Start it, and it gets \
              their data. Only if they never got any: remove the line `others` from the file `member`, and repair again",
@@ -167,14 +176,14 @@ fn check_user(dir: &Path) -> Result<(), StoreError> {
 }
 
 /// A repair changes the log. Only a sole voter may do that: a leader would take any other for a replica that has all its entries.
-fn decides_alone(volume: &Volume, node: NodeId, company: Company) -> bool {
+fn decides_alone(volume: &Volume, node: NodeId, others: Others) -> bool {
     let known = Vec::from_iter(volume.groups.iter().filter_map(|group| group.is_decided_by(node)));
     if !known.is_empty() {
         return !known.contains(&false);
     }
     let seats = volume.catalogue().machine.catalogue().into_iter().flat_map(Catalogue::members);
     match Vec::from_iter(seats.map(Seat::node))[..] {
-        [] => company == Company::Founder,
+        [] => others == Others::Unknown,
         [only] => only == node,
         _ => false,
     }

@@ -322,9 +322,9 @@ pub fn node_of(dir: &Path) -> Result<Option<NodeId>, MembersError> {
 
 /// What the file of a directory says of other brokers. It is still right when the rows that name them are lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Company {
+pub enum Others {
     /// This broker has begun by itself, and has at most one other.
-    Founder,
+    Unknown,
     /// It has joined others, or has begun with them. At most one of them is left.
     Former,
     /// Others can go on without it.
@@ -335,15 +335,15 @@ pub enum Company {
 ///
 /// # Errors
 /// The file cannot be read.
-pub fn company(dir: &Path) -> Result<Company, MembersError> {
+pub fn others(dir: &Path) -> Result<Others, MembersError> {
     Ok(match Memory::read(dir)? {
-        Some(Memory { has_others: true, .. }) => Company::Present,
+        Some(Memory { has_others: true, .. }) => Others::Present,
         Some(Memory { identity: Some(Identity { node, founders }), .. })
             if founders.iter().any(|(founder, _)| *founder != node) =>
         {
-            Company::Former
+            Others::Former
         }
-        _ => Company::Founder,
+        _ => Others::Unknown,
     })
 }
 

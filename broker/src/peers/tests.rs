@@ -148,11 +148,10 @@ fn others_are_forgotten_when_they_leave_and_not_by_rows_from_before_they_came() 
     let dir = tempfile::tempdir().unwrap();
     let first = Members::open(dir.path(), None, 7).unwrap();
     first.found(1).unwrap();
-    for (seats, wanted, known) in
-        [(3, 3, Company::Present), (1, 1, Company::Present), (3, 1, Company::Founder)]
+    for (seats, wanted, known) in [(3, 3, Others::Present), (1, 1, Others::Present), (3, 1, Others::Unknown)]
     {
         first.follow(&Vec::from_iter((1..=seats).map(|slot| seat(slot, 0, "", slot <= wanted)))).unwrap();
-        assert_eq!(company(dir.path()).unwrap(), known, "{wanted} of {seats}");
+        assert_eq!(others(dir.path()).unwrap(), known, "{wanted} of {seats}");
     }
 }
 

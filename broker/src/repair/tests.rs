@@ -543,6 +543,8 @@ fn a_lost_cluster_id_can_be_given() {
     assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT));
     stop(node);
     assert_eq!(cluster_id(), 77);
+    assert!(repair(&RepairArgs { cluster_id: Some(77), ..arguments(dir, false, false) }).unwrap());
+    assert!(!repair(&RepairArgs { cluster_id: Some(78), ..arguments(dir, true, true) }).unwrap());
 }
 
 #[test]

@@ -186,6 +186,10 @@ fn open_side_file(dir: &Path) -> Result<SideFile, StoreError> {
         return Ok(side_file);
     }
     let durable = side_file.durable();
+    if durable.newest > 0 && data.exists() {
+        let place = tables_dir(dir).join(FJALL_MARKER).display().to_string();
+        return Err(StoreError::Damaged { place, detail: "the file is missing".into() });
+    }
     if durable.newest > 0 {
         return Err(StoreError::LostTail { found: 0, expected: durable.batch });
     }

@@ -132,6 +132,15 @@ fn a_foreign_directory_is_left_alone() {
 }
 
 #[test]
+fn a_missing_version_file_is_named() {
+    let dir = tempfile::tempdir().unwrap();
+    drop(DiskStore::open(&options(dir.path())).unwrap());
+    std::fs::remove_file(dir.path().join("db/trees/version")).unwrap();
+    let error = DiskStore::open(&options(dir.path())).err().unwrap();
+    assert!(error.is_damage() && error.to_string().contains("db/trees/version"), "{error}");
+}
+
+#[test]
 fn a_half_made_volume_is_made_again() {
     let dir = tempfile::tempdir().unwrap();
     drop(DiskStore::open(&options(dir.path())).unwrap());
