@@ -157,26 +157,10 @@ impl<T: Token> Driver<T> {
         let (now_ms, revision) = (self.shared.world.monotonic_ms, self.shared.catalogue_revision);
         for number in numbers {
             let Some((id, is_unsent)) = self.shared.calls.group_of(number) else { continue };
-            let group = &mut self.groups[usize::from(id.0)];
-            let holds_back = group.holds_back_receives(&self.shared);
-            // Memory for the answer is taken when a leader gets the receive: those that wait for one must not keep it from others.
-            if let Some((token, bytes)) = self.shared.calls.receiver(number) {
-                let is_gone = token.is_gone();
-                if is_unsent && (is_gone || !holds_back && !token.set_aside(bytes)) {
-                    if let Some(Call { caller: Caller::Receive(waiter), .. }) =
-                        self.shared.calls.settle(number)
-                    {
-                        self.shared.turn_away(waiter, bytes);
-                    }
-                    continue;
-                }
-                if is_unsent && holds_back {
-                    token.release();
-                }
-                if is_gone || holds_back {
-                    continue;
-                }
+            if !self.may_send(number, id, is_unsent) {
+                continue;
             }
+            let group = &mut self.groups[usize::from(id.0)];
             if group.is_serving() && is_unsent {
                 let call = self.shared.calls.settle(number);
                 call.into_iter().for_each(|call| group.take(call, &mut self.shared));
@@ -186,6 +170,24 @@ impl<T: Token> Driver<T> {
                 self.shared.send(leader, id, PeerBody::Call(Box::new(message)));
             }
         }
+    }
+
+    /// Whether a call may go to a leader now. A receive takes the memory for its answer only then: those that wait for a leader must
+    /// not keep it from others. One that gets none, or whose client has left, ends here unless a leader may have it already.
+    fn may_send(&mut self, number: u64, group: GroupId, is_unsent: bool) -> bool {
+        let holds_back = self.groups[usize::from(group.0)].holds_back_receives(&self.shared);
+        let Some((token, bytes)) = self.shared.calls.receiver(number) else { return true };
+        let is_gone = token.is_gone();
+        if is_unsent && (is_gone || !holds_back && !token.set_aside(bytes)) {
+            if let Some(Call { caller: Caller::Receive(waiter), .. }) = self.shared.calls.settle(number) {
+                self.shared.turn_away(waiter, bytes);
+            }
+            return false;
+        }
+        if is_unsent && holds_back {
+            token.release();
+        }
+        !is_gone && !holds_back
     }
 
     /// Has a command done by one shard; `unknown` is the answer where there is no such shard.
