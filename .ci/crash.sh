@@ -32,5 +32,5 @@ step_crash() {
     echo "--- three brokers, killed with their power, paused and stopped under load"
     cluster_loop --forget "${harm[@]}"
     echo "--- power cut without the commit's sync: the loop must find the loss"
-    CMQ_TEST_COMMIT_SYNC=off "$loop" --broker target/debug/cmq-broker --forget --kills 5 --expect-loss
+    CMQ_TEST_COMMIT_SYNC=off "$loop" --broker target/debug/cmq-broker --forget --survival nothing --kills 5 --expect-loss
 }

@@ -94,11 +94,6 @@ impl fmt::Display for Summary {
 }
 
 impl Report {
-    /// Whether the broker, once it had served, did not come up after a power cut that took something.
-    fn refused_to_serve(&self) -> bool {
-        self.summary.stayed_down() && self.acknowledged > 0 && self.forgotten.bytes > 0
-    }
-
     pub(crate) fn killed(&mut self, acknowledged: u64, forgotten: Option<Forgotten>) {
         self.kills += 1;
         self.acknowledged += acknowledged;
@@ -144,7 +139,7 @@ impl Outcome for Report {
     fn meets(&self, expectation: Expectation) -> bool {
         match expectation {
             Expectation::Sound => self.summary.is_sound(),
-            Expectation::Loss => self.summary.findings.have_loss() || self.refused_to_serve(),
+            Expectation::Loss => self.summary.findings.have_loss(),
         }
     }
 }

@@ -155,3 +155,10 @@ pub(super) const OPEN_FILES_MAX: usize = 512;
 /// Values below this many bytes are copied out of the block that they are read with; others share its memory. Without it a row of
 /// 100 bytes would keep a whole block.
 pub(super) const SHARED_VALUE_BYTES_MIN: usize = 4096;
+
+/// A planted fault, by which the crash tests prove that they notice a loss: commits are not synced, and the side file does not tell
+/// that to the next start.
+pub(super) fn skips_commit_sync() -> bool {
+    cfg!(feature = "test-faults")
+        && std::env::var_os("CMQ_TEST_COMMIT_SYNC").is_some_and(|value| value == "off")
+}

@@ -19,6 +19,7 @@ use std::path::Path;
 
 use super::StoreError;
 use super::files::{io_error, sync_and_uncache, write_whole};
+use super::options::skips_commit_sync;
 use crate::checksum;
 
 /// What this program writes. It stands for the rows too: one that cannot be read counts as damage.
@@ -122,6 +123,7 @@ impl SideFile {
     /// Stores and syncs.
     pub(super) fn store(&mut self, durable: Durable) -> Result<(), StoreError> {
         let old = self.durable;
+        let durable = if skips_commit_sync() { Durable { batch: old.batch, ..durable } } else { durable };
         assert!(durable.batch >= old.batch, "durable batches never become fewer: {durable:?} after {old:?}");
         let round = self.round + 1;
         let at = if round.is_multiple_of(2) { 0 } else { SLOT_SPACING };
@@ -140,6 +142,7 @@ pub(super) struct Note(File);
 impl Note {
     /// Says that a batch is synced. Only then may it be said: the note can reach the disk at any moment.
     pub(super) fn write(&self, batch: u64) -> Result<(), StoreError> {
+        let batch = if skips_commit_sync() { 0 } else { batch };
         let written = self.0.write_all_at(&encode_note(batch), NOTE_AT);
         written.map_err(|error| StoreError::Io("note what is durable", error.to_string()))
     }

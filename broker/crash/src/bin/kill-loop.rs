@@ -12,6 +12,9 @@ const KILLS_FORGET: u32 = 30;
 /// Visibility timeouts of the queues, in seconds: leases that end under load, within a few restarts, and
 /// after many.
 const VISIBILITY_S: [u64; 3] = [2, 10, 30];
+/// Up to so many kills, a run is over before such leases are, and would only wait for them.
+const KILLS_SHORT: u32 = 10;
+const VISIBILITY_SHORT_S: [u64; 3] = [2, 5, 12];
 
 /// Kills a broker under load again and again over one data directory, and proves that every acknowledged
 /// message is where it should be. Exits with 0 when that is so (or with --expect-loss, when something is
@@ -32,8 +35,8 @@ async fn main() -> ExitCode {
     let kills = kills.unwrap_or(if common.forget { KILLS_FORGET } else { KILLS });
     let run = async |setup: Setup| {
         println!("{kills} kills of {}, seed {}", setup.program.path.display(), setup.seed);
-        let plan =
-            Plan { setup, kills, visibility_s: VISIBILITY_S.to_vec(), stop_at_loss: common.expect_loss };
+        let visibility_s = if kills <= KILLS_SHORT { VISIBILITY_SHORT_S } else { VISIBILITY_S }.to_vec();
+        let plan = Plan { setup, kills, visibility_s, stop_at_loss: common.expect_loss };
         kill_loop::run(&plan).await
     };
     command::run("kill-loop", &common, run).await

@@ -18,6 +18,7 @@ use rustix::io::Errno;
 
 use super::super::StoreError;
 use super::super::files::io_error;
+use super::super::options::skips_commit_sync;
 use super::super::pace::{PIECE_BYTES, Pace};
 use super::frame::{PAGE, Value};
 use crate::checksum;
@@ -198,7 +199,9 @@ impl Segment {
     /// Writes and syncs.
     pub(super) fn write(&self, bytes: &[u8], offset: u64) -> Result<(), StoreError> {
         let file = &self.file.file;
-        let written = file.write_all_at(bytes, offset).and_then(|()| sync(file));
+        let is_synced = offset == 0 || !skips_commit_sync();
+        let written =
+            file.write_all_at(bytes, offset).and_then(|()| if is_synced { file.sync_data() } else { Ok(()) });
         written.map_err(|error| io_error("write the log", &self.file.path, &error))
     }
 
@@ -254,15 +257,6 @@ pub(in super::super) fn detached(value: Bytes) -> Bytes {
 
 pub(super) fn damaged(path: &Path, detail: String) -> StoreError {
     StoreError::Damaged { place: path.display().to_string(), detail }
-}
-
-fn sync(file: &File) -> io::Result<()> {
-    // The crash tests prove that they notice a missing sync by leaving it out.
-    #[cfg(feature = "test-faults")]
-    if std::env::var_os("CMQ_TEST_COMMIT_SYNC").is_some_and(|value| value == "off") {
-        return Ok(());
-    }
-    file.sync_data()
 }
 
 const _: () = assert!(HEADER_BYTES <= PAGE);
