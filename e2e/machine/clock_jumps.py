@@ -55,13 +55,13 @@ class Messages:
             attributes = {"visibilityTimeout": LEASE_S, "msgRetentionSeconds": RETENTION_S if name == "old" else 86400}
             client.must("CreateQueue", queueName=name, **attributes)
         client.must("SendMessage", queueName="leased", msgBody="leased")
-        client.must("SendMessage", queueName="old", msgBody="old")
+        # The broker stamps a call before its sync, however long that takes.
         self.old_at = time.monotonic()
-        client.must("SendMessage", queueName="delayed", msgBody="delayed", delaySeconds=DELAY_S)
+        client.must("SendMessage", queueName="old", msgBody="old")
         self.delayed_at = time.monotonic()
-        received = client.must("ReceiveMessage", queueName="leased", pollingWaitSeconds=1)
-        self.handle = received["receiptHandle"]
+        client.must("SendMessage", queueName="delayed", msgBody="delayed", delaySeconds=DELAY_S)
         self.leased_at = time.monotonic()
+        self.handle = client.must("ReceiveMessage", queueName="leased", pollingWaitSeconds=1)["receiptHandle"]
 
 
 def expect_after(client, queue, since, seconds, what):
@@ -97,8 +97,9 @@ def running(start, clock, jump_s):
     passed, _ = expect_after(client, "leased", messages.leased_at, LEASE_S, "the lease ended")
     # A message of after the jump has the same clock.
     client.must("CreateQueue", queueName="later", visibilityTimeout=LEASE_S)
+    sent_at = time.monotonic()
     client.must("SendMessage", queueName="later", msgBody="later", delaySeconds=DELAY_S)
-    expect_after(client, "later", time.monotonic(), DELAY_S, "a later delay ended")
+    expect_after(client, "later", sent_at, DELAY_S, "a later delay ended")
     expect_gone(client, messages)
     is_faked = any_jump(broker, jump_s)
     broker.kill()
@@ -143,8 +144,8 @@ def over_restart_forward(start, clock, jump_s):
     clock.set(0)
     broker = start()
     client = broker.client()
-    leased_at = time.monotonic()
     client.must("SendMessage", queueName="old", msgBody="new")
+    leased_at = time.monotonic()
     client.must("ReceiveMessage", queueName="old", pollingWaitSeconds=1)
     passed, _ = expect_after(client, "old", leased_at, LEASE_S, "the lease ended")
     broker.kill()

@@ -218,7 +218,7 @@ def check(program, case, data, ledger):
             return reported.splitlines()[0]
     lost = set(re.findall(r"lost: message (\d+)", reported))
     # And not message by message.
-    batches = re.search(WHOLE, reported) is not None
+    batches = case.loses and re.search(WHOLE, reported) is not None
     code, shown = tool(program, "inspect", "--data-dir", data)
     assert code == 0, f"after the repair: {shown}"
 

@@ -32,6 +32,7 @@ pub(crate) struct Report {
     receive_gap_seconds: f64,
     r#final: bool,
     clean: bool,
+    drained: bool,
     lost: u64,
     first_lost: Vec<u64>,
     doubles: BTreeMap<String, u64>,
@@ -110,7 +111,7 @@ impl Load {
             report.failed_calls(),
             report.doubles
         ));
-        check::that(report.clean, format!("{scenario}: {report:?}"))?;
+        check::that(report.clean && report.drained, format!("{scenario}: {report:?}"))?;
         Ok(report)
     }
 }

@@ -24,6 +24,8 @@ def attack(broker):
         left = int(re.search(rb"content-length: (\d+)", head)[1]) - len(body)
         assert left > 4 * MIB, (head, body[:200])
         while left:
-            left -= len(attacker.recv(min(left, MIB)))
+            part = attacker.recv(min(left, MIB))
+            assert part, f"the connection ended {left} bytes before the answer did"
+            left -= len(part)
     resident = resident_mib(broker)
     assert resident < RESIDENT_MIB_MAX, f"{CONNECTIONS} idle connections, and {resident} MiB are resident"

@@ -5,7 +5,7 @@
 
 Sends numbered messages, receives and deletes them, and writes what happened as a line of JSON once a second. When its input
 ends it stops sending, drains the queue, and writes a last line with `"final": true`. Exits with 0 when nothing was lost, came
-back after its delete, was damaged or made up.
+back after its delete, was damaged or made up, and nothing stays.
 
 A send is one entry of the ledger: acknowledged, refused by the broker, or unknown when the connection failed or the broker says
 that it cannot know. Unknown ones may arrive or not. Every call that fails is counted and followed by the next one 50 ms later, as clients do. A gap is the time
@@ -58,15 +58,37 @@ def main():
         sender.join()
     ledger.sends.pause()
     phase.draining.set()
-    until = time.monotonic() + flags.drain
-    while ledger.outstanding() and time.monotonic() < until:
-        time.sleep(0.2)
+    is_drained = drain(connect(flags), ledger, flags.drain)
     phase.over.set()
     for receiver in receivers:
         receiver.join()
-    report = ledger.report() | ledger.verdict() | {"final": True}
+    report = ledger.report() | ledger.verdict() | {"final": True, "drained": is_drained}
     say(report)
-    sys.exit(0 if report["clean"] else 1)
+    sys.exit(0 if report["clean"] and is_drained else 1)
+
+
+def connect(flags):
+    account = Account(flags.endpoint, flags.secret_id, flags.secret_key)
+    account.close_log()
+    return account.get_queue(flags.queue)
+
+
+def drain(queue, ledger, seconds):
+    """Whether all messages are deleted in time. The queue is asked too, for the answer to a delete may be lost."""
+    until = time.monotonic() + seconds
+    while ledger.outstanding() and not is_empty(queue):
+        if time.monotonic() > until:
+            return False
+        time.sleep(0.2)
+    return True
+
+
+def is_empty(queue):
+    try:
+        counts = queue.get_attributes()
+    except Exception:
+        return False
+    return counts.activeMsgNum == counts.inactiveMsgNum == 0
 
 
 def wait_for_route(endpoint):
@@ -134,10 +156,8 @@ class Worker(threading.Thread):
         self.start()
 
     def run(self):
-        account = Account(self.flags.endpoint, self.flags.secret_id, self.flags.secret_key)
-        account.close_log()
         try:
-            self.work(self, account.get_queue(self.flags.queue))
+            self.work(self, connect(self.flags))
         except Exception as error:  # a bug of this program must not look like a quiet client
             print(f"load.py: {error!r}", file=sys.stderr, flush=True)
             os._exit(2)

@@ -4,7 +4,7 @@ import time
 import unittest
 from types import SimpleNamespace
 
-from load import Ledger
+from load import Ledger, drain
 
 
 class TheLedger(unittest.TestCase):
@@ -30,6 +30,12 @@ class TheLedger(unittest.TestCase):
     def test_a_loss(self):
         self.assert_found("lost")
         self.assertEqual(self.ledger.outstanding(), 1)
+
+    def test_a_message_that_is_never_deleted(self):
+        self.ledger.received(self.message(self.number))
+        for hidden, is_drained in [(1, False), (0, True)]:
+            queue = SimpleNamespace(get_attributes=lambda: SimpleNamespace(activeMsgNum=0, inactiveMsgNum=hidden))
+            self.assertEqual(drain(queue, self.ledger, 0), is_drained)
 
     def test_a_message_that_two_hold(self):
         self.ledger.received(self.message(self.number))

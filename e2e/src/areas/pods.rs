@@ -39,7 +39,7 @@ pub(super) fn scaled(scene: &Scene<'_>) -> Result<()> {
     scene.wait_for_another_pod(&uid, 180)?;
     scene.settle("broker", QUEUE, 120)?;
     load.wait_until_sending()?;
-    load.finish("three pods restart on order")?.expect_gap_within_bound()?;
+    load.finish("three pods restart on order")?.expect_gap_within_failover()?;
 
     let load = scene.load(&[])?;
     scale(scene, 1)?;

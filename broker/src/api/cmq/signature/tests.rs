@@ -370,7 +370,8 @@ fn a_wrong_signature_costs_no_more_than_a_right_one() {
     assert!(spent <= TRIAL_BYTES_MAX, "{spent}");
     assert!(spent > TRIAL_BYTES_MAX - 2 * price, "other forms were not tried: {spent}");
     // The forms without the value are short, and a rest of the credit pays for them.
-    assert!(cost(key, "mq.example:9324", &form, &wrong).1 < price + 1_000);
+    let (passes, hashed) = cost(key, "mq.example:9324", &form, &wrong);
+    assert!(!passes && hashed < price + 1_000, "{hashed}");
     assert_eq!(cost(key, "mq.example:9324", &form, &right), (true, price));
     assert_eq!(cost(key, "mq.example:9324", &form, "no signature"), (false, 0));
     let without_value = signature(key, USUAL, "Action=SendMessage&Nonce=1&Timestamp=1");
