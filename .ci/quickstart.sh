@@ -6,18 +6,14 @@ CLIENT=http://127.0.0.1:9324
 READY_WITHIN_S=60
 
 step_quickstart() {
-    local port keys="$SCRATCH/keys.yaml"
+    local port code=0 keys="$SCRATCH/keys.yaml"
     for port in 9324 9326; do
         ! (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || fail "port $port is in use"
     done
-    # For the steps that follow.
     cargo build --locked --release -p cmq-broker
-    # The README's build has a directory of its own: in that of the tests, it would wait for their build and replace their broker.
-    local -x CARGO_TARGET_DIR=target/readme
-    cargo build --locked -p cmq-broker
     export CMQ_DATA_DIR="$SCRATCH/data"
 
-    start_broker readme_block serve
+    start_broker
     readme_block sqs | bash -euxo pipefail | tee "$SCRATCH/sqs"
     grep -q '^received one espresso$' "$SCRATCH/sqs"
     readme_block curl | bash -euxo pipefail | tee "$SCRATCH/curl"
@@ -26,9 +22,10 @@ step_quickstart() {
     grep -q '"body":{"text":"tea"}' "$SCRATCH/admin"
     grep -q 'action="SendMessage",api="cmq",code="0"} 2$' "$SCRATCH/admin"
     # It works until it is stopped. Who follows the README still has the variables of the first example.
-    { readme_block sqs | grep '^export'; readme_block worker; } | timeout 10 bash -euxo pipefail | tee "$SCRATCH/worker" || true
+    { readme_block sqs | grep '^export'; readme_block worker; } | timeout 10 bash -euxo pipefail | tee "$SCRATCH/worker" || code=$?
     rm worker.py
-    grep -q '^making tea$' "$SCRATCH/worker"
+    ((code == 124)) || fail "the worker ended by itself, with $code"
+    [[ $(<"$SCRATCH/worker") == "making tea" ]] || fail "the worker did not do just its work"
     readme_block 'dead letters' | bash -euxo pipefail | tee "$SCRATCH/dead"
     grep -q '"messages":\[\]' "$SCRATCH/dead"
 
@@ -41,14 +38,14 @@ step_quickstart() {
     echo "--- stop and start: what was sent is there"
     call SendMessage -d queueName=orders -d msgBody=kept
     stop_broker
-    start_broker readme_block serve
+    start_broker
     call ReceiveMessage -d queueName=orders | grep '"msgBody":"kept"'
     stop_broker
 
     echo "--- the SDK of CMQ, with signatures"
     printf -- '- id: AKIDexample\n  secret: not-a-secret\n' >"$keys"
     export CMQ_ACCESS_KEYS="$keys"
-    start_broker readme_block serve
+    start_broker
     unset CMQ_ACCESS_KEYS
     .venv/bin/python e2e/clients/python/smoke.py "$CLIENT" --secret-id AKIDexample --secret-key not-a-secret
     call ListQueue | grep '"code":4'
@@ -56,10 +53,11 @@ step_quickstart() {
     unset CMQ_DATA_DIR
 }
 
-# start_broker COMMAND...: starts what the command prints, and waits until it is ready. Sets BROKER.
+# Starts the broker of the README, and waits until it is ready. Sets BROKER. With the `--release` that the README offers: later steps need
+# that build, and the other one would wait for the build of the tests and replace their broker.
 start_broker() {
     local until=$((SECONDS + READY_WITHIN_S)) script
-    script="$("$@")"
+    script="$(readme_block serve | sed 's/^cargo run/& --release/')"
     # The shell becomes cargo and cargo the broker, so this is the broker's process.
     bash -c "exec $script" &
     BROKER=$!

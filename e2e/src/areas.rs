@@ -26,34 +26,42 @@ pub(crate) struct Area {
     pub(crate) what: &'static str,
     /// Whether it is among those that every change must pass.
     pub(crate) core: bool,
+    /// Whether it can run beside another such area: it leaves the operator and the nodes alone, and has little load.
+    pub(crate) shares: bool,
     pub(crate) run: fn(&Scene<'_>) -> Result<()>,
 }
 
-/// All areas, in the order in which they run.
+/// All areas, in the order in which they run, except that those that share the cluster come first.
 pub(crate) const AREAS: &[Area] = &[
-    area("smoke", "the quickstart file: Ready, send and receive, `kubectl get cmq`", true, smoke::run),
+    area("smoke", "the quickstart file: Ready, send and receive, `kubectl get cmq`", true, smoke::run)
+        .sharing(),
     area(
         "attributes",
         "attributes of a queue change under load: no new pod, no failed call",
         true,
         attributes::run,
-    ),
-    area("pod-killed", "a pod is killed, and another one is deleted, under load", true, pods::killed),
-    area("scale", "from one pod to three and back under load, with a restart between", true, pods::scaled),
+    )
+    .sharing(),
+    area("pod-killed", "a pod is killed, and another one is deleted, under load", true, pods::killed)
+        .sharing(),
+    area("scale", "from one pod to three and back under load, with a restart between", true, pods::scaled)
+        .sharing(),
     area("members", "from one pod to three, five, three and one under load", false, members::changed),
-    area("roll", "a restart on order, and other resources, under load", true, roll::run),
+    area("roll", "a restart on order, and other resources, under load", true, roll::run).sharing(),
     area(
         "bad-image",
         "an image that does not exist stops at the first pod and goes back",
         true,
         roll::bad_image,
-    ),
+    )
+    .sharing(),
     area(
         "certificates",
         "the authority of a Broker is rotated under load: no failed call",
         true,
         certificates::rotated,
-    ),
+    )
+    .sharing(),
     area(
         "access",
         "an open Broker stops while its keys are missing, and starts only with them",
@@ -61,7 +69,8 @@ pub(crate) const AREAS: &[Area] = &[
         access::closed,
     ),
     area("client-tls", "clients over TLS, and their certificate replaced", false, certificates::client),
-    area("volume-grown", "a volume grows under load; one that cannot says so", true, volumes::grown),
+    area("volume-grown", "a volume grows under load; one that cannot says so", true, volumes::grown)
+        .sharing(),
     area("volume-class", "three volumes become ones of another class under load", false, volumes::replaced),
     area("volume-full", "a full volume takes no sends, hands out what it has, and grows", false, |scene| {
         volumes::full(scene, 1)
@@ -109,14 +118,14 @@ pub(crate) const AREAS: &[Area] = &[
     ),
     area("backup", "backups under load to a volume and to S3, and restores", false, backup::restored),
     area("move", "a Broker gets another name and namespace, and keeps its messages", false, moving::moved),
-    area("deletion", "each deletion policy of queues and of volumes", true, deletion::policies),
+    area("deletion", "each deletion policy of queues and of volumes", true, deletion::policies).sharing(),
     area(
         "spared",
         "an orphaned queue is taken back; a client's queue holds up the deletion of its volumes",
         false,
         deletion::spared,
     ),
-    area("namespace", "a namespace with a full queue is deleted", true, deletion::namespace),
+    area("namespace", "a namespace with a full queue is deleted", true, deletion::namespace).sharing(),
     area(
         "watch-namespaces",
         "one of two watched namespaces is deleted; the other is looked after, also after a restart",
@@ -126,5 +135,11 @@ pub(crate) const AREAS: &[Area] = &[
 ];
 
 const fn area(name: &'static str, what: &'static str, core: bool, run: fn(&Scene<'_>) -> Result<()>) -> Area {
-    Area { name, what, core, run }
+    Area { name, what, core, shares: false, run }
+}
+
+impl Area {
+    const fn sharing(self) -> Self {
+        Self { shares: true, ..self }
+    }
 }

@@ -1,12 +1,18 @@
 //! Statements that must hold, and facts that are printed.
 
+use std::cell::Cell;
 use std::fmt::Debug;
 
 use crate::failure::{Failure, Result};
 
+thread_local! {
+    /// The area that this thread runs: the lines of two areas mix.
+    pub(crate) static AREA: Cell<&'static str> = const { Cell::new("release") };
+}
+
 /// A line about what was measured.
 pub(crate) fn fact(text: impl AsRef<str>) {
-    println!("  {}", text.as_ref());
+    println!("  {}: {}", AREA.get(), text.as_ref());
 }
 
 /// Fails with the text unless the statement holds.
