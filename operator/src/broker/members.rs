@@ -167,9 +167,9 @@ pub(super) fn plan(seen: &Seen<'_>) -> Plan {
     }
     // Whoever names members hears from a majority of them.
     match seen.said.iter().find(|(_, said)| !said.members.is_empty()) {
-        Some((speaker, cluster)) => {
-            hold(seen, *speaker, cluster).unwrap_or_else(|| change(seen, *speaker, cluster))
-        }
+        Some((speaker, cluster)) => split(seen, *speaker, cluster)
+            .or_else(|| hold(seen, *speaker, cluster))
+            .unwrap_or_else(|| change(seen, *speaker, cluster)),
         None => {
             // Nobody takes in more pods now, and they may be of an old revision, whose brokers run alone.
             let replicas = if seen.is_founded { 1 } else { seen.replicas };
@@ -256,6 +256,22 @@ fn wanted(seen: &Seen<'_>, cluster: &MembersAnswer) -> Wanted {
 fn needed(cluster: &MembersAnswer) -> i32 {
     let needed = cluster.members.iter().filter(|seat| seat.wanted || seat.votes > 0);
     needed.map(|seat| i32::from(seat.slot)).max().unwrap_or(0)
+}
+
+/// Changes nothing while a pod votes in a cluster that works, and the speaker's cluster does not want it. An order could let an old
+/// copy of a volume replace the data of the others, and a release would delete them.
+fn split(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan> {
+    let (other, _) = seen.said.iter().find(|(_, said)| {
+        let is_wanted = |seat: &MemberStatus| seat.wanted && seat.node == said.node;
+        said.members.iter().any(|seat| is_wanted(seat) && seat.votes > 0)
+            && !cluster.members.iter().any(is_wanted)
+    })?;
+    let [one, other] = [speaker, *other].map(|ordinal| names::pod(seen.name, ordinal));
+    let message = format!(
+        "{one} and {other} serve as separate clusters, so one of them has an old or a restored volume: delete the claim of the \
+         one whose messages are not wanted, and then its pod"
+    );
+    Some(Plan { pods: seen.all_pods(), step: Step::Blocked(Refusal::waiting(Reason::VolumeLost, message)) })
 }
 
 /// Keeps all members where the few that are to stay would lose the data with a claim that is being deleted.

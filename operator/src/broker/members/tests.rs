@@ -245,3 +245,19 @@ fn a_member_has_the_zone_of_its_pod_and_keeps_it_while_that_is_away() {
     let Step::Order(order) = plan(&Seen { views: &views, ..seen(2, 2, &[], &said) }).step else { panic!() };
     assert_eq!(Vec::from_iter(order.members.iter().map(|member| member.zone.as_str())), ["west", "east"]);
 }
+
+#[test]
+fn pods_that_serve_apart_get_no_order_and_keep_their_claims() {
+    // Pod 0 runs on a copy from the time when it was alone.
+    let others = said("1:b/2 2:c/3", "1:a/1 2:b/2 3:c/3");
+    let claims = claims("0 1 2");
+    for (replicas, seats) in
+        [(3, "1:a/1"), (1, "1:a/1"), (1, "1:a/1 2:b/2-- 3:c/3--"), (3, "1:a/1 2:x/258 3:c/3")]
+    {
+        let mut said = said("0:a/1", seats);
+        said.extend(others.clone());
+        let plan = plan(&seen(replicas, 3, &claims, &said));
+        let Step::Blocked(refusal) = &plan.step else { panic!("{seats}: {}", told(&plan)) };
+        assert!(plan.pods == 3 && refusal.message.contains("separate clusters"), "{seats}: {plan:?}");
+    }
+}
