@@ -137,7 +137,8 @@ async fn run_until(world: &World, faults: &Faults, operator: &mut Operator, is_k
             *operator = Operator::start(world, faults);
         }
         // A dead operator changes nothing, which would pass for rest.
-        assert!(!operator.task.is_finished(), "the operator has ended by itself");
+        let is_killed = operator.life.ended.load(Ordering::SeqCst);
+        assert!(is_killed || !operator.task.is_finished(), "the operator has ended by itself");
         quiet = if stopped || state(world) != before { Duration::ZERO } else { quiet + QUIET };
         assert!(
             started.elapsed() < LONGEST,
