@@ -114,9 +114,14 @@ impl Failure {
                      can be saved; both change nothing"
                 )
             }
-            Self::Fatal(Fatal::LostTail { .. } | Fatal::Displaced { .. }) => {
+            Self::Fatal(Fatal::LostTail { .. }) => {
                 ". Mount the newest volume of this broker, or give it an empty one".into()
             }
+            // A repair may have lost the rows that name former members.
+            Self::Fatal(Fatal::Displaced { peer }) => format!(
+                ". If node {peer} has left the cluster, stop that one. If it serves the data that you want, mount the newest \
+                 volume of this broker, or give it an empty one"
+            ),
             _ => String::new(),
         }
     }

@@ -5,7 +5,7 @@
 
 Sends numbered messages, receives and deletes them, and writes what happened as a line of JSON once a second. When its input
 ends it stops sending, drains the queue, and writes a last line with `"final": true`. Exits with 0 when nothing was lost, came
-back after its delete, was damaged or made up, and nothing stays.
+back after its delete, was damaged or made up, and all that was acknowledged is deleted.
 
 A send is one entry of the ledger: acknowledged, refused by the broker, or unknown when the connection failed or the broker says
 that it cannot know. Unknown ones may arrive or not. Every call that fails is counted and followed by the next one 50 ms later, as clients do. A gap is the time

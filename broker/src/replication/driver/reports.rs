@@ -81,6 +81,8 @@ impl<T: Token> Driver<T> {
     pub(super) fn admit(&mut self, from: NodeId, message: &PeerMessage) -> Result<bool, Fatal> {
         match &message.body {
             PeerBody::Report(report) => self.take_report(from, report).map(|()| false),
+            // A report that asks brings a pulse, so one for a pulse could go on for ever.
+            PeerBody::Pulse(_) => Ok(self.tails.heard.contains(&from)),
             _ if !self.tails.heard.contains(&from) => {
                 // It may be a member of which this node knows nothing yet.
                 self.send_report(from);
@@ -128,25 +130,39 @@ impl<T: Token> Driver<T> {
         if is_sole { first } else { 0 }
     }
 
-    /// Whether the data of two nodes must stay apart. Where both take the same node for the only voter, its data counts, also after
-    /// a repair.
-    fn is_foreign(&self, report: &Report) -> bool {
+    /// Whether the data of two nodes must stay apart.
+    fn is_foreign(&self, from: NodeId, report: &Report) -> bool {
         let lineage = self.lineage();
-        let differs = lineage != report.lineage && lineage != 0 && report.lineage != 0;
-        differs && (report.sole_voter == 0 || report.sole_voter != self.sole_voter())
+        lineage != report.lineage
+            && lineage != 0
+            && report.lineage != 0
+            && !self.is_after_repair(from, report)
+    }
+
+    /// Whether one of two nodes is the only voter for both, and can send the other one nothing except snapshots. So it is after its
+    /// repair. Entries would be added to the other history.
+    fn is_after_repair(&self, from: NodeId, report: &Report) -> bool {
+        let (voter, catalogue) = (self.sole_voter(), &self.groups[0]);
+        // Only the other one knows where its log ends: it asks until it has agreed.
+        let leads =
+            || !report.asks && report.own.first().is_some_and(|(index, _)| *index < catalogue.floor());
+        let follows = || report.floors.first().is_some_and(|floor| catalogue.last().0 < *floor);
+        voter == report.sole_voter
+            && (voter == self.shared.config.node && leads() || voter == from && follows())
     }
 
     /// Whether the sender votes with others and counts on this node's log, while here one decides alone and never knew the sender.
     /// Those that have left keep their seats, so they do not stop a node that was repaired since.
     fn is_displaced_by(&self, from: NodeId, report: &Report) -> bool {
         let mut seats = self.groups[0].machine.catalogue().into_iter().flat_map(Catalogue::seats);
+        let newest = |seat: &Seat| seat.node().max(seat.former_node().unwrap_or(0));
         report.yours.iter().any(|(index, _)| *index > 0)
             && !self.groups[0].has_several_voters()
-            && !seats.any(|seat| seat.member.slot == Seat::slot_of(from))
+            && !seats.any(|seat| seat.member.slot == Seat::slot_of(from) && newest(seat) >= from)
     }
 
     fn take_report(&mut self, from: NodeId, report: &Report) -> Result<(), Fatal> {
-        let is_foreign = self.is_foreign(report);
+        let is_foreign = self.is_foreign(from, report);
         // Until it serves, a node may yet apply the entries by which the others came.
         if (is_foreign || self.groups[0].is_serving()) && self.is_displaced_by(from, report) {
             return Err(Fatal::Displaced { peer: from });
