@@ -13,7 +13,7 @@ step_quickstart() {
     cargo build --locked --release -p cmq-broker
     export CMQ_DATA_DIR="$SCRATCH/data"
 
-    start_broker
+    start_broker readme_serve
     readme_block sqs | bash -euxo pipefail | tee "$SCRATCH/sqs"
     grep -q '^received one espresso$' "$SCRATCH/sqs"
     readme_block curl | bash -euxo pipefail | tee "$SCRATCH/curl"
@@ -38,14 +38,14 @@ step_quickstart() {
     echo "--- stop and start: what was sent is there"
     call SendMessage -d queueName=orders -d msgBody=kept
     stop_broker
-    start_broker
+    start_broker readme_serve
     call ReceiveMessage -d queueName=orders | grep '"msgBody":"kept"'
     stop_broker
 
     echo "--- the SDK of CMQ, with signatures"
     printf -- '- id: AKIDexample\n  secret: not-a-secret\n' >"$keys"
     export CMQ_ACCESS_KEYS="$keys"
-    start_broker
+    start_broker readme_serve
     unset CMQ_ACCESS_KEYS
     .venv/bin/python e2e/clients/python/smoke.py "$CLIENT" --secret-id AKIDexample --secret-key not-a-secret
     call ListQueue | grep '"code":4'
@@ -53,11 +53,16 @@ step_quickstart() {
     unset CMQ_DATA_DIR
 }
 
-# Starts the broker of the README, and waits until it is ready. Sets BROKER. With the `--release` that the README offers: later steps need
-# that build, and the other one would wait for the build of the tests and replace their broker.
+# The README's command, with the `--release` that it offers. Later steps need that build; the other one would wait for the build of the
+# tests, and replace their broker.
+readme_serve() {
+    readme_block serve | sed 's/^cargo run/& --release/'
+}
+
+# start_broker COMMAND...: starts what the command prints, and waits until it is ready. Sets BROKER.
 start_broker() {
     local until=$((SECONDS + READY_WITHIN_S)) script
-    script="$(readme_block serve | sed 's/^cargo run/& --release/')"
+    script="$("$@")"
     # The shell becomes cargo and cargo the broker, so this is the broker's process.
     bash -c "exec $script" &
     BROKER=$!
