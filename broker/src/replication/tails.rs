@@ -104,9 +104,8 @@ impl Tails {
         is_due
     }
 
-    /// Ends all talk with a node whose data is of another lineage.
-    pub(super) fn shut_out(&mut self, node: NodeId, now_ms: u64) {
-        self.heard.remove(&node);
+    /// Says now and then that the data of a node is of another lineage.
+    pub(super) fn complain(&mut self, node: NodeId, now_ms: u64) {
         if self.complains_ms <= now_ms {
             self.complains_ms = now_ms + COMPLAINT_MS;
             tracing::error!(

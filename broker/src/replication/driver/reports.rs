@@ -168,7 +168,11 @@ impl<T: Token> Driver<T> {
             return Err(Fatal::Displaced { peer: from });
         }
         if is_foreign {
-            self.tails.shut_out(from, self.shared.world.monotonic_ms);
+            self.tails.heard.remove(&from);
+            // One that follows this node may yet agree, and complains itself if it does not.
+            if !(report.asks && report.sole_voter == self.shared.config.node) {
+                self.tails.complain(from, self.shared.world.monotonic_ms);
+            }
             return Ok(());
         }
         if !self.shared.config.accepts_loss && !faults::is_active(Fault::TailIgnored) {
