@@ -120,6 +120,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("engine::limits::RECORDS_CROWDED", number(engine::RECORDS_CROWDED)),
         ("engine::limits::LANES_MAX", number(engine::LANES_MAX)),
         ("engine::limits::DEDUPLICATION_IDS_MAX", number(engine::DEDUPLICATION_IDS_MAX)),
+        ("engine::limits::MEMBER_CHANGES_MAX", number(engine::MEMBER_CHANGES_MAX)),
         ("engine::limits::REDRIVES_MAX", number(engine::REDRIVES_MAX)),
         ("engine::limits::ATTEMPTS_MAX", number(engine::ATTEMPTS_MAX)),
         ("engine::limits::FOLLOWER_IDS_MAX", number(engine::FOLLOWER_IDS_MAX)),

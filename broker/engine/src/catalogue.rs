@@ -181,6 +181,8 @@ pub struct Catalogue {
     cluster_id: u128,
     handle_key: [u8; 32],
     seats: Vec<Seat>,
+    /// Stamps of the latest changes of the seats, oldest first.
+    member_changes: Vec<u64>,
     /// None: nobody has ordered one.
     replication_factor: Option<u8>,
     growths: Vec<Growth>,

@@ -12,6 +12,8 @@ pub const SEQUENCE_MAX: u64 = 1 << 54;
 pub const RECEIVE_BYTES_MAX: u32 = 1 << 20;
 /// Shards of a Broker: the shard takes 9 bits of a message id.
 pub const SHARDS_MAX: u16 = (1 << 9) - 1;
+/// Changes of the members whose stamps the catalogue keeps. They tell a broker that was away from one of another history.
+pub const MEMBER_CHANGES_MAX: usize = 64;
 /// Messages of one shard that are in flight or delayed; about 150 bytes of memory each. They end by themselves. A queue may
 /// have as many as it leaves free, so that a quiet one finds room beside any number of busy ones.
 pub const HIDDEN_MAX: usize = 1_000_000;

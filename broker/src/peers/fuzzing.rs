@@ -105,6 +105,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
         PeerBody::Rejected { term: 4, number: 7, rejection: Rejection::DiskFull },
         PeerBody::Report(Box::new(Report {
             lineage: u64::MAX,
+            members_changed_ms: 1 << 40,
             sole_voter: 1,
             own: vec![(9, 2), (1 << 40, 3)],
             yours: vec![(7, 1)],

@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use super::members::Founder;
 use crate::replication::NodeId;
 
-const PROTOCOL: u8 = 5;
+const PROTOCOL: u8 = 6;
 const MAGIC: &[u8] = b"cmq-peer";
 /// Bytes of a greeting or of its answer at most.
 const BYTES_MAX: usize = 4 << 10;

@@ -8,6 +8,7 @@ pub mod browse;
 mod copy;
 mod leads;
 mod limits;
+mod lineage;
 mod orders;
 mod pulses;
 mod reports;

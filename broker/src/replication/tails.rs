@@ -28,6 +28,8 @@ pub type Tail = (u64, u64);
 pub struct Report {
     /// Names the history of the sender's data: a restore, or a repair with losses, begins another one. 0: it has none yet.
     pub lineage: u64,
+    /// Stamp of the latest change of the members that the sender has applied.
+    pub members_changed_ms: u64,
     /// The node that alone votes in all groups, as far as the sender knows; 0: none does.
     pub sole_voter: NodeId,
     /// The newest entries that the sender has for good.
@@ -44,7 +46,7 @@ pub struct Report {
 
 impl Report {
     pub(crate) fn encode(&self, out: &mut Writer) {
-        put_tails(out.int(self.lineage).int(self.sole_voter), &self.own);
+        put_tails(out.int(self.lineage).int(self.members_changed_ms).int(self.sole_voter), &self.own);
         put_tails(out, &self.yours);
         out.int(self.floors.len() as u64);
         self.floors.iter().for_each(|floor| _ = out.int(*floor));
@@ -54,6 +56,7 @@ impl Report {
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             lineage: from.int()?,
+            members_changed_ms: from.int()?,
             sole_voter: from.int()?,
             own: get_tails(from)?,
             yours: get_tails(from)?,

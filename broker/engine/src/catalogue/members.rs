@@ -7,6 +7,7 @@
 use super::{Applied, Catalogue, CatalogueEvent, CatalogueRefusal};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
+use crate::limits::MEMBER_CHANGES_MAX;
 
 /// Members of a Broker at most.
 pub const MEMBERS_MAX: usize = 9;
@@ -119,6 +120,18 @@ impl Catalogue {
         self.seats.iter().filter(|seat| seat.is_wanted)
     }
 
+    /// Stamp of the latest change of the members; 0: there was none.
+    pub fn members_changed_ms(&self) -> u64 {
+        self.member_changes.last().copied().unwrap_or(0)
+    }
+
+    /// Whether another catalogue, whose members changed last at this stamp, cannot be this one or an earlier state of it.
+    pub fn lacks_member_change(&self, stamp_ms: u64) -> bool {
+        let changes = &self.member_changes;
+        let is_forgotten = changes.len() == MEMBER_CHANGES_MAX && stamp_ms < changes[0];
+        stamp_ms > 0 && !is_forgotten && !changes.contains(&stamp_ms)
+    }
+
     /// How many members store each message, where there are so many.
     pub fn replication_factor(&self) -> u8 {
         self.replication_factor.unwrap_or(REPLICATION_FACTORS[0])
@@ -179,6 +192,10 @@ impl Catalogue {
             return Ok((None, None));
         }
         self.seats = seats;
+        if self.member_changes.len() == MEMBER_CHANGES_MAX {
+            self.member_changes.remove(0);
+        }
+        self.member_changes.push(self.stamp_ms);
         self.place();
         self.revision += 1;
         Ok((None, Some(CatalogueEvent::Members(self.seats.clone()))))

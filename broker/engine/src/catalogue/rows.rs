@@ -8,7 +8,7 @@ use super::{
 };
 use crate::attributes::QueueAttributes;
 use crate::codec::{DecodeError, Reader, Writer};
-use crate::limits::{REDRIVES_MAX, REWINDS_MAX, SHARDS_MAX};
+use crate::limits::{MEMBER_CHANGES_MAX, REDRIVES_MAX, REWINDS_MAX, SHARDS_MAX};
 use crate::row::RowKey;
 use crate::version::EngineVersion;
 
@@ -47,6 +47,7 @@ impl Catalogue {
                 out.list(&self.seats, Seat::encode).list(&self.growths, Growth::encode);
                 out.u8(self.replication_factor.unwrap_or(0));
                 out.list(&self.plan, |slots, out| _ = out.blob(slots));
+                out.list(&self.member_changes, |stamp_ms, out| _ = out.int(*stamp_ms));
             }
             RowKey::Queue(epoch) => match self.names.get(&epoch.queue) {
                 Some(name) => {
@@ -92,6 +93,9 @@ impl Catalogue {
                 self.growths = from.list(usize::from(SHARDS_MAX), Growth::decode)?;
                 self.replication_factor = Some(from.u8()?).filter(|factor| *factor > 0);
                 self.plan = from.list(usize::from(SHARDS_MAX), |from| Ok(from.blob()?.to_vec()))?;
+                if !from.is_empty() {
+                    self.member_changes = from.list(MEMBER_CHANGES_MAX, Reader::int)?;
+                }
             }
             RowKey::Queue(epoch) if from.flag()? => {
                 let entry = QueueEntry {

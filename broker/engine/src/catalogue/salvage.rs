@@ -118,6 +118,7 @@ impl Catalogue {
     pub fn begin_elsewhere(&mut self, cluster_id: u128, handle_key: [u8; 32]) {
         (self.cluster_id, self.handle_key) = (cluster_id, handle_key);
         self.seats.clear();
+        self.member_changes.clear();
         // Newcomers with the numbers of the old voters would elect a leader among themselves, of an empty shard.
         for growth in &mut self.growths {
             (growth.voters, growth.learners) = (vec![1], Vec::new());

@@ -3,14 +3,14 @@
 
 use std::collections::BTreeSet;
 
-use cmq_engine::catalogue::{Catalogue, Seat};
+use cmq_engine::catalogue::Catalogue;
 use cmq_engine::faults::{self, Fault};
 use raft::eraftpb::MessageType::{
     MsgRequestPreVote, MsgRequestPreVoteResponse, MsgRequestVote, MsgRequestVoteResponse,
 };
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::Driver;
+use super::lineage::History;
 use crate::replication::group::Group;
 use crate::replication::tails::{Report, Tail, Tails};
 use crate::replication::{Fatal, GroupId, NodeId, PeerBody, PeerMessage, Token, keys};
@@ -55,18 +55,13 @@ impl<T: Token> Driver<T> {
         unheard.into_iter().for_each(|node| self.send_report(node));
     }
 
-    /// Whatever rewrites the history of a volume gives it a new key for receipt handles, so that key tells histories apart.
-    fn lineage(&self) -> u64 {
-        let key = self.groups[0].machine.catalogue().map(Catalogue::handle_key);
-        key.filter(|key| **key != [0; 32]).map_or(0, |key| xxh3_64(key))
-    }
-
     fn send_report(&mut self, to: NodeId) {
         // Nobody can replace the data of an only voter, and a repair may shorten it.
         let echo =
             |(group, tail): (&Group<T>, &Tail)| if group.has_several_voters() { *tail } else { (0, 0) };
         let report = Report {
             lineage: self.lineage(),
+            members_changed_ms: self.groups[0].machine.catalogue().map_or(0, Catalogue::members_changed_ms),
             sole_voter: self.sole_voter(),
             own: self.groups.iter().map(Group::tail).collect(),
             yours: self.groups.iter().zip(self.tails.of(to)).map(echo).collect(),
@@ -123,57 +118,17 @@ impl<T: Token> Driver<T> {
             .any(|(index, term)| (last_term, last) < (term, index))
     }
 
-    /// The node that alone votes in all groups; 0: none does.
-    fn sole_voter(&self) -> NodeId {
-        let first = self.groups[0].members().voters.first().copied().unwrap_or_default();
-        let is_sole = self.groups.iter().all(|group| group.has_vote(first) && !group.has_several_voters());
-        if is_sole { first } else { 0 }
-    }
-
-    /// Whether the data of two nodes must stay apart.
-    fn is_foreign(&self, from: NodeId, report: &Report) -> bool {
-        let lineage = self.lineage();
-        lineage != report.lineage
-            && lineage != 0
-            && report.lineage != 0
-            && !self.is_after_repair(from, report)
-    }
-
-    /// Whether one of two nodes is the only voter for both, and can send the other one nothing except snapshots. So it is after its
-    /// repair. Entries would be added to the other history.
-    fn is_after_repair(&self, from: NodeId, report: &Report) -> bool {
-        let (voter, catalogue) = (self.sole_voter(), &self.groups[0]);
-        // Only the other one knows where its log ends: it asks until it has agreed.
-        let leads =
-            || !report.asks && report.own.first().is_some_and(|(index, _)| *index < catalogue.floor());
-        let follows = || report.floors.first().is_some_and(|floor| catalogue.last().0 < *floor);
-        voter == report.sole_voter
-            && (voter == self.shared.config.node && leads() || voter == from && follows())
-    }
-
-    /// Whether the sender votes with others and counts on this node's log, while here one decides alone and never knew the sender.
-    /// Those that have left keep their seats, so they do not stop a node that was repaired since.
-    fn is_displaced_by(&self, from: NodeId, report: &Report) -> bool {
-        let mut seats = self.groups[0].machine.catalogue().into_iter().flat_map(Catalogue::seats);
-        let newest = |seat: &Seat| seat.node().max(seat.former_node().unwrap_or(0));
-        report.yours.iter().any(|(index, _)| *index > 0)
-            && !self.groups[0].has_several_voters()
-            && !seats.any(|seat| seat.member.slot == Seat::slot_of(from) && newest(seat) >= from)
-    }
-
     fn take_report(&mut self, from: NodeId, report: &Report) -> Result<(), Fatal> {
-        let is_foreign = self.is_foreign(from, report);
-        // Until it serves, a node may yet apply the entries by which the others came.
-        if (is_foreign || self.groups[0].is_serving()) && self.is_displaced_by(from, report) {
-            return Err(Fatal::Displaced { peer: from });
-        }
-        if is_foreign {
-            self.tails.heard.remove(&from);
-            // One that follows this node may yet agree, and complains itself if it does not.
-            if !(report.asks && report.sole_voter == self.shared.config.node) {
-                self.tails.complain(from, self.shared.world.monotonic_ms);
+        match self.history_of(from, report) {
+            History::Shared => {}
+            History::Displaces => return Err(Fatal::Displaced { peer: from }),
+            apart @ (History::Undecided | History::Foreign) => {
+                self.tails.heard.remove(&from);
+                if apart == History::Foreign {
+                    self.tails.complain(from, self.shared.world.monotonic_ms);
+                }
+                return Ok(());
             }
-            return Ok(());
         }
         if !self.shared.config.accepts_loss && !faults::is_active(Fault::TailIgnored) {
             for (group, &(committed, term)) in (0_u16..).zip(&report.yours) {
