@@ -33,8 +33,9 @@ pub(crate) enum State {
     Leased { since_ms: u64, until_ms: u64 },
     /// Hidden after a lease that ended, until the stamp reaches `until_ms`: its queue lets it wait before it is tried again.
     Waiting { until_ms: u64 },
-    /// Ready again after a lease, or after a delay where it needs a timer for its age.
-    Returned,
+    /// Ready again after a lease, or after a delay where it needs a timer for its age. It waits until `fresh` has reached
+    /// `behind`, which is 0 except for a message that has failed often.
+    Returned { behind: u64 },
     /// Finished before `fresh` passed it, which forgets it.
     Finished,
 }
@@ -57,6 +58,16 @@ impl Record {
         matches!(self.state, State::Waiting { .. })
     }
 
+    pub(crate) fn is_returned(&self) -> bool {
+        matches!(self.state, State::Returned { .. })
+    }
+
+    /// None unless it came back.
+    fn turn(&self, sequence: u64) -> Option<Turn> {
+        let State::Returned { behind } = self.state else { return None };
+        Some(Turn { behind, receives: if behind > 0 { self.slot.receive_count } else { 0 }, sequence })
+    }
+
     fn lease(&mut self, stamp_ms: u64, until_ms: u64) {
         self.state = State::Leased { since_ms: stamp_ms, until_ms };
         self.generation += 1;
@@ -67,12 +78,21 @@ impl Record {
     }
 }
 
+/// Place of a message among those of its lane that came back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    behind: u64,
+    /// Makes those take turns that wait behind the same message; 0 for the others.
+    receives: u32,
+    sequence: u64,
+}
+
 /// What a lane can hand out next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Head {
     /// Nothing.
     None,
-    /// The oldest message that came back.
+    /// A message that came back.
     Returned(u64),
     /// The oldest untouched message.
     Fresh,
@@ -135,7 +155,7 @@ pub(crate) struct Lane {
     /// The slots of the open chunk from `fresh` on; the last one has the sequence `tail - 1`.
     open: OpenChunk,
     pub(crate) records: BTreeMap<u64, Record>,
-    returned: BTreeSet<u64>,
+    returned: BTreeSet<Turn>,
     pub(crate) in_flight: u32,
     /// Those of them that wait after a lease, and that nobody works on.
     waiting: u32,
@@ -222,8 +242,9 @@ impl Lane {
         let sequence = self.tail;
         self.tail += 1;
         self.fresh = self.tail;
-        self.records.insert(sequence, Record::new(slot, State::Returned));
-        self.returned.insert(sequence);
+        let record = Record::new(slot, State::Returned { behind: 0 });
+        self.records.insert(sequence, record);
+        self.returned.extend(record.turn(sequence));
         sequence
     }
 
@@ -311,7 +332,7 @@ impl Lane {
 
     /// Leases the first untouched message, whose slot is `slot`. [`Lane::pass_fresh`] must follow.
     pub(crate) fn lease_fresh(&mut self, slot: Slot, stamp_ms: u64, until_ms: u64) -> Record {
-        let mut record = Record::new(slot, State::Returned);
+        let mut record = Record::new(slot, State::Returned { behind: 0 });
         record.lease(stamp_ms, until_ms);
         self.records.insert(self.fresh, record);
         self.in_flight += 1;
@@ -321,15 +342,15 @@ impl Lane {
     /// Leases a message that came back.
     pub(crate) fn lease_returned(&mut self, sequence: u64, stamp_ms: u64, until_ms: u64) -> Option<Record> {
         let record = self.records.get_mut(&sequence)?;
-        self.returned.remove(&sequence);
+        self.returned.remove(&record.turn(sequence)?);
         record.lease(stamp_ms, until_ms);
         self.in_flight += 1;
         Some(*record)
     }
 
     /// Makes a message ready where it stands, and says whether it keeps its record. A delayed one that `fresh` has not passed is then as
-    /// if it was never delayed.
-    pub(crate) fn give_back(&mut self, sequence: u64) -> bool {
+    /// if it was never delayed. With `goes_last` it waits for all that the lane has now.
+    pub(crate) fn give_back(&mut self, sequence: u64, goes_last: bool) -> bool {
         let Some(record) = self.records.get_mut(&sequence) else { return false };
         match record.state {
             State::Leased { .. } | State::Waiting { .. } => {
@@ -341,17 +362,17 @@ impl Lane {
                 self.records.remove(&sequence);
                 return false;
             }
-            State::Returned | State::Finished => return true,
+            State::Returned { .. } | State::Finished => return true,
         }
-        record.state = State::Returned;
-        self.returned.insert(sequence);
+        record.state = State::Returned { behind: if goes_last { self.tail } else { 0 } };
+        self.returned.extend(record.turn(sequence));
         true
     }
 
     /// Hides a message that was handed out until another time, also when its lease has ended.
     pub(crate) fn hide(&mut self, sequence: u64, since_ms: u64, until_ms: u64) {
         let Some(record) = self.records.get_mut(&sequence) else { return };
-        self.in_flight += u32::from(self.returned.remove(&sequence));
+        self.in_flight += u32::from(record.turn(sequence).is_some_and(|turn| self.returned.remove(&turn)));
         self.waiting -= u32::from(record.is_waiting());
         record.state = State::Leased { since_ms, until_ms };
     }
@@ -416,7 +437,7 @@ impl Lane {
         self.waiting -= u32::from(finished.is_waiting());
         match finished.state {
             State::Leased { .. } | State::Waiting { .. } => self.in_flight -= 1,
-            State::Returned => _ = self.returned.remove(&sequence),
+            State::Returned { .. } => _ = self.returned.remove(&finished.turn(sequence)?),
             State::Delayed { .. } => {}
             State::Finished => return None,
         }
@@ -428,24 +449,25 @@ impl Lane {
         Some(finished)
     }
 
-    /// When the message was sent that is handed out next.
-    pub(crate) fn next_sent_ms(&self, is_fifo: bool) -> Option<u64> {
-        match self.head(is_fifo, 0) {
-            Head::None => None,
-            Head::Returned(sequence) => self.records.get(&sequence).map(|record| record.slot.sent_ms),
-            Head::Fresh => Some(self.fresh_sent_ms),
-        }
-    }
-
     /// What can be handed out next. `leased_now` messages were handed out by the same operation.
     pub(crate) fn head(&self, is_fifo: bool, leased_now: u32) -> Head {
         if is_fifo {
             return self.strict_head(leased_now);
         }
         match self.returned.first() {
-            Some(sequence) => Head::Returned(*sequence),
-            None if self.has_fresh() => Head::Fresh,
-            None => Head::None,
+            Some(turn) if turn.behind <= self.fresh => Head::Returned(turn.sequence),
+            _ if self.has_fresh() => Head::Fresh,
+            _ => Head::None,
+        }
+    }
+
+    /// The first by its sequence of those that can be handed out, whoever's turn it is.
+    pub(crate) fn first_ready(&self, is_fifo: bool) -> Head {
+        // At most `RETURNED_MAX` wait behind others.
+        let behind = self.returned.iter().rev().take_while(|turn| turn.behind > 0);
+        match behind.chain(self.returned.first()).map(|turn| turn.sequence).min() {
+            Some(sequence) if !is_fifo => Head::Returned(sequence),
+            _ => self.head(is_fifo, 0),
         }
     }
 
@@ -453,7 +475,7 @@ impl Lane {
     fn strict_head(&self, leased_now: u32) -> Head {
         let leased_now = if faults::is_active(Fault::GroupUnlocked) { u32::MAX } else { leased_now };
         match self.returned.first() {
-            Some(sequence) => {
+            Some(Turn { sequence, .. }) => {
                 // All before the first that came back are out. It looks at one more than may be.
                 let is_behind = self.records.range(..sequence).nth(leased_now as usize).is_some();
                 if is_behind { Head::None } else { Head::Returned(*sequence) }

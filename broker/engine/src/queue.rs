@@ -25,8 +25,8 @@ use crate::catalogue::{Redrive, Rewind};
 use crate::chunk::{ChunkKey, NamedPages};
 use crate::deduplication::Deduplication;
 use crate::faults::{self, Fault};
-use crate::lane::{Lane, ReadyKey};
-use crate::limits::{LANES_TOUCHED_MAX, OUT_MAX, PRIORITY_MAX};
+use crate::lane::{Head, Lane, ReadyKey};
+use crate::limits::{LANES_TOUCHED_MAX, OUT_MAX, PRIORITY_MAX, RECEIVES_IN_FRONT};
 use crate::message::{DEFAULT_LANE, LaneId, QueueEpoch, Slot};
 use crate::outcome::{Effects, Totals};
 use crate::row::Dirty;
@@ -86,8 +86,8 @@ pub struct Next {
     pub rank: u8,
     /// About when it was sent, milliseconds since 1970.
     pub sent_ms: u64,
-    /// Whether the queue has message groups here, which take turns.
-    pub has_groups: bool,
+    /// Whether its age gives it no right to go before other shards: the queue has message groups here, or the message has failed often.
+    pub takes_turns: bool,
 }
 
 /// What an operation reads and changes beside the queue itself.
@@ -237,18 +237,24 @@ impl Queue {
         if self.attributes.paused {
             return None;
         }
-        let (id, sent_ms) = if let Some((.., id)) = self.ready.first().filter(|_| self.room() > 0) {
-            (id, self.lanes.get(id).and_then(|lane| lane.next_sent_ms(self.is_fifo())))
+        let (id, head) = if let Some((.., id)) = self.ready.first().filter(|_| self.room() > 0) {
+            (id, self.lanes.get(id)?.head(self.is_fifo(), 0))
         } else {
             let (_, id, sequence) = self.timers.first().filter(|(due_ms, ..)| *due_ms <= stamp_ms)?;
-            let record = self.lanes.get(id).and_then(|lane| lane.records.get(sequence));
-            (id, record.map(|record| record.slot.sent_ms))
+            (id, Head::Returned(*sequence))
+        };
+        let lane = self.lanes.get(id)?;
+        let (sent_ms, receives) = match head {
+            Head::Returned(sequence) => {
+                lane.records.get(&sequence).map(|record| (record.slot.sent_ms, record.generation))?
+            }
+            Head::Fresh | Head::None => (lane.fresh_sent_ms, 0),
         };
         let is_first = self.is_fifo() || self.rewound.contains(id);
         Some(Next {
             rank: if is_first { 0 } else { PRIORITY_MAX - priority_of(*id) },
-            sent_ms: sent_ms.unwrap_or(u64::MAX),
-            has_groups: !self.groups.is_empty(),
+            sent_ms,
+            takes_turns: !self.groups.is_empty() || receives >= RECEIVES_IN_FRONT,
         })
     }
 

@@ -87,13 +87,14 @@ impl Lane {
             record.slot.encode(&base, &mut out);
             base = record.slot;
             match record.state {
-                State::Returned => out.u8(0),
+                State::Returned { behind: 0 } => out.u8(0),
                 State::Delayed { due_ms } => out.u8(1).delta(due_ms, base.sent_ms),
                 State::Leased { since_ms, until_ms } => {
                     out.u8(2).delta(since_ms, base.sent_ms).delta(until_ms, since_ms)
                 }
                 State::Finished => out.u8(3),
                 State::Waiting { until_ms } => out.u8(4).delta(until_ms, base.sent_ms),
+                State::Returned { behind } => out.u8(5).int(behind),
             };
             out.int(u64::from(record.generation));
         }
@@ -108,7 +109,7 @@ impl Lane {
             let sequence = from.int()?;
             base = Slot::decode(&base, &mut from)?;
             let state = match from.u8()? {
-                0 => State::Returned,
+                0 => State::Returned { behind: 0 },
                 1 => State::Delayed { due_ms: from.delta(base.sent_ms)? },
                 2 => {
                     let since_ms = from.delta(base.sent_ms)?;
@@ -116,13 +117,15 @@ impl Lane {
                 }
                 3 => State::Finished,
                 4 => State::Waiting { until_ms: from.delta(base.sent_ms)? },
+                5 => State::Returned { behind: from.int()? },
                 _ => return Err(from.error()),
             };
             let record = Record { slot: base, state, generation: from.int32()? };
             let is_in_place = sequence < self.tail && sequence / CHUNK_MESSAGES == number;
             // What was handed out is below `fresh`; what is finished needs no record there.
             let is_possible = match state {
-                State::Leased { .. } | State::Waiting { .. } | State::Returned => sequence < self.fresh,
+                State::Leased { .. } | State::Waiting { .. } => sequence < self.fresh,
+                State::Returned { behind } => sequence < self.fresh && behind <= self.tail,
                 State::Finished => sequence >= self.fresh,
                 State::Delayed { .. } => true,
             };
@@ -130,7 +133,7 @@ impl Lane {
                 return Err(from.error());
             }
             match state {
-                State::Returned => _ = self.returned.insert(sequence),
+                State::Returned { .. } => self.returned.extend(record.turn(sequence)),
                 State::Leased { .. } | State::Waiting { .. } => {
                     self.in_flight += 1;
                     self.waiting += u32::from(record.is_waiting());

@@ -127,7 +127,9 @@ impl Walk<'_> {
             self.look(Place { lane: here.id, sequence })?;
             match (here.lane.records.get(&sequence), slot) {
                 (Some(record), _) => self.record(here, sequence, record),
-                (None, Some(slot)) => self.visit(here, sequence, Record::new(slot, State::Returned)),
+                (None, Some(slot)) => {
+                    self.visit(here, sequence, Record::new(slot, State::Returned { behind: 0 }))
+                }
                 (None, None) => {}
             }
         }
@@ -136,7 +138,7 @@ impl Walk<'_> {
 
     fn record(&mut self, here: Here<'_>, sequence: u64, record: &Record) {
         let is_visited = match record.state {
-            State::Returned => self.visited.ready,
+            State::Returned { .. } => self.visited.ready,
             State::Leased { .. } | State::Waiting { .. } => self.visited.in_flight,
             State::Delayed { .. } => self.visited.delayed,
             State::Finished => false,
@@ -148,8 +150,8 @@ impl Walk<'_> {
 
     fn visit(&mut self, here: Here<'_>, sequence: u64, record: Record) {
         let state = match record.state {
-            State::Returned if !here.lane.is_stored() => MessageState::Deleted,
-            State::Returned => MessageState::Ready,
+            State::Returned { .. } if !here.lane.is_stored() => MessageState::Deleted,
+            State::Returned { .. } => MessageState::Ready,
             State::Leased { until_ms, .. } | State::Waiting { until_ms } => {
                 MessageState::InFlight { until_ms }
             }

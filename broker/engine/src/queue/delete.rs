@@ -58,7 +58,7 @@ impl Queue {
         }
         let is_live = match record.state {
             State::Leased { until_ms, .. } => until_ms > stamp_ms || stale == StaleHandle::Accept,
-            State::Waiting { .. } | State::Returned => stale == StaleHandle::Accept,
+            State::Waiting { .. } | State::Returned { .. } => stale == StaleHandle::Accept,
             State::Delayed { .. } => return Err(Deleted::Stale),
             State::Finished => return Err(Deleted::Gone),
         };
@@ -81,7 +81,7 @@ impl Queue {
         match record.state {
             State::Leased { .. } | State::Waiting { .. } => self.in_flight -= 1,
             State::Delayed { .. } => self.delayed -= 1,
-            State::Returned | State::Finished => {}
+            State::Returned { .. } | State::Finished => {}
         }
         if let Some(due_ms) = self.timer_ms(&record, role) {
             self.timers.remove(&(due_ms, id, sequence));

@@ -4,7 +4,7 @@ use super::{AGAIN_LANE, Cause, Context, DELAYED_LANE, Move, Queue, priority_of};
 use crate::attributes::DeadLetterRule;
 use crate::faults::{self, Fault};
 use crate::lane::{Record, Role, State};
-use crate::limits::{CHUNK_MESSAGES, RETURNED_MAX};
+use crate::limits::{CHUNK_MESSAGES, RECEIVES_IN_FRONT, RETURNED_MAX};
 use crate::message::{DEFAULT_LANE, DeadLetter, DeadLetterReason, LaneId, Slot};
 use crate::row::RowKey;
 
@@ -21,7 +21,7 @@ impl Queue {
             let record = lane.records[&sequence];
             if !self.ages().is_too_old(&record.slot, lane.role, context.stamp_ms) {
                 self.end_lease(id, sequence, context);
-            } else if self.is_fifo() && self.moves_by_age() && record.state != State::Returned {
+            } else if self.is_fifo() && self.moves_by_age() && !record.is_returned() {
                 // Those in front of it may not have moved yet. Among them it goes by its age, and so in its turn.
                 self.make_ready(id, sequence, context);
             } else {
@@ -71,8 +71,12 @@ impl Queue {
     /// front of it in its group were handed out. Elsewhere it keeps its place, where a
     /// handle finds it, only as long as few others do; else it goes where it costs no memory. One that moves by its age needs
     /// a timer of its own, and so stays in memory unless the shard is crowded.
+    ///
+    /// One that has failed often keeps its place too, but its turn comes last, unless the queue has a rule of its own for failures.
     pub(super) fn make_ready(&mut self, id: LaneId, sequence: u64, context: &mut Context<'_>) {
         let (is_fifo, moves_by_age) = (self.is_fifo(), self.moves_by_age());
+        let has_rule =
+            is_fifo || self.attributes.dead_letter.is_some() || self.attributes.retry_backoff.is_some();
         // Behind untouched messages it could not have a timer.
         let is_timed_elsewhere =
             id == DELAYED_LANE && !self.lanes.get(&AGAIN_LANE).is_some_and(|lane| lane.has_fresh());
@@ -88,13 +92,14 @@ impl Queue {
                 let is_timed = moves_by_age && !is_timed_elsewhere && !context.is_crowded;
                 (false, is_fifo || sequence >= lane.fresh || is_timed)
             }
-            State::Returned | State::Finished => return,
+            State::Returned { .. } | State::Finished => return,
         };
         if !stays {
             self.finish(id, sequence, context);
             return self.put_behind(id, role, record.slot, context);
         }
-        let has_record = lane.give_back(sequence);
+        let has_record =
+            lane.give_back(sequence, is_leased && !has_rule && record.generation >= RECEIVES_IN_FRONT);
         if let Some(due_ms) = self.timer_ms(&record, role) {
             self.timers.remove(&(due_ms, id, sequence));
         }
@@ -255,7 +260,7 @@ impl Queue {
             State::Leased { until_ms, .. } => Some(until_ms),
             // A longer wait could end after the retention, when it is too late for the dead-letter queue.
             State::Waiting { until_ms } => Some(until_ms.min(too_old_ms())),
-            State::Returned => Some(too_old_ms()),
+            State::Returned { .. } => Some(too_old_ms()),
             State::Finished => None,
         }
     }

@@ -52,7 +52,7 @@ impl Queue {
         let lane = self.stored_lane(message).ok_or(Handled::Missing)?;
         match lane.records.get(&message.sequence) {
             Some(record) => match record.state {
-                State::Returned => Ok(record.slot),
+                State::Returned { .. } => Ok(record.slot),
                 State::Finished => Err(Handled::Missing),
                 State::Leased { .. } | State::Waiting { .. } | State::Delayed { .. } => {
                     Err(Handled::Unsuited)
@@ -146,7 +146,7 @@ impl Queue {
         };
         match record.state {
             State::Finished => return Handled::Missing,
-            State::Returned => return Handled::Unsuited,
+            State::Returned { .. } => return Handled::Unsuited,
             State::Leased { .. } | State::Waiting { .. } | State::Delayed { .. }
                 if record.generation != message.generation =>
             {

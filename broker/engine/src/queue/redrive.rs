@@ -288,10 +288,10 @@ impl Queue {
 }
 
 impl Lane {
-    /// The next message that has to leave: what came back first, as for a receive. None also when its page is not at hand, or
+    /// The next message that has to leave: the first in its lane. None also when its page is not at hand, or
     /// others of its group are out.
     fn leaving_head(&self, is_fifo: bool, fresh: impl Fn(&Self) -> Option<Slot>) -> Option<(u64, Slot)> {
-        match self.head(is_fifo, 0) {
+        match self.first_ready(is_fifo) {
             Head::Returned(sequence) if sequence < self.leaves_before => {
                 Some((sequence, self.records.get(&sequence)?.slot))
             }
@@ -302,7 +302,7 @@ impl Lane {
 
     /// Whether nothing has to leave any more. What is out now stays.
     fn has_given_all(&self, is_fifo: bool) -> bool {
-        match self.head(is_fifo, 0) {
+        match self.first_ready(is_fifo) {
             Head::None => !is_fifo || self.in_flight == 0 && !self.is_held_up(),
             Head::Returned(sequence) => sequence >= self.leaves_before,
             Head::Fresh => self.fresh >= self.leaves_before,

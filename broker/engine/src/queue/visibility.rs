@@ -32,14 +32,14 @@ impl Queue {
             State::Leased { since_ms, until_ms } if is_latest && until_ms > context.stamp_ms => since_ms,
             // Nobody else has it: its receiver may hide it once more, unless others took its place in the group.
             State::Leased { .. } if is_latest && stale == StaleHandle::Accept => context.stamp_ms,
-            State::Waiting { .. } | State::Returned
+            State::Waiting { .. } | State::Returned { .. }
                 if is_latest
                     && stale == StaleHandle::Accept
                     && (visibility_ms == 0 || self.may_lease(lane)) =>
             {
                 context.stamp_ms
             }
-            State::Leased { .. } | State::Waiting { .. } | State::Returned | State::Delayed { .. } => {
+            State::Leased { .. } | State::Waiting { .. } | State::Returned { .. } | State::Delayed { .. } => {
                 return VisibilityChange::NotInFlight;
             }
         };
@@ -58,7 +58,7 @@ impl Queue {
             if let Some(due_ms) = self.timer_ms(&record, role) {
                 self.timers.remove(&(due_ms, id, sequence));
             }
-            self.in_flight += u64::from(record.state == State::Returned);
+            self.in_flight += u64::from(record.is_returned());
             self.timers.insert((until_ms, id, sequence));
             context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
         }

@@ -17,7 +17,7 @@ use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueId, QueueKind
 use cmq_engine::browse::Place;
 use cmq_engine::catalogue::Redrive;
 use cmq_engine::command::NewMessage;
-use cmq_engine::limits::RETURNED_MAX;
+use cmq_engine::limits::{RECEIVES_IN_FRONT, RETURNED_MAX};
 use cmq_engine::message::{BodyRef, DeadLetter, DeliveryId, QueueEpoch};
 
 use attempts::Attempt;
@@ -299,11 +299,16 @@ impl Queue {
             return first.filter(|message| message.state == State::Ready);
         }
         let ready = mates.filter(|message| message.state == State::Ready);
-        let is_untouched = |message: &Message| message.generation == 0;
+        let turn = |message: &Message| (self.may_wait_behind(message), message.generation == 0);
         if *line == Line::Rewound {
-            return ready.min_by_key(|message| (is_untouched(message), message.sent_ms, message.body));
+            return ready.min_by_key(|message| (turn(message), message.sent_ms, message.body));
         }
-        ready.min_by_key(|message| (is_untouched(message), message.due_ms))
+        ready.min_by_key(|message| (turn(message), message.due_ms))
+    }
+
+    /// Whether it has failed so often that others may pass it. Cases of their own check when its turn comes.
+    fn may_wait_behind(&self, message: &Message) -> bool {
+        !self.is_fifo() && message.generation >= RECEIVES_IN_FRONT
     }
 
     /// Whether a message group has as many messages that count as its queue allows.

@@ -270,11 +270,11 @@ impl<T: Token> Driver<T> {
     }
 
     /// The shard from which a receive takes next, of those that have something ready and a leader: the least [`Candidate`]. Of equals it
-    /// is the one whose message is the oldest; older ones that are delayed for days do not count. Where there are message groups it is
-    /// any of them, or a long backlog of one group would hold up groups of other shards. One that repeats a receive which is still on
-    /// its way follows that.
+    /// is the one whose message is the oldest; older ones that are delayed for days do not count. It is any of them where a long
+    /// backlog of one message group, or a message that always fails, would hold up the other shards. One that repeats a receive which
+    /// is still on its way follows that.
     fn choose_for_receive(&mut self, waiter: &Waiter<T>) -> Option<usize> {
-        let (queue, mut oldest, mut any, mut has_groups) = (waiter.queue, None, None, false);
+        let (queue, mut oldest, mut any, mut takes_turns) = (waiter.queue, None, None, false);
         let first = |so_far: Option<Candidate>, other| Some(so_far.map_or(other, |best| best.min(other)));
         let followed =
             waiter.attempt.and_then(|attempt| self.shared.attempts.get(&(queue, attempt)).copied());
@@ -303,9 +303,9 @@ impl<T: Token> Driver<T> {
             };
             oldest = first(oldest, candidate);
             any = first(any, Candidate { order: chance, ..candidate });
-            has_groups |= next.has_groups;
+            takes_turns |= next.takes_turns;
         }
-        let chosen = if has_groups { any } else { oldest };
+        let chosen = if takes_turns { any } else { oldest };
         chosen.map(|chosen| chosen.at).filter(|_| self.has_leases_left(queue))
     }
 

@@ -464,3 +464,20 @@ fn a_node_lends_no_copy_before_it_has_replayed_its_log() {
     bench.settle(Vec::new());
     assert!(bench.driver.begin_copy_of(GroupId(1), 0).is_ok());
 }
+
+#[test]
+fn a_message_that_keeps_failing_does_not_hold_up_other_shards() {
+    let mut bench = Bench::new(2);
+    let queue = bench.create("q");
+    for shard in [1, 2] {
+        let (messages, bodies) = (vec![MESSAGE], vec![Bytes::from_static(b"x")]);
+        bench.ask(Request::Send { queue, messages, bodies, home: Some(GroupId(shard)) });
+        bench.world.monotonic_ms += 10;
+    }
+    let receive = Receive { queue, max: 10, wait_ms: 0, visibility_ms: Some(0), attempt: None };
+    let is_from_second = |ticket| match bench.ask(Request::Receive { ticket, receive }) {
+        Reply::Received(received) => received[0].shard == GroupId(2),
+        other => panic!("{other:?}"),
+    };
+    assert!((0..20).any(is_from_second));
+}

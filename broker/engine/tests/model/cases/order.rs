@@ -205,3 +205,75 @@ fn urgent_messages_come_first() {
     assert_eq!(lanes(world.receive(2, 4).0), [9, 9, 8, 1]);
     world.finish();
 }
+
+impl World {
+    /// Receives one message after the other, each visible again at once, and deletes all except those that fail. Gives their sequences.
+    fn work(&mut self, slot: usize, receives: usize, fails: impl Fn(&Delivery) -> bool) -> Vec<u64> {
+        let queue = self.queue(slot);
+        let receive = |_| {
+            let receive = Command::Receive {
+                queue,
+                max: 1,
+                max_bytes: u32::MAX,
+                visibility_ms: Some(0),
+                attempt: None,
+            };
+            let (Outcome::Received { deliveries, .. }, _) = self.apply(receive) else { panic!("refused") };
+            if !fails(&deliveries[0]) {
+                self.delete(&deliveries, StaleHandle::Accept);
+            }
+            self.quiesce();
+            self.checkpoint_and_crash();
+            deliveries[0].id.sequence
+        };
+        (0..receives).map(receive).collect()
+    }
+}
+
+#[test]
+fn a_message_that_failed_three_times_lets_the_backlog_pass() {
+    let mut world = World::new();
+    world.put(PLAIN, |_| ());
+    world.send(PLAIN, plain(3));
+    let fails = |delivery: &Delivery| delivery.id.sequence == 0;
+    assert_eq!(world.work(PLAIN, 4, fails), [0, 0, 0, 1]);
+    world.send(PLAIN, plain(2));
+    assert_eq!(world.work(PLAIN, 6, fails), [2, 0, 3, 4, 0, 0], "later sends do not pass it");
+    world.finish();
+}
+
+#[test]
+fn messages_that_keep_failing_take_turns() {
+    let mut world = World::new();
+    world.put(PLAIN, |_| ());
+    world.send(PLAIN, plain(2));
+    assert_eq!(world.work(PLAIN, 10, |_| true), [0, 0, 0, 1, 1, 1, 0, 1, 0, 1]);
+    world.finish();
+}
+
+#[test]
+fn a_group_of_a_fifo_queue_and_a_queue_with_dead_letters_try_again_first() {
+    let mut world = World::new();
+    world.put(FIFO, |_| ());
+    world.put_with_dead_letters(SOURCE, DeadLetterRule::MaxReceiveCount(9));
+    for slot in [FIFO, SOURCE] {
+        world.send(slot, plain(2));
+        assert_eq!(world.work(slot, 6, |_| true), [0; 6]);
+    }
+    world.finish();
+}
+
+#[test]
+fn a_redrive_takes_a_message_that_waits_behind_newer_ones() {
+    let mut world = World::new();
+    world.put(PLAIN, |_| ());
+    world.put(SOURCE, |_| ());
+    world.send(PLAIN, plain(3));
+    world.work(PLAIN, 3, |_| true);
+    world.run(&Op::Redrive { slot: PLAIN, to: Some(SOURCE), rate: None });
+    world.quiesce();
+    assert_eq!((world.counts(PLAIN).active, world.counts(SOURCE).active), (0, 3));
+    let bodies = Vec::from_iter(world.drain(SOURCE, 3).iter().map(|delivery| delivery.body));
+    assert!(bodies.is_sorted(), "{bodies:?}");
+    world.finish();
+}

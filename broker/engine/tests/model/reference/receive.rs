@@ -87,7 +87,7 @@ impl Queue {
             }
             Line::Ungrouped | Line::Group(_) | Line::Urgent(_) => false,
         };
-        if is_open || self.was_crowded {
+        if is_open || self.was_crowded || self.may_wait_behind(message) {
             return;
         }
         assert_eq!(self.head(line, leased, now).map(|head| head.body), Some(delivery.body), "out of order");
