@@ -194,7 +194,7 @@ impl Pass {
         let (store, tables, mut lacks_room) = (&self.store, self.store.tables(), false);
         for (table, keys) in tables.list(tree).into_iter().take_while(|_| !self.queue.is_over()) {
             let Some(marks @ 1..) = unless_damaged(tables.marks(tree, &keys))? else { continue };
-            let seen = (marks, tables.within(tree, &keys).1);
+            let seen = (marks, tables.planned_bytes(tree, table, &keys));
             let mut plan = match before.remove(&(tree, table)) {
                 Some((known, plan)) if known == seen => plan,
                 _ => unless_damaged(tables.plan(tree, &keys))?.flatten(),
@@ -378,6 +378,33 @@ mod tests {
         });
         run.join().unwrap().unwrap();
         assert_eq!(store.space().reserve_bytes(), RESERVE_BYTES);
+    }
+
+    /// Keys only ascend, so no merge would ever meet them.
+    #[test]
+    fn marks_go_when_the_rows_are_gone_that_they_hid() {
+        let dir = tempfile::tempdir().unwrap();
+        let reclaim =
+            ReclaimPolicy { tree_bytes_min: 1, tight_below_bytes: u64::MAX, ..ReclaimPolicy::default() };
+        let options = Options { reclaim, ..Options::new(dir.path(), MemoryBudget::split(64 * MIB).unwrap()) };
+        let (store, queue) = (DiskStore::open(&options).unwrap(), Arc::new(Queue::new(0)));
+        store.tables().stop_compactor();
+        // No table lies within another one.
+        for (numbers, value) in [(0..200_u64, Some(Bytes::from_static(b"x"))), (100..300, None)] {
+            let mut rows = numbers.map(|row| (Bytes::copy_from_slice(&row.to_be_bytes()), value.clone()));
+            store.tables().ingest(Tree::Log, &mut Pace::at_once(), || Ok(rows.next())).unwrap();
+        }
+        let mut pass = Pass { store: store.clone(), queue, plans: Plans::new(), is_due: false };
+        let mut rows_after_passes = || {
+            for _ in 0..3 {
+                let before = std::mem::take(&mut pass.plans);
+                pass.run(before, false).unwrap();
+            }
+            (store.tables().range(Tree::Log, ..).count(), store.tree_figures(Tree::Log).rows)
+        };
+        assert_eq!(rows_after_passes(), (100, 400), "the marks hide rows that are not worth a rewrite");
+        ingest(&store, 100, None);
+        assert_eq!(rows_after_passes(), (0, 0));
     }
 
     /// What a failed compaction wrote stays until the next open.

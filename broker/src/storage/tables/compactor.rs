@@ -19,6 +19,9 @@ use super::{PILED_RUNS_MAX, damaged, refused};
 /// Nobody reads as of an earlier time, so only the newest version of a row is kept, and only the newest list of tables.
 pub(super) const KEEP_FROM: SeqNo = SeqNo::MAX;
 
+/// Bytes a row for the filter and the index of its table, at most. fjall's size of a table leaves them out.
+const FILTER_BYTES: u64 = 2;
+
 /// What came of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in super::super) enum Merge {
@@ -90,7 +93,9 @@ fn next_merge_bytes(keyspace: &Keyspace) -> Option<u64> {
         Choice::Move(_) | Choice::Drop(_) => Some(0),
         Choice::Merge(input) => {
             let merged = version.iter_tables().filter(|table| input.table_ids.contains(&table.id()));
-            Some(merged.map(|table| table.metadata.file_size).sum())
+            Some(
+                merged.map(|table| table.metadata.file_size + FILTER_BYTES * table.metadata.item_count).sum(),
+            )
         }
     }
 }

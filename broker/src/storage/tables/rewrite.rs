@@ -15,6 +15,7 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use fjall::{AbstractTree, Slice};
+use lsm_tree::Table;
 
 use super::super::pace::Pace;
 use super::super::{StoreError, Tree};
@@ -55,24 +56,38 @@ impl Tables {
         listed.collect()
     }
 
+    /// The tables whose range of keys overlaps this one.
+    fn overlapping(&self, tree: Tree, keys: &Keys) -> Vec<Table> {
+        let version = self.tree(tree).tree.current_version();
+        let overlapping = version.iter_tables().filter(|table| {
+            let own = &table.metadata.key_range;
+            own.min()[..] <= keys.end()[..] && keys.start()[..] <= own.max()[..]
+        });
+        overlapping.cloned().collect()
+    }
+
     /// A number that changes when rows in a range of keys are deleted; 0: none are. It reads only tables that are mostly marks.
     pub(in super::super) fn marks(&self, tree: Tree, keys: &Keys) -> Result<u64, StoreError> {
-        let (version, mut marks) = (self.tree(tree).tree.current_version(), 0);
-        let overlaps = |first: &[u8], last: &[u8]| first <= &keys.end()[..] && &keys.start()[..] <= last;
-        for table in version.iter_tables() {
-            let own = &table.metadata.key_range;
-            if !overlaps(own.min(), own.max()) {
-                continue;
-            }
-            if 2 * table.tombstone_count() < table.metadata.item_count {
+        let mut marks = 0;
+        for table in self.overlapping(tree, keys) {
+            if !is_mostly_marks(&table) {
                 marks += table.tombstone_count();
                 continue;
             }
-            for row in table.range(Slice::from(keys.start().clone())..=Slice::from(keys.end().clone())) {
+            for row in table.range(slices(keys)) {
                 marks += u64::from(row.map_err(|error| self.read_error(tree, &error.into()))?.is_tombstone());
             }
         }
         Ok(marks)
+    }
+
+    /// Bytes of the tables on which the plan for the range of a table depends. Marks can go when the tables are gone that they overlap.
+    pub(in super::super) fn planned_bytes(&self, tree: Tree, table: u64, keys: &Keys) -> u64 {
+        let overlapping = self.overlapping(tree, keys);
+        if overlapping.iter().any(|own| own.id() == table && is_mostly_marks(own)) {
+            return overlapping.iter().map(|table| table.metadata.file_size).sum();
+        }
+        self.within(tree, keys).1
     }
 
     /// Reads the tables within a range of keys. None: they are too large for one rewrite, or too much of them stays.
@@ -124,7 +139,7 @@ impl Tables {
     }
 
     /// The numbers of the tables that lie within a range of keys, and their bytes.
-    pub(in super::super) fn within(&self, tree: Tree, keys: &Keys) -> (BTreeSet<u64>, u64) {
+    fn within(&self, tree: Tree, keys: &Keys) -> (BTreeSet<u64>, u64) {
         let version = self.tree(tree).tree.current_version();
         let within = version.iter_tables().filter(|table| {
             let own = &table.metadata.key_range;
@@ -134,7 +149,7 @@ impl Tables {
         (tables, bytes.into_iter().sum())
     }
 
-    /// Gives what has to stay of some tables, one by one in the order of the keys: the rows that readers see, and the marks, which may
+    /// Gives what has to stay of some tables, one by one in the order of the keys: the rows that readers see, and the marks that
     /// hide rows of other tables.
     fn kept_rows(
         &self,
@@ -142,9 +157,12 @@ impl Tables {
         keys: &Keys,
         tables: &BTreeSet<u64>,
     ) -> impl FnMut() -> Result<Option<Row>, StoreError> {
-        let version = self.tree(tree).tree.current_version();
-        let within = version.iter_tables().filter(|table| tables.contains(&table.id()));
-        let mut own: Vec<_> = within.map(|table| table.range(..).peekable()).collect();
+        let (own, others): (Vec<_>, Vec<_>) =
+            self.overlapping(tree, keys).into_iter().partition(|table| tables.contains(&table.id()));
+        let rows = |table: &Table| table.range(slices(keys)).peekable();
+        let mut own = Vec::from_iter(own.iter().map(rows));
+        let has_rows = |table: &&Table| table.tombstone_count() < table.metadata.item_count;
+        let mut others = Vec::from_iter(others.iter().filter(has_rows).map(rows));
         let mut seen = self.range(tree, keys.clone()).peekable();
         move || loop {
             if let Some(Err(error)) = own.iter_mut().find_map(|rows| rows.next_if(Result::is_err)) {
@@ -168,11 +186,26 @@ impl Tables {
                     return Ok(Some((key, Some(value))));
                 }
             }
-            if is_mark {
-                return Ok(Some((key, None)));
+            for rows in others.iter_mut().filter(|_| is_mark) {
+                while let Some(row) =
+                    rows.next_if(|row| row.as_ref().map_or(true, |row| row.key.user_key[..] <= key[..]))
+                {
+                    let row = row.map_err(|error| self.read_error(tree, &error.into()))?;
+                    if row.key.user_key[..] == key[..] && !row.is_tombstone() {
+                        return Ok(Some((key, None)));
+                    }
+                }
             }
         }
     }
+}
+
+fn is_mostly_marks(table: &Table) -> bool {
+    2 * table.tombstone_count() >= table.metadata.item_count
+}
+
+fn slices(keys: &Keys) -> RangeInclusive<Slice> {
+    Slice::from(keys.start().clone())..=Slice::from(keys.end().clone())
 }
 
 #[cfg(test)]

@@ -74,7 +74,8 @@ fn a_merge_says_how_much_room_it_needs() {
         assert_eq!(tables.merge(Tree::Log, no_room).unwrap(), Merge::NothingDue);
         ingest(&tables, [key(1, 1)], Some(1_000));
     }
-    let bytes = tables.figures(Tree::Log).bytes;
+    // Two more a row for the filter.
+    let bytes = tables.figures(Tree::Log).bytes + 2 * 5;
     assert_eq!(tables.merge(Tree::Log, no_room).unwrap(), Merge::TooLarge(bytes));
     tables.compactor.exclusively(Tree::Log, || assert_eq!(tables.merge(Tree::Log, 0).unwrap(), Merge::Busy));
     assert_eq!(tables.merge(Tree::Log, 0).unwrap(), Merge::Done);
