@@ -234,4 +234,30 @@ pub trait Store {
         to: &[u8],
         limit: ScanLimit,
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError>;
+
+    /// The last key, from `from` on, up to which a scan reads a bounded number of bytes even if all rows are deleted. None: it
+    /// does so up to the end.
+    fn part_end(&self, _tree: Tree, _from: &[u8]) -> Option<Bytes> {
+        None
+    }
+
+    /// One step of a long scan, for a caller that must not be held up by gigabytes of deleted rows.
+    ///
+    /// # Errors
+    /// When a row is damaged or the disk fails.
+    fn scan_part(&self, tree: Tree, from: &[u8], to: &[u8], limit: ScanLimit) -> Result<Part, StoreError> {
+        let end = self.part_end(tree, from).filter(|end| end[..] < *to);
+        let behind = end.as_ref().map(|end| [end, &[0][..]].concat());
+        let rows = self.scan(tree, from, behind.as_deref().unwrap_or(to), limit)?;
+        Ok(Part { last: rows.last().map(|(key, _)| key.clone()).or(end), rows })
+    }
+}
+
+/// What a step of a long scan has found.
+#[derive(Debug, Default)]
+pub struct Part {
+    /// There may be none, and more behind them.
+    pub rows: Vec<(Bytes, Bytes)>,
+    /// The key after which the scan goes on; None: it is over. It may be that of a deleted row, with zeros appended.
+    pub last: Option<Bytes>,
 }

@@ -17,6 +17,7 @@
 //! next one, and the switch is one row.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use cmq_engine::limits::ENTRY_BODIES_MAX;
 use cmq_engine::message::BodyRef;
 use cmq_engine::row::{CHUNK_KIND, RowKey};
 
@@ -126,6 +127,15 @@ impl KeyPrefix {
     pub fn body_of(key: &[u8]) -> Option<BodyRef> {
         let (index, position) = Self::log_position(key)?;
         Some(BodyRef { index, position: position.checked_sub(1)? })
+    }
+
+    /// The first body that can come after a key of the log tree, which may have zeros appended.
+    pub fn body_after(key: &[u8]) -> Option<BodyRef> {
+        let (index, rest) = Self::strip(key).split_first_chunk::<8>()?;
+        // A key counts positions from 1, so its own is that of the next body.
+        let (index, position) = (u64::from_be_bytes(*index), u16::from_be_bytes(*rest.first_chunk()?));
+        let is_last = usize::from(position) >= ENTRY_BODIES_MAX;
+        Some(if is_last { BodyRef { index: index + 1, position: 0 } } else { BodyRef { index, position } })
     }
 
     /// Index and position of a key of the log tree; position 0 is a header row.

@@ -23,7 +23,7 @@ use super::keys::{KeyPrefix, after};
 use super::machine::Machine;
 use super::upgrade::check_engine;
 use super::{GroupId, NodeId};
-use crate::storage::{ScanLimit, Store, StoreError, Tree, Write};
+use crate::storage::{Part, ScanLimit, Store, StoreError, Tree, Write};
 
 /// Rows of one page.
 const PAGE_ROWS: usize = 4_096;
@@ -234,8 +234,9 @@ impl Sending {
     fn next_page(&mut self, store: &dyn Store) -> Result<Page, StoreError> {
         let mut rows = Vec::new();
         let (mut bytes, mut passed) = (0, 0);
-        let mut last = None;
-        while rows.len() < PAGE_ROWS && bytes < self.page_bytes && passed < PASSED_BYTES {
+        // A table may be all deleted rows, which take time to pass and fill no page.
+        let (mut last, mut is_past_table) = (None, false);
+        while rows.len() < PAGE_ROWS && bytes < self.page_bytes && passed < PASSED_BYTES && !is_past_table {
             let limit = ScanLimit { rows: PAGE_ROWS - rows.len(), bytes: self.page_bytes - bytes };
             match &self.phase {
                 Phase::State => match self.rows.next() {
@@ -248,11 +249,11 @@ impl Sending {
                     None => self.phase = Phase::Chunks(self.prefix.chunks()),
                 },
                 Phase::Chunks(from) => {
-                    let found = store.scan(Tree::State, from, &self.prefix.end(), limit)?;
-                    self.phase = match found.last() {
-                        Some((key, _)) => Phase::Chunks(after(key)),
-                        None => Phase::Bodies(self.prefix.header(1)),
-                    };
+                    let Part { rows: found, last } =
+                        store.scan_part(Tree::State, from, &self.prefix.end(), limit)?;
+                    is_past_table = found.is_empty() && last.is_some();
+                    self.phase =
+                        last.map_or(Phase::Bodies(self.prefix.header(1)), |key| Phase::Chunks(after(&key)));
                     for (key, row) in found {
                         bytes += key.len() + row.len();
                         rows.push((Tree::State, Bytes::copy_from_slice(KeyPrefix::strip(&key)), row));
@@ -260,13 +261,13 @@ impl Sending {
                 }
                 Phase::Bodies(from) => {
                     let end = self.prefix.header(self.id.index + 1);
-                    let found = match self.finished {
-                        Some(_) => store.scan(Tree::Log, from, &end, limit)?,
-                        None => Vec::new(),
+                    let Part { rows: found, last: read } = match self.finished {
+                        Some(_) => store.scan_part(Tree::Log, from, &end, limit)?,
+                        None => Part::default(),
                     };
+                    is_past_table = found.is_empty() && read.is_some();
                     let is_needed =
                         |body| self.finished.as_ref().is_some_and(|finished| !finished.contains(&body));
-                    let next = found.last().map(|(key, _)| after(key));
                     let is_short = faults::is_active(Fault::ShortSnapshot);
                     for (key, row) in found {
                         if is_short || !KeyPrefix::body_of(&key).is_some_and(is_needed) {
@@ -276,8 +277,8 @@ impl Sending {
                         bytes += key.len() + row.len();
                         rows.push((Tree::Log, Bytes::copy_from_slice(KeyPrefix::strip(&key)), row));
                     }
-                    match next {
-                        Some(next) => self.phase = Phase::Bodies(next),
+                    match read {
+                        Some(key) => self.phase = Phase::Bodies(after(&key)),
                         None => {
                             last = Some(self.message.clone());
                             self.phase = Phase::Sent;

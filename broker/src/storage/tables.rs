@@ -128,6 +128,13 @@ impl Tables {
         })
     }
 
+    /// The first key, from `from` on, at which a table ends. A scan up to it reads at most one table of each run.
+    pub(super) fn next_end(&self, tree: Tree, from: &[u8]) -> Option<Bytes> {
+        let version = self.tree(tree).tree.current_version();
+        let ends = version.iter_tables().map(|table| &table.metadata.key_range.max()[..]);
+        ends.filter(|end| from <= *end).min().map(Bytes::copy_from_slice)
+    }
+
     /// Writes a sorted run of rows, and marks for those without a value. It is synced when this returns, and newer than all that is
     /// there. `next` is asked until it has no more. If it fails, no reader sees the run, and its file stays until the next open.
     pub(super) fn ingest(

@@ -4,6 +4,8 @@ mod cluster;
 mod limits;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, PoisonError};
 
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
@@ -20,13 +22,22 @@ use crate::storage::{ScanLimit, StoreError, Write};
 
 type Rows = BTreeMap<(Tree, Bytes), Bytes>;
 
+/// Deleted rows in one table of a [`Memory`].
+const TABLE_ROWS: usize = 50;
+
 /// Rows in memory.
 #[derive(Default)]
-struct Memory(Mutex<Rows>);
+struct Memory {
+    rows: Mutex<Rows>,
+    /// Keys of deleted bodies. On a disk, a scan has to pass over them.
+    deleted: Mutex<BTreeSet<(Tree, Bytes)>>,
+    /// The most that one scan has passed over.
+    passed_max: AtomicUsize,
+}
 
 impl Memory {
     fn with<R>(&self, with: impl FnOnce(&mut Rows) -> R) -> R {
-        with(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        with(&mut self.rows.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
@@ -45,14 +56,24 @@ impl Store for Memory {
         let range = (tree, Bytes::copy_from_slice(from))..(tree, Bytes::copy_from_slice(to));
         let found = |rows: &mut Rows| {
             let mut bytes = 0;
-            let found = rows.range(range).take(limit.rows).take_while(|((_, key), row)| {
+            let found = rows.range(range.clone()).take(limit.rows).take_while(|((_, key), row)| {
                 let is_first = bytes == 0;
                 bytes += key.len() + row.len();
                 is_first || bytes <= limit.bytes
             });
             found.map(|((_, key), row)| (key.clone(), row.clone())).collect()
         };
-        Ok(self.with(found))
+        let found: Vec<(Bytes, Bytes)> = self.with(found);
+        let end = found.last().map_or(range.end, |(key, _)| (tree, key.clone()));
+        self.passed_max.fetch_max(self.deleted.lock().unwrap().range(range.start..end).count(), Relaxed);
+        Ok(found)
+    }
+
+    fn part_end(&self, tree: Tree, from: &[u8]) -> Option<Bytes> {
+        let deleted = self.deleted.lock().unwrap();
+        let (_, last) = deleted.range((tree, Bytes::copy_from_slice(from))..).nth(TABLE_ROWS - 1)?;
+        // As after a rewrite, the table does not end with the key of a row.
+        Some(keys::after(last))
     }
 }
 
@@ -95,7 +116,12 @@ impl<T: Token> BenchOf<T> {
             for write in batch.writes {
                 match write {
                     Write::Put(tree, key, row) => _ = rows.insert((tree, key), row),
-                    Write::Delete(tree, key) => _ = rows.remove(&(tree, key)),
+                    Write::Delete(tree, key) => {
+                        rows.remove(&(tree, key.clone()));
+                        if tree == Tree::Log && keys::KeyPrefix::body_of(&key).is_some() {
+                            self.disk.deleted.lock().unwrap().insert((tree, key));
+                        }
+                    }
                 }
             }
         });

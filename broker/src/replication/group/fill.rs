@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 
 use cmq_engine::faults::{self, Fault};
-use cmq_engine::limits::ENTRY_BODIES_MAX;
 use cmq_engine::message::BodyRef;
 
 use super::Group;
@@ -194,20 +193,19 @@ impl<T: Token> Group<T> {
     fn read_page(&self, range: Range, shared: &Shared<T>) -> Result<(BodyRows, Option<BodyRef>), StoreError> {
         let (prefix, limit) =
             (self.prefix(), ScanLimit { rows: PAGE_ROWS, bytes: shared.config.snapshot_page_bytes });
-        let (mut rows, mut next) = (Vec::new(), None);
-        for (key, row) in
-            shared.store.scan(Tree::Log, &prefix.body(range.from), &prefix.header(range.last + 1), limit)?
-        {
-            // Header rows lie between the bodies. A key counts positions from 1, so its own is that of the next body.
-            let Some((index, position)) = KeyPrefix::log_position(&key) else { continue };
-            rows.extend(KeyPrefix::body_of(&key).map(|body| (body, row)));
-            let is_last = usize::from(position) >= ENTRY_BODIES_MAX;
-            next = Some(if is_last {
-                BodyRef { index: index + 1, position: 0 }
-            } else {
-                BodyRef { index, position }
-            });
-        }
-        Ok((rows, next))
+        let part = shared.store.scan_part(
+            Tree::Log,
+            &prefix.body(range.from),
+            &prefix.header(range.last + 1),
+            limit,
+        )?;
+        let next = part.last.map(|key| {
+            let place = format!("group {}", self.id.0);
+            KeyPrefix::body_after(&key)
+                .ok_or(StoreError::Damaged { place, detail: "a key of the log is too short".into() })
+        });
+        // Header rows lie between the bodies.
+        let rows = part.rows.into_iter().filter_map(|(key, row)| Some((KeyPrefix::body_of(&key)?, row)));
+        Ok((rows.collect(), next.transpose()?))
     }
 }

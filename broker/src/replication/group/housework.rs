@@ -15,7 +15,7 @@ use crate::replication::pulse::DiskState;
 use crate::replication::roles::Role;
 use crate::replication::shared::Shared;
 use crate::replication::{Fatal, GroupId, NodeId, Token, World};
-use crate::storage::{ScanLimit, Tree, Write};
+use crate::storage::{Part, ScanLimit, Tree, Write};
 
 /// Rows of a dead incarnation that are deleted in one turn.
 const CLEAN_ROWS: ScanLimit = ScanLimit { rows: 256, bytes: 1 << 20 };
@@ -109,9 +109,10 @@ impl<T: Token> Group<T> {
         let persisted = shared.persisted_batch;
         if let Some(remains) = self.remains.front_mut().filter(|remains| remains.after_batch <= persisted) {
             let tree = remains.tree;
-            let rows = shared.store.scan(tree, &remains.from, &remains.end, CLEAN_ROWS)?;
-            match rows.last() {
-                Some((last, _)) => remains.from = keys::after(last),
+            let Part { rows, last } =
+                shared.store.scan_part(tree, &remains.from, &remains.end, CLEAN_ROWS)?;
+            match last {
+                Some(last) => remains.from = keys::after(&last),
                 None => _ = self.remains.pop_front(),
             }
             shared.writes.extend(rows.into_iter().map(|(key, _)| Write::Delete(tree, key)));

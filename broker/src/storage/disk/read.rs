@@ -27,6 +27,10 @@ impl Store for DiskStore {
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
         scan(|from, to, max| self.recent().scan(tree, from, to, max), self.tables(), tree, (from, to), limit)
     }
+
+    fn part_end(&self, tree: Tree, from: &[u8]) -> Option<Bytes> {
+        self.tables().next_end(tree, from)
+    }
 }
 
 /// Reads a row, given what the log says of it.

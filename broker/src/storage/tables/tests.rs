@@ -123,3 +123,16 @@ fn the_last_keys_are_found_without_reading_deleted_rows() {
     assert_eq!(tables.last_keys(Tree::Log).unwrap(), [key(1, 999), key(2, 999), key(4, 999)]);
     assert!(tables.cache_bytes() < 1 << 20, "{} bytes were read", tables.cache_bytes());
 }
+
+#[test]
+fn the_next_end_is_that_of_the_table_which_ends_first() {
+    let dir = tempfile::tempdir().unwrap();
+    let tables = Tables::open(dir.path(), 1 << 20).unwrap();
+    tables.stop_compactor();
+    for keys in [[1, 9], [2, 4], [6, 7]] {
+        let mut marks = keys.into_iter().map(|key| (Bytes::from(vec![key]), None));
+        tables.ingest(Tree::Log, &mut Pace::at_once(), || Ok(marks.next())).unwrap();
+    }
+    let ends = [0, 4, 5, 8, 10].map(|from| tables.next_end(Tree::Log, &[from]).map(|end| end[0]));
+    assert_eq!(ends, [Some(4), Some(4), Some(7), Some(9), None]);
+}

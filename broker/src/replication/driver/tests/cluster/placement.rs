@@ -340,3 +340,31 @@ fn a_leader_does_not_skip_a_message_whose_body_it_lacks() {
     let fatal = bench.driver.turn(vec![written], bench.world).fatal;
     assert!(format!("{fatal:?}").contains("the row is missing"), "{fatal:?}");
 }
+
+#[test]
+fn no_scan_passes_over_all_of_a_backlog_that_was_deleted() {
+    let mut cluster = Cluster::new(3, &[1; 5]);
+    assert!(cluster.takes(creation("q")) && cluster.takes(creation("purged")));
+    for _ in 0..3 {
+        let (messages, bodies) = (vec![MESSAGE; 500], vec![Bytes::from_static(b"x"); 500]);
+        cluster.ask(Request::Send { queue: QueueId(1), messages, bodies, home: None });
+        cluster.send(SHARD);
+    }
+    assert!(cluster.takes(CatalogueCommand::Purge { name: "purged".into(), wait_ms: 0 }));
+    cluster.pass(5_000);
+    // Snapshots for two witnesses, which then fetch the bodies; and former holders delete theirs.
+    cluster.change_to(&[1, 2, 3, 4, 5]);
+    assert!(cluster.takes(CatalogueCommand::SetReplicationFactor(5)));
+    cluster.pass(60_000);
+    assert_eq!(cluster.stored(), [3; 5]);
+    assert!(cluster.takes(CatalogueCommand::SetReplicationFactor(3)));
+    cluster.pass(60_000);
+    assert_eq!(cluster.stored().iter().sum::<usize>(), 3 * 3);
+    let holder = cluster.leader() % 3 + 1;
+    let holder = cluster.replace(holder);
+    cluster.pass(60_000);
+    assert_eq!(cluster.role(holder), Role::Holder);
+    for node in cluster.nodes.values() {
+        assert!(node.disk.passed_max.load(Relaxed) <= TABLE_ROWS, "{:?}", node.disk.passed_max);
+    }
+}
