@@ -75,7 +75,7 @@ pub(super) async fn accept(
     let stream = TlsAcceptor::from(tls.config()).accept(stream).await?;
     let shown = PeerCertificates(stream.get_ref().1.peer_certificates().unwrap_or_default().into());
     let names = shown.0.first().map(|leaf| dns_names(leaf)).unwrap_or_default();
-    if names.iter().eq([OPERATOR_NAME]) || names.iter().eq([BACKUP_NAME]) {
+    if names.iter().eq([OPERATOR_NAME]) || names.contains(BACKUP_NAME) {
         return Err(super::link::invalid("the certificate is that of the operator, or of backups"));
     }
     Ok((Box::new(stream), shown))

@@ -266,7 +266,11 @@ async fn the_operator_and_backups_are_no_brokers() {
     let cluster = Cluster::new(None, members, Contacts::new(&[]), Some(tls), watch::channel(None).1);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let broker = authority.leaf(testing::BROKER_NAME, rcgen::ExtendedKeyUsagePurpose::ClientAuth);
-    let backups = authority.leaf(crate::tls::BACKUP_NAME, rcgen::ExtendedKeyUsagePurpose::ClientAuth);
+    let backups = authority.leaf_for(
+        &[crate::tls::BACKUP_NAME, "nas.example"],
+        rcgen::ExtendedKeyUsagePurpose::ClientAuth,
+        2_100,
+    );
     for (leaf, is_let_in) in [(broker, true), (authority.operator(), false), (backups, false)] {
         let client = testing::client(&[&authority], Some(&leaf), &[]);
         let accept = async { stream::accept(&cluster, listener.accept().await.unwrap().0).await };

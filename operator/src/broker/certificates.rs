@@ -13,7 +13,7 @@ use crate::apply::{self, ApplyError};
 use crate::context::Context;
 use crate::labels::ROTATE_CERTIFICATES;
 use crate::names;
-use crate::pki::certificate::{self, LEAF_LIFE, Pair};
+use crate::pki::certificate::{self, LEAF_LIFE, Pair, Usage};
 use crate::pki::identity::text;
 use crate::pki::rotation::{self, Authorities, Step};
 use crate::pki::store::{self, Wanted};
@@ -91,10 +91,14 @@ pub(super) async fn ensure(
     let authorities = authorities.transpose()?;
     let mut ends = Vec::new();
     if let Some(authorities) = authorities.as_ref().filter(|_| own_pods) {
-        ends.push(keeper.leaf(authorities, pods_secret, &pod_names(model.name, model.namespace)).await?);
+        ends.push(
+            keeper
+                .leaf(authorities, pods_secret, &pod_names(model.name, model.namespace), Usage::Both)
+                .await?,
+        );
         if model.spec.backup.is_some() {
             let secret = names::backup_tls_secret(model.name);
-            ends.push(keeper.leaf(authorities, secret, &[names::BACKUP_DNS_NAME.into()]).await?);
+            ends.push(keeper.leaf(authorities, secret, &[names::BACKUP_DNS_NAME.into()], Usage::Both).await?);
         }
     } else {
         // Only backups wait for theirs.
@@ -103,7 +107,9 @@ pub(super) async fn ensure(
         }
     }
     let client_expires = match (client, authorities.as_ref().filter(|_| own_client)) {
-        (Some(_), Some(authorities)) => keeper.leaf(authorities, client_secret, &client_names(model)).await?,
+        (Some(_), Some(authorities)) => {
+            keeper.leaf(authorities, client_secret, &client_names(model), Usage::Server).await?
+        }
         (Some(client), None) => {
             let given = client.secret_ref.as_ref().map(|secret| secret.name.clone());
             keeper.issued(&given.unwrap_or(client_secret), &["tls.crt", "tls.key"]).await?
@@ -208,6 +214,7 @@ impl Keeper<'_> {
         authorities: &Authorities,
         name: String,
         dns_names: &[String],
+        usage: Usage,
     ) -> Result<Option<Timestamp>, Error> {
         let existing = self.own(&name).await?;
         let pair = existing.as_ref().and_then(|secret| {
@@ -216,7 +223,7 @@ impl Keeper<'_> {
         let title = names::child(self.model.name);
         let pair = match pair.filter(|pair| !rotation::leaf_is_due(pair, authorities, dns_names, self.now)) {
             Some(pair) => pair,
-            None => certificate::leaf(&authorities.current, &title, dns_names, self.now, LEAF_LIFE)?,
+            None => certificate::leaf(&authorities.current, &title, dns_names, usage, self.now, LEAF_LIFE)?,
         };
         let end = certificate::read(&pair.certificate).ok().map(|facts| facts.not_after);
         let data = [("tls.crt", pair.certificate), ("tls.key", pair.key), ("ca.crt", authorities.bundle())];

@@ -63,7 +63,16 @@ pub fn authority(name: &str, now: Timestamp) -> Result<Pair, CertificateError> {
     Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
 }
 
-/// A certificate of an authority for these DNS names, good for both ends of a connection.
+/// The ends of a connection for which a certificate is good.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Usage {
+    /// It opens no port of a broker, whoever has its key.
+    Server,
+    /// Server and client.
+    Both,
+}
+
+/// A certificate of an authority for these DNS names.
 ///
 /// # Errors
 /// When the authority cannot be read, or a name is not one.
@@ -71,6 +80,7 @@ pub fn leaf(
     authority: &Pair,
     name: &str,
     dns_names: &[String],
+    usage: Usage,
     now: Timestamp,
     life: Duration,
 ) -> Result<Pair, CertificateError> {
@@ -81,8 +91,8 @@ pub fn leaf(
     let mut params = params(name, dns_names.to_vec(), now, life)?;
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    params.extended_key_usages =
-        vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    params.extended_key_usages.extend((usage == Usage::Both).then_some(ExtendedKeyUsagePurpose::ClientAuth));
     let certificate =
         params.signed_by(&key, &issuer).map_err(|error| CertificateError::new("signing", error))?;
     Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
@@ -200,7 +210,7 @@ mod tests {
     fn a_leaf_is_what_was_asked_for() {
         let authority = authority("orders in shop", now()).unwrap();
         let names = ["*.orders-cmq-pods.shop.svc".to_owned(), "orders-cmq.shop.svc".to_owned()];
-        let leaf = leaf(&authority, "orders", &names, now(), LEAF_LIFE).unwrap();
+        let leaf = leaf(&authority, "orders", &names, Usage::Both, now(), LEAF_LIFE).unwrap();
         let facts = read(&leaf.certificate).unwrap();
         assert_eq!(facts.dns_names, names);
         assert_eq!(facts.not_before, now() - BACKDATED);
@@ -211,9 +221,21 @@ mod tests {
     }
 
     #[test]
+    fn a_leaf_for_a_server_is_none_for_a_client() {
+        let authority = authority("orders", now()).unwrap();
+        for usage in [Usage::Server, Usage::Both] {
+            let leaf = leaf(&authority, "orders", &[], usage, now(), LEAF_LIFE).unwrap();
+            let (_, pem) = x509_parser::pem::parse_x509_pem(leaf.certificate.as_bytes()).unwrap();
+            let parsed = pem.parse_x509().unwrap();
+            let allowed = parsed.extended_key_usage().unwrap().unwrap().value;
+            assert_eq!((allowed.server_auth, allowed.client_auth), (true, usage == Usage::Both));
+        }
+    }
+
+    #[test]
     fn another_authority_of_the_same_name_is_another() {
         let (one, two) = (authority("orders", now()).unwrap(), authority("orders", now()).unwrap());
-        let leaf = leaf(&one, "orders", &[], now(), LEAF_LIFE).unwrap();
+        let leaf = leaf(&one, "orders", &[], Usage::Both, now(), LEAF_LIFE).unwrap();
         assert!(signed_by(&leaf.certificate, &one.certificate));
         assert!(!signed_by(&leaf.certificate, &two.certificate));
     }

@@ -75,9 +75,15 @@ pub async fn identity(
 fn from_authority(secret: &Secret, now: Timestamp) -> Result<Identity, String> {
     let authorities = Authorities::read(secret)?;
     let names = [names::OPERATOR_DNS_NAME.to_owned()];
-    let Pair { certificate, key } =
-        certificate::leaf(&authorities.current, names::OPERATOR_DNS_NAME, &names, now, OPERATOR_LIFE)
-            .map_err(|error| error.to_string())?;
+    let Pair { certificate, key } = certificate::leaf(
+        &authorities.current,
+        names::OPERATOR_DNS_NAME,
+        &names,
+        certificate::Usage::Both,
+        now,
+        OPERATOR_LIFE,
+    )
+    .map_err(|error| error.to_string())?;
     Ok(Identity { certificate_pem: certificate, key_pem: key, trusted_pem: authorities.bundle() })
 }
 

@@ -205,7 +205,9 @@ mod tests {
     }
 
     fn leaf_of(authorities: &Authorities) -> String {
-        certificate::leaf(&authorities.current, "orders", &[], now(), LEAF_LIFE).unwrap().certificate
+        certificate::leaf(&authorities.current, "orders", &[], certificate::Usage::Both, now(), LEAF_LIFE)
+            .unwrap()
+            .certificate
     }
 
     /// A pod that has loaded this.
@@ -283,7 +285,15 @@ mod tests {
     fn leaves_are_renewed_for_a_reason_only() {
         let authorities = Authorities::new(authority(), None);
         let names = ["a.svc".to_owned(), "b.svc".to_owned()];
-        let leaf = certificate::leaf(&authorities.current, "orders", &names, now(), LEAF_LIFE).unwrap();
+        let leaf = certificate::leaf(
+            &authorities.current,
+            "orders",
+            &names,
+            certificate::Usage::Both,
+            now(),
+            LEAF_LIFE,
+        )
+        .unwrap();
         assert!(!leaf_is_due(&leaf, &authorities, &names, now()));
         assert!(leaf_is_due(&leaf, &authorities, &names[..1], now()), "other names");
         assert!(leaf_is_due(&leaf, &authorities, &names, now() + LEAF_LIFE * 2 / 3), "two thirds");

@@ -308,7 +308,6 @@ spec:
   usages:
   - digital signature
   - server auth
-  - client auth
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -7,6 +7,7 @@ use serde_json::json;
 use super::meta;
 use crate::broker::model::Model;
 use crate::names;
+use crate::pki::certificate::Usage;
 
 /// The kind.
 pub fn resource() -> ApiResource {
@@ -19,31 +20,39 @@ pub fn certificates(model: &Model<'_>) -> Vec<DynamicObject> {
     let mut all = Vec::new();
     if let Some(issuer) = &tls.internal_issuer_ref {
         let pods = pod_names(model.name, model.namespace);
-        all.push(certificate(model, names::tls_secret(model.name), issuer, &pods));
+        all.push(certificate(model, names::tls_secret(model.name), issuer, &pods, Usage::Both));
         let operator = [names::OPERATOR_DNS_NAME.to_owned()];
-        all.push(certificate(model, names::operator_tls_secret(model.name), issuer, &operator));
+        all.push(certificate(model, names::operator_tls_secret(model.name), issuer, &operator, Usage::Both));
         if model.spec.backup.is_some() {
             let backups = [names::BACKUP_DNS_NAME.to_owned()];
-            all.push(certificate(model, names::backup_tls_secret(model.name), issuer, &backups));
+            all.push(certificate(model, names::backup_tls_secret(model.name), issuer, &backups, Usage::Both));
         }
     }
     if let Some(issuer) = tls.client.as_ref().and_then(|client| client.issuer_ref.as_ref()) {
         let clients = client_names(model);
-        all.push(certificate(model, names::client_tls_secret(model.name), issuer, &clients));
+        all.push(certificate(model, names::client_tls_secret(model.name), issuer, &clients, Usage::Server));
     }
     all
 }
 
-fn certificate(model: &Model<'_>, secret: String, issuer: &IssuerRef, dns_names: &[String]) -> DynamicObject {
+fn certificate(
+    model: &Model<'_>,
+    secret: String,
+    issuer: &IssuerRef,
+    dns_names: &[String],
+    usage: Usage,
+) -> DynamicObject {
     let kind = match issuer.kind {
         IssuerKind::Issuer => "Issuer",
         IssuerKind::ClusterIssuer => "ClusterIssuer",
     };
+    let mut usages = vec!["digital signature", "server auth"];
+    usages.extend((usage == Usage::Both).then_some("client auth"));
     let mut object = DynamicObject::new(&secret, &resource()).data(json!({
         "spec": {
             "secretName": secret,
             "dnsNames": dns_names,
-            "usages": ["digital signature", "server auth", "client auth"],
+            "usages": usages,
             "privateKey": { "algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always" },
             "issuerRef": { "group": "cert-manager.io", "kind": kind, "name": issuer.name },
         },
