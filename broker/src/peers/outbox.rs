@@ -45,14 +45,18 @@ impl Waiting {
         queue.push_back(message);
     }
 
-    /// Whether this is a page of a snapshot that still waits here. Its sender repeats it, and on a slow link the copies would
-    /// push out all else.
+    /// Whether this is a page of a snapshot or a backup that still waits here. Its sender repeats it, and on a slow link the copies
+    /// would push out all else.
     fn has_page_of(&self, message: &PeerMessage) -> bool {
-        let page = |message: &PeerMessage| match &message.body {
-            PeerBody::SnapshotPage(page) => Some((message.group, page.id, page.number)),
-            _ => None,
-        };
-        page(message).is_some_and(|own| self.large.iter().any(|other| page(other) == Some(own)))
+        let mut waiting =
+            self.large.iter().filter(|other| other.group == message.group).map(|other| &other.body);
+        match &message.body {
+            PeerBody::SnapshotPage(page) => waiting.any(
+                |other| matches!(other, PeerBody::SnapshotPage(other) if (other.id, other.number) == (page.id, page.number)),
+            ),
+            PeerBody::Relay(relay) => waiting.any(|other| matches!(other, PeerBody::Relay(other) if other == relay)),
+            _ => false,
+        }
     }
 }
 
@@ -149,6 +153,7 @@ mod tests {
     use raft::eraftpb::{Entry, Message};
 
     use super::*;
+    use crate::replication::copy::relay::{Relay, Word};
     use crate::replication::{GroupId, SnapshotId, SnapshotPage};
     use crate::storage::Tree;
 
@@ -187,6 +192,11 @@ mod tests {
             waiting.push(PeerMessage { group: GroupId(group), body: PeerBody::SnapshotPage(Box::new(page)) });
         }
         assert_eq!(waiting.large.len(), 4);
+        for (id, number) in [(1, 0), (1, 0), (1, 1), (2, 0)] {
+            let block = Relay { id, word: Word::Block(number, vec![0; 1 << 20].into()) };
+            waiting.push(PeerMessage { group: GroupId(1), body: PeerBody::Relay(Box::new(block)) });
+        }
+        assert_eq!(waiting.large.len(), 4 + 3, "and so does a block of a backup");
     }
 
     #[tokio::test]
