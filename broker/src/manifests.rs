@@ -70,7 +70,10 @@ pub struct Texts(Vec<(PathBuf, String)>);
 impl Texts {
     /// An error if a file is empty, or the directory `path` has no file. It counts only if queues would be removed.
     pub fn empty_error(&self, path: &Path) -> Option<ManifestError> {
-        let blank = self.0.iter().find(|(_, text)| text.trim().is_empty());
+        // A program that finds nothing may write `null` or `---`. Only a person writes a comment.
+        let is_blank =
+            |text: &str| !text.contains('#') && document::parse(text).is_ok_and(|all| all.is_empty());
+        let blank = self.0.iter().find(|(_, text)| is_blank(text));
         let blank = blank.map(|(file, _)| ManifestError::Blank { path: file.clone() });
         blank.or_else(|| self.0.is_empty().then(|| ManifestError::NoFiles { path: path.to_owned() }))
     }

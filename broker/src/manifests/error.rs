@@ -42,7 +42,7 @@ pub enum ManifestError {
         /// The directory.
         path: PathBuf,
     },
-    /// A file without any text, while queues would go: a program that writes it may have failed.
+    /// A file without a document or a comment, while queues would go: a program that writes it may have failed.
     #[error("{}: is empty, and queues would be removed; allowed: a file with only a comment, to declare none", path.display())]
     Blank {
         /// The file.

@@ -461,3 +461,11 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn only_a_comment_declares_nothing_on_purpose() {
+    let is_blank =
+        |text: &str| super::Texts(vec![("a.yaml".into(), text.into())]).empty_error(Path::new(".")).is_some();
+    assert_eq!(["", " \n", "null\n", "---\n", "\u{feff}"].map(is_blank), [true; 5]);
+    assert_eq!(["# none", "---\n# none", "kind: Queue"].map(is_blank), [false; 3]);
+}
