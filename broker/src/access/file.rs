@@ -74,7 +74,7 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Keys, Error> {
     let path = || path.to_owned();
     let options = serde_saphyr::options! { with_snippet: false };
     let keys: Option<Vec<AccessKey>> = serde_saphyr::from_str_with_options(text, options)
-        .map_err(|cause| Error::Form { path: path(), cause: cause.to_string() })?;
+        .map_err(|cause| Error::Form { path: path(), cause: without_names(cause) })?;
     let keys = keys.unwrap_or_default();
     check_access_keys(&keys).map_err(|problem| Error::Keys { path: path(), problem })?;
     let key = |AccessKey { id, secret, namespaces }| {
@@ -83,6 +83,16 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Keys, Error> {
     };
     let by_id = keys.into_iter().map(key).collect();
     Ok(Keys { by_id, fingerprint: fingerprint(text) })
+}
+
+/// A missing space or quote turns a secret into the name of a field.
+fn without_names(mut error: serde_saphyr::Error) -> String {
+    match &mut error {
+        serde_saphyr::Error::SerdeUnknownField { field, .. } => *field = "…".into(),
+        serde_saphyr::Error::DuplicateMappingKey { key, .. } => *key = None,
+        _ => {}
+    }
+    error.to_string()
 }
 
 #[cfg(test)]
@@ -113,7 +123,7 @@ mod tests {
         check("[]", Err("keys.yaml: the list is empty, so nobody could call"));
         check("id: a\nsecret: b", Err("keys.yaml: not a list of {id, secret}"));
         check("- id: a", Err("missing field `secret`"));
-        check("- id: a\n  secret: b\n  region: c", Err("unknown field `region`"));
+        check("- id: a\n  secret: b\n  region: c", Err("expected one of id, secret, namespaces at line 3"));
         check("- id: a\n  id: b\n  secret: c", Err("not a list"));
         check("- id: a\n  secret: ''", Err("key 1: secret must have 1 to 256 characters"));
         check(
@@ -121,7 +131,7 @@ mod tests {
             Err("key 2: id must have 1 to 256 characters"),
         );
         check("- {id: a, secret: b}\n- {id: a, secret: c}", Err("key 2: an earlier key has the same id"));
-        check("- {id: a, secret: b, namespace: shop}", Err("unknown field `namespace`"));
+        check("- {id: a, secret: b, namespace: shop}", Err("unknown field"));
         check("- {id: a, secret: b, namespaces: shop}", Err("not a list"));
         for names in ["'*'", "''", "Shop", &"n".repeat(64), &"n,".repeat(65)] {
             let text = format!("- {{id: a, secret: b, namespaces: [{names}]}}");
@@ -138,6 +148,9 @@ mod tests {
             "- id: a\n  secret: {hidden: hidden}",
             "- id: a\n  secret: hidden\n  more: hidden",
             "- id: a\n  secret: 'hidden",
+            "- {id: a, secret:hidden}",
+            "- {id: a, secret: abc,hidden}",
+            "- {id: a, secret: b, hidden, hidden}",
             "- id: a\n  secret: ' hidden'",
         ] {
             let error = parse(Path::new("keys.yaml"), text).unwrap_err().to_string();
