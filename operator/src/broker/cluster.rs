@@ -125,6 +125,7 @@ mod tests {
             ready,
             ending: false,
             created: Timestamp::UNIX_EPOCH,
+            since: Timestamp::UNIX_EPOCH,
             trouble: lost.then_some(trouble),
         }
     }

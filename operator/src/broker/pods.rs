@@ -45,6 +45,8 @@ pub(super) struct PodView {
     pub(super) ending: bool,
     /// When it was made.
     pub(super) created: Timestamp,
+    /// When it became ready, or ceased to be; or else when it was made.
+    pub(super) since: Timestamp,
     /// Time that its broker has to answer after a start, by its startup probe.
     pub(super) startup: Duration,
     /// What keeps it from serving, where that is known.
@@ -72,6 +74,8 @@ pub(super) fn view(broker: &str, pod: &Pod) -> Option<PodView> {
     let broker = containers.find(|container| container.name == names::CONTAINER);
     let started = broker.is_some_and(|broker| broker.started == Some(true));
     let unreachable = unreachable(pod);
+    let created = pod.metadata.creation_timestamp.as_ref().map_or(Timestamp::UNIX_EPOCH, |time| time.0);
+    let changed = condition(pod, "Ready").and_then(|ready| ready.last_transition_time.as_ref());
     Some(PodView {
         ordinal,
         uid: pod.metadata.uid.clone().unwrap_or_default(),
@@ -88,7 +92,8 @@ pub(super) fn view(broker: &str, pod: &Pod) -> Option<PodView> {
         ready,
         ending,
         startup: startup(pod),
-        created: pod.metadata.creation_timestamp.as_ref().map_or(Timestamp::UNIX_EPOCH, |time| time.0),
+        created,
+        since: changed.map_or(created, |time| time.0),
         trouble: match unreachable {
             Some(trouble) => Some(trouble),
             None if ready || ending => None,
@@ -214,6 +219,16 @@ mod tests {
             "name": "broker", "image": "", "imageID": "", "ready": false, "restartCount": restarts,
             "state": state, "lastState": last,
         }]})
+    }
+
+    #[test]
+    fn a_pod_that_has_served_waits_since_it_was_ready_last() {
+        let later = "2030-01-01T01:00:00Z";
+        let away = pod(
+            json!({ "conditions": [{ "type": "Ready", "status": "False", "lastTransitionTime": later }] }),
+        );
+        assert_eq!(away.since, later.parse().unwrap());
+        assert_eq!(pod(json!({})).since, "2030-01-01T00:00:00Z".parse().unwrap());
     }
 
     #[test]

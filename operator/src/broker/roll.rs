@@ -194,7 +194,7 @@ pub(super) fn step(
     }
     // A second pod tries the new revision only if the first one runs with it, and waits for pods that will not come by themselves.
     let is_hopeless = |pod: &&PodView| {
-        now > pod.created + PATIENCE || pod.trouble.as_ref().is_some_and(|trouble| trouble.hard)
+        now > pod.since + PATIENCE || pod.trouble.as_ref().is_some_and(|trouble| trouble.hard)
     };
     let is_awaited = !is_replacing && starting.iter().all(|pod| pod.runs) && broken.iter().all(is_hopeless);
     if !is_needed && (!is_trial || is_awaited) { evict(next) } else { Step::Wait }
@@ -237,7 +237,7 @@ fn given_up(pod: &PodView, now: Timestamp) -> Option<Trouble> {
             pod.trouble.as_ref().map_or(message.clone(), |trouble| format!("{message}: {}", trouble.message));
         Trouble { reason: Reason::PodsNotReady, message: detail, hard: true }
     };
-    hard.or_else(|| (now > pod.created + patience).then(late))
+    hard.or_else(|| (now > pod.since + patience).then(late))
 }
 
 /// Whether pods may go back to a template. A volume that was used with `CMQ_JOIN` needs it at every start; without an image no
@@ -295,7 +295,8 @@ mod tests {
                     ready: matches!(state, "+" | "*" | "_"),
                     ending: state == "x",
                     startup: PATIENCE / 2,
-                    created: now() - if old { PATIENCE * 2 } else { Duration::from_secs(10) },
+                    created: now() - PATIENCE * 2,
+                    since: now() - if old { PATIENCE * 2 } else { Duration::from_secs(10) },
                     trouble: trouble.map(|(reason, hard)| Trouble { reason, message: "broken".into(), hard }),
                 }
             })

@@ -29,6 +29,7 @@ fn pod(ready: bool, revision: &str, trouble: Option<(Reason, &str)>) -> PodView 
         ready,
         ending: false,
         created: now(),
+        since: now(),
         trouble: trouble.map(|(reason, message)| Trouble { reason, message: message.into(), hard: true }),
     }
 }
