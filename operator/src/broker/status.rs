@@ -1,6 +1,7 @@
 //! The status of a Broker: pure, from everything that was seen and done in one look. No counts that move by themselves, no times
 //! but those of certificates and backups: each change of it is a write.
 
+use cmq_admin::byte_size;
 use cmq_crds::broker::status::{BrokerStatus, CertificatesStatus, Endpoint, Rollout, StorageStatus};
 use cmq_crds::broker::{Broker, BrokerSpec};
 use jiff::Timestamp;
@@ -255,7 +256,9 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
 /// A volume that is smaller than its claim asks for. That the API server took the request does not say that it ever grows.
 fn growing_volume(spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<String> {
     let mut used = outcome.claims.iter().filter(|claim| claim.ordinal < spec.replicas && claim.bound);
-    let claim = used.find(|claim| claim.capacity < claim.request)?;
+    // A request that failed stays after the size is set back.
+    let claim =
+        used.find(|claim| claim.capacity < claim.request.min(byte_size(&spec.storage.size).unwrap_or(0)))?;
     Some(format!("{} grows from {} to {}", claim.name, claim.capacity_text, spec.storage.size))
 }
 

@@ -232,10 +232,11 @@ impl ClaimView {
         }
     }
 
-    /// Whether the operator has yet to ask for so many bytes. It takes back only its own requests.
+    /// Whether the operator has yet to ask for so many bytes. It takes back only its own requests, and Kubernetes lets none go
+    /// down to the capacity.
     fn is_to_ask_for(&self, bytes: u64) -> bool {
         if self.request > bytes {
-            self.asked_bytes > bytes
+            self.asked_bytes > bytes && self.capacity < bytes
         } else {
             (self.request, self.asked_bytes) != (bytes, bytes)
         }
@@ -323,8 +324,9 @@ mod tests {
             ("claims are done", 4, Some(2), vec![claim(0, 4, 2)], Growth::Recreate),
             ("no claims yet", 4, Some(2), vec![], Growth::Recreate),
             ("set missing", 4, None, vec![claim(0, 4, 4)], Growth::Settled),
-            ("taken back", 2, Some(4), vec![claim(0, 4, 2)], Growth::Claims(vec![name(0)])),
-            ("taken back later", 2, Some(4), vec![claim(0, 2, 2)], Growth::Recreate),
+            ("taken back in part", 3, Some(4), vec![claim(0, 4, 2)], Growth::Claims(vec![name(0)])),
+            ("taken back", 2, Some(4), vec![claim(0, 4, 2)], Growth::Recreate),
+            ("taken back before", 2, Some(2), vec![claim(0, 4, 2)], Growth::Settled),
             ("grows by hand", 2, Some(2), vec![by_hand(2)], Growth::Settled),
             ("the spec follows", 4, Some(2), vec![by_hand(4)], Growth::Claims(vec![name(0)])),
             ("no volume yet", 4, Some(2), vec![new.clone()], Growth::Recreate),

@@ -125,7 +125,7 @@ fn a_table_of_looks() {
     let lost = [pod(false, "a", Some((Reason::VolumeLost, "the volume is empty")))];
     let claims = [claim()];
     let pending = [ClaimView { bound: false, capacity: 0, ..claim() }];
-    let growing = [ClaimView { request: 20 << 30, ..claim() }];
+    let growing = [ClaimView { capacity: 5 << 30, ..claim() }];
     let full = [(0, Ok(BrokerInfo { ready: true, takes_sends: false, ..BrokerInfo::default() }))];
     let silent = [(0, Err("orders-cmq-0 cannot be reached".to_owned()))];
     let deleted = [ClaimView { ending: true, ..claim() }];

@@ -54,6 +54,21 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[one]),
     Scenario::new(
+        "a growth that does not happen is taken back",
+        &[
+            |world| {
+                begin(world, NO_RESIZER);
+                set(world, "Broker", "bus", "/spec/storage/size", json!("20Gi"));
+            },
+            |world| set(world, "Broker", "bus", "/spec/storage/size", json!("10Gi")),
+        ],
+        |world| {
+            ready(world, "Broker", &["bus"]);
+            assert_eq!(condition(world, "Broker", "bus", "StorageReady"), "True StorageReady");
+        },
+    )
+    .after(&[one]),
+    Scenario::new(
         "the webhook of cert-manager is down",
         &[
             |world| {
