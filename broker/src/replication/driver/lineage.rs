@@ -45,7 +45,7 @@ impl<T: Token> Driver<T> {
                 return History::Displaces;
             }
             // An only voter is never behind, except that it may not have applied its own log yet.
-            if catalogue.has_vote(node) {
+            if catalogue.has_only_vote() {
                 return History::Undecided;
             }
         }
@@ -71,6 +71,7 @@ impl<T: Token> Driver<T> {
         let catalogue = self.groups[0].machine.catalogue();
         report.yours.iter().any(|(index, _)| *index > 0)
             && !self.groups[0].has_several_voters()
+            && self.groups[0].members().voters_outgoing.is_empty()
             && catalogue.is_some_and(|catalogue| catalogue.lacks_member_change(report.members_changed_ms))
     }
 }

@@ -142,3 +142,23 @@ fn a_sole_voter_hears_the_other_clock_before_it_leads() {
         assert_eq!(cluster.node(1).driver.counts(QueueId(0)).active, 1, "{phase}");
     }
 }
+
+#[test]
+fn a_voter_that_left_in_the_joint_step_does_not_take_itself_for_an_old_copy() {
+    let mut cluster = Cluster::new(3, &[1; 4]);
+    assert!(cluster.takes(creation("q")));
+    cluster.pass(2_500);
+    assert!(cluster.order([1, 2].map(member)));
+    cluster.pass_until(|cluster| !cluster.node(2).driver.groups[0].members().voters_outgoing.is_empty());
+    (cluster.deaf, cluster.unheard) = (Some((2, GroupId::CATALOGUE)), Some(2));
+    cluster.pass(20_000);
+    assert!(cluster.order([1, 2, 3, 4].map(member)));
+    cluster.pass(30_000);
+    // Only node 1 has heard it before.
+    cluster.nodes.retain(|node, _| *node <= 2);
+    cluster.restart(2);
+    assert_eq!(cluster.node(2).driver.groups[0].members().voters, [1]);
+    (cluster.deaf, cluster.unheard) = (None, None);
+    cluster.pass(2_000);
+    assert!(cluster.node(2).driver.tails.heard.contains(&1));
+}
