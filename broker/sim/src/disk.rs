@@ -356,4 +356,9 @@ impl Store for SimDisk {
         }
         Ok(found)
     }
+
+    /// Now and then a table ends just behind the start of a scan, and with no key of a row.
+    fn part_end(&self, _: Tree, from: &[u8]) -> Option<Bytes> {
+        xxhash_rust::xxh3::xxh3_64(from).is_multiple_of(8).then(|| [from, &[0]].concat().into())
+    }
 }

@@ -24,13 +24,15 @@ use super::keys::{KeyPrefix, after};
 use super::runtime::{NodeHandle, QueryError, Token};
 use super::{GroupId, NodeId, Reply, Request};
 use crate::storage::disk::DiskStore;
-use crate::storage::{ScanLimit, Store, StoreError, Tree};
+use crate::storage::{Part, ScanLimit, Store, StoreError, Tree};
 use relay::Borrowed;
 
 pub use super::group::hold::{COPY_MS_MAX, COPY_MS_MAX_SHORT, KEPT_MAX};
 
 /// What is read at once. The next page is read when the one before was taken.
 const PAGE: ScanLimit = ScanLimit { rows: 4_096, bytes: 1 << 20 };
+/// Time after which an empty page goes out, so that nobody gives up while a deleted backlog is passed over.
+const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
 /// Pause between two looks whether the driver, or the disk, has everything.
 const PAUSE: Duration = Duration::from_millis(5);
 /// Copies that are asked of other nodes at once; each takes one of the queries that may wait there.
@@ -143,6 +145,7 @@ impl GroupCopy {
     }
 
     /// The next rows: those of the state machine, then chunks, then bodies, each in the order of their keys. None: these were all.
+    /// A page may be empty.
     ///
     /// # Errors
     /// When the group could not keep them any longer, or one cannot be read.
@@ -254,6 +257,7 @@ impl OwnCopy {
     }
 
     async fn next_page(&mut self) -> Result<Option<Vec<Row>>, CopyError> {
+        let started = Instant::now();
         loop {
             let rows = match &mut self.phase {
                 Phase::State(rows) => {
@@ -267,9 +271,9 @@ impl OwnCopy {
                 }
                 Phase::Chunks(from) => {
                     let from = std::mem::take(from);
-                    let rows = self.scan(Tree::State, from, self.prefix.end()).await?;
-                    self.phase = match rows.last() {
-                        Some((last, _)) => Phase::Chunks(after(last)),
+                    let Part { rows, last } = self.scan(Tree::State, from, self.prefix.end()).await?;
+                    self.phase = match last {
+                        Some(last) => Phase::Chunks(after(&last)),
                         None if !self.chunks.is_empty() => {
                             return Err(CopyError::ChunksMissing {
                                 shard: self.prefix.group.0,
@@ -287,14 +291,15 @@ impl OwnCopy {
                 }
                 Phase::Bodies(from) => {
                     let from = std::mem::take(from);
-                    let rows = self.scan(Tree::Log, from, self.prefix.header(self.applied.0 + 1)).await?;
+                    let Part { rows, last } =
+                        self.scan(Tree::Log, from, self.prefix.header(self.applied.0 + 1)).await?;
                     let place = |key: &Bytes| KeyPrefix::log_position(key).unwrap_or_default();
-                    self.phase = match rows.last() {
-                        Some((last, _)) => {
-                            // More bodies of the last entry may follow.
-                            self.progress.has_read(place(last).0.saturating_sub(1));
-                            Phase::Bodies(after(last))
-                        }
+                    if let Some((last, _)) = rows.last() {
+                        // More bodies of the last entry may follow.
+                        self.progress.has_read(place(last).0.saturating_sub(1));
+                    }
+                    self.phase = match last {
+                        Some(last) => Phase::Bodies(after(&last)),
                         None if self.bodies > 0 => {
                             return Err(CopyError::BodiesMissing {
                                 shard: self.prefix.group.0,
@@ -314,15 +319,15 @@ impl OwnCopy {
                 }
                 Phase::Done => return Ok(None),
             };
-            if !rows.is_empty() {
+            if !rows.is_empty() || started.elapsed() >= SIGN_OF_LIFE {
                 return Ok(Some(rows));
             }
         }
     }
 
-    async fn scan(&self, tree: Tree, from: Bytes, to: Bytes) -> Result<Vec<(Bytes, Bytes)>, CopyError> {
+    async fn scan(&self, tree: Tree, from: Bytes, to: Bytes) -> Result<Part, CopyError> {
         let store: DiskStore = self.node.store().clone();
-        let read = tokio::task::spawn_blocking(move || store.scan(tree, &from, &to, PAGE));
+        let read = tokio::task::spawn_blocking(move || store.scan_part(tree, &from, &to, PAGE));
         let rows = read.await.map_err(|_| QueryError::Stopping)??;
         // What was deleted while it was read is missing in it.
         self.check()?;
