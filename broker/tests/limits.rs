@@ -116,6 +116,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("engine::limits::IN_FLIGHT_RESERVE", number(engine::IN_FLIGHT_RESERVE)),
         ("engine::limits::OUT_MAX", number(engine::OUT_MAX)),
         ("engine::limits::HOLES_MAX", number(engine::HOLES_MAX)),
+        ("engine::limits::PARKED_RECORDS_MAX", number(engine::PARKED_RECORDS_MAX)),
         ("engine::limits::RECEIVES_IN_FRONT", number(engine::RECEIVES_IN_FRONT)),
         ("engine::limits::RETURNED_MAX", number(engine::RETURNED_MAX)),
         ("engine::limits::RECORDS_CROWDED", number(engine::RECORDS_CROWDED)),

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, BinaryHeap, HashMap};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
 use crate::limits::{DEDUPLICATION_SLACK_MS, DEDUPLICATION_WINDOW_MS};
+use crate::maps::shrink;
 use crate::message::{BodyRef, QueueEpoch};
 use crate::row::{Dirty, RowKey};
 
@@ -102,6 +103,7 @@ impl Deduplication {
             }
             self.by_expiry.pop_first();
             self.seen.remove(&hash);
+            shrink(&mut self.seen);
             dirty.mark(RowKey::Deduplication(queue, hash));
         }
         limit
@@ -124,5 +126,21 @@ impl Deduplication {
         self.seen.insert(hash, seen);
         self.by_expiry.insert((seen.expires_ms, hash));
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::attributes::QueueId;
+
+    #[test]
+    fn the_memory_of_a_burst_is_given_back() {
+        let (mut ids, mut dirty) = (Deduplication::default(), Dirty::default());
+        let queue = QueueEpoch { queue: QueueId(0), epoch: 0 };
+        (0..10_000)
+            .for_each(|hash| ids.insert(hash, BodyRef { index: 1, position: 0 }, 0, queue, &mut dirty));
+        assert_eq!(ids.forget(DEDUPLICATION_WINDOW_MS, 20_000, queue, &mut dirty), 10_000);
+        assert!(ids.seen.capacity() < 200, "{}", ids.seen.capacity());
     }
 }

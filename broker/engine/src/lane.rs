@@ -33,8 +33,8 @@ pub(crate) enum State {
     Leased { since_ms: u64, until_ms: u64 },
     /// Hidden after a lease that ended, until the stamp reaches `until_ms`: its queue lets it wait before it is tried again.
     Waiting { until_ms: u64 },
-    /// Ready again after a lease, or after a delay where it needs a timer for its age. It waits until `fresh` has reached
-    /// `behind`, which is 0 except for a message that has failed often.
+    /// Ready again after a lease, or after a delay where it needs a timer for its age. One that has failed often is
+    /// *parked* until `fresh` has reached `behind`; for the others that is 0.
     Returned { behind: u64 },
     /// Finished before `fresh` passed it, which forgets it.
     Finished,
@@ -62,10 +62,10 @@ impl Record {
         matches!(self.state, State::Returned { .. })
     }
 
-    /// None unless it came back.
+    /// None unless it is parked.
     fn turn(&self, sequence: u64) -> Option<Turn> {
-        let State::Returned { behind } = self.state else { return None };
-        Some(Turn { behind, receives: if behind > 0 { self.slot.receive_count } else { 0 }, sequence })
+        let State::Returned { behind: behind @ 1.. } = self.state else { return None };
+        Some(Turn { behind, receives: self.slot.receive_count, sequence })
     }
 
     fn lease(&mut self, stamp_ms: u64, until_ms: u64) {
@@ -78,11 +78,11 @@ impl Record {
     }
 }
 
-/// Place of a message among those of its lane that came back.
+/// Place of a parked message among those of its lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Turn {
     behind: u64,
-    /// Makes those take turns that wait behind the same message; 0 for the others.
+    /// Makes those take turns that wait behind the same message.
     receives: u32,
     sequence: u64,
 }
@@ -155,7 +155,9 @@ pub(crate) struct Lane {
     /// The slots of the open chunk from `fresh` on; the last one has the sequence `tail - 1`.
     open: OpenChunk,
     pub(crate) records: BTreeMap<u64, Record>,
-    returned: BTreeSet<Turn>,
+    /// Those that came back, except the parked ones.
+    returned: BTreeSet<u64>,
+    parked: BTreeSet<Turn>,
     pub(crate) in_flight: u32,
     /// Those of them that wait after a lease, and that nobody works on.
     waiting: u32,
@@ -242,9 +244,8 @@ impl Lane {
         let sequence = self.tail;
         self.tail += 1;
         self.fresh = self.tail;
-        let record = Record::new(slot, State::Returned { behind: 0 });
-        self.records.insert(sequence, record);
-        self.returned.extend(record.turn(sequence));
+        self.records.insert(sequence, Record::new(slot, State::Returned { behind: 0 }));
+        self.returned.insert(sequence);
         sequence
     }
 
@@ -342,15 +343,17 @@ impl Lane {
     /// Leases a message that came back.
     pub(crate) fn lease_returned(&mut self, sequence: u64, stamp_ms: u64, until_ms: u64) -> Option<Record> {
         let record = self.records.get_mut(&sequence)?;
-        self.returned.remove(&record.turn(sequence)?);
+        let before = *record;
         record.lease(stamp_ms, until_ms);
+        let leased = *record;
+        self.unlist(sequence, &before);
         self.in_flight += 1;
-        Some(*record)
+        Some(leased)
     }
 
     /// Makes a message ready where it stands, and says whether it keeps its record. A delayed one that `fresh` has not passed is then as
-    /// if it was never delayed. With `goes_last` it waits for all that the lane has now.
-    pub(crate) fn give_back(&mut self, sequence: u64, goes_last: bool) -> bool {
+    /// if it was never delayed. With `parks` it waits for all that the lane has now.
+    pub(crate) fn give_back(&mut self, sequence: u64, parks: bool) -> bool {
         let Some(record) = self.records.get_mut(&sequence) else { return false };
         match record.state {
             State::Leased { .. } | State::Waiting { .. } => {
@@ -364,17 +367,35 @@ impl Lane {
             }
             State::Returned { .. } | State::Finished => return true,
         }
-        record.state = State::Returned { behind: if goes_last { self.tail } else { 0 } };
-        self.returned.extend(record.turn(sequence));
+        record.state = State::Returned { behind: if parks { self.tail } else { 0 } };
+        let record = *record;
+        self.list(sequence, &record);
         true
+    }
+
+    /// Puts a message that came back in line.
+    fn list(&mut self, sequence: u64, record: &Record) {
+        match record.turn(sequence) {
+            Some(turn) => self.parked.insert(turn),
+            None => self.returned.insert(sequence),
+        };
+    }
+
+    /// Takes a message out of the line, and says whether it was there.
+    fn unlist(&mut self, sequence: u64, record: &Record) -> bool {
+        match record.turn(sequence) {
+            Some(turn) => self.parked.remove(&turn),
+            None => self.returned.remove(&sequence),
+        }
     }
 
     /// Hides a message that was handed out until another time, also when its lease has ended.
     pub(crate) fn hide(&mut self, sequence: u64, since_ms: u64, until_ms: u64) {
         let Some(record) = self.records.get_mut(&sequence) else { return };
-        self.in_flight += u32::from(record.turn(sequence).is_some_and(|turn| self.returned.remove(&turn)));
-        self.waiting -= u32::from(record.is_waiting());
+        let before = *record;
         record.state = State::Leased { since_ms, until_ms };
+        self.in_flight += u32::from(self.unlist(sequence, &before));
+        self.waiting -= u32::from(before.is_waiting());
     }
 
     /// Lets a message wait whose lease has ended. It still counts as in flight.
@@ -390,9 +411,18 @@ impl Lane {
         self.in_flight - self.waiting
     }
 
-    /// How many messages wait in memory after a lease.
+    /// How many messages wait in memory after a lease, without the parked ones.
     pub(crate) fn returned(&self) -> usize {
         self.returned.len()
+    }
+
+    pub(crate) fn parked(&self) -> usize {
+        self.parked.len()
+    }
+
+    /// Whether nothing is ready, except messages that are parked.
+    pub(crate) fn has_only_parked(&self) -> bool {
+        self.returned.is_empty() && !self.has_fresh()
     }
 
     /// Moves `fresh` over the first message that was never handed out, whose slot is `slot`, and over finished ones. In a
@@ -437,8 +467,7 @@ impl Lane {
         self.waiting -= u32::from(finished.is_waiting());
         match finished.state {
             State::Leased { .. } | State::Waiting { .. } => self.in_flight -= 1,
-            State::Returned { .. } => _ = self.returned.remove(&finished.turn(sequence)?),
-            State::Delayed { .. } => {}
+            State::Returned { .. } | State::Delayed { .. } => {}
             State::Finished => return None,
         }
         if sequence < self.fresh {
@@ -446,6 +475,7 @@ impl Lane {
         } else {
             record.get_mut().state = State::Finished;
         }
+        self.unlist(sequence, &finished);
         Some(finished)
     }
 
@@ -454,28 +484,27 @@ impl Lane {
         if is_fifo {
             return self.strict_head(leased_now);
         }
-        match self.returned.first() {
-            Some(turn) if turn.behind <= self.fresh => Head::Returned(turn.sequence),
-            _ if self.has_fresh() => Head::Fresh,
-            _ => Head::None,
+        let parked = self.parked.first().filter(|turn| turn.behind <= self.fresh);
+        match self.returned.first().or(parked.map(|turn| &turn.sequence)) {
+            Some(sequence) => Head::Returned(*sequence),
+            None if self.has_fresh() => Head::Fresh,
+            None => Head::None,
         }
     }
 
     /// The first by its sequence of those that can be handed out, whoever's turn it is.
     pub(crate) fn first_ready(&self, is_fifo: bool) -> Head {
-        // At most `RETURNED_MAX` wait behind others.
-        let behind = self.returned.iter().rev().take_while(|turn| turn.behind > 0);
-        match behind.chain(self.returned.first()).map(|turn| turn.sequence).min() {
-            Some(sequence) if !is_fifo => Head::Returned(sequence),
-            _ => self.head(is_fifo, 0),
-        }
+        let Some(parked) = self.parked.iter().map(|turn| turn.sequence).min() else {
+            return self.head(is_fifo, 0);
+        };
+        Head::Returned(self.returned.first().map_or(parked, |first| parked.min(*first)))
     }
 
     /// The head of a FIFO lane: nothing behind a message that is out or delayed.
     fn strict_head(&self, leased_now: u32) -> Head {
         let leased_now = if faults::is_active(Fault::GroupUnlocked) { u32::MAX } else { leased_now };
         match self.returned.first() {
-            Some(Turn { sequence, .. }) => {
+            Some(sequence) => {
                 // All before the first that came back are out. It looks at one more than may be.
                 let is_behind = self.records.range(..sequence).nth(leased_now as usize).is_some();
                 if is_behind { Head::None } else { Head::Returned(*sequence) }

@@ -15,6 +15,7 @@ pub mod faults;
 pub mod head;
 mod lane;
 pub mod limits;
+mod maps;
 pub mod message;
 pub mod outcome;
 mod queue;

@@ -25,13 +25,16 @@ pub const HOLES_MAX: usize = 250_000;
 /// Messages of a lane that wait in memory after a lease, where a handle still finds them. Those beyond go to disk, as those
 /// whose delay has ended do. Where messages move to a dead-letter queue by age, only [`RECORDS_CROWDED`] limits them.
 pub const RETURNED_MAX: usize = 1_024;
-/// Receives after which a message of a standard queue lets those pass that wait in its lane. A few that always fail would keep all
-/// consumers busy otherwise.
+/// Receives after which a message of a standard queue is parked, and lets those pass that wait in its lane. A few that always
+/// fail would keep all consumers busy otherwise. A lane parks up to [`RETURNED_MAX`], beside those that have failed less often.
 pub const RECEIVES_IN_FRONT: u32 = 3;
 /// Messages of a shard that have state in memory and are not delayed, at which a lease that ends adds to it no more.
 pub const RECORDS_CROWDED: usize = HIDDEN_MAX / 2;
 /// Messages of a queue on one shard that are leased or wait for their retry. So one queue alone never makes a shard crowded.
 pub const OUT_MAX: usize = RECORDS_CROWDED / 2;
+/// Messages of a queue on one shard that have state in memory and are not delayed, at which no more are parked. They may stay parked
+/// as long as a backlog lasts, and must not make the shard crowded.
+pub const PARKED_RECORDS_MAX: usize = OUT_MAX / 2;
 /// Message groups of one shard that hold messages; about 500 bytes of memory each. Shared like [`HIDDEN_MAX`].
 pub const LANES_MAX: usize = 250_000;
 /// Deduplication ids of one shard that are inside their window; about 100 bytes of memory each. Shared like [`HIDDEN_MAX`].

@@ -86,7 +86,8 @@ pub struct Next {
     pub rank: u8,
     /// About when it was sent, milliseconds since 1970.
     pub sent_ms: u64,
-    /// Whether its age gives it no right to go before other shards: the queue has message groups here, or the message has failed often.
+    /// Whether its age must not decide between shards: the queue has message groups or other lanes that take turns here, or the
+    /// message has failed often.
     pub takes_turns: bool,
 }
 
@@ -244,17 +245,19 @@ impl Queue {
             (id, Head::Returned(*sequence))
         };
         let lane = self.lanes.get(id)?;
-        let (sent_ms, receives) = match head {
-            Head::Returned(sequence) => {
-                lane.records.get(&sequence).map(|record| (record.slot.sent_ms, record.generation))?
-            }
-            Head::Fresh | Head::None => (lane.fresh_sent_ms, 0),
+        let record = if let Head::Returned(sequence) = head { lane.records.get(&sequence) } else { None };
+        let rank = match record {
+            Some(record) if self.parks(record) && lane.has_only_parked() => PRIORITY_MAX,
+            _ if self.is_fifo() || self.rewound.contains(id) => 0,
+            _ => PRIORITY_MAX - priority_of(*id),
         };
-        let is_first = self.is_fifo() || self.rewound.contains(id);
+        let mut ranks = self.ready.iter().map(|(rank, ..)| rank);
+        let has_equal_lanes = ranks.next().is_some_and(|first| *first > 0 && ranks.next() == Some(first));
+        let has_failed = record.is_some_and(|record| record.generation >= RECEIVES_IN_FRONT);
         Some(Next {
-            rank: if is_first { 0 } else { PRIORITY_MAX - priority_of(*id) },
-            sent_ms,
-            takes_turns: !self.groups.is_empty() || receives >= RECEIVES_IN_FRONT,
+            rank,
+            sent_ms: record.map_or(lane.fresh_sent_ms, |record| record.slot.sent_ms),
+            takes_turns: !self.groups.is_empty() || has_equal_lanes || has_failed,
         })
     }
 

@@ -1,8 +1,10 @@
 //! Bodies of messages in memory: those that were sent a moment ago, and those that were read ahead.
 
+use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 
 use bytes::Bytes;
+use cmq_engine::attributes::QueueId;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::message::BodyRef;
 use foldhash::fast::FixedState;
@@ -16,6 +18,12 @@ const READ_AHEAD: ScanLimit = ScanLimit { rows: 64, bytes: 256 << 10 };
 /// Entries that a read looks at: behind the head of a queue, all that others have deleted may lie for a long stretch, and a
 /// scan would walk over every mark.
 const READ_AHEAD_ENTRIES: u64 = 64;
+/// A read ahead that finds fewer bodies may have passed over megabytes of deleted ones.
+const READ_AHEAD_FEW: usize = 4;
+/// Bodies of the queue that are read one by one after that.
+const SINGLE_READS: u8 = 64;
+/// Queues for which that is remembered.
+const SPARSE_MAX: usize = 1_024;
 /// What a row costs beside its bytes, about: its place in the map and in the order, and what the allocator adds.
 const ROW_BYTES: usize = 128;
 
@@ -28,12 +36,20 @@ pub struct BodyCache {
     order: VecDeque<(GroupId, u64)>,
     bytes: usize,
     budget: usize,
+    /// How many bodies of a queue are still to be read one by one.
+    sparse: HashMap<(GroupId, QueueId), u8, FixedState>,
 }
 
 impl BodyCache {
     /// An empty cache of at most `budget` bytes.
     pub fn new(budget: usize) -> Self {
-        Self { rows: HashMap::default(), order: VecDeque::new(), bytes: 0, budget }
+        Self {
+            rows: HashMap::default(),
+            order: VecDeque::new(),
+            bytes: 0,
+            budget,
+            sparse: HashMap::default(),
+        }
     }
 
     /// Takes a body row that was committed under this address.
@@ -76,7 +92,7 @@ impl BodyCache {
     /// The row at an address, from memory or disk. It does not stay in memory: few messages are handed out twice.
     ///
     /// An empty one: this replica replays what happened to the message, and others know that it is finished.
-    /// With `applied`, the rows behind it are read too, as is of use when a backlog is handed out, and is not
+    /// With `ahead`, its queue and the applied index, the rows behind it are read too, as is of use when a backlog is handed out, and is not
     /// when a message comes back. Only what is applied is read ahead: the entries behind it may yet be overwritten, and the cache
     /// would hold what they had.
     ///
@@ -86,15 +102,24 @@ impl BodyCache {
         &mut self,
         prefix: KeyPrefix,
         body: BodyRef,
-        applied: Option<u64>,
+        ahead: Option<(QueueId, u64)>,
         store: &dyn Store,
     ) -> Result<Option<Bytes>, StoreError> {
         if let Some(row) = self.remove(prefix.group, body) {
             return Ok(Some(row));
         }
-        let Some(applied) = applied else { return store.get(Tree::Log, &prefix.body(body)) };
+        let Some((queue, applied)) = ahead.filter(|(queue, _)| !self.reads_singly(prefix.group, *queue))
+        else {
+            return store.get(Tree::Log, &prefix.body(body));
+        };
         let end = prefix.header(applied.min(body.index + READ_AHEAD_ENTRIES) + 1);
-        let rows = store.scan(Tree::Log, &prefix.body(body), &end, READ_AHEAD)?;
+        let rows = store.scan_part(Tree::Log, &prefix.body(body), &end, READ_AHEAD)?.rows;
+        if rows.iter().filter(|(key, _)| KeyPrefix::body_of(key).is_some()).count() < READ_AHEAD_FEW {
+            if self.sparse.len() >= SPARSE_MAX {
+                self.sparse.clear();
+            }
+            self.sparse.insert((prefix.group, queue), SINGLE_READS);
+        }
         let mut found = None;
         for (key, row) in rows {
             let Some(at) = KeyPrefix::body_of(&key) else { continue };
@@ -105,6 +130,16 @@ impl BodyCache {
             }
         }
         Ok(found)
+    }
+
+    /// Whether the next body of a queue is read alone. It counts as read.
+    fn reads_singly(&mut self, group: GroupId, queue: QueueId) -> bool {
+        let Entry::Occupied(mut left) = self.sparse.entry((group, queue)) else { return false };
+        *left.get_mut() -= 1;
+        if *left.get() == 0 {
+            left.remove();
+        }
+        true
     }
 }
 

@@ -133,7 +133,7 @@ impl Lane {
                 return Err(from.error());
             }
             match state {
-                State::Returned { .. } => self.returned.extend(record.turn(sequence)),
+                State::Returned { .. } => self.list(sequence, &record),
                 State::Leased { .. } | State::Waiting { .. } => {
                     self.in_flight += 1;
                     self.waiting += u32::from(record.is_waiting());

@@ -4,7 +4,7 @@ use super::{AGAIN_LANE, Cause, Context, DELAYED_LANE, Move, Queue, priority_of};
 use crate::attributes::DeadLetterRule;
 use crate::faults::{self, Fault};
 use crate::lane::{Record, Role, State};
-use crate::limits::{CHUNK_MESSAGES, RECEIVES_IN_FRONT, RETURNED_MAX};
+use crate::limits::{CHUNK_MESSAGES, PARKED_RECORDS_MAX, RECEIVES_IN_FRONT, RETURNED_MAX};
 use crate::message::{DEFAULT_LANE, DeadLetter, DeadLetterReason, LaneId, Slot};
 use crate::row::RowKey;
 
@@ -72,20 +72,26 @@ impl Queue {
     /// handle finds it, only as long as few others do; else it goes where it costs no memory. One that moves by its age needs
     /// a timer of its own, and so stays in memory unless the shard is crowded.
     ///
-    /// One that has failed often keeps its place too, but its turn comes last, unless the queue has a rule of its own for failures.
+    /// One that has failed often is parked: it keeps its place too, but its turn comes last.
     pub(super) fn make_ready(&mut self, id: LaneId, sequence: u64, context: &mut Context<'_>) {
         let (is_fifo, moves_by_age) = (self.is_fifo(), self.moves_by_age());
-        let has_rule =
-            is_fifo || self.attributes.dead_letter.is_some() || self.attributes.retry_backoff.is_some();
+        let Some(record) = self.lanes.get(&id).and_then(|lane| lane.records.get(&sequence)).copied() else {
+            return;
+        };
+        let parks = self.parks(&record);
+        let may_park = self.records - (self.delayed as usize) < PARKED_RECORDS_MAX;
         // Behind untouched messages it could not have a timer.
         let is_timed_elsewhere =
             id == DELAYED_LANE && !self.lanes.get(&AGAIN_LANE).is_some_and(|lane| lane.has_fresh());
         let Some(lane) = self.lanes.get_mut(&id) else { return };
-        let Some(record) = lane.records.get(&sequence).copied() else { return };
         let role = lane.role;
         let (is_leased, stays) = match record.state {
             State::Leased { .. } | State::Waiting { .. } => {
-                let has_place = moves_by_age || lane.returned() < RETURNED_MAX;
+                let has_place = if parks {
+                    may_park && lane.parked() < RETURNED_MAX
+                } else {
+                    moves_by_age || lane.returned() < RETURNED_MAX
+                };
                 (true, is_fifo || has_place && !context.is_crowded)
             }
             State::Delayed { .. } => {
@@ -98,8 +104,7 @@ impl Queue {
             self.finish(id, sequence, context);
             return self.put_behind(id, role, record.slot, context);
         }
-        let has_record =
-            lane.give_back(sequence, is_leased && !has_rule && record.generation >= RECEIVES_IN_FRONT);
+        let has_record = lane.give_back(sequence, parks);
         if let Some(due_ms) = self.timer_ms(&record, role) {
             self.timers.remove(&(due_ms, id, sequence));
         }
@@ -114,6 +119,12 @@ impl Queue {
             self.records -= 1;
         }
         context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
+    }
+
+    /// Whether a message has failed so often that others go first. A queue with a rule of its own for failures follows that.
+    pub(super) fn parks(&self, record: &Record) -> bool {
+        let has_rule = self.attributes.dead_letter.is_some() || self.attributes.retry_backoff.is_some();
+        record.generation >= RECEIVES_IN_FRONT && !self.is_fifo() && !has_rule
     }
 
     /// Puts a message of a standard queue, which was taken out of its lane, behind those that wait again.

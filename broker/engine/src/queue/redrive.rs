@@ -170,7 +170,7 @@ impl Queue {
         for id in Vec::from_iter(self.lanes.keys().copied()) {
             if let Some(lane) = self.lanes.get_mut(&id) {
                 let was_leaving = lane.leaves_before > 0;
-                let has_some = lane.is_stored() && (lane.has_fresh() || lane.returned() > 0);
+                let has_some = lane.is_stored() && (lane.has_fresh() || lane.returned() + lane.parked() > 0);
                 lane.leaves_before = if has_some && !order.is_stopped { lane.tail } else { 0 };
                 let is_leaving = lane.leaves_before > 0;
                 self.redrive.lanes = self.redrive.lanes + usize::from(is_leaving) - usize::from(was_leaving);

@@ -7,6 +7,7 @@ use crate::attributes::QueueAttributes;
 use crate::faults::{self, Fault};
 use crate::lane::{Role, State};
 use crate::limits::PRIORITY_MAX;
+use crate::maps::shrink;
 use crate::message::LaneId;
 use crate::queue::Context;
 use crate::row::RowKey;
@@ -22,8 +23,8 @@ impl Queue {
             self.redrive.lanes -= 1;
         }
         let is_ready = lane.is_ready(is_fifo) && may_lease;
-        let is_rewound = matches!(lane.role, Role::Rewound { .. });
-        if is_ready && !is_rewound && lane.ready.is_none() {
+        let keeps_its_turn = matches!(lane.role, Role::Rewound { .. }) && !lane.has_only_parked();
+        if is_ready && !keeps_its_turn && lane.ready.is_none() {
             lane.ticket = self.next_ticket;
             self.next_ticket += 1;
             context.dirty.mark(RowKey::Queue(self.epoch));
@@ -38,6 +39,7 @@ impl Queue {
         if lane.is_drained() && (lane.group.is_some() || lane.role != Role::Live) {
             if let Some(group) = &lane.group {
                 self.groups.remove(group);
+                shrink(&mut self.groups);
             }
             if let Role::Kept { start_ms, .. } = lane.role {
                 self.segments.remove(&start_ms);
@@ -72,8 +74,10 @@ impl Queue {
         let due_ms = if is_fifo && lane.is_held_up() { None } else { ages.head_due_ms(lane) };
         // What came back goes before all others.
         let rank = match lane.role {
+            _ if is_fifo => 1,
+            _ if lane.has_only_parked() => 1 + PRIORITY_MAX,
             Role::Rewound { .. } => 0,
-            _ if is_fifo || faults::is_active(Fault::PriorityIgnored) => 1,
+            _ if faults::is_active(Fault::PriorityIgnored) => 1,
             _ => 1 + PRIORITY_MAX - priority_of(id),
         };
         let key = is_ready.then_some((rank, lane.ticket, id));

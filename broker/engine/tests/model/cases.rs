@@ -5,7 +5,7 @@ use cmq_engine::attributes::{
 };
 use cmq_engine::command::{Command, NewMessage, StaleHandle};
 use cmq_engine::limits::{CHUNK_MESSAGES, RETURNED_MAX, STEPS_MAX};
-use cmq_engine::message::DeliveryId;
+use cmq_engine::message::{DEFAULT_LANE, DeliveryId};
 use cmq_engine::outcome::{Deleted, Delivery, Handled, Outcome, Refusal, VisibilityChange};
 use cmq_engine::shard::Counts;
 

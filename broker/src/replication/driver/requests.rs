@@ -271,7 +271,7 @@ impl<T: Token> Driver<T> {
 
     /// The shard from which a receive takes next, of those that have something ready and a leader: the least [`Candidate`]. Of equals it
     /// is the one whose message is the oldest; older ones that are delayed for days do not count. It is any of them where a long
-    /// backlog of one message group, or a message that always fails, would hold up the other shards. One that repeats a receive which
+    /// backlog of one lane, or a message that always fails, would hold up others. One that repeats a receive which
     /// is still on its way follows that.
     fn choose_for_receive(&mut self, waiter: &Waiter<T>) -> Option<usize> {
         let (queue, mut oldest, mut any, mut takes_turns) = (waiter.queue, None, None, false);

@@ -14,6 +14,7 @@ use cmq_engine::command::{NewMessage, StaleHandle};
 use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::*;
+use crate::replication::bodies::BodyCache;
 use crate::replication::copy::NotNow;
 use crate::replication::copy::format::{Beginning, Block, BlockReader, BlockWriter};
 use crate::replication::copy::restore::restore;
@@ -33,6 +34,7 @@ struct Memory {
     deleted: Mutex<BTreeSet<(Tree, Bytes)>>,
     /// The most that one scan has passed over.
     passed_max: AtomicUsize,
+    scans: AtomicUsize,
 }
 
 impl Memory {
@@ -64,7 +66,10 @@ impl Store for Memory {
             found.map(|((_, key), row)| (key.clone(), row.clone())).collect()
         };
         let found: Vec<(Bytes, Bytes)> = self.with(found);
-        let end = found.last().map_or(range.end, |(key, _)| (tree, key.clone()));
+        self.scans.fetch_add(1, Relaxed);
+        let is_full = found.len() == limit.rows
+            || found.iter().map(|(key, row)| key.len() + row.len()).sum::<usize>() * 2 > limit.bytes;
+        let end = found.last().filter(|_| is_full).map_or(range.end, |(key, _)| (tree, key.clone()));
         self.passed_max.fetch_max(self.deleted.lock().unwrap().range(range.start..end).count(), Relaxed);
         Ok(found)
     }
@@ -506,4 +511,40 @@ fn a_message_that_keeps_failing_does_not_hold_up_other_shards() {
         other => panic!("{other:?}"),
     };
     assert!((0..20).any(is_from_second));
+}
+
+#[test]
+fn a_young_message_whose_turn_it_is_does_not_hold_up_the_backlog_of_its_shard() {
+    let mut bench = Bench::new(2);
+    let queue = bench.create("q");
+    for _ in 0..100 {
+        bench.send(queue, 1, 0);
+        bench.world.monotonic_ms += 10;
+    }
+    bench.send(queue, 1, 10);
+    bench.world.monotonic_ms += 1_000;
+    bench.settle(Vec::new());
+    let from_first = (0..50).filter(|_| bench.receive(queue).shard == GroupId(1)).count();
+    assert!((20..=30).contains(&from_first), "{from_first}");
+}
+
+#[test]
+fn few_messages_among_a_deleted_backlog_are_read_one_by_one() {
+    let mut bench = Bench::new(1);
+    let (quiet, purged) = (bench.create("quiet"), bench.create("purged"));
+    for _ in 0..5 {
+        bench.send(quiet, 1, 0);
+        (0..70).for_each(|_| bench.send(purged, 5, 0));
+    }
+    bench.ask(Request::Catalogue(CatalogueCommand::Purge { name: "purged".into(), wait_ms: 0 }));
+    for _ in 0..50 {
+        bench.world.monotonic_ms += 100;
+        bench.settle(Vec::new());
+    }
+    bench.driver.shared.bodies = BodyCache::new(1 << 20);
+    bench.receive(quiet);
+    assert!(bench.disk.passed_max.swap(0, Relaxed) <= TABLE_ROWS);
+    let scans = bench.disk.scans.load(Relaxed);
+    (0..4).for_each(|_| _ = bench.receive(quiet));
+    assert_eq!(bench.disk.scans.load(Relaxed), scans);
 }

@@ -323,11 +323,11 @@ impl<T: Token> Group<T> {
     /// The body rows of messages that are being handed out.
     fn read_bodies(&self, deliveries: &[Delivery], shared: &mut Shared<T>) -> Result<Vec<Bytes>, StoreError> {
         let (prefix, applied) = (self.prefix(), self.applied().0);
-        let read = |Delivery { body, receive_count, .. }: &Delivery| {
+        let read = |Delivery { id, body, receive_count, .. }: &Delivery| {
             let row = shared.bodies.take(
                 prefix,
                 *body,
-                (*receive_count == 1).then_some(applied),
+                (*receive_count == 1).then_some((id.queue.queue, applied)),
                 &*shared.store,
             )?;
             if faults::is_active(Fault::BodyDeletedEarly) {

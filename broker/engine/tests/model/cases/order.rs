@@ -277,3 +277,47 @@ fn a_redrive_takes_a_message_that_waits_behind_newer_ones() {
     assert!(bodies.is_sorted(), "{bodies:?}");
     world.finish();
 }
+
+#[test]
+fn an_urgent_message_that_keeps_failing_takes_turns_with_the_others() {
+    let mut world = World::new();
+    world.put(PLAIN, |_| ());
+    let urgent = || Vec::from_iter(plain(1).into_iter().map(|message| NewMessage { priority: 5, ..message }));
+    world.send(PLAIN, plain(9));
+    world.send(PLAIN, urgent());
+    let is_urgent = |delivery: &Delivery| delivery.id.lane != DEFAULT_LANE;
+    world.work(PLAIN, 7, is_urgent);
+    assert_eq!(world.counts(PLAIN).active, 10 - 2);
+    world.send(PLAIN, urgent());
+    let (found, _) = world.receive(PLAIN, 2);
+    assert!(found.iter().all(is_urgent), "a new one has its priority");
+    world.finish();
+}
+
+#[test]
+fn a_rewound_message_that_keeps_failing_takes_turns_with_the_others() {
+    let mut world = World::new();
+    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.send(PLAIN, plain(1));
+    world.take_and_delete(PLAIN, 1);
+    world.send(PLAIN, plain(9));
+    world.run(&Op::Rewind { slot: PLAIN, back_ms: 10_000 });
+    world.quiesce();
+    world.work(PLAIN, 9, |delivery| delivery.id.lane != DEFAULT_LANE);
+    assert_eq!(world.counts(PLAIN).active, 10 - 3);
+    world.finish();
+}
+
+#[test]
+fn parked_messages_take_no_places_from_those_that_failed_once() {
+    let mut world = World::new();
+    world.put(PLAIN, |_| ());
+    world.send(PLAIN, plain(RETURNED_MAX as u64 + 2));
+    for max in [16; 3 * RETURNED_MAX / 16].into_iter().chain([2]) {
+        world.run(&Op::Receive { slot: PLAIN, max, max_bytes: u32::MAX, visibility_ms: Some(0) });
+        world.quiesce();
+    }
+    let places = Vec::from_iter(world.drain(PLAIN, 16).iter().map(|delivery| delivery.id.lane));
+    assert_eq!(places.iter().filter(|lane| **lane == DEFAULT_LANE).count(), RETURNED_MAX + 2);
+    world.finish();
+}

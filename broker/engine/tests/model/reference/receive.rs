@@ -102,13 +102,11 @@ impl Queue {
         if *line == Line::Rewound {
             return;
         }
-        assert_eq!(
-            self.head(&Line::Rewound, leased, now).map(|head| head.body),
-            None,
-            "waits behind {line:?}"
-        );
-        for other in self.lines().iter().filter(|other| *other != line) {
-            let waits = self.head(other, leased, now).is_some();
+        let waits = |line| self.head(line, leased, now).is_some_and(|head| !self.may_wait_behind(head));
+        assert!(!waits(&Line::Rewound), "waits behind {line:?}");
+        let lines = self.lines();
+        for other in lines.iter().filter(|other| *other != line) {
+            let waits = waits(other);
             assert!(!waits || other.priority() <= line.priority(), "{other:?} waits behind {line:?}");
         }
     }
