@@ -420,9 +420,9 @@ impl Lane {
         self.parked.len()
     }
 
-    /// Whether nothing is ready, except messages that are parked.
-    pub(crate) fn has_only_parked(&self) -> bool {
-        self.returned.is_empty() && !self.has_fresh()
+    /// Whether it goes before all other lanes: a rewind brought it back, and it has a message ready that is not parked.
+    pub(crate) fn goes_first(&self) -> bool {
+        matches!(self.role, Role::Rewound { .. }) && (self.has_fresh() || !self.returned.is_empty())
     }
 
     /// Moves `fresh` over the first message that was never handed out, whose slot is `slot`, and over finished ones. In a

@@ -246,11 +246,10 @@ impl Queue {
         };
         let lane = self.lanes.get(id)?;
         let record = if let Head::Returned(sequence) = head { lane.records.get(&sequence) } else { None };
-        let rank = match record {
-            Some(record) if self.parks(record) && lane.has_only_parked() => PRIORITY_MAX,
-            _ if self.is_fifo() || self.rewound.contains(id) => 0,
-            _ => PRIORITY_MAX - priority_of(*id),
-        };
+        // A lease that has ended makes its lane go first only if the message is not parked then.
+        let is_rewound = self.rewound.contains(id) && record.is_none_or(|record| !self.parks(record));
+        let is_first = self.is_fifo() || lane.goes_first() || is_rewound;
+        let rank = if is_first { 0 } else { PRIORITY_MAX - priority_of(*id) };
         let mut ranks = self.ready.iter().map(|(rank, ..)| rank);
         let has_equal_lanes = ranks.next().is_some_and(|first| *first > 0 && ranks.next() == Some(first));
         let has_failed = record.is_some_and(|record| record.generation >= RECEIVES_IN_FRONT);

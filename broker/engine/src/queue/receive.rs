@@ -65,8 +65,8 @@ impl Queue {
             && let Some((_, _, id)) = self.ready.first().copied()
         {
             // With other groups waiting, each gets one message in turn. A FIFO group is taken as long as it has some,
-            // for it is locked afterwards; what came back is taken in order before anything else.
-            let is_alone = self.is_fifo() || self.ready.len() == 1 || self.rewound.contains(&id);
+            // for it is locked afterwards; what a rewind brought back is taken in order before anything else.
+            let is_alone = self.is_fifo() || self.ready.len() == 1 || self.lanes[&id].goes_first();
             let before = answer.deliveries.len();
             let share = if is_alone { most } else { before + 1 };
             end = self.serve(id, share, &mut answer, context);

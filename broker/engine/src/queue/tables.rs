@@ -23,8 +23,8 @@ impl Queue {
             self.redrive.lanes -= 1;
         }
         let is_ready = lane.is_ready(is_fifo) && may_lease;
-        let keeps_its_turn = matches!(lane.role, Role::Rewound { .. }) && !lane.has_only_parked();
-        if is_ready && !keeps_its_turn && lane.ready.is_none() {
+        // Those that go first have the times of their segments as tickets.
+        if is_ready && !lane.goes_first() && lane.ready.is_none_or(|(rank, ..)| rank == 0) {
             lane.ticket = self.next_ticket;
             self.next_ticket += 1;
             context.dirty.mark(RowKey::Queue(self.epoch));
@@ -72,13 +72,12 @@ impl Queue {
         }
         // What is delayed goes when it would come out, and so does what waits behind it.
         let due_ms = if is_fifo && lane.is_held_up() { None } else { ages.head_due_ms(lane) };
-        // What came back goes before all others.
-        let rank = match lane.role {
-            _ if is_fifo => 1,
-            _ if lane.has_only_parked() => 1 + PRIORITY_MAX,
-            Role::Rewound { .. } => 0,
-            _ if faults::is_active(Fault::PriorityIgnored) => 1,
-            _ => 1 + PRIORITY_MAX - priority_of(id),
+        let rank = if lane.goes_first() {
+            0
+        } else if is_fifo || faults::is_active(Fault::PriorityIgnored) {
+            1
+        } else {
+            1 + PRIORITY_MAX - priority_of(id)
         };
         let key = is_ready.then_some((rank, lane.ticket, id));
         relist(&mut self.ready, &mut lane.ready, key, |key| key);

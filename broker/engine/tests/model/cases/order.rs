@@ -279,32 +279,19 @@ fn a_redrive_takes_a_message_that_waits_behind_newer_ones() {
 }
 
 #[test]
-fn an_urgent_message_that_keeps_failing_takes_turns_with_the_others() {
-    let mut world = World::new();
-    world.put(PLAIN, |_| ());
-    let urgent = || Vec::from_iter(plain(1).into_iter().map(|message| NewMessage { priority: 5, ..message }));
-    world.send(PLAIN, plain(9));
-    world.send(PLAIN, urgent());
-    let is_urgent = |delivery: &Delivery| delivery.id.lane != DEFAULT_LANE;
-    world.work(PLAIN, 7, is_urgent);
-    assert_eq!(world.counts(PLAIN).active, 10 - 2);
-    world.send(PLAIN, urgent());
-    let (found, _) = world.receive(PLAIN, 2);
-    assert!(found.iter().all(is_urgent), "a new one has its priority");
-    world.finish();
-}
-
-#[test]
-fn a_rewound_message_that_keeps_failing_takes_turns_with_the_others() {
+fn rewound_messages_that_keep_failing_take_turns_with_the_others() {
     let mut world = World::new();
     world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
-    world.send(PLAIN, plain(1));
-    world.take_and_delete(PLAIN, 1);
-    world.send(PLAIN, plain(9));
+    world.send(PLAIN, plain(4));
+    world.take_and_delete(PLAIN, 4);
     world.run(&Op::Rewind { slot: PLAIN, back_ms: 10_000 });
     world.quiesce();
-    world.work(PLAIN, 9, |delivery| delivery.id.lane != DEFAULT_LANE);
-    assert_eq!(world.counts(PLAIN).active, 10 - 3);
+    // Three times each, and the lane is ready all the time.
+    world.work(PLAIN, 3 * 4, |_| true);
+    world.send(PLAIN, plain(9));
+    let (found, _) = world.receive(PLAIN, 4);
+    let is_rewound = Vec::from_iter(found.iter().map(|delivery| delivery.id.lane != DEFAULT_LANE));
+    assert_eq!(is_rewound, [true, false, true, false]);
     world.finish();
 }
 

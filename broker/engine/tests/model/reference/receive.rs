@@ -102,11 +102,10 @@ impl Queue {
         if *line == Line::Rewound {
             return;
         }
-        let waits = |line| self.head(line, leased, now).is_some_and(|head| !self.may_wait_behind(head));
-        assert!(!waits(&Line::Rewound), "waits behind {line:?}");
-        let lines = self.lines();
-        for other in lines.iter().filter(|other| *other != line) {
-            let waits = waits(other);
+        let rewound = self.head(&Line::Rewound, leased, now);
+        assert!(rewound.is_none_or(|head| self.may_wait_behind(head)), "waits behind {line:?}");
+        for other in self.lines().iter().filter(|other| *other != line) {
+            let waits = self.head(other, leased, now).is_some();
             assert!(!waits || other.priority() <= line.priority(), "{other:?} waits behind {line:?}");
         }
     }
