@@ -131,8 +131,11 @@ impl Tables {
     /// The first key, from `from` on, at which a table ends. A scan up to it reads at most one table of each run.
     pub(super) fn next_end(&self, tree: Tree, from: &[u8]) -> Option<Bytes> {
         let version = self.tree(tree).tree.current_version();
-        let ends = version.iter_tables().map(|table| &table.metadata.key_range.max()[..]);
-        ends.filter(|end| from <= *end).min().map(Bytes::copy_from_slice)
+        let runs = version.iter_levels().flat_map(|level| level.iter());
+        let next = runs.filter_map(|run| {
+            run.get(run.partition_point(|table| table.metadata.key_range.max()[..] < *from))
+        });
+        next.map(|table| &table.metadata.key_range.max()[..]).min().map(Bytes::copy_from_slice)
     }
 
     /// Writes a sorted run of rows, and marks for those without a value. It is synced when this returns, and newer than all that is
