@@ -72,3 +72,17 @@ fn a_node_that_lost_its_data_gives_its_place_to_an_empty_volume_once() {
     let (_, event) = catalogue.apply(&CatalogueCommand::ReplaceVolume { node: 3, volume: 31 }, 0);
     assert_eq!(event, None, "it has left");
 }
+
+#[test]
+fn a_change_of_members_that_is_forgotten_does_not_count_as_lacking() {
+    let mut catalogue = Catalogue::default();
+    let mut change = |number: u64| {
+        let members = vec![member(1, 10), member(2, number.into())];
+        assert_eq!(catalogue.apply(&CatalogueCommand::SetMembers { members }, 10 * number).0, Ok(None));
+        [0, 5, 10, 20, 25].map(|stamp_ms| restored(&catalogue).lacks_member_change(stamp_ms))
+    };
+    assert_eq!(change(1), [false, true, false, true, true]);
+    let last =
+        (2..=cmq_engine::limits::MEMBER_CHANGES_MAX as u64 + 1).fold(None, |_, number| Some(change(number)));
+    assert_eq!(last, Some([false, false, false, false, true]));
+}
