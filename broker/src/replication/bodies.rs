@@ -92,8 +92,8 @@ impl BodyCache {
     /// The row at an address, from memory or disk. It does not stay in memory: few messages are handed out twice.
     ///
     /// An empty one: this replica replays what happened to the message, and others know that it is finished.
-    /// With `ahead`, its queue and the applied index, the rows behind it are read too, as is of use when a backlog is handed out, and is not
-    /// when a message comes back. Only what is applied is read ahead: the entries behind it may yet be overwritten, and the cache
+    /// `ahead` is its queue and the applied index. With it the rows behind are read too, which helps when a backlog is handed out, but
+    /// not when a message comes back. Only what is applied is read ahead: the entries behind it may yet be overwritten, and the cache
     /// would hold what they had.
     ///
     /// # Errors

@@ -67,6 +67,7 @@ impl Store for Memory {
         };
         let found: Vec<(Bytes, Bytes)> = self.with(found);
         self.scans.fetch_add(1, Relaxed);
+        // A scan that is not full has gone on to the end.
         let is_full = found.len() == limit.rows
             || found.iter().map(|(key, row)| key.len() + row.len()).sum::<usize>() * 2 > limit.bytes;
         let end = found.last().filter(|_| is_full).map_or(range.end, |(key, _)| (tree, key.clone()));
