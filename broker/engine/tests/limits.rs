@@ -10,7 +10,7 @@ use cmq_engine::chunk::{Chunk, Pages};
 use cmq_engine::command::{Command, NewMessage, StaleHandle};
 use cmq_engine::limits::{
     ATTEMPTS_MAX, DEDUPLICATION_IDS_MAX, DEDUPLICATION_WINDOW_MS, HIDDEN_MAX, IN_FLIGHT_RESERVE, LANES_MAX,
-    OUT_MAX, RECORDS_CROWDED, RETURNED_MAX, STEPS_MAX,
+    OUT_MAX, PARKED_RECORDS_MAX, RECEIVES_IN_FRONT, RECORDS_CROWDED, RETURNED_MAX, STEPS_MAX,
 };
 use cmq_engine::message::{BodyRef, DeliveryId};
 use cmq_engine::outcome::{Deleted, Effects, Outcome, Refusal};
@@ -333,6 +333,29 @@ fn messages_that_wait_for_their_retry() {
     let (_, effects) = bench.apply(&Command::Delete { deliveries, stale: StaleHandle::Accept });
     assert!(effects.woken.contains(&STANDARD));
     assert_eq!(bench.receive(STANDARD, 16), 1);
+}
+
+#[test]
+fn parked_messages() {
+    let mut bench = Bench::new();
+    let groups = PARKED_RECORDS_MAX / BATCH + 2;
+    for number in 0..groups {
+        let message = NewMessage { group: Some(format!("{number}").into()), ..PLAIN };
+        assert!(matches!(bench.send(STANDARD, vec![message; BATCH]), Outcome::Sent(_)));
+    }
+    let fail_all = |bench: &mut Bench| {
+        let received = std::iter::repeat_with(|| bench.receive(STANDARD, 500)).take_while(|count| *count > 0);
+        assert_eq!(received.sum::<usize>(), groups * BATCH);
+        bench.now_ms += 60_000;
+        bench.expire();
+        bench.shard.sizes().records
+    };
+    for _ in 1..RECEIVES_IN_FRONT {
+        assert_eq!(fail_all(&mut bench), groups * BATCH);
+    }
+    // The others wait on disk.
+    assert_eq!(fail_all(&mut bench), PARKED_RECORDS_MAX - 1);
+    fail_all(&mut bench);
 }
 
 #[test]

@@ -160,6 +160,8 @@ struct Queue {
     is_mixed: bool,
     /// Whether an operator ended a delay before its time, and so changed the order.
     was_hurried: bool,
+    /// Whether it was ever without a rule of its own for failures, and so may have parked messages.
+    could_park: bool,
     /// Whether so many leases ended at once that messages changed their places.
     was_crowded: bool,
     seen: Vec<(u128, u64, BodyRef)>,
@@ -308,7 +310,7 @@ impl Queue {
 
     /// Whether it has failed so often that others may pass it. Cases of their own check when its turn comes.
     fn may_wait_behind(&self, message: &Message) -> bool {
-        !self.is_fifo() && message.generation >= RECEIVES_IN_FRONT
+        self.could_park && message.generation >= RECEIVES_IN_FRONT
     }
 
     /// Whether a message group has as many messages that count as its queue allows.

@@ -264,6 +264,21 @@ fn a_group_of_a_fifo_queue_and_a_queue_with_dead_letters_try_again_first() {
 }
 
 #[test]
+fn a_queue_with_a_back_off_tries_again_first() {
+    let mut world = World::new();
+    world.put(PLAIN, |attributes| {
+        (attributes.retry_backoff, attributes.retention_seconds) = (retry_backoff(6), 1_000)
+    });
+    world.send(PLAIN, plain(2));
+    for _ in 0..5 {
+        assert_eq!(world.work(PLAIN, 1, |_| true), [0]);
+        world.now_ms += 20_000;
+        world.quiesce();
+    }
+    world.finish();
+}
+
+#[test]
 fn a_redrive_takes_a_message_that_waits_behind_newer_ones() {
     let mut world = World::new();
     world.put(PLAIN, |_| ());

@@ -35,6 +35,8 @@ impl Model {
         }
         let reach_ms = queue.reach_ms();
         queue.attributes = attributes.clone();
+        queue.could_park |=
+            !queue.is_fifo() && attributes.dead_letter.is_none() && attributes.retry_backoff.is_none();
         let lower_ms = queue.reach_ms();
         if lower_ms < reach_ms {
             queue.kept.iter_mut().for_each(|kept| kept.is_lost |= kept.sent_ms + lower_ms <= now);
