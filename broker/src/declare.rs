@@ -172,7 +172,7 @@ impl Declarer {
         let names: HashSet<&str> = manifests.queue_names().collect();
         let would_go =
             by_owner.iter().any(|(object, queue)| object.realm == REALM && !names.contains(&*queue.name));
-        texts.empty_error(&self.path).filter(|_| would_go).map_or(Ok(()), Err)
+        would_go.then(|| texts.empty_error(&self.path)).flatten().map_or(Ok(()), Err)
     }
 
     /// Takes manifests for what is wanted from now on.

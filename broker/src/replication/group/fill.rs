@@ -200,9 +200,10 @@ impl<T: Token> Group<T> {
             limit,
         )?;
         let next = part.last.map(|key| {
-            let place = format!("group {}", self.id.0);
-            KeyPrefix::body_after(&key)
-                .ok_or(StoreError::Damaged { place, detail: "a key of the log is too short".into() })
+            KeyPrefix::body_after(&key).ok_or_else(|| StoreError::Damaged {
+                place: format!("group {}", self.id.0),
+                detail: "a key of the log is too short".into(),
+            })
         });
         // Header rows lie between the bodies.
         let rows = part.rows.into_iter().filter_map(|(key, row)| Some((KeyPrefix::body_of(&key)?, row)));
