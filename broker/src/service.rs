@@ -32,7 +32,7 @@ use std::time::Duration;
 
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
 use cmq_engine::catalogue::{Catalogue, CatalogueEvent, QueueEntry};
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::Semaphore;
 
 use crate::replication::runtime::{AdvanceError, NodeHandle, QUERIES_MAX, QueryError};
 use crate::replication::upgrade::EngineWait;
@@ -101,7 +101,6 @@ struct Inner {
     node: NodeHandle,
     rules: Rules,
     limiter: Limiter,
-    handles: OnceCell<Handles>,
     /// Places for walks over messages.
     walks: Semaphore,
     /// Looks at redrives that wait for the driver. Clients cause them too, and must leave places for metrics.
@@ -112,18 +111,11 @@ struct Inner {
 impl Service {
     /// The service of a node whose catalogue `feed` follows.
     pub fn new(node: NodeHandle, feed: Feed, rules: Rules) -> Self {
-        let (limiter, handles) = (Limiter::new(rules.rates, feed.directory.clone()), OnceCell::new());
+        let limiter = Limiter::new(rules.rates, feed.directory.clone());
         let (directory, walks) = (feed.directory, Semaphore::new(WALKS_MAX));
         let is_leaving = AtomicBool::new(false);
-        let inner = Inner {
-            node,
-            rules,
-            limiter,
-            handles,
-            walks,
-            redrive_looks: Semaphore::new(QUERIES_MAX / 4),
-            is_leaving,
-        };
+        let inner =
+            Inner { node, rules, limiter, walks, redrive_looks: Semaphore::new(QUERIES_MAX / 4), is_leaving };
         Self { inner: Arc::new(inner), directory, sources_max: DEAD_LETTER_SOURCES_MAX }
     }
 
@@ -246,17 +238,8 @@ impl Service {
         tokio::try_join!(self.refresh(), shards).map(drop)
     }
 
-    /// The key of handles is part of the catalogue; it is asked for once, however many calls come first.
-    async fn handles(&self) -> Result<&Handles, ServiceError> {
-        let ask = || async {
-            let key = self.inner.node.query(|driver| {
-                let founded = driver.catalogue().filter(|catalogue| catalogue.is_founded());
-                founded.map(|catalogue| *catalogue.handle_key())
-            });
-            let key = key.await?.ok_or(ServiceError::Busy("the cluster is being founded"))?;
-            Ok(Handles::new(&key))
-        };
-        self.inner.handles.get_or_try_init(ask).await
+    fn handles(&self) -> Result<Handles, ServiceError> {
+        self.directory.handles().ok_or(ServiceError::Busy("the cluster is being founded"))
     }
 }
 

@@ -425,24 +425,69 @@ async fn clients_are_told_that_a_broker_waits_for_the_others() {
     assert_eq!(answer.code, 0, "{}", answer.message);
 }
 
+/// Whether the repair of a volume has worked, and what it says.
+fn repair(place: &Path, flags: &[&str]) -> (bool, String) {
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_cmq-broker"));
+    let done = command.args(["repair", "--data-dir"]).arg(place).args(flags).output().unwrap();
+    (done.status.success(), String::from_utf8(done.stdout).unwrap())
+}
+
 #[tokio::test]
 async fn a_repair_lets_a_broker_go_on_with_data_that_it_had_given_up() {
     let dir = tempfile::tempdir().unwrap();
     let ports = start_and_kill(dir.path()).await;
     let place = place(dir.path(), &ports[0]);
     assert!(cmq_broker::peers::begin_anew(&place, 7).unwrap());
-    let repair = |flags: &[&str]| {
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_cmq-broker"));
-        let done = command.args(["repair", "--data-dir"]).arg(&place).args(flags).output().unwrap();
-        (done.status.success(), String::from_utf8(done.stdout).unwrap())
-    };
-    let (is_done, said) = repair(&["--apply"]);
+    let (is_done, said) = repair(&place, &["--apply"]);
     assert!(!is_done && said.contains("--apply --accept-loss lets it go on"), "{said}");
-    let (is_done, said) = repair(&["--apply", "--accept-loss"]);
+    let (is_done, said) = repair(&place, &["--apply", "--accept-loss"]);
     assert!(is_done, "{said}");
     // The third stays away, so the other one has no majority without it.
     let [mut first, _second] = [0, 1].map(|at| spawn(dir.path(), &one_of(&ports), &ports[at]));
     first.ready().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_broker_that_follows_a_repaired_one_takes_its_new_receipt_handles() {
+    const BODY: &str = "is-to-be-damaged";
+    let dir = tempfile::tempdir().unwrap();
+    let ports = Ports::reserve(2).unwrap();
+    let program = Program::new(env!("CARGO_BIN_EXE_cmq-broker")).with(&["--join"]);
+    let [mut voter, mut follower] = [0, 1].map(|at| spawn(dir.path(), &program, &ports[at]));
+    let both = [member(1, &ports[0]).await, member(2, &ports[1]).await];
+    members(&ports[0], Some(json!({ "members": both[..1] }))).await;
+    voter.ready().await.unwrap();
+    members(&ports[0], Some(json!({ "members": both }))).await;
+    follower.ready().await.unwrap();
+    let handle = async |at: usize| {
+        let mut client = Client::of_cluster([ports[at].client], ELECTED_WITHIN);
+        while client.call("SendMessage", "orders", [("msgBody", BODY)]).await.unwrap().code != 0 {}
+        let answer = client.call("ReceiveMessage", "orders", [("pollingWaitSeconds", "10")]).await.unwrap();
+        answer.messages()[0].receipt_handle.to_string()
+    };
+    let mut client = Client::of_cluster([follower.client], ELECTED_WITHIN);
+    assert_eq!(client.call("CreateQueue", "orders", NONE).await.unwrap().code, 0);
+    let old = handle(1).await;
+
+    voter.kill();
+    let place = place(dir.path(), &ports[0]);
+    for segment in std::fs::read_dir(place.join("db/log")).unwrap().map(|file| file.unwrap().path()) {
+        let mut bytes = std::fs::read(&segment).unwrap();
+        if let Some(at) = bytes.windows(BODY.len()).position(|there| there == BODY.as_bytes()) {
+            bytes[at] ^= 1;
+            std::fs::write(&segment, bytes).unwrap();
+        }
+    }
+    let (is_done, said) = repair(&place, &["--apply", "--accept-loss"]);
+    assert!(is_done && said.contains("lost"), "{said}");
+    let mut voter = spawn(dir.path(), &program, &ports[0]);
+    voter.ready().await.unwrap();
+    let new = handle(0).await;
+    handle(1).await;
+    for (handle, code) in [(old, 4430), (new, 0)] {
+        let answer = client.call("DeleteMessage", "orders", [("receiptHandle", &*handle)]).await.unwrap();
+        assert_eq!(answer.code, code, "{}", answer.message);
+    }
 }
 
 #[tokio::test]

@@ -139,6 +139,8 @@ pub enum CatalogueEvent {
     Members(Vec<Seat>),
     /// The Broker has so many shards.
     Shards(u16),
+    /// Receipt handles are signed with this key. A repair with losses makes another one.
+    HandleKey([u8; 32]),
 }
 
 /// What a command did: the queue, and what readers must know.

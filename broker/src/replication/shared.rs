@@ -323,10 +323,16 @@ impl<T> Shared<T> {
         self.placement = Placement::of(catalogue);
     }
 
+    pub(crate) fn note_handle_key(&mut self, catalogue: &Catalogue) {
+        let key = catalogue.is_founded().then(|| CatalogueEvent::HandleKey(*catalogue.handle_key()));
+        self.out.events.extend(key);
+    }
+
     pub(crate) fn reload_catalogue(&mut self, catalogue: &Catalogue) {
         self.catalogue_revision = catalogue.revision();
         self.note_members(catalogue);
         self.woken.extend(self.waiters.queues());
+        self.note_handle_key(catalogue);
         self.out.events.push(CatalogueEvent::Members(catalogue.seats().to_vec()));
         self.out.events.push(CatalogueEvent::Shards(catalogue.shards()));
         self.out.events.push(catalogue.reloaded());

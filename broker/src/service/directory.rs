@@ -10,6 +10,7 @@ use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
 use super::Scope;
+use super::handle::Handles;
 use super::types::{QueuePage, QueueSummary};
 use crate::replication::NodeId;
 
@@ -34,6 +35,8 @@ struct Queues {
     /// The members that are to stay.
     wanted: Vec<NodeId>,
     shards: u16,
+    /// None until the cluster is founded.
+    handles: Option<Handles>,
 }
 
 impl Directory {
@@ -60,6 +63,7 @@ impl Directory {
                 queues.wanted = seats.iter().filter(|seat| seat.is_wanted).map(Seat::node).collect();
             }
             CatalogueEvent::Shards(shards) => queues.shards = shards,
+            CatalogueEvent::HandleKey(key) => queues.handles = Some(Handles::new(&key)),
             CatalogueEvent::Reloaded(entries) => {
                 queues.by_id = entries.iter().map(|entry| (entry.id, entry.clone())).collect();
                 queues.by_name = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
@@ -92,6 +96,11 @@ impl Directory {
     /// Shards that exist.
     pub(super) fn shards(&self) -> u16 {
         self.read(|queues| queues.shards)
+    }
+
+    /// What makes and checks receipt handles now; None until the cluster is founded.
+    pub(super) fn handles(&self) -> Option<Handles> {
+        self.read(|queues| queues.handles.clone())
     }
 
     /// Queues that exist.

@@ -149,6 +149,8 @@ async fn a_broker_that_is_behind_does_not_call_the_handle_of_a_new_queue_invalid
     let feed = Feed::default();
     let learn = || feed.apply(CatalogueEvent::Reloaded(service.queues()));
     let behind = Service::new(node.handle.clone(), feed.clone(), Rules::default());
+    let key = node.handle.query(|driver| *driver.catalogue().unwrap().handle_key());
+    feed.apply(CatalogueEvent::HandleKey(key.await.unwrap()));
     learn();
     service.delete_queue("q", false).await.unwrap();
     create().await;

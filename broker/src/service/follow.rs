@@ -43,7 +43,7 @@ impl Service {
         let entry = self.find_for_send(queue).await?;
         check(&entry, &next)?;
         let invalid = || FollowError::Handle(ServiceError::HandleInvalid);
-        let (shard, finished) = self.handles().await?.decode(handle).ok_or_else(invalid)?;
+        let (shard, finished) = self.handles()?.decode(handle).ok_or_else(invalid)?;
         let mut source = self.directory.find_id(finished.queue.queue);
         if source.is_none() {
             // Another node may have created it a moment ago.

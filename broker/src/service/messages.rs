@@ -60,8 +60,6 @@ impl Service {
             return Err(ServiceError::QueueRate);
         }
         let own_wait = Duration::from_secs(u64::from(entry.attributes.polling_wait_seconds));
-        // Before anything is leased: what fails after that counts as a receive that nobody saw.
-        let handles = self.handles().await?;
         let is_fifo = entry.attributes.kind != QueueKind::Standard;
         let receive = Receive {
             queue: entry.id,
@@ -72,7 +70,9 @@ impl Service {
         };
         match self.while_in_scope(&entry, pin!(self.inner.node.receive(receive, share))).await? {
             Reply::Received(messages) => {
-                Ok(messages.into_iter().filter_map(|received| received_message(handles, received)).collect())
+                // Not before: the key may change while a receive waits.
+                let handles = self.handles()?;
+                Ok(messages.into_iter().filter_map(|received| received_message(&handles, received)).collect())
             }
             Reply::Refused(refusal) => Err(self.refused(refusal, &entry).await),
             other => Err(failure(other)),
@@ -125,7 +125,7 @@ impl Service {
         asked: impl ExactSizeIterator<Item = (&str, T)>,
         request: impl Fn(GroupId, Vec<(DeliveryId, T)>) -> Request,
     ) -> Result<Vec<Result<(), ServiceError>>, ServiceError> {
-        let keyed = self.handles().await?;
+        let keyed = self.handles()?;
         let mut verdicts = vec![Err(ServiceError::HandleInvalid); asked.len()];
         let mut by_shard: BTreeMap<GroupId, Named<T>> = BTreeMap::new();
         let mut names_newer_queue = false;

@@ -53,9 +53,9 @@ impl Service {
     /// What makes UUIDs of numbers.
     ///
     /// # Errors
-    /// The broker cannot take the call now.
-    pub async fn uuids(&self) -> Result<Uuids, ServiceError> {
-        Ok(self.handles().await?.uuids())
+    /// The cluster is not founded yet.
+    pub fn uuids(&self) -> Result<Uuids, ServiceError> {
+        Ok(self.handles()?.uuids())
     }
 }
 

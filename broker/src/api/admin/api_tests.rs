@@ -115,7 +115,7 @@ async fn messages_are_seen_by_state_and_filter() {
         broker.messages("q", "state=ready").await[1..]
     );
     // SQS tells the same message by a UUID.
-    let uuid = broker.service.uuids().await.unwrap().of(taken[0].id);
+    let uuid = broker.service.uuids().unwrap().of(taken[0].id);
     assert_eq!(broker.messages("q", &format!("id={uuid}")).await[0]["id"], flying[0]["id"]);
     let sent_ms = ready[0]["sentMs"].as_u64().unwrap();
     assert_eq!(broker.messages("q", &format!("sent_before={sent_ms}")).await.len(), 0);

@@ -105,8 +105,6 @@ impl ReceiveMessage {
             "Must be >= 0 and <= 43200, if provided.",
         )?;
         let is_fifo = queue.attributes.kind != QueueKind::Standard;
-        // Before any is handed out: an error here must not hide messages that nobody got.
-        let uuids = context.service.uuids().await?;
         let received = context.service.receive_attempt(
             &queue.name,
             max.unwrap_or(1) as usize,
@@ -116,6 +114,7 @@ impl ReceiveMessage {
             context.share,
         );
         let mut received = received.await?;
+        let uuids = context.service.uuids()?;
         if context.form == Form::Query {
             // The digest must be that of the text which the receiver reads.
             for message in &mut received {

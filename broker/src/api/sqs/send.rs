@@ -74,7 +74,7 @@ impl SendMessage {
         self.check_fifo(&queue)?;
         let (message, finished, digests) = self.read(&queue, &context.client)?;
         // Nothing may fail after the message is stored.
-        let uuids = context.service.uuids().await?;
+        let uuids = context.service.uuids()?;
         if let Some(handle) = finished {
             let id = context.service.follow(&queue.name, &handle, message).await?;
             return Ok(Sent::new(digests, id, &uuids, &queue));
@@ -182,7 +182,7 @@ impl SendMessageBatch {
         if messages.is_empty() {
             return read.answer([]);
         }
-        let uuids = context.service.uuids().await?;
+        let uuids = context.service.uuids()?;
         let stored = context.service.send_each(&queue.name, messages).await?;
         let sent = stored.into_iter().zip(digests).map(|(stored, digests)| {
             let message = stored.map_err(of_entry)?;

@@ -119,6 +119,9 @@ impl<T: Token> Group<T> {
         let mut callers = callers.into_iter();
         for command in commands {
             let (outcome, event) = catalogue.apply(command, stamp_ms);
+            if matches!(command, CatalogueCommand::Found { .. }) {
+                shared.note_handle_key(catalogue);
+            }
             match &event {
                 Some(CatalogueEvent::Members(_)) => shared.note_members(catalogue),
                 Some(CatalogueEvent::Shards(_)) => shared.placement = Placement::of(catalogue),
