@@ -172,6 +172,26 @@ async fn a_broker_that_is_behind_does_not_call_the_handle_of_a_new_queue_invalid
 }
 
 #[tokio::test]
+async fn a_broker_that_is_behind_does_not_call_a_new_queue_empty() {
+    let (service, node) = start(Waits::default()).await;
+    let create =
+        async || service.create_queue("q", Default::default(), Default::default(), None).await.unwrap();
+    create().await;
+    let feed = Feed::default();
+    feed.apply(CatalogueEvent::HandleKey([7; 32]));
+    let learn = async || feed.apply(CatalogueEvent::Reloaded(service.queues()));
+    let behind = Service::new(node.handle.clone(), feed.clone(), Rules::default());
+    learn().await;
+    service.delete_queue("q", false).await.unwrap();
+    create().await;
+    service.send_all(&["a"]).await;
+    let receive = async || behind.receive("q", 1, Some(Duration::ZERO), None, &mut share()).await;
+    let (received, ()) = tokio::join!(biased; receive(), learn());
+    assert!(matches!(received, Err(ServiceError::Busy(_))), "{received:?}");
+    assert_eq!(receive().await.unwrap().len(), 1);
+}
+
+#[tokio::test]
 async fn a_broker_that_is_behind_knows_which_queues_exist_where_calls_create_none() {
     let (service, node) = start(Waits::default()).await;
     let create = async |service: &Service| {

@@ -107,7 +107,17 @@ impl Service {
         log: impl FnOnce(&str) + Send + 'static,
     ) -> Result<Option<QueueId>, ServiceError> {
         let (service, queue) = (self.clone(), command.queue().unwrap_or_default().to_owned());
-        let change = async move { service.change_catalogue(command).await.inspect(|_| log(&queue)) };
+        let change = async move {
+            let outcome = service.change_catalogue(command).await;
+            match outcome {
+                Ok(_) => log(&queue),
+                Err(ServiceError::Unknown) => {
+                    tracing::warn!(queue, "a change of the queue may have been done")
+                }
+                Err(_) => {}
+            }
+            outcome
+        };
         run_to_end(change).await?
     }
 

@@ -371,6 +371,13 @@ impl<T: Token> Driver<T> {
                     let queue = waiter.queue;
                     match self.choose_for(&waiter).or_else(|| self.leaderless_with_messages(queue)) {
                         Some(at) => self.forward(waiter, at),
+                        // There may be a new one of its name, with messages.
+                        None if self.is_removed(queue) => {
+                            self.shared
+                                .out
+                                .replies
+                                .push((waiter.token, Reply::Refused(Refusal::QueueMissing)));
+                        }
                         // Not before: this node may not have heard of the last receive or delete at another one.
                         None if waiter.is_short_poll && self.is_at_flight_limit(queue) => {
                             self.shared
@@ -494,10 +501,8 @@ impl<T: Token> Driver<T> {
             return;
         }
         let reached = self.shard_machines().map(Shard::revision).min().unwrap_or(u64::MAX);
-        let (now_ms, is_stopping) = (self.shared.world.monotonic_ms, self.shared.is_stopping);
-        let is_over = |first: &mut WaitingChange<T>| {
-            first.revision <= reached || first.until_ms <= now_ms || is_stopping
-        };
+        let now_ms = self.shared.world.monotonic_ms;
+        let is_over = |first: &mut WaitingChange<T>| first.revision <= reached || first.until_ms <= now_ms;
         while let Some(WaitingChange { revision, token, queue, .. }) =
             self.shared.waiting_changes.pop_front_if(is_over)
         {
@@ -541,10 +546,14 @@ impl<T: Token> Driver<T> {
             .or_else(|| self.choose_for_receive(waiter).filter(|at| self.unclaimed(waiter.queue, *at) > 0))
     }
 
-    /// Nobody waits for a queue that is gone. The catalogue says so: a shard may not know the queue yet.
+    /// The catalogue tells it: a shard may not know the queue yet.
+    fn is_removed(&self, queue: QueueId) -> bool {
+        self.groups[0].machine.catalogue().is_some_and(|catalogue| !catalogue.has(queue))
+    }
+
+    /// Nobody waits for a queue that is gone.
     fn dismiss_if_removed(&mut self, queue: QueueId) {
-        let catalogue = self.groups[0].machine.catalogue();
-        if catalogue.is_none_or(|catalogue| catalogue.has(queue)) {
+        if !self.is_removed(queue) {
             return;
         }
         while let Some(waiter) = self.shared.waiters.pop(queue) {

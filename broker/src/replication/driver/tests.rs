@@ -225,6 +225,21 @@ fn a_stop_does_not_wait_for_what_falls_due() {
 }
 
 #[test]
+fn a_stop_lets_a_purge_that_has_begun_end() {
+    let mut bench = Bench::new(1);
+    bench.create("q");
+    let purge = Request::Catalogue(CatalogueCommand::Purge { name: "q".into(), wait_ms: 0 });
+    let mut output = bench.turn(vec![Input::Request(7, purge)]);
+    let mut inputs = vec![Input::Stop];
+    while output.replies.is_empty() {
+        let (batch, _) = output.batch.take().expect("it waits for the disk");
+        inputs.push(bench.write(batch));
+        output = bench.turn(std::mem::take(&mut inputs));
+    }
+    assert!(matches!(output.replies[..], [(7, Reply::Catalogue(Ok(_)))]), "{:?}", output.replies);
+}
+
+#[test]
 fn a_long_poll_that_is_repeated_goes_to_the_shard_of_the_first() {
     let (mut bench, mut creation) = (Bench::new(2), creation("q.fifo"));
     if let CatalogueCommand::Put { attributes, .. } = &mut creation {
