@@ -377,6 +377,21 @@ fn messages_of_a_queue() {
 }
 
 #[test]
+fn a_message_that_takes_the_place_of_another_needs_no_room() {
+    let mut bench = Bench::new();
+    bench.send(STANDARD, vec![PLAIN; 3]);
+    let attributes = QueueAttributes { max_messages: 1, ..QueueAttributes::default() };
+    let changes =
+        vec![Change::Put { queue: STANDARD, epoch: 0, attributes, rewinds: Vec::new(), redrive: None }];
+    bench.apply(&Command::Catalogue { revision: 2, is_complete: false, changes });
+    bench.receive(STANDARD, 1);
+    let (finished, stale) = (bench.deliveries[0], StaleHandle::Refuse);
+    let follow = Command::Follow { finished, stale, queue: STANDARD, message: PLAIN, content: 0 };
+    assert!(matches!(bench.apply(&follow).0, Outcome::Sent(_)));
+    assert_eq!(bench.send(STANDARD, vec![PLAIN]), Outcome::Refused(Refusal::HeapFull));
+}
+
+#[test]
 fn a_repeated_send_needs_no_room() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
     let fifo = QueueAttributes { kind, delay_seconds: 900, ..QueueAttributes::default() };

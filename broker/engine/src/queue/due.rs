@@ -65,6 +65,19 @@ impl Queue {
         }
     }
 
+    /// Lets no message wait longer for its retry than if its lease ended now. The tables have to be rebuilt afterwards.
+    pub(super) fn shorten_waits(&mut self, context: &mut Context<'_>) {
+        let backoff = self.attributes.retry_backoff;
+        for (id, lane) in &mut self.lanes {
+            for (sequence, record) in &mut lane.records {
+                let State::Waiting { until_ms } = &mut record.state else { continue };
+                let wait_ms = backoff.map_or(0, |backoff| backoff.after(record.slot.receive_count));
+                *until_ms = context.stamp_ms.saturating_add(wait_ms).min(*until_ms);
+                context.dirty.mark(RowKey::Records(self.epoch, *id, sequence / CHUNK_MESSAGES));
+            }
+        }
+    }
+
     /// Makes a delayed or leased message ready. The lane has to be settled afterwards.
     ///
     /// In a FIFO lane it stays in its place: of each group only a few can be out. So does one whose delay ends before those in

@@ -48,7 +48,7 @@ impl Queue {
             Some(Refusal::DelayTooLong)
         } else if self.attributes.closed && !faults::is_active(Fault::ClosedTakes) {
             Some(Refusal::QueueClosed)
-        } else if load.messages > 0
+        } else if load.messages > load.replaced
             && self.stored + load.messages - load.replaced > self.attributes.max_messages
         {
             Some(Refusal::HeapFull)

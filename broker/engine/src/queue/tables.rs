@@ -91,12 +91,16 @@ impl Queue {
     pub(crate) fn set_attributes(&mut self, attributes: QueueAttributes, context: &mut Context<'_>) {
         let before = self.ages();
         let has_other_groups = self.attributes.group_max_in_flight != attributes.group_max_in_flight;
+        let has_other_backoff = self.attributes.retry_backoff != attributes.retry_backoff;
         self.attributes = attributes;
+        if has_other_backoff {
+            self.shorten_waits(context);
+        }
         let ages = self.ages();
         if ages.reach_ms < before.reach_ms {
             self.shorten_reach((context.stamp_ms + 1).saturating_sub(ages.reach_ms), context);
         }
-        if ages != before || has_other_groups {
+        if ages != before || has_other_groups || has_other_backoff {
             self.index_all();
         }
     }

@@ -1,7 +1,7 @@
 //! Cases that chance meets too rarely, in the same world: the model and both replicas check every step.
 
 use cmq_engine::attributes::{
-    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind,
+    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff,
 };
 use cmq_engine::command::{Command, NewMessage, StaleHandle};
 use cmq_engine::limits::{CHUNK_MESSAGES, RETURNED_MAX, STEPS_MAX};
@@ -395,6 +395,32 @@ fn a_message_that_waits_for_its_retry_leaves_its_place_in_flight() {
     world.checkpoint_and_crash();
     assert_eq!(world.take(6, 10), [1]);
     world.finish();
+}
+
+#[test]
+fn a_shorter_back_off_holds_for_messages_that_wait() {
+    let fixed = |seconds| Some(RetryBackoff { min_seconds: seconds, max_seconds: seconds });
+    for (backoff, waits_ms) in [(None, 0), (fixed(5), 5_000), (fixed(2_000), 990_000)] {
+        let mut world = World::new();
+        let put = |world: &mut World, backoff| {
+            world.put(FIFO, |queue| (queue.retry_backoff, queue.retention_seconds) = (backoff, 4_000));
+            world.checkpoint_and_crash();
+        };
+        put(&mut world, fixed(1_000));
+        world.send(FIFO, in_group("a", 2));
+        assert_eq!(world.take(FIFO, 1), [0]);
+        world.now_ms += 40_000;
+        world.quiesce();
+        world.checkpoint_and_crash();
+        put(&mut world, backoff);
+        if waits_ms > 0 {
+            world.now_ms += waits_ms - 1;
+            assert_eq!(world.take(FIFO, 1), [], "{backoff:?}");
+            world.now_ms += 1;
+        }
+        assert_eq!(world.take(FIFO, 1), [0], "{backoff:?}");
+        world.finish();
+    }
 }
 
 #[test]

@@ -222,7 +222,11 @@ impl Queue {
     fn waits_ms(&self, receive_count: u32) -> u64 {
         let is_last =
             matches!(self.rule(), Some(DeadLetterRule::MaxReceiveCount(max)) if receive_count >= max);
-        let Some(backoff) = self.attributes.retry_backoff.filter(|_| !is_last) else { return 0 };
+        if is_last { 0 } else { self.backoff_ms(receive_count) }
+    }
+
+    fn backoff_ms(&self, receive_count: u32) -> u64 {
+        let Some(backoff) = self.attributes.retry_backoff else { return 0 };
         u64::from((backoff.min_seconds << (receive_count - 1).min(16)).min(backoff.max_seconds)) * 1_000
     }
 

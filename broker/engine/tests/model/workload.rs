@@ -284,6 +284,8 @@ fn attributes(slot: usize) -> impl Strategy<Value = QueueAttributes> {
     let rewind_seconds = prop_oneof![2 => Just(0_u32), 1 => Just(20), 3 => Just(60)];
     let rule = if slot == 5 { by_age.boxed() } else { prop_oneof![3 => by_count, 1 => by_age].boxed() };
     let rule = prop_oneof![1 => Just(None), 9 => rule.prop_map(Some)];
+    let shorter = retry_backoff(slot).map(|_| RetryBackoff { min_seconds: 1, max_seconds: 4 });
+    let backoff = prop_oneof![4 => Just(retry_backoff(slot)), 1 => Just(shorter), 1 => Just(None)];
     (
         (delay_seconds, rewind_seconds),
         1_u32..60,
@@ -291,7 +293,7 @@ fn attributes(slot: usize) -> impl Strategy<Value = QueueAttributes> {
         max_messages,
         (max_in_flight, group_max_in_flight),
         max_delayed,
-        rule,
+        (rule, backoff),
     )
         .prop_map(
             move |(
@@ -301,7 +303,7 @@ fn attributes(slot: usize) -> impl Strategy<Value = QueueAttributes> {
                 max_messages,
                 (max_in_flight, group_max_in_flight),
                 max_delayed,
-                rule,
+                (rule, retry_backoff),
             )| {
                 let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
                 QueueAttributes {
@@ -314,7 +316,7 @@ fn attributes(slot: usize) -> impl Strategy<Value = QueueAttributes> {
                     max_in_flight,
                     group_max_in_flight: group_max_in_flight.filter(|_| !is_fifo(slot)),
                     max_delayed,
-                    retry_backoff: retry_backoff(slot),
+                    retry_backoff,
                     dead_letter: rule.map(|rule| DeadLetterPolicy { queue: QueueId(u32::MAX), rule }),
                     ..QueueAttributes::default()
                 }

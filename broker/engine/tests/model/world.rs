@@ -74,7 +74,7 @@ impl World {
         let now = self.now_ms;
         match &command {
             Command::Send { queue, messages } => {
-                self.model.send(*queue, messages, first_body, now, &outcome, &effects);
+                self.model.send((*queue, None), messages, first_body, now, &outcome, &effects);
             }
             Command::Receive { queue, max, max_bytes, visibility_ms, attempt } => {
                 let (room, how) = ((*max, *max_bytes), (*visibility_ms, *attempt));

@@ -1,7 +1,5 @@
 //! Messages that go to another queue, and those that come back: dead letters, redrives, purges and rewinds.
 
-use cmq_engine::attributes::RetryBackoff;
-
 use super::*;
 
 #[test]

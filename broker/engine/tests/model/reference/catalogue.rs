@@ -34,7 +34,16 @@ impl Model {
             queue.rewinds = rewind.number;
         }
         let reach_ms = queue.reach_ms();
+        let has_other_backoff = queue.attributes.retry_backoff != attributes.retry_backoff;
         queue.attributes = attributes.clone();
+        for at in (0..queue.messages.len()).filter(|_| has_other_backoff) {
+            let Message { state, receive_count, waits_ms, .. } = queue.messages[at];
+            if let State::Leased(until_ms) = state
+                && until_ms <= now
+            {
+                queue.messages[at].waits_ms = waits_ms.min(now - until_ms + queue.backoff_ms(receive_count));
+            }
+        }
         queue.could_park |=
             !queue.is_fifo() && attributes.dead_letter.is_none() && attributes.retry_backoff.is_none();
         let lower_ms = queue.reach_ms();

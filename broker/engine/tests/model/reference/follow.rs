@@ -42,11 +42,11 @@ impl Model {
             Outcome::Refused(Refusal::ShardFull) => panic!("nothing here fills a shard"),
             Outcome::Refused(_) => {
                 assert!(of_finished.dead_bodies.is_empty(), "{finished:?} stays");
-                self.send(to, std::slice::from_ref(message), body, now, outcome, &of_next);
+                self.send((to, Some(finished)), std::slice::from_ref(message), body, now, outcome, &of_next);
             }
             Outcome::Sent(sent) => {
                 self.delete(&[*finished], stale, now, &Outcome::Deleted(vec![Deleted::Done]), &of_finished);
-                self.send(to, std::slice::from_ref(message), body, now, outcome, &of_next);
+                self.send((to, Some(finished)), std::slice::from_ref(message), body, now, outcome, &of_next);
                 let queue = self.queues.get_mut(&to).expect("it took a message");
                 queue.followed.push(((*finished, content), now + DEDUPLICATION_WINDOW_MS, sent[0]));
             }

@@ -3,7 +3,7 @@
 use cmq_engine::attributes::QueueId;
 use cmq_engine::command::NewMessage;
 use cmq_engine::limits::DEDUPLICATION_WINDOW_MS;
-use cmq_engine::message::BodyRef;
+use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
 use cmq_engine::outcome::{Effects, Outcome, Refusal};
 
 use super::{Line, Message, Model, State};
@@ -11,7 +11,7 @@ use super::{Line, Message, Model, State};
 impl Model {
     pub(crate) fn send(
         &mut self,
-        id: QueueId,
+        (id, finished): (QueueId, Option<&DeliveryId>),
         messages: &[NewMessage],
         first: BodyRef,
         now: u64,
@@ -33,7 +33,8 @@ impl Model {
         let is_too_long = delays.max().is_some_and(expires_first);
         assert_eq!(*outcome == Outcome::Refused(Refusal::DelayTooLong), is_too_long);
         let heap = (queue.messages.len() + added.len()) as u64;
-        let has_room = added.is_empty() || heap <= queue.attributes.max_messages;
+        let replaces = finished.is_some_and(|it| it.queue == QueueEpoch { queue: id, epoch: queue.epoch });
+        let has_room = added.is_empty() || replaces || heap <= queue.attributes.max_messages;
         let delayed_before = (
             queue.count(|message| matches!(message.state, State::Delayed(until) if until > now)),
             queue.count(|message| matches!(message.state, State::Delayed(_))),
