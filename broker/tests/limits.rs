@@ -77,6 +77,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("replication::pending::ENTRY_BYTES_MAX", bytes(pending::ENTRY_BYTES_MAX)),
         ("engine::limits::ENTRY_BODIES_MAX", number(engine::ENTRY_BODIES_MAX)),
         ("replication::pending::TURN_BYTES_MAX", bytes(pending::TURN_BYTES_MAX)),
+        ("replication::runtime::HANGS_AFTER", time(runtime::HANGS_AFTER)),
         ("replication::runtime::ANSWER_MEMORY_WITHIN", time(runtime::ANSWER_MEMORY_WITHIN)),
         ("replication::answers::PRECEDENCE_MAX", time(answers::PRECEDENCE_MAX)),
         ("engine::limits::PRIORITY_MAX", number(engine::PRIORITY_MAX)),

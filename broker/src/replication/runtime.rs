@@ -6,6 +6,7 @@
 mod clock;
 mod counters;
 mod handle;
+mod hangs;
 mod inbox;
 
 use std::sync::atomic::Ordering;
@@ -32,6 +33,7 @@ pub use handle::{
     ADVANCE_WITHIN, ANSWER_MEMORY_WITHIN, AdvanceError, NodeHandle, PEER_BYTES_MAX, QUERIES_MAX, QueryError,
     Token,
 };
+pub use hangs::HANGS_AFTER;
 
 /// Requests in the inbox at most; their bytes are bounded by the memory for what comes in.
 pub const REQUESTS_MAX: usize = 32_768;
@@ -95,6 +97,7 @@ impl Node {
             store.clone(),
             Box::new(move |event| match event {
                 CommitEvent::Committed(last) => {
+                    committed.commit.end();
                     committed.put(Urgency::Now, |mail| mail.inputs.push(Input::Persisted(last)));
                 }
                 CommitEvent::Failed(error) => committed.put(Urgency::Now, |mail| mail.failure = Some(error)),
@@ -194,6 +197,7 @@ impl Turning {
                 return Err(fatal);
             }
             if let Some((batch, _)) = output.batch {
+                self.inbox.commit.begin();
                 self.committer.submit(batch);
             }
             self.inbox.sends_clients_away.store(self.driver.sends_clients_away(), Ordering::Relaxed);
@@ -219,7 +223,9 @@ impl Turning {
                     return Ok(());
                 }
             }
+            self.inbox.turn.end();
             let queries = self.wait(&mut inputs, stops_at)?;
+            self.inbox.turn.begin();
             queries.into_iter().for_each(|query| query(&mut self.driver));
             if stops_at.is_none() && inputs.iter().any(|input| matches!(input, Input::Stop)) {
                 stops_at = Some(Instant::now() + STOP_WITHIN);

@@ -23,7 +23,7 @@ use crate::config::{Config, Switch};
 use crate::declare::{Declarer, Loaded};
 use crate::metrics::Metrics;
 use crate::metrics::node::Source;
-use crate::replication::runtime::Node;
+use crate::replication::runtime::{HANGS_AFTER, Node, NodeHandle};
 use crate::service::types::ServiceError;
 use crate::service::{Feed, Service};
 use crate::storage::Room;
@@ -212,7 +212,7 @@ impl Parts {
         recovered: watch::Receiver<bool>,
         signals: &mut Signals,
     ) -> Result<(), Failure> {
-        let following = tokio::spawn(follow_node(recovered, self.ready.clone()));
+        let following = tokio::spawn(follow_node(node.handle(), recovered, self.ready.clone()));
 
         let handle = node.handle();
         let mut ended = tokio::spawn(join(node));
@@ -221,6 +221,8 @@ impl Parts {
             () = signals.heard() => None,
         };
         following.abort();
+        // Until it has ended, it could say *ready* once more.
+        let _ = following.await;
         self.ready.send_replace(false);
         if early.is_none() && service.leave() {
             sleep(LEAVE_WITHIN).await;
@@ -282,12 +284,23 @@ pub(super) async fn join(node: Node) -> Result<(), Failure> {
     Ok(ended.map_err(|error| Failure::System("join the driver", error.into()))??)
 }
 
-/// Has `/readyz` say whether the node serves: without a majority it does not, and clients are better off elsewhere.
-async fn follow_node(mut serves: watch::Receiver<bool>, ready: watch::Sender<bool>) {
-    while {
-        ready.send_replace(*serves.borrow_and_update());
-        serves.changed().await.is_ok()
-    } {}
+/// Has `/readyz` say whether the node serves: without a majority or its disk it does not, and clients are better off elsewhere.
+async fn follow_node(node: NodeHandle, mut serves: watch::Receiver<bool>, ready: watch::Sender<bool>) {
+    let mut hung = false;
+    loop {
+        let hangs = node.hangs();
+        match (std::mem::replace(&mut hung, hangs), hangs) {
+            (false, true) => {
+                tracing::warn!(after = ?HANGS_AFTER, "the disk does not answer: calls are refused")
+            }
+            (true, false) => tracing::info!("the disk answers again"),
+            _ => {}
+        }
+        ready.send_replace(*serves.borrow_and_update() && !hangs);
+        if let Ok(Err(_)) = timeout(HANGS_AFTER / 10, serves.changed()).await {
+            return;
+        }
+    }
 }
 
 fn memory(config: &Config) -> MemoryBudget {
@@ -328,7 +341,26 @@ mod tests {
     use crate::config::Cli;
     use crate::service::Rules;
     use crate::storage::options::Options;
-    use crate::testing::TestNode;
+    use crate::testing::{TestNode, until};
+
+    #[tokio::test]
+    async fn a_node_that_hangs_is_not_ready_and_refuses_calls() {
+        let node = TestNode::start(1, Rules::default()).await;
+        let (_serving, serves) = watch::channel(true);
+        let (tell, ready) = watch::channel(false);
+        tokio::spawn(follow_node(node.handle.clone(), serves, tell));
+        until("being ready", || *ready.borrow()).await;
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        let stuck = node.handle.query(move |_| released.recv());
+        let meanwhile = async {
+            until("the hang", || !*ready.borrow()).await;
+            assert_eq!(node.service.catch_up().await, Err(ServiceError::Busy("its disk does not answer")));
+            drop(release);
+        };
+        let _ = tokio::join!(stuck, meanwhile);
+        until("being ready again", || *ready.borrow()).await;
+        node.service.catch_up().await.unwrap();
+    }
 
     #[tokio::test]
     async fn a_node_that_ends_before_it_has_caught_up_is_not_served() {

@@ -167,9 +167,15 @@ impl NodeHandle {
     fn post(&self, token: Token, request: Request) -> Option<Reply> {
         let body_bytes = request.bytes();
         let bytes = REQUEST_BYTES + body_bytes;
+        let hangs = self.hangs();
         let mut mail = self.inbox.lock();
         if mail.is_over {
             return Some(Reply::Stopping);
+        }
+        if hangs {
+            let busy = Reply::Busy("its disk does not answer");
+            self.inbox.counters.answered(&busy);
+            return Some(busy);
         }
         let (queue, total) = (request.queue(), mail.taken);
         let share = mail.shares.entry(queue).or_default();
@@ -226,9 +232,14 @@ impl NodeHandle {
         self.id
     }
 
-    /// Whether the node is cut off from the others, does not keep up with them, or is over.
+    /// Whether the node is cut off from the others, does not keep up with them, hangs, or is over.
     pub fn sends_clients_away(&self) -> bool {
-        self.inbox.sends_clients_away.load(Ordering::Relaxed)
+        self.inbox.sends_clients_away.load(Ordering::Relaxed) || self.hangs()
+    }
+
+    /// Whether a commit or a turn has taken longer than [`super::HANGS_AFTER`]. Requests are refused meanwhile.
+    pub fn hangs(&self) -> bool {
+        self.inbox.commit.is_overdue() || self.inbox.turn.is_overdue()
     }
 
     /// The time of queues, in Unix milliseconds, and whether it only moves when it is turned.

@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 
 use super::counters::Counters;
 use super::handle::Token;
+use super::hangs::Step;
 use crate::replication::driver::Driver;
 use crate::replication::share::Share;
 use crate::replication::{Input, PeerBody, PeerMessage};
@@ -66,6 +67,10 @@ pub(super) struct Inbox {
     pub(super) emptied: Notify,
     /// As the driver said last, for those who ask with every call.
     pub(super) sends_clients_away: AtomicBool,
+    /// What the driver does between two waits.
+    pub(super) turn: Step,
+    /// The way of a batch to the disk.
+    pub(super) commit: Step,
 }
 
 impl Inbox {
@@ -89,6 +94,8 @@ impl Inbox {
             next_ticket: AtomicU64::new(0),
             emptied: Notify::new(),
             sends_clients_away: AtomicBool::new(false),
+            turn: Step::new(),
+            commit: Step::new(),
         }
     }
 
