@@ -3,6 +3,7 @@
 
 mod reclaim;
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
@@ -39,7 +40,6 @@ impl Keeper {
     pub(super) fn stop(self) {
         self.stop.store(true, Ordering::Release);
         self.thread.thread().unpark();
-        // One that panicked has looked after nothing since; the volume is whole without.
         let _ = self.thread.join();
     }
 }
@@ -54,7 +54,8 @@ struct Worker {
 impl Worker {
     fn run(mut self) {
         while !self.stop.load(Ordering::Acquire) {
-            if let Err(error) = self.tick() {
+            let panicked = |_| Err(StoreError::Io("look after the volume", "the keeper panicked".to_owned()));
+            if let Err(error) = catch_unwind(AssertUnwindSafe(|| self.tick())).unwrap_or_else(panicked) {
                 return self.queue.fail(error);
             }
             std::thread::park_timeout(KEEPER_INTERVAL);
