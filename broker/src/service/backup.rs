@@ -1,14 +1,15 @@
 //! A backup of everything, made while the broker serves.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use tokio::sync::mpsc::Sender;
+use tokio::time::{Instant, timeout_at};
 
 use super::Service;
 use super::types::ServiceError;
 use crate::replication::copy::format::{Beginning, Block, BlockWriter};
-use crate::replication::copy::{CopyError, GroupCopy, NotNow};
+use crate::replication::copy::{COPY_MS_MAX, CopyError, GroupCopy, NotNow};
 
 /// Why a backup was not made to its end.
 #[derive(Debug, thiserror::Error)]
@@ -16,8 +17,8 @@ pub enum BackupError {
     /// A group could not be copied.
     #[error(transparent)]
     Copy(#[from] CopyError),
-    /// Whoever asked for it left.
-    #[error("the caller left before the end")]
+    /// Whoever asked for it left, or does not read any more.
+    #[error("the caller left or stopped reading before the end")]
     Left,
 }
 
@@ -70,9 +71,11 @@ impl Backup {
     pub async fn make(self, to: &Sender<Bytes>) -> Result<u64, BackupError> {
         let Self { beginning, copies } = self;
         let (mut writer, mut bytes) = (BlockWriter::default(), 0);
+        // No other backup can begin as long as this one has its copies.
+        let until = Instant::now() + Duration::from_millis(COPY_MS_MAX);
         let mut put = async |block: Bytes| {
             bytes += block.len() as u64;
-            to.send(block).await.map_err(|_| BackupError::Left)
+            timeout_at(until, to.send(block)).await.ok().and_then(Result::ok).ok_or(BackupError::Left)
         };
         put(writer.write(&Block::Beginning(beginning))).await?;
         for mut copy in copies {
@@ -90,7 +93,7 @@ impl Backup {
 mod tests {
     use cmq_engine::attributes::QueueAttributes;
     use cmq_engine::command::StaleHandle;
-    use tokio::time::{Duration, sleep, timeout};
+    use tokio::time::{sleep, timeout};
 
     use super::*;
     use crate::replication::copy::GroupCopy;
@@ -138,6 +141,16 @@ mod tests {
         let (to, _blocks) = tokio::sync::mpsc::channel(100);
         let error = node.service.begin_backup().await.unwrap().make(&to).await.unwrap_err().to_string();
         assert!(error.starts_with("shard 1 lacks the bodies of 1 of its messages"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_caller_that_stops_reading_does_not_keep_its_backup_for_ever() {
+        let node = TestNode::start(1, Rules::default()).await;
+        let backup = node.service.begin_backup().await.unwrap();
+        let (to, _unread) = tokio::sync::mpsc::channel(1);
+        tokio::time::pause();
+        let made = timeout(Duration::from_millis(2 * COPY_MS_MAX), backup.make(&to)).await;
+        assert!(matches!(made, Ok(Err(BackupError::Left))), "{made:?}");
     }
 
     #[tokio::test]
