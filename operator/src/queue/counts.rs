@@ -102,6 +102,10 @@ async fn walk(context: &Context, broker: &Key) {
     let Ok(pods) = context.pods(broker).await else { return };
     let known = context.neighbours.on_broker(broker).into_iter().map(|(key, _)| key).collect();
     for pod in &pods {
+        // One that is cut off from the others still lists its queues, with old counts.
+        if !context.connector.info(pod).await.is_ok_and(|info| info.ready) {
+            continue;
+        }
         match read(context, pod, &known).await {
             Ok(queues) => {
                 let changed = changed(context, broker, &queues);

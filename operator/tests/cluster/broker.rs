@@ -42,6 +42,8 @@ pub(crate) struct Brokers {
     pub(crate) untrusted: Vec<String>,
     /// Pods, `namespace/name`, that no call reaches.
     pub(crate) unreachable: BTreeSet<String>,
+    /// Pods that answer, but are cut off from the others: they are not ready, and know of no message.
+    pub(crate) behind: BTreeSet<String>,
     /// Shards that pods lead, by their names; others lead none.
     pub(crate) leads: BTreeMap<String, u16>,
     /// Whether the volumes have no room for sends.
@@ -261,7 +263,7 @@ impl Brokers {
             version: "0.1.0".into(),
             shards: self.clusters[&cluster_id].shards,
             leads: self.leads.get(&process.pod).copied().unwrap_or(0),
-            ready: true,
+            ready: !self.behind.contains(&process.pod),
             takes_sends: !self.are_full,
             queues: self.clusters[&cluster_id].queues.len() as u64,
             cluster_id,
@@ -293,14 +295,17 @@ impl Brokers {
         address: &PodAddress,
         cursor: Option<&str>,
     ) -> Result<QueuePage, CallError> {
-        let (_, id) = self.serving(address)?;
-        let queues = &self.clusters[&id].queues;
+        let (process, id) = self.serving(address)?;
+        let (queues, is_behind) = (&self.clusters[&id].queues, self.behind.contains(&process.pod));
         let by = |(namespace, name): (String, String)| DeclaredBy { realm: Realm::Cluster, namespace, name };
         let row = |(name, queue): (&String, &Queue)| QueueRow {
             name: name.clone(),
             kind: if queue.spec.fifo.is_some() { QueueKind::Fifo } else { QueueKind::Standard },
             declared_by: queue.declared_by.clone().map(by),
-            counts: MessageCounts { ready: queue.messages, ..MessageCounts::default() },
+            counts: MessageCounts {
+                ready: if is_behind { 0 } else { queue.messages },
+                ..MessageCounts::default()
+            },
         };
         let mut rest =
             queues.iter().filter(|(name, _)| cursor.is_none_or(|cursor| name.as_str() > cursor)).map(row);

@@ -1,4 +1,4 @@
-//! A Broker may run any image, and so list its queues as it likes.
+//! The counts in the status of Queues.
 
 use std::time::Duration;
 
@@ -10,6 +10,21 @@ use crate::scenario::simulated;
 use crate::scenarios::{get, orders, orders_are_placed, queue};
 use crate::world::{Snapshot, World};
 
+#[test]
+fn a_pod_that_is_not_ready_is_not_believed() {
+    simulated(async {
+        let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
+        let mut operator = Operator::start(&world, &faults);
+        queue(&world, "orders", json!({ "broker": { "replicas": 3 } }));
+        run_to_rest(&world, &faults, &mut operator).await;
+        world.brokers().behind.insert("orders-cmq-0".into());
+        orders_are_placed(&world);
+        tokio::time::sleep(Duration::from_secs(120)).await;
+        assert_eq!(get(&world, "Queue", "orders")["status"]["backlog"], 7);
+    });
+}
+
+/// A Broker may run any image, and so list its queues as it likes.
 #[test]
 fn a_list_without_end_does_not_hold_up_the_counts_of_others() {
     simulated(async {
