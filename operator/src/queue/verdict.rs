@@ -110,7 +110,11 @@ impl Verdict {
             ProblemCode::Internal | ProblemCode::Other => (Kind::Failing, Reason::BrokerRefused),
         };
         let allowed = problem.allowed.iter().map(|allowed| format!("; allowed: {allowed}"));
-        let detail = std::iter::once(problem.message.clone()).chain(allowed).collect();
+        let mut detail: String = std::iter::once(problem.message.clone()).chain(allowed).collect();
+        if problem.code == ProblemCode::Immutable {
+            // The API server lets nobody change such a field.
+            detail += "; the Broker has this queue from a former Queue of this name, or from a backup";
+        }
         Self { kind, reason, detail, reachable: Some(true) }
     }
 }
