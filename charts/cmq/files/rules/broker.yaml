@@ -5,8 +5,11 @@ groups:
   - name: cmq-broker
     rules:
       # Not by instance: a pod that is created again has a new address, at which it may never answer.
+      # A job is a Broker if it has shown `cmq_ready`, or had this alert, in the last day: so the alert lasts as long as the outage.
       - alert: CmqBrokerDown
-        expr: up == 0 and on (job) max_over_time(cmq_ready[1d])
+        expr: >-
+          up == 0 and on (job)
+          (max_over_time(cmq_ready[1d]) or max_over_time(ALERTS{alertname="CmqBrokerDown"}[1d]))
         for: 2m
         labels:
           severity: critical
@@ -97,26 +100,51 @@ groups:
             Those that are not deleted in time are delivered again.
           runbook_url: docs/metrics.md#cmqconsumerslate
 
+      # `increase` misses what was counted before the first scrape, so the whole count is taken in the first 15 minutes of a process.
+      # If no queue is found, and some have no series (--metrics-queues), the sum over all queues stands in.
       - alert: CmqDeadLetterGrowing
-        expr: sum by (namespace, job, queue) (increase(cmq_queue_dead_lettered_messages_total[15m])) > 0
+        expr: |-
+          sum by (namespace, job, queue) (
+            (cmq_queue_dead_lettered_messages_total > 0 and ignoring (queue) time() - process_start_time_seconds < 900)
+            or increase(cmq_queue_dead_lettered_messages_total[15m])
+          ) > 0
+          or on (namespace, job) (
+            sum by (namespace, job) (
+              (cmq_dead_lettered_messages_total > 0 and time() - process_start_time_seconds < 900)
+              or increase(cmq_dead_lettered_messages_total[15m])
+            ) > 0
+            and on (namespace, job) cmq_queues > cmq_queues_shown
+          )
         labels:
           severity: warning
         annotations:
-          summary: Messages of queue {{ $labels.queue }} are dead-lettered.
+          summary: Messages of {{ with $labels.queue }}queue {{ . }}{{ else }}queues without series{{ end }} are dead-lettered.
           description: >-
-            {{ $value | humanize }} messages of queue {{ $labels.queue }} ({{ $labels.job }}) moved to its dead-letter queue in
-            15 minutes.
+            {{ $value | humanize }} messages of {{ with $labels.queue }}queue {{ . }}{{ else }}queues without series{{ end }}
+            ({{ $labels.job }}) moved to a dead-letter queue in 15 minutes.
           runbook_url: docs/metrics.md#cmqdeadlettergrowing
 
+      # The same form as above.
       - alert: CmqMessagesExpired
-        expr: sum by (namespace, job, queue) (increase(cmq_queue_expired_messages_total[15m])) > 0
+        expr: |-
+          sum by (namespace, job, queue) (
+            (cmq_queue_expired_messages_total > 0 and ignoring (queue) time() - process_start_time_seconds < 900)
+            or increase(cmq_queue_expired_messages_total[15m])
+          ) > 0
+          or on (namespace, job) (
+            sum by (namespace, job) (
+              (cmq_expired_messages_total > 0 and time() - process_start_time_seconds < 900)
+              or increase(cmq_expired_messages_total[15m])
+            ) > 0
+            and on (namespace, job) cmq_queues > cmq_queues_shown
+          )
         labels:
           severity: warning
         annotations:
-          summary: Messages of queue {{ $labels.queue }} expire.
+          summary: Messages of {{ with $labels.queue }}queue {{ . }}{{ else }}queues without series{{ end }} expire.
           description: >-
-            {{ $value | humanize }} messages of queue {{ $labels.queue }} ({{ $labels.job }}) were dropped in 15 minutes.
-            Nobody deleted them before their retention time ended.
+            {{ $value | humanize }} messages of {{ with $labels.queue }}queue {{ . }}{{ else }}queues without series{{ end }}
+            ({{ $labels.job }}) were dropped in 15 minutes. Nobody deleted them before their retention time ended.
           runbook_url: docs/metrics.md#cmqmessagesexpired
 
       - alert: CmqStorageFillingUp

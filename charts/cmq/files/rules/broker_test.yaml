@@ -43,6 +43,31 @@ tests:
               description: The metrics page of b (cmq) could not be read for 2 minutes.
               runbook_url: docs/metrics.md#cmqbrokerdown
 
+  - name: a broker that is down for days, also at a new address, and one that is removed on purpose
+    interval: 5m
+    input_series:
+      - series: up{job="cmq", instance="a"}
+        values: 1 0x299 stale
+      - series: cmq_ready{job="cmq", instance="a"}
+        values: 1 stale
+      - series: up{job="cmq", instance="b"}
+        values: _x304 0x300 1x5
+      - series: up{job="removed", instance="c"}
+        values: 1 0x9 stale
+      - series: cmq_ready{job="removed", instance="c"}
+        values: 1 stale
+      - series: up{job="node", instance="a"}
+        values: 0x610
+    promql_expr_test:
+      - eval_time: 24h30m
+        expr: count by (instance) (ALERTS{alertname="CmqBrokerDown", alertstate="firing"})
+        exp_samples: [{labels: '{instance="a"}', value: 1}]
+      - eval_time: 50h
+        expr: count by (instance) (ALERTS{alertname="CmqBrokerDown", alertstate="firing"})
+        exp_samples: [{labels: '{instance="b"}', value: 1}]
+    alert_rule_test:
+      - {eval_time: 50h30m, alertname: CmqBrokerDown, exp_alerts: []}
+
   - name: a broker that recovers for a while, and one that does not become ready
     interval: 1m
     input_series:
@@ -197,7 +222,7 @@ tests:
           - exp_labels: {severity: warning, namespace: n, job: cmq, queue: orders}
             exp_annotations:
               summary: Messages of queue orders are dead-lettered.
-              description: 4 messages of queue orders (cmq) moved to its dead-letter queue in 15 minutes.
+              description: 4 messages of queue orders (cmq) moved to a dead-letter queue in 15 minutes.
               runbook_url: docs/metrics.md#cmqdeadlettergrowing
       - eval_time: 15m
         alertname: CmqMessagesExpired
@@ -219,6 +244,154 @@ tests:
       - {eval_time: 40m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
       - {eval_time: 40m, alertname: CmqMessagesExpired, exp_alerts: []}
       - {eval_time: 40m, alertname: CmqPanics, exp_alerts: []}
+
+  - name: dead letters and expiry before the first scrape after an outage; the sum adds no second alert
+    interval: 1m
+    input_series:
+      - series: process_start_time_seconds{namespace="n", job="cmq", instance="a"}
+        values: _x20 1170x30
+      - series: cmq_queue_dead_lettered_messages_total{namespace="n", job="cmq", instance="a", queue="orders"}
+        values: _x20 50x30
+      - series: cmq_queue_expired_messages_total{namespace="n", job="cmq", instance="a", queue="orders"}
+        values: _x20 50x30
+      - series: cmq_queue_dead_lettered_messages_total{namespace="n", job="cmq", instance="a", queue="other"}
+        values: _x20 0x30
+      - series: cmq_queue_expired_messages_total{namespace="n", job="cmq", instance="a", queue="other"}
+        values: _x20 0x30
+      - series: cmq_dead_lettered_messages_total{namespace="n", job="cmq", instance="a"}
+        values: _x20 50x30
+      - series: cmq_expired_messages_total{namespace="n", job="cmq", instance="a"}
+        values: _x20 50x30
+      - series: cmq_queues{namespace="n", job="cmq", instance="a"}
+        values: _x20 3x30
+      - series: cmq_queues_shown{namespace="n", job="cmq", instance="a"}
+        values: _x20 2x30
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: CmqDeadLetterGrowing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: cmq, queue: orders}
+            exp_annotations:
+              summary: Messages of queue orders are dead-lettered.
+              description: 50 messages of queue orders (cmq) moved to a dead-letter queue in 15 minutes.
+              runbook_url: docs/metrics.md#cmqdeadlettergrowing
+      - eval_time: 20m
+        alertname: CmqMessagesExpired
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: cmq, queue: orders}
+            exp_annotations:
+              summary: Messages of queue orders expire.
+              description: >-
+                50 messages of queue orders (cmq) were dropped in 15 minutes.
+                Nobody deleted them before their retention time ended.
+              runbook_url: docs/metrics.md#cmqmessagesexpired
+      - {eval_time: 35m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
+      - {eval_time: 35m, alertname: CmqMessagesExpired, exp_alerts: []}
+
+  - name: dead letters and expiry in a queue that loses its series, and before the first scrape in one that has none
+    interval: 1m
+    input_series:
+      - series: process_start_time_seconds{namespace="n", job="cmq", instance="a"}
+        values: -3600x39 _x20 3570x20
+      - series: cmq_queue_dead_lettered_messages_total{namespace="n", job="cmq", instance="a", queue="orders"}
+        values: 0x9 stale
+      - series: cmq_queue_expired_messages_total{namespace="n", job="cmq", instance="a", queue="orders"}
+        values: 0x9 stale
+      - series: cmq_dead_lettered_messages_total{namespace="n", job="cmq", instance="a"}
+        values: 0x9 4x29 _x20 7x20
+      - series: cmq_expired_messages_total{namespace="n", job="cmq", instance="a"}
+        values: 0x9 4x29 _x20 7x20
+      - series: cmq_queues{namespace="n", job="cmq", instance="a"}
+        values: 3x80
+      - series: cmq_queues_shown{namespace="n", job="cmq", instance="a"}
+        values: 2x80
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
+      - {eval_time: 9m, alertname: CmqMessagesExpired, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CmqDeadLetterGrowing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: cmq}
+            exp_annotations:
+              summary: Messages of queues without series are dead-lettered.
+              description: 4 messages of queues without series (cmq) moved to a dead-letter queue in 15 minutes.
+              runbook_url: docs/metrics.md#cmqdeadlettergrowing
+      - eval_time: 15m
+        alertname: CmqMessagesExpired
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: cmq}
+            exp_annotations:
+              summary: Messages of queues without series expire.
+              description: >-
+                4 messages of queues without series (cmq) were dropped in 15 minutes.
+                Nobody deleted them before their retention time ended.
+              runbook_url: docs/metrics.md#cmqmessagesexpired
+      - {eval_time: 30m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
+      - {eval_time: 30m, alertname: CmqMessagesExpired, exp_alerts: []}
+      - eval_time: 60m
+        alertname: CmqDeadLetterGrowing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: cmq}
+            exp_annotations:
+              summary: Messages of queues without series are dead-lettered.
+              description: 7 messages of queues without series (cmq) moved to a dead-letter queue in 15 minutes.
+              runbook_url: docs/metrics.md#cmqdeadlettergrowing
+      - eval_time: 60m
+        alertname: CmqMessagesExpired
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: cmq}
+            exp_annotations:
+              summary: Messages of queues without series expire.
+              description: >-
+                7 messages of queues without series (cmq) were dropped in 15 minutes.
+                Nobody deleted them before their retention time ended.
+              runbook_url: docs/metrics.md#cmqmessagesexpired
+      - {eval_time: 75m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
+      - {eval_time: 75m, alertname: CmqMessagesExpired, exp_alerts: []}
+
+  - name: old counts that a new Prometheus sees, or that a queue brings when it gets series, beside a pod that has just started
+    interval: 1m
+    input_series:
+      - series: process_start_time_seconds{namespace="n", job="cmq", instance="a"}
+        values: -3600x20
+      - series: process_start_time_seconds{namespace="n", job="cmq", instance="b"}
+        values: 0x20
+      - series: cmq_queue_dead_lettered_messages_total{namespace="n", job="cmq", instance="a", queue="orders"}
+        values: 9x20
+      - series: cmq_queue_expired_messages_total{namespace="n", job="cmq", instance="a", queue="orders"}
+        values: 9x20
+      - series: cmq_queue_dead_lettered_messages_total{namespace="n", job="cmq", instance="a", queue="other"}
+        values: _x5 4x15
+      - series: cmq_queue_expired_messages_total{namespace="n", job="cmq", instance="a", queue="other"}
+        values: _x5 4x15
+      - series: cmq_dead_lettered_messages_total{namespace="n", job="cmq", instance="a"}
+        values: 13x20
+      - series: cmq_expired_messages_total{namespace="n", job="cmq", instance="a"}
+        values: 13x20
+      - series: cmq_queues{namespace="n", job="cmq", instance="a"}
+        values: 3x20
+      - series: cmq_queues_shown{namespace="n", job="cmq", instance="a"}
+        values: 2x20
+    alert_rule_test:
+      - {eval_time: 1m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
+      - {eval_time: 1m, alertname: CmqMessagesExpired, exp_alerts: []}
+      - {eval_time: 6m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
+      - {eval_time: 6m, alertname: CmqMessagesExpired, exp_alerts: []}
+
+  - name: the sum does not stand in for a queue that was left out of the rule, while all queues have series
+    interval: 1m
+    input_series:
+      - series: cmq_dead_lettered_messages_total{namespace="n", job="cmq", instance="a"}
+        values: 0+1x20
+      - series: cmq_expired_messages_total{namespace="n", job="cmq", instance="a"}
+        values: 0+1x20
+      - series: cmq_queues{namespace="n", job="cmq", instance="a"}
+        values: 3x20
+      - series: cmq_queues_shown{namespace="n", job="cmq", instance="a"}
+        values: 3x20
+    alert_rule_test:
+      - {eval_time: 15m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
+      - {eval_time: 15m, alertname: CmqMessagesExpired, exp_alerts: []}
 
   - name: a volume that is full in a day, one that fills more slowly, one that is full
     interval: 1m
