@@ -9,7 +9,7 @@ use crate::peers;
 use crate::replication::offline::{Damage, GroupImage, shards};
 use crate::replication::{GroupId, NodeId};
 use crate::storage::StoreError;
-use crate::storage::offline::{Guard, Image, Survey, check_not_half_repaired};
+use crate::storage::offline::{Guard, Image, Survey, check_not_half_repaired, restoring};
 
 /// What a volume holds.
 #[derive(Debug)]
@@ -34,6 +34,9 @@ impl Volume {
     /// When a process uses it, a newer program wrote it, or nothing of it can be read.
     pub fn open(dir: &Path, scratch: &Path) -> Result<Self, StoreError> {
         let guard = Guard::take(dir)?;
+        if restoring(dir).exists() {
+            return Err(StoreError::HalfRestored(dir.display().to_string()));
+        }
         check_not_half_repaired(dir)?;
         let survey = Survey::of(dir)?;
         if !survey.has_database {

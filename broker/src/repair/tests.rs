@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use bytes::Bytes;
-use cmq_engine::attributes::{QueueAttributes, QueueId};
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{CatalogueCommand, Member, PutMode};
 use cmq_engine::chunk::ChunkKey;
 use cmq_engine::command::{NewMessage, StaleHandle};
@@ -322,6 +322,73 @@ fn a_lost_body_that_only_a_rewind_needs_is_told_as_such() {
     let Plan { lines, is_lossy, .. } = plan(&volume, &losses);
     assert!(is_lossy);
     assert!(matches!(&lines[..], [line] if line.starts_with("1 deleted messages")), "{lines:?}");
+}
+
+#[test]
+fn delayed_messages_of_a_lost_chunk_are_there_once_and_stay_delayed() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let node = start(dir).unwrap();
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
+    create_queue_with(&node, QueueAttributes { kind, delay_seconds: 900, ..QueueAttributes::default() });
+    send(&node, 0..MESSAGES);
+    stop(node);
+    let chunk = RowKey::Chunk(ChunkKey { queue: EPOCH, lane: DEFAULT_LANE, number: 0 });
+    edit(dir, bad(Tree::State, SHARD.row(&chunk)));
+
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+    let node = start(dir).unwrap();
+    let counts = ask(node.handle().query(|driver| driver.counts(QUEUE))).unwrap();
+    assert_eq!((counts.active, counts.delayed), (0, MESSAGES as u64));
+    assert_eq!(bodies_of_backup(&node.handle()).unwrap(), MESSAGES);
+    stop(node);
+}
+
+/// A volume whose broker was killed with all its entries behind the checkpoint, some of them leases.
+fn without_checkpoint(dir: &Path) {
+    let live = tempfile::tempdir().unwrap();
+    let config =
+        driver::Config { checkpoint_interval_ms: LEASE_MS, ..driver::Config::standalone(1, (7, [7; 32])) };
+    stop(start_with(config.clone(), store(live.path())).unwrap());
+    let node = start_with(config, store(live.path())).unwrap();
+    create_queue(&node);
+    send(&node, 0..BATCH);
+    receive(&node.handle(), QUEUE, IN_FLIGHT);
+    copy(live.path(), dir);
+    stop(node);
+}
+
+#[test]
+fn a_lost_hard_state_costs_no_entries() {
+    for group in [CATALOGUE.group, SHARD.group] {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        without_checkpoint(dir);
+        edit(dir, bad(Tree::Meta, keys::hard_state(group)));
+        assert!(repair(&arguments(dir, true, true)).unwrap());
+        assert_eq!(queues(dir), [("orders".to_owned(), QUEUE)]);
+        let node = start(dir).unwrap();
+        assert_eq!(drain(&node.handle()), BTreeSet::from_iter(usize::from(IN_FLIGHT)..BATCH));
+        stop(node);
+    }
+}
+
+#[test]
+fn entries_and_delays_that_are_lost_with_a_row_are_told() {
+    let dir = tempfile::tempdir().unwrap();
+    without_checkpoint(dir.path());
+    edit(dir.path(), bad(Tree::State, SHARD.row(&RowKey::Records(EPOCH, DEFAULT_LANE, 0))));
+    let volume = Volume::open(dir.path(), &std::env::temp_dir()).unwrap();
+    let said = plan(&volume, &Default::default()).lines.join("\n");
+    assert!(said.contains("delays may end") && said.contains("are not applied"), "{said}");
+}
+
+#[test]
+fn a_restore_that_was_interrupted_is_not_called_whole() {
+    let dir = tempfile::tempdir().unwrap();
+    fill(dir.path());
+    std::fs::create_dir(crate::storage::offline::restoring(dir.path())).unwrap();
+    assert!(matches!(repair(&arguments(dir.path(), false, false)), Err(StoreError::HalfRestored(_))));
 }
 
 /// How many bodies a backup gets.

@@ -120,11 +120,11 @@ impl GroupImage {
             incarnation: if is_new && !image.has_gaps() { 0 } else { newest_incarnation(image, id) },
             ..Progress::default()
         });
-        let hard_state =
-            read_meta(image, &keys::hard_state(id), decode_hard_state).unwrap_or_else(|detail| {
-                damage_found.push(Damage { place: place("hard state"), detail });
-                None
-            });
+        let (hard_state, hard_state_damage) = match read_meta(image, &keys::hard_state(id), decode_hard_state)
+        {
+            Ok(state) => (state, None),
+            Err(detail) => (None, Some(Damage { place: place("hard state"), detail })),
+        };
         let mut group = Self {
             id,
             incarnation: progress.incarnation,
@@ -146,6 +146,14 @@ impl GroupImage {
         }
         group.restore(image, attributes);
         let is_certain = is_new || group.damage_found.is_empty();
+        // A replay does not need the hard state.
+        group.damage_found.extend(hard_state_damage);
+        if !is_certain && !matches!(image.get(Tree::Log, &group.prefix().header(group.last.0 + 1)), Ok(None))
+        {
+            let detail =
+                "the entries since the last checkpoint are not applied to a damaged state".to_owned();
+            group.damage_found.push(Damage { place: place("log"), detail });
+        }
         // Commands name messages by their places, and queues get the next number: on rows of another time they would hit the wrong
         // ones. A shard needs no commands, for its bodies tell which messages there are. The catalogue does, and a header row that its
         // checkpoint would have deleted tells that this is lost.
@@ -190,7 +198,8 @@ impl GroupImage {
                 Ok(key) => format!("state of group {}, {}", prefix.group.0, row_name(key)),
                 Err(_) => format!("state of group {}, a row without a proper key", prefix.group.0),
             };
-            damage_found.push(Damage { place, detail: error.to_string() });
+            let cost = decoded.as_ref().map_or("", hidden_cost);
+            damage_found.push(Damage { place, detail: format!("{error}{cost}") });
             if let Ok(RowKey::Queue(epoch)) = decoded
                 && let Machine::Shard(shard) = &mut *machine
                 && let Some(attributes) = attributes.get(&epoch.queue)
@@ -396,6 +405,14 @@ fn chunk_name(key: &ChunkKey) -> String {
     format!("chunk {} of lane {} of queue {}", key.number, key.lane.0, key.queue.queue.0)
 }
 
+/// What may be lost with a row, and shows in no count of a repair.
+fn hidden_cost(key: &RowKey) -> &'static str {
+    match key {
+        RowKey::Records(..) => " (delays may end at once)",
+        _ => "",
+    }
+}
+
 fn gap_damage(gap: &Gap, group: GroupId) -> Damage {
     let name = |key: &Bytes| match RowKey::decode(KeyPrefix::strip(key)) {
         Ok(key) => row_name(&key),
@@ -403,7 +420,8 @@ fn gap_damage(gap: &Gap, group: GroupId) -> Damage {
     };
     if let Some(key) = gap.row() {
         let place = format!("state of group {}, {}", group.0, name(key));
-        return Damage { place, detail: "its value in the log is damaged".to_owned() };
+        let cost = RowKey::decode(KeyPrefix::strip(key)).as_ref().map_or("", hidden_cost);
+        return Damage { place, detail: format!("its value in the log is damaged{cost}") };
     }
     let before = gap.before.as_ref().map_or_else(|| "the end".to_owned(), name);
     Damage {

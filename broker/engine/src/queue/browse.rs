@@ -67,11 +67,13 @@ impl Queue {
             || visited.deleted && matches!(lane.role, Role::Kept { .. })
     }
 
-    /// The untouched messages of a chunk, by their places.
-    pub(crate) fn untouched_in(&self, chunk: &ChunkKey) -> Vec<u64> {
+    /// The places of the messages that a walk finds only through this chunk: the untouched ones, and the delayed ones between them.
+    pub(crate) fn waiting_in(&self, chunk: &ChunkKey) -> Vec<u64> {
         let Some(lane) = self.lanes.get(&chunk.lane) else { return Vec::new() };
         let sequences = lane.fresh.max(chunk.number * CHUNK_MESSAGES)..(chunk.number + 1) * CHUNK_MESSAGES;
-        sequences.filter(|sequence| !lane.records.contains_key(sequence)).collect()
+        let waits =
+            |sequence: &u64| lane.records.get(sequence).is_none_or(|record| record.state != State::Finished);
+        sequences.filter(waits).collect()
     }
 }
 

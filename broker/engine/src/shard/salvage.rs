@@ -35,7 +35,7 @@ impl Shard {
                         None => {
                             from =
                                 Some(Place { lane: key.lane, sequence: (key.number + 1) * CHUNK_MESSAGES });
-                            visit(Seen::Unknown { chunk: key, sequences: queue.untouched_in(&key) });
+                            visit(Seen::Unknown { chunk: key, sequences: queue.waiting_in(&key) });
                         }
                     }
                 }
