@@ -247,6 +247,7 @@ impl From<QueryError> for ServiceError {
     fn from(error: QueryError) -> Self {
         match error {
             QueryError::Busy => Self::Busy("too many look at it at once"),
+            QueryError::Hangs => Self::Busy("its disk does not answer"),
             QueryError::Stopping => Self::Stopping,
         }
     }

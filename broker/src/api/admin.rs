@@ -175,7 +175,7 @@ impl Port {
         } else {
             text(
                 StatusCode::SERVICE_UNAVAILABLE,
-                "not ready: the broker is starting, recovering or stopping, or does not reach a majority\n",
+                "not ready: the broker is starting, recovering or stopping, does not reach a majority, or its disk does not answer\n",
             )
         }
     }

@@ -33,7 +33,7 @@ pub use handle::{
     ADVANCE_WITHIN, ANSWER_MEMORY_WITHIN, AdvanceError, NodeHandle, PEER_BYTES_MAX, QUERIES_MAX, QueryError,
     Token,
 };
-pub use hangs::HANGS_AFTER;
+pub use hangs::{HANG_LOOKS_EVERY, HANGS_AFTER};
 
 /// Requests in the inbox at most; their bytes are bounded by the memory for what comes in.
 pub const REQUESTS_MAX: usize = 32_768;

@@ -226,7 +226,7 @@ pub(super) async fn forget_replaced(node: NodeHandle, dir: PathBuf) {
         let knows_groups = node.request(Request::Refresh).await == Reply::Refreshed;
         match node.query(|driver| driver.leaders().iter().all(Option::is_some)).await {
             Ok(true) if knows_groups => break,
-            Ok(_) | Err(QueryError::Busy) => sleep(FORGET_PAUSE).await,
+            Ok(_) | Err(QueryError::Busy | QueryError::Hangs) => sleep(FORGET_PAUSE).await,
             Err(QueryError::Stopping) => return,
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use super::Inputs;
 use super::failure::Failure;
@@ -23,7 +23,7 @@ use crate::config::{Config, Switch};
 use crate::declare::{Declarer, Loaded};
 use crate::metrics::Metrics;
 use crate::metrics::node::Source;
-use crate::replication::runtime::{HANGS_AFTER, Node, NodeHandle};
+use crate::replication::runtime::{HANG_LOOKS_EVERY, Node, NodeHandle};
 use crate::service::types::ServiceError;
 use crate::service::{Feed, Service};
 use crate::storage::Room;
@@ -286,19 +286,17 @@ pub(super) async fn join(node: Node) -> Result<(), Failure> {
 
 /// Has `/readyz` say whether the node serves: without a majority or its disk it does not, and clients are better off elsewhere.
 async fn follow_node(node: NodeHandle, mut serves: watch::Receiver<bool>, ready: watch::Sender<bool>) {
-    let mut hung = false;
+    let (mut looks, mut hangs) = (interval(HANG_LOOKS_EVERY), false);
+    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        let hangs = node.hangs();
-        match (std::mem::replace(&mut hung, hangs), hangs) {
-            (false, true) => {
-                tracing::warn!(after = ?HANGS_AFTER, "the disk does not answer: calls are refused")
-            }
-            (true, false) => tracing::info!("the disk answers again"),
-            _ => {}
-        }
         ready.send_replace(*serves.borrow_and_update() && !hangs);
-        if let Ok(Err(_)) = timeout(HANGS_AFTER / 10, serves.changed()).await {
-            return;
+        tokio::select! {
+            changed = serves.changed() => if changed.is_err() { return },
+            _ = looks.tick() => match (std::mem::replace(&mut hangs, node.look_for_hang()), hangs) {
+                (false, true) => tracing::warn!("the disk does not answer: calls are refused"),
+                (true, false) => tracing::info!("the disk answers again"),
+                _ => {}
+            },
         }
     }
 }
@@ -355,6 +353,7 @@ mod tests {
         let meanwhile = async {
             until("the hang", || !*ready.borrow()).await;
             assert_eq!(node.service.catch_up().await, Err(ServiceError::Busy("its disk does not answer")));
+            assert!(node.service.figures(1).await.is_none(), "the page of metrics goes without them");
             drop(release);
         };
         let _ = tokio::join!(stuck, meanwhile);

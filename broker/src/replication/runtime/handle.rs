@@ -76,6 +76,9 @@ pub enum QueryError {
     /// As many queries wait as may.
     #[error("too many look at the broker at once")]
     Busy,
+    /// The driver is stuck.
+    #[error("the disk does not answer")]
+    Hangs,
     /// The node is over.
     #[error("the node is over")]
     Stopping,
@@ -167,12 +170,11 @@ impl NodeHandle {
     fn post(&self, token: Token, request: Request) -> Option<Reply> {
         let body_bytes = request.bytes();
         let bytes = REQUEST_BYTES + body_bytes;
-        let hangs = self.hangs();
         let mut mail = self.inbox.lock();
         if mail.is_over {
             return Some(Reply::Stopping);
         }
-        if hangs {
+        if self.hangs() {
             let busy = Reply::Busy("its disk does not answer");
             self.inbox.counters.answered(&busy);
             return Some(busy);
@@ -193,7 +195,7 @@ impl NodeHandle {
     /// Runs `query` on the driver thread between two turns.
     ///
     /// # Errors
-    /// When the node is over, or too many wait already.
+    /// When the node is over or hangs, or too many wait already.
     pub async fn query<R: Send + 'static>(
         &self,
         query: impl FnOnce(&Driver<Token>) -> R + Send + 'static,
@@ -214,6 +216,9 @@ impl NodeHandle {
             let mut mail = self.inbox.lock();
             if mail.is_over {
                 return Err(QueryError::Stopping);
+            }
+            if self.inbox.turn.hangs() {
+                return Err(QueryError::Hangs);
             }
             if mail.queries.len() >= QUERIES_MAX {
                 return Err(QueryError::Busy);
@@ -237,9 +242,16 @@ impl NodeHandle {
         self.inbox.sends_clients_away.load(Ordering::Relaxed) || self.hangs()
     }
 
-    /// Whether a commit or a turn has taken longer than [`super::HANGS_AFTER`]. Requests are refused meanwhile.
-    pub fn hangs(&self) -> bool {
-        self.inbox.commit.is_overdue() || self.inbox.turn.is_overdue()
+    /// Whether a commit or a turn has taken longer than [`super::HANGS_AFTER`]; requests are refused from then on, until it ends.
+    /// One task must call this, every [`super::HANG_LOOKS_EVERY`].
+    pub fn look_for_hang(&self) -> bool {
+        self.inbox.commit.look();
+        self.inbox.turn.look();
+        self.hangs()
+    }
+
+    fn hangs(&self) -> bool {
+        self.inbox.commit.hangs() || self.inbox.turn.hangs()
     }
 
     /// The time of queues, in Unix milliseconds, and whether it only moves when it is turned.

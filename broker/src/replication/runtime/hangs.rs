@@ -1,34 +1,39 @@
 //! Tells when the disk has stopped answering. The driver cannot: it may be stuck in a read itself.
+//!
+//! Time is counted in looks of another thread, and not by a clock: a process that was frozen as a whole has a sound disk.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 /// A node hangs while a commit, or a turn of the driver, has taken longer than this.
 pub const HANGS_AFTER: Duration = Duration::from_secs(5);
+/// Time between two calls of [`super::NodeHandle::look_for_hang`].
+pub const HANG_LOOKS_EVERY: Duration = Duration::from_millis(HANGS_AFTER.as_millis() as u64 / LOOKS);
+/// Looks that may find the same step running.
+const LOOKS: u64 = 10;
 
-/// Times a step that one thread does again and again, for all others to see.
-#[derive(Debug)]
+/// A step that is done again and again, one at a time.
+#[derive(Debug, Default)]
 pub(super) struct Step {
-    origin: Instant,
-    /// When the running step will be overdue, in milliseconds after `origin`; `u64::MAX`: none runs.
-    overdue_ms: AtomicU64,
+    /// Looks that have found the running step, plus one; 0: none runs.
+    looks: AtomicU64,
 }
 
 impl Step {
-    pub(super) fn new() -> Self {
-        Self { origin: Instant::now(), overdue_ms: AtomicU64::new(u64::MAX) }
-    }
-
     pub(super) fn begin(&self) {
-        self.overdue_ms.store((self.origin.elapsed() + HANGS_AFTER).as_millis() as u64, Ordering::Relaxed);
+        self.looks.store(1, Relaxed);
     }
 
     pub(super) fn end(&self) {
-        self.overdue_ms.store(u64::MAX, Ordering::Relaxed);
+        self.looks.store(0, Relaxed);
     }
 
-    pub(super) fn is_overdue(&self) -> bool {
-        let overdue_ms = self.overdue_ms.load(Ordering::Relaxed);
-        overdue_ms != u64::MAX && u128::from(overdue_ms) < self.origin.elapsed().as_millis()
+    pub(super) fn look(&self) {
+        let _ = self.looks.fetch_update(Relaxed, Relaxed, |looks| (looks > 0).then_some(looks + 1));
+    }
+
+    pub(super) fn hangs(&self) -> bool {
+        self.looks.load(Relaxed) > 1 + LOOKS
     }
 }

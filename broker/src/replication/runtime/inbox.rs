@@ -94,8 +94,8 @@ impl Inbox {
             next_ticket: AtomicU64::new(0),
             emptied: Notify::new(),
             sends_clients_away: AtomicBool::new(false),
-            turn: Step::new(),
-            commit: Step::new(),
+            turn: Step::default(),
+            commit: Step::default(),
         }
     }
 
