@@ -181,6 +181,7 @@ fn receives_that_can_be_repeated() {
         bench.send(FIFO, (first..first + ATTEMPTS_MAX).map(in_group).collect());
     }
     let receive = |bench: &mut Bench, id: usize| {
+        bench.now_ms += 1;
         let (max_bytes, attempt) = (u32::MAX, Some(id as u128));
         let receive = Command::Receive { queue: FIFO, max: 1, max_bytes, visibility_ms: None, attempt };
         let Outcome::Received { deliveries, .. } = bench.apply(&receive).0 else { panic!("it was refused") };
@@ -193,7 +194,7 @@ fn receives_that_can_be_repeated() {
     };
     // Each is answered, and the last ones can be repeated.
     let taken: Vec<DeliveryId> = (0..=ATTEMPTS_MAX).map(|id| receive(&mut bench, id)).collect();
-    assert_eq!(repeated(&bench).len(), ATTEMPTS_MAX);
+    assert_eq!(repeated(&bench), Vec::from_iter(1..=ATTEMPTS_MAX));
     assert_eq!(receive(&mut bench, ATTEMPTS_MAX), taken[ATTEMPTS_MAX]);
     // Those whose messages are finished make room.
     bench.apply(&Command::Delete { deliveries: taken, stale: StaleHandle::Refuse });
@@ -389,6 +390,19 @@ fn a_message_that_takes_the_place_of_another_needs_no_room() {
     let follow = Command::Follow { finished, stale, queue: STANDARD, message: PLAIN, content: 0 };
     assert!(matches!(bench.apply(&follow).0, Outcome::Sent(_)));
     assert_eq!(bench.send(STANDARD, vec![PLAIN]), Outcome::Refused(Refusal::HeapFull));
+}
+
+#[test]
+fn a_repeated_send_is_answered_by_a_queue_that_has_closed() {
+    let message = |id| vec![NewMessage { deduplication: Some(id), ..PLAIN }];
+    let mut bench = Bench::new();
+    let first = bench.send(FIFO, message(1));
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
+    let attributes = QueueAttributes { kind, closed: true, ..QueueAttributes::default() };
+    let changes = vec![Change::Put { queue: FIFO, epoch: 0, attributes, rewinds: Vec::new(), redrive: None }];
+    bench.apply(&Command::Catalogue { revision: 2, is_complete: false, changes });
+    assert_eq!(bench.send(FIFO, message(1)), first);
+    assert_eq!(bench.send(FIFO, message(2)), Outcome::Refused(Refusal::QueueClosed));
 }
 
 #[test]

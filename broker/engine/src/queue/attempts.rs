@@ -108,13 +108,15 @@ impl Queue {
         Some(Outcome::Received { deliveries, is_partial: false, next_bytes: 0 })
     }
 
-    /// Remembers what a receive handed out, so that it can be repeated. Beyond [`ATTEMPTS_MAX`] it takes the place of an old
-    /// one.
+    /// Remembers what a receive handed out, so that it can be repeated. Beyond [`ATTEMPTS_MAX`] it takes the place of the
+    /// oldest.
     pub(super) fn remember_attempt(&mut self, id: u128, deliveries: &[Delivery], context: &mut Context<'_>) {
         let Some(first) = deliveries.first().filter(|_| self.is_fifo()) else { return };
         self.attempts.retain(|attempt| attempt.id != id);
         if self.attempts.len() >= ATTEMPTS_MAX {
-            self.attempts.pop_front();
+            // They do not stand in the order of their age.
+            let oldest = (0..self.attempts.len()).min_by_key(|at| self.attempts[*at].expires_ms);
+            self.attempts.remove(oldest.unwrap_or_default());
         }
         let place = |Delivery { id, .. }: &Delivery| (id.lane, id.sequence, id.generation);
         self.attempts.push_back(Attempt {

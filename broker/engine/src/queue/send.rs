@@ -46,7 +46,7 @@ impl Queue {
     pub(crate) fn refuses(&self, load: &Load) -> Option<Refusal> {
         if load.longest_delay_ms >= u64::from(self.attributes.retention_seconds) * 1_000 {
             Some(Refusal::DelayTooLong)
-        } else if self.attributes.closed && !faults::is_active(Fault::ClosedTakes) {
+        } else if self.attributes.closed && load.messages > 0 && !faults::is_active(Fault::ClosedTakes) {
             Some(Refusal::QueueClosed)
         } else if load.messages > load.replaced
             && self.stored + load.messages - load.replaced > self.attributes.max_messages

@@ -47,6 +47,12 @@ pub(super) fn check(index: &Index<'_>, tally: &mut Tally) -> Verdict {
     Ok(())
 }
 
+/// Tells of a message when its deduplication id was used first; None: it has none.
+pub(super) fn first_uses<'a>(index: &Index<'a>) -> impl Fn(Origin) -> Option<u64> + 'a {
+    let (history, ids) = (index.history, collect(index));
+    move |origin| ids.get(&scoped(history, origin)?)?.first_asked_us
+}
+
 fn scoped(history: &History, origin: Origin) -> Option<Scoped<'_>> {
     let sent = history.sent(origin)?;
     let Action::Send { queue, .. } = history.operation(origin.operation).action else { return None };
