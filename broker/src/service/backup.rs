@@ -71,7 +71,7 @@ impl Backup {
     pub async fn make(self, to: &Sender<Bytes>) -> Result<u64, BackupError> {
         let Self { beginning, copies } = self;
         let (mut writer, mut bytes) = (BlockWriter::default(), 0);
-        // No other backup can begin as long as this one has its copies.
+        // The driver gives the copies up by then. But the admin API begins no other backup until this call has returned.
         let until = Instant::now() + Duration::from_millis(COPY_MS_MAX);
         let mut put = async |block: Bytes| {
             bytes += block.len() as u64;

@@ -150,7 +150,9 @@ pub enum ServiceError {
     #[error("dead-letter queue {0} does not exist, or is being deleted")]
     DeadLetterQueueMissing(String),
     /// A dead-letter queue may not have one itself.
-    #[error("dead-letter queue {0} has a dead-letter queue itself")]
+    #[error(
+        "dead-letter queue {0} has a dead-letter queue itself, or this queue is the dead-letter queue of another"
+    )]
     DeadLetterNesting(String),
     /// The dead-letter queue is used by as many queues as allowed.
     #[error("dead-letter queue {0} is used by as many queues as allowed")]
@@ -174,7 +176,7 @@ pub enum ServiceError {
     #[error("dead-letter queue {0} is FIFO and the queue is not, or the reverse")]
     DeadLetterKind(String),
     /// Whether a queue is FIFO is fixed when it is created.
-    #[error("queue {0} exists, and whether it is FIFO cannot be changed")]
+    #[error("queue {0} exists, and whether it is FIFO cannot be changed, nor the scope of its deduplication")]
     KindIsFixed(String),
     /// Deleted messages would be kept longer than messages live.
     #[error("queue {0} has a rewind time above its retention time")]
@@ -200,6 +202,9 @@ pub enum ServiceError {
     /// Where one of the two queues is FIFO, messages only go back to the queue that gave them up.
     #[error("queue {0} cannot take the messages: from or to a FIFO queue, they only go to their source")]
     RedriveKind(String),
+    /// Its messages would only change their order.
+    #[error("queue {0} is FIFO and the dead-letter queue of no other, so its messages have nowhere to go")]
+    RedriveNowhere(String),
     /// A list of members names a slot twice, or one that there cannot be.
     #[error("each member needs a slot of its own, 1 to {MEMBERS_MAX}")]
     MembersWrong,

@@ -113,7 +113,7 @@ impl Verdict {
         let mut detail: String = std::iter::once(problem.message.clone()).chain(allowed).collect();
         if problem.code == ProblemCode::Immutable {
             // The API server lets nobody change such a field.
-            detail += "; the Broker has this queue from a former Queue of this name, or from a backup";
+            detail += "; the Broker has this queue from a former Queue of this name, from a backup, or from a client";
         }
         Self { kind, reason, detail, reachable: Some(true) }
     }

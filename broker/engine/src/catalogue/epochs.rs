@@ -45,6 +45,9 @@ impl Catalogue {
     ) -> Applied {
         let old = self.find(name)?;
         let target = match target {
+            None if old.attributes.kind != QueueKind::Standard && !self.sources.contains_key(&old.id) => {
+                return Err(CatalogueRefusal::RedriveNowhere);
+            }
             None => None,
             Some(target) => {
                 let found = self.queues.get(target).filter(|found| found.id != old.id);

@@ -28,7 +28,7 @@ fn refusals_have_the_codes_of_the_protocol() {
         ),
         (
             R::KindIsFixed(name()),
-            "4000 (10110)request parameters error: queue orders exists, and whether it is FIFO cannot be changed",
+            "4000 (10110)request parameters error: queue orders exists, and whether it is FIFO cannot be changed, nor the scope of its deduplication",
         ),
         (
             R::LabelsTooLarge(name()),
