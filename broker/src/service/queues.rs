@@ -254,7 +254,7 @@ fn catalogue_error(refusal: CatalogueRefusal, name: String, target: String, wait
         }
         CatalogueRefusal::RedriveTargetMissing => ServiceError::RedriveTargetMissing(target),
         CatalogueRefusal::RedriveKind => ServiceError::RedriveKind(target),
-        CatalogueRefusal::RedriveNowhere => ServiceError::RedriveNowhere(name),
+        CatalogueRefusal::RedriveOfSource => ServiceError::RedriveOfSource(name),
         CatalogueRefusal::RewindFifo => ServiceError::RewindFifo(name),
         CatalogueRefusal::MembersWrong => ServiceError::MembersWrong,
         CatalogueRefusal::NoMemberStays => ServiceError::NoMemberStays,

@@ -45,8 +45,8 @@ impl Catalogue {
     ) -> Applied {
         let old = self.find(name)?;
         let target = match target {
-            None if old.attributes.kind != QueueKind::Standard && !self.sources.contains_key(&old.id) => {
-                return Err(CatalogueRefusal::RedriveNowhere);
+            None if old.attributes.kind != QueueKind::Standard && old.attributes.dead_letter.is_some() => {
+                return Err(CatalogueRefusal::RedriveOfSource);
             }
             None => None,
             Some(target) => {

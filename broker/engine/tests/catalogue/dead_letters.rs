@@ -11,7 +11,9 @@ fn a_redrive_between_fifo_queues_only_goes_back() {
     }
     let refused = Err(CatalogueRefusal::RedriveKind);
     assert_eq!(catalogue.apply(&redrive("dead", Some("other"), 0), 0).0, refused);
-    assert_eq!(catalogue.apply(&redrive("source", None, 0), 0).0, Err(CatalogueRefusal::RedriveNowhere));
+    assert_eq!(catalogue.apply(&redrive("source", None, 0), 0).0, Err(CatalogueRefusal::RedriveOfSource));
+    // It may have been a dead-letter queue once.
+    assert_eq!(catalogue.apply(&redrive("other", None, 0), 0).0, queue(2));
     assert_eq!(catalogue.apply(&redrive("dead", Some("source"), 0), 0).0, queue(0));
     assert_eq!(catalogue.apply(&redrive("dead", None, 1), 9).0, queue(0));
     assert_eq!(

@@ -209,7 +209,7 @@ impl From<ServiceError> for Error {
             | R::LabelsTooLarge(_)
             | R::RedriveTargetMissing(_)
             | R::RedriveKind(_)
-            | R::RedriveNowhere(_)
+            | R::RedriveOfSource(_)
             | R::MembersWrong
             | R::NoMemberStays
             | R::NoMajorityStays

@@ -259,7 +259,7 @@ impl From<ServiceError> for Error {
             | R::TimeToLiveNotBelowRetention(_)
             | R::RedriveTargetMissing(_)
             | R::RedriveKind(_)
-            | R::RedriveNowhere(_)
+            | R::RedriveOfSource(_)
             | R::MembersWrong
             | R::NoMemberStays
             | R::NoMajorityStays
