@@ -1,6 +1,6 @@
 //! Which brokers and how many shards the cluster has.
 
-use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Growth, Member};
+use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Growth, MEMBERS_MAX, Member};
 
 use super::types::ServiceError;
 use super::{Service, run_to_end};
@@ -32,6 +32,9 @@ impl Service {
         factor: Option<u8>,
         shards: Option<u16>,
     ) -> Result<(), ServiceError> {
+        if members.len() > MEMBERS_MAX {
+            return Err(ServiceError::MembersWrong);
+        }
         let commands = [
             Some(CatalogueCommand::SetMembers { members }),
             factor.map(CatalogueCommand::SetReplicationFactor),
@@ -69,10 +72,26 @@ impl Service {
 
 #[cfg(test)]
 mod tests {
-    use cmq_engine::catalogue::{CatalogueEvent, Member, Seat};
+    use cmq_engine::catalogue::{CatalogueEvent, Seat};
 
+    use super::*;
+    use crate::replication::GroupId;
     use crate::service::Rules;
     use crate::testing::TestNode;
+
+    /// In the log it would end every broker that reads it.
+    #[tokio::test]
+    async fn an_order_that_cannot_be_read_again_does_not_reach_the_log() {
+        let node = TestNode::start(1, Rules::default()).await;
+        let member = |slot: u8| Member { slot: slot.min(9), volume: 1, address: "".into(), zone: "".into() };
+        let members = Vec::from_iter((1..=10).map(member));
+        node.service.catch_up().await.unwrap();
+        let applied = async || node.handle.query(|driver| driver.hash(GroupId::CATALOGUE)).await.unwrap();
+        let before = applied().await;
+        assert_eq!(node.service.order(members.clone(), None, None).await, Err(ServiceError::MembersWrong));
+        assert!(node.service.change_catalogue(CatalogueCommand::SetMembers { members }).await.is_err());
+        assert_eq!(applied().await, before);
+    }
 
     #[tokio::test]
     async fn clients_are_sent_only_to_members_that_stay() {

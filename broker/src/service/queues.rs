@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use cmq_engine::attributes::{AttributesPatch, QueueAttributes, QueueId};
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Labels, PutMode, QueueEntry};
+use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::limits::LABELS_BYTES_MAX;
 
 use super::types::{QueueDescription, QueuePage, ServiceError};
@@ -132,6 +133,7 @@ impl Service {
         }
         // Apart, so that calls about messages do not hold what this needs.
         let command = Box::pin(self.confine(command)).await?;
+        check_readable(&command)?;
         match self.inner.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(Ok(id)) => Ok(id),
             Reply::Catalogue(Err(refusal)) => {
@@ -224,6 +226,14 @@ impl Service {
             counts,
         })
     }
+}
+
+/// Refuses a command that goes beyond a bound of its decoder. In the log it would pass for damage, at every broker that reads it.
+fn check_readable(command: &CatalogueCommand) -> Result<(), ServiceError> {
+    let mut out = Writer::default();
+    command.encode(&mut out);
+    let read = CatalogueCommand::decode(&mut Reader::new(&out.bytes, "a change of the catalogue"));
+    read.map(drop).map_err(|error| ServiceError::internal(error.to_string()))
 }
 
 fn names(entries: &[Arc<QueueEntry>]) -> Vec<String> {
