@@ -351,12 +351,13 @@ mod tests {
         let (release, released) = std::sync::mpsc::channel::<()>();
         let stuck = node.handle.query(move |_| released.recv());
         let meanwhile = async {
+            assert!(node.service.figures(1).await.is_none(), "the page of metrics goes without them");
             until("the hang", || !*ready.borrow()).await;
             assert_eq!(node.service.catch_up().await, Err(ServiceError::Busy("its disk does not answer")));
-            assert!(node.service.figures(1).await.is_none(), "the page of metrics goes without them");
+            assert_eq!(node.service.leads().await, Err(ServiceError::Busy("its disk does not answer")));
             drop(release);
         };
-        let _ = tokio::join!(stuck, meanwhile);
+        let _ = tokio::join!(biased; stuck, meanwhile);
         until("being ready again", || *ready.borrow()).await;
         node.service.catch_up().await.unwrap();
     }

@@ -5,12 +5,14 @@ use std::collections::HashMap;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
+use tokio::time::timeout;
 
 use super::Service;
 use super::types::ServiceError;
 use crate::metrics::node::NodeFigures;
 use crate::metrics::queues::{QueueFigures, QueuesFigures, deepest};
 use crate::replication::figures::SurveyCursor;
+use crate::replication::runtime::HANGS_AFTER;
 
 /// A queue, summed over shards.
 #[derive(Default)]
@@ -32,17 +34,18 @@ impl Service {
         Ok(groups.iter().skip(1).map(|shard| u16::from(shard.is_serving)).sum())
     }
 
-    /// One look at the node, for metrics, with at most `queues_max` queues by themselves; None when the node is over or
-    /// looked at by too many already. The
-    /// driver's thread is asked for a page of queues at a time and goes on with its work between them.
+    /// One look at the node, for metrics, with at most `queues_max` queues by themselves; None when the node is over, hangs, or is
+    /// looked at by too many already. The driver's thread is asked for a page of queues at a time and goes on with its work between them.
     pub async fn figures(&self, queues_max: usize) -> Option<NodeFigures> {
         let node = &self.inner.node;
-        let driver = node.query(|driver| driver.figures()).await.ok()?;
+        // A look that waits for a stuck driver would hold up all later ones.
+        let driver = timeout(HANGS_AFTER, node.query(|driver| driver.figures())).await.ok()?.ok()?;
         let mut queues: HashMap<QueueId, Surveyed> = HashMap::new();
         let mut all = QueueFigures { totals: driver.totals, ..QueueFigures::default() };
         let mut next = Some(SurveyCursor::default());
         while let Some(cursor) = next {
-            let page = node.query(move |driver| driver.survey(cursor)).await.ok()?;
+            let page =
+                timeout(HANGS_AFTER, node.query(move |driver| driver.survey(cursor))).await.ok()?.ok()?;
             for (id, counts, totals) in page.queues {
                 let queue = queues.entry(id).or_default();
                 queue.everywhere = queue.everywhere.plus(&counts);
