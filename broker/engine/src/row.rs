@@ -29,6 +29,20 @@ pub enum RowKey {
 pub const CHUNK_KIND: u8 = 6;
 
 impl RowKey {
+    /// The same row of a shard, if its queue were so many epochs further.
+    #[must_use]
+    pub fn in_later_epoch(mut self, epochs: u32) -> Self {
+        if let Self::Queue(of)
+        | Self::Lane(of, _)
+        | Self::Records(of, ..)
+        | Self::Deduplication(of, _)
+        | Self::Chunk(ChunkKey { queue: of, .. }) = &mut self
+        {
+            of.epoch = of.epoch.saturating_add(epochs);
+        }
+        self
+    }
+
     /// The key's bytes, to be put behind the prefix of a group.
     pub fn encode(&self, out: &mut Vec<u8>) {
         fn queue(out: &mut Vec<u8>, kind: u8, queue: &QueueEpoch) {

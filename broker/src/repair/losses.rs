@@ -48,6 +48,8 @@ pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreErro
         search.keep_queue(epoch, attributes);
         search.catalogue.keep_orders(epoch.queue, begun);
     }
+    // A queue that only a shard knew has brought its dead-letter rule.
+    search.catalogue.mend();
     for (at, group) in (1..).zip(shards) {
         group.look_for_chunks(image);
         let is_held = group.is_held_by(*node);
@@ -100,9 +102,13 @@ impl Known {
     }
 
     fn times_stored(&self, body: BodyRef) -> usize {
-        let first = self.stored.partition_point(|other| *other < body.packed());
-        self.stored[first..].iter().take_while(|other| **other == body.packed()).count()
+        times(&self.stored, body)
     }
+}
+
+fn times(sorted: &[u64], body: BodyRef) -> usize {
+    let first = sorted.partition_point(|other| *other < body.packed());
+    sorted[first..].iter().take_while(|other| **other == body.packed()).count()
 }
 
 struct Search<'a> {
@@ -137,9 +143,14 @@ impl Search<'_> {
     fn take_out_lost(&mut self, at: usize, group: &mut GroupImage, known: Option<&Known>) {
         let image = self.image;
         let mut gone: BTreeMap<(QueueId, LaneId), BTreeSet<u64>> = BTreeMap::new();
-        let mut repeated = BTreeSet::new();
+        let (mut repeated, mut met) = (BTreeSet::new(), BTreeMap::<BodyRef, usize>::new());
         // Two messages with one body would stop the broker when the first is deleted.
-        let mut is_outdated = |known: &Known, body| {
+        let mut is_outdated = |known: &Known, body, is_deleted| {
+            if is_deleted {
+                // Its whole segment goes with it, so the newest one stays, which is met last.
+                let times = times(&known.deleted, body);
+                return times > 1 && *met.entry(body).and_modify(|met| *met += 1).or_insert(1) < times;
+            }
             image.is_deleted(Tree::Log, &group.prefix().body(body))
                 || known.is_deleted(body)
                 || known.times_stored(body) > 1 && !repeated.insert(body)
@@ -148,7 +159,7 @@ impl Search<'_> {
             Seen::Message(message) => {
                 let (id, body) = (message.id, message.slot.body);
                 let is_deleted = message.state == MessageState::Deleted;
-                if is_deleted || !known.is_some_and(|known| is_outdated(known, body)) {
+                if !known.is_some_and(|known| is_outdated(known, body, is_deleted)) {
                     let Err(error) = group.body(image, body) else { return };
                     self.losses.messages += u64::from(!is_deleted);
                     self.losses.deleted += u64::from(is_deleted);

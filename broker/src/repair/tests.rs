@@ -9,7 +9,7 @@ use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, Queue
 use cmq_engine::catalogue::{CatalogueCommand, Member, PutMode};
 use cmq_engine::chunk::ChunkKey;
 use cmq_engine::command::{NewMessage, StaleHandle};
-use cmq_engine::message::{BodyRef, DEFAULT_LANE, QueueEpoch};
+use cmq_engine::message::{BodyRef, DEFAULT_LANE, DeliveryId, QueueEpoch};
 use cmq_engine::row::RowKey;
 use protobuf::Message as _;
 use raft::eraftpb::{
@@ -21,6 +21,7 @@ use super::*;
 use crate::replication::copy::{CopyError, GroupCopy};
 use crate::replication::keys::{self, KeyPrefix};
 use crate::replication::log::Progress;
+use crate::replication::offline::EPOCHS_SKIPPED;
 use crate::replication::runtime::{Node, NodeHandle, Outlets};
 use crate::replication::{GroupId, Receive, Reply, Request, driver, entry};
 use crate::storage::budget::{MEMORY_BYTES_MIN, MemoryBudget};
@@ -91,9 +92,13 @@ fn create_queue(node: &Node) {
 }
 
 fn create_queue_with(node: &Node, attributes: QueueAttributes) {
+    put_queue(node, PutMode::Create, attributes);
+}
+
+fn put_queue(node: &Node, mode: PutMode, attributes: QueueAttributes) {
     let put = CatalogueCommand::Put {
         name: "orders".into(),
-        mode: PutMode::Create,
+        mode,
         attributes,
         labels: Default::default(),
         dead_letter_queue: None,
@@ -332,6 +337,8 @@ fn delayed_messages_of_a_lost_chunk_are_there_once_and_stay_delayed() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
     create_queue_with(&node, QueueAttributes { kind, delay_seconds: 900, ..QueueAttributes::default() });
     send(&node, 0..MESSAGES);
+    // The delays that have begun stay.
+    put_queue(&node, PutMode::Declare, QueueAttributes { kind, ..QueueAttributes::default() });
     stop(node);
     let chunk = RowKey::Chunk(ChunkKey { queue: EPOCH, lane: DEFAULT_LANE, number: 0 });
     edit(dir, bad(Tree::State, SHARD.row(&chunk)));
@@ -341,6 +348,44 @@ fn delayed_messages_of_a_lost_chunk_are_there_once_and_stay_delayed() {
     let counts = ask(node.handle().query(|driver| driver.counts(QUEUE))).unwrap();
     assert_eq!((counts.active, counts.delayed), (0, MESSAGES as u64));
     assert_eq!(bodies_of_backup(&node.handle()).unwrap(), MESSAGES);
+    stop(node);
+}
+
+#[test]
+fn the_substitute_of_a_chunk_may_lose_its_records() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let node = start(dir).unwrap();
+    create_queue(&node);
+    send(&node, 0..2 * MESSAGES);
+    stop(node);
+    let chunk = RowKey::Chunk(ChunkKey { queue: EPOCH, lane: DEFAULT_LANE, number: 1 });
+    for row in [chunk, RowKey::Records(EPOCH, DEFAULT_LANE, 1).in_later_epoch(EPOCHS_SKIPPED)] {
+        edit(dir, bad(Tree::State, SHARD.row(&row)));
+        assert!(repair(&arguments(dir, true, true)).unwrap());
+    }
+    let node = start(dir).unwrap();
+    assert_eq!(bodies_of_backup(&node.handle()).unwrap(), 2 * MESSAGES);
+    assert_eq!(drain(&node.handle()).len(), 2 * MESSAGES);
+    stop(node);
+}
+
+/// A broker that follows this one may still take an old receipt handle, and pass on what it names.
+#[test]
+fn a_place_from_before_a_loss_names_no_message() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let bodies = fill(dir);
+    edit(dir, Write::Delete(Tree::Log, SHARD.body(bodies[300])));
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+    let node = start(dir).unwrap();
+    let deliveries = vec![DeliveryId { queue: EPOCH, lane: DEFAULT_LANE, sequence: 0, generation: 1 }];
+    ask(node.handle().request(Request::Delete {
+        shard: SHARD.group,
+        deliveries,
+        stale: StaleHandle::Accept,
+    }));
+    assert_eq!(bodies_of_backup(&node.handle()).unwrap(), MESSAGES - 1);
     stop(node);
 }
 
@@ -375,12 +420,15 @@ fn a_lost_hard_state_costs_no_entries() {
 
 #[test]
 fn entries_and_delays_that_are_lost_with_a_row_are_told() {
-    let dir = tempfile::tempdir().unwrap();
-    without_checkpoint(dir.path());
-    edit(dir.path(), bad(Tree::State, SHARD.row(&RowKey::Records(EPOCH, DEFAULT_LANE, 0))));
-    let volume = Volume::open(dir.path(), &std::env::temp_dir()).unwrap();
-    let said = plan(&volume, &Default::default()).lines.join("\n");
-    assert!(said.contains("delays may end") && said.contains("are not applied"), "{said}");
+    let records = bad(Tree::State, SHARD.row(&RowKey::Records(EPOCH, DEFAULT_LANE, 0)));
+    for (damage, has_delays) in [(records, true), (bad(Tree::Meta, keys::progress(SHARD.group)), false)] {
+        let dir = tempfile::tempdir().unwrap();
+        without_checkpoint(dir.path());
+        edit(dir.path(), damage);
+        let volume = Volume::open(dir.path(), &std::env::temp_dir()).unwrap();
+        let said = plan(&volume, &Default::default()).lines.join("\n");
+        assert!(said.contains("delays may end") == has_delays && said.contains("are not applied"), "{said}");
+    }
 }
 
 #[test]

@@ -31,7 +31,7 @@ use super::{GroupId, body};
 use crate::storage::offline::{Gap, Image};
 use crate::storage::{ScanLimit, Store, StoreError, Tree};
 
-pub use anew::{QUEUE_IDS_SKIPPED, clock_row, clock_row_at, shards_row};
+pub use anew::{EPOCHS_SKIPPED, QUEUE_IDS_SKIPPED, clock_row, clock_row_at, shards_row};
 pub use show::EntryRead;
 
 /// Rows that are looked at for an entry behind the end of the log.
@@ -148,8 +148,9 @@ impl GroupImage {
         let is_certain = is_new || group.damage_found.is_empty();
         // A replay does not need the hard state.
         group.damage_found.extend(hard_state_damage);
-        if !is_certain && !matches!(image.get(Tree::Log, &group.prefix().header(group.last.0 + 1)), Ok(None))
-        {
+        let next = group.prefix().header(group.last.0 + 1);
+        // Without the row of progress nobody knows where the checkpoint is.
+        if !is_certain && (group.last.0 == 0 || !matches!(image.get(Tree::Log, &next), Ok(None))) {
             let detail =
                 "the entries since the last checkpoint are not applied to a damaged state".to_owned();
             group.damage_found.push(Damage { place: place("log"), detail });

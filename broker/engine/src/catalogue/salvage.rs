@@ -1,5 +1,6 @@
 //! The catalogue after a loss, or in another cluster: what must never be used twice moves on.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use super::{Catalogue, QueueEntry, Redrive};
@@ -21,9 +22,17 @@ impl Catalogue {
     /// Makes rows fit together that may be of different times. Those of one time stay as they are.
     pub fn mend(&mut self) {
         // Where the end of a queue is lost, a newer one may have its name.
-        let entries = std::mem::take(&mut self.queues);
+        let mut entries = Vec::from_iter(std::mem::take(&mut self.queues).into_values());
         (self.names, self.folded, self.changed, self.sources, self.label_bytes) = Default::default();
-        for entry in entries.into_values() {
+        entries.sort_by_key(|entry| Reverse(entry.revision));
+        for mut entry in entries {
+            // Dead letters could go round in a circle. The newer rule stays.
+            let has_rule = |id| self.attributes_of(id).is_some_and(|target| target.dead_letter.is_some());
+            if let Some(policy) = entry.attributes.dead_letter
+                && (self.sources.contains_key(&entry.id) || has_rule(policy.queue))
+            {
+                Arc::make_mut(&mut entry).attributes.dead_letter = None;
+            }
             self.list(entry);
         }
         let newest = self.names.keys().chain(self.removals.keys()).max();
@@ -105,6 +114,13 @@ impl Catalogue {
         self.complete_below = self.revision;
         self.handle_key = handle_key;
         self.dirty.mark(RowKey::Machine);
+    }
+
+    /// Raises the epoch of every queue without a purge. The rows of all shards must move as far.
+    pub fn skip_epochs(&mut self, epochs: u32) {
+        for entry in self.queues.values_mut().map(Arc::make_mut) {
+            entry.epoch = entry.epoch.saturating_add(epochs);
+        }
     }
 
     /// Takes back what its founding had set, after that was lost. The key of receipt handles comes by [`Self::go_on_after_loss`].

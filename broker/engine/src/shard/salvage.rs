@@ -30,7 +30,10 @@ impl Shard {
                 from = step.next;
                 pages.clear();
                 for key in step.pages {
-                    match chunk(&key) {
+                    // An earlier repair may have put an empty one there, for places of which only records say that they are finished.
+                    let is_of_use =
+                        |chunk: &Chunk| !chunk.slots().is_empty() || queue.waiting_in(&key).is_empty();
+                    match chunk(&key).filter(is_of_use) {
                         Some(chunk) => pages.insert(key, Arc::new(chunk)),
                         None => {
                             from =

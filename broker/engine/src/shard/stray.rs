@@ -62,7 +62,9 @@ impl Stray {
         let progress = |stray: &Self| {
             let Slot { sent_ms, dead_letter, receive_count, .. } = stray.slot;
             let moved_ms = dead_letter.map(|dead_letter| dead_letter.moved_ms);
-            stray.queue.map(|_| (sent_ms, moved_ms, receive_count, stray.delay_ms != Some(0)))
+            // A record knows the delay. An entry may only say that it was that of the queue, and a chunk says nothing.
+            let delay = (stray.delay_ms != Some(0), stray.delay_ms.is_some());
+            stray.queue.map(|_| (sent_ms, moved_ms, receive_count, delay))
         };
         if progress(&other) > progress(self) {
             *self = Self { group: self.group.take().or(other.group), ..other };

@@ -1,6 +1,32 @@
 //! Dead-letter queues, their sources, and redrives.
 
+use cmq_engine::row::RowKey;
+
 use super::*;
+
+#[test]
+fn rows_of_different_times_make_no_circle() {
+    let mut catalogue = Catalogue::default();
+    let put = |catalogue: &mut Catalogue, name, dead_letters| {
+        let put = Put { mode: PutMode::Declare, dead_letters, ..create(name) };
+        catalogue.apply(&put.into(), 0).0.unwrap();
+    };
+    put(&mut catalogue, "b", None);
+    put(&mut catalogue, "a", Some("b"));
+    let of_a = |(key, _): &(RowKey, _)| matches!(key, RowKey::Queue(epoch) if epoch.queue == QueueId(1));
+    let old = catalogue.export().into_iter().filter(of_a);
+    put(&mut catalogue, "a", None);
+    put(&mut catalogue, "b", Some("a"));
+    let mut mixed = Catalogue::default();
+    for (key, row) in catalogue.export().into_iter().filter(|row| !of_a(row)).chain(old) {
+        mixed.restore(&key, &row).unwrap();
+    }
+    mixed.mend();
+    assert_eq!(
+        [0, 1].map(|id| mixed.attributes_of(QueueId(id)).unwrap().dead_letter.is_some()),
+        [true, false]
+    );
+}
 
 #[test]
 fn a_redrive_between_fifo_queues_only_goes_back() {

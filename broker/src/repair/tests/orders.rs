@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use cmq_engine::message::LaneId;
+
 use super::*;
 use crate::service::types::Outgoing;
 use crate::service::{Rules, Service};
@@ -47,6 +49,30 @@ async fn damage_and_repair(node: TestNode, dir: &Path, damage: Vec<Write>) -> Te
     edit_all(dir, damage);
     assert!(repair(&arguments(dir, true, true)).unwrap());
     TestNode::start_in(dir, 1, Rules::default()).await
+}
+
+#[tokio::test]
+async fn an_old_segment_beside_a_newer_one_keeps_no_message_twice() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let node = with_two_queues(dir).await;
+    let start = node.service.find("orders").await.unwrap().created_ms / 1_000;
+    node.service.send("orders", vec![Outgoing::text("one")]).await.unwrap();
+    consume(&node.service, "orders").await;
+    node.end().await;
+    let segment = SHARD.row(&RowKey::Lane(EPOCH, LaneId(2)));
+    let old = store(dir).get(Tree::State, &segment).unwrap().expect("it is kept there");
+
+    let node = TestNode::start_in(dir, 1, Rules::default()).await;
+    node.service.rewind_queue("orders", start).await.unwrap();
+    node.service.send("orders", vec![Outgoing::text("two")]).await.unwrap();
+    consume(&node.service, "orders").await;
+    let damage = vec![Write::Put(Tree::State, segment, old), bad(Tree::Meta, keys::hard_state(SHARD.group))];
+    let node = damage_and_repair(node, dir, damage).await;
+    assert_eq!(node.service.describe_queue("orders").await.unwrap().counts.rewindable, 2);
+    node.service.rewind_queue("orders", start).await.unwrap();
+    assert_eq!(consume(&node.service, "orders").await, ["one", "two"]);
+    node.end().await;
 }
 
 /// Rewinds and redrives `orders`, sends one more message, and loses its row in a group. `name` is what it is called then.

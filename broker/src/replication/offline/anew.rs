@@ -24,6 +24,8 @@ use crate::storage::{Store, Tree, Write};
 const INDEXES_SKIPPED: u64 = 1 << 24;
 /// Queue ids that are left out after a loss.
 pub const QUEUE_IDS_SKIPPED: u32 = 1 << 16;
+/// Epochs of each queue that are left out after a loss. Places of lost messages are used again, and no old name may lead to them.
+pub const EPOCHS_SKIPPED: u32 = 1 << 16;
 
 /// The row that says how many shards there are.
 pub fn shards_row(shards: u16) -> Write {
@@ -66,6 +68,7 @@ impl GroupImage {
     pub fn go_on_after_loss(&mut self, newest_queue: QueueId, handle_key: [u8; 32]) {
         if let Machine::Catalogue(catalogue) = &mut self.machine {
             catalogue.go_on_after_loss(newest_queue, QUEUE_IDS_SKIPPED, handle_key);
+            catalogue.skip_epochs(EPOCHS_SKIPPED);
         }
     }
 
@@ -78,6 +81,8 @@ impl GroupImage {
         put: &mut dyn FnMut(Write),
     ) {
         let prefix = self.prefix();
+        let skips_epochs = is_lossy && self.shard().is_some();
+        let put = &mut |write| put(if skips_epochs { in_later_epoch(prefix, write) } else { write });
         // A broker would stop at a chunk of them that cannot be read.
         self.free_remains(image);
         if is_lossy && let Machine::Shard(shard) = &mut self.machine {
@@ -152,4 +157,11 @@ impl GroupImage {
             },
         );
     }
+}
+
+/// Moves a row of a shard's state to the epoch that its queue has in the catalogue after a loss.
+fn in_later_epoch(prefix: KeyPrefix, write: Write) -> Write {
+    let Write::Put(Tree::State, key, row) = write else { return write };
+    let later = RowKey::decode(KeyPrefix::strip(&key)).map(|key| key.in_later_epoch(EPOCHS_SKIPPED));
+    Write::Put(Tree::State, later.map_or(key, |later| prefix.row(&later)), row)
 }
