@@ -30,3 +30,4 @@ pub mod storage;
 #[doc(hidden)]
 pub mod testing;
 pub mod tls;
+mod wall_clock;

@@ -11,11 +11,10 @@ pub mod queues;
 mod shards;
 mod storage;
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use prometheus::core::Collector;
 use prometheus::{IntCounter, IntGauge, Opts, Registry};
 
+use crate::wall_clock;
 pub use calls::CallMetrics;
 pub use files::{AccessMetrics, FileMetrics, ManifestMetrics, TlsMetrics};
 use node::NodeMetrics;
@@ -90,9 +89,9 @@ impl Metrics {
         self.backup.set((completed_ms / 1_000) as i64);
     }
 
-    /// Shows when the broker found that it cannot trust its data.
-    pub fn set_data_given_up(&self, at: SystemTime) {
-        self.data_given_up.set(at.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs() as i64);
+    /// The broker has just found that it cannot trust its data.
+    pub fn gave_up_data(&self) {
+        self.data_given_up.set(wall_clock::now().as_secs() as i64);
     }
 
     /// Where every metric is registered. Layers that bring metrics of their own register them here, once.

@@ -7,7 +7,6 @@ mod swap;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use cmq_engine::catalogue::{Catalogue, Seat};
@@ -21,6 +20,7 @@ use crate::peers::{self, Others};
 use crate::replication::NodeId;
 use crate::storage::StoreError;
 use crate::storage::offline::{Guard, SideFileState, check_not_half_repaired, mend_tree, write_side_file};
+use crate::wall_clock;
 
 /// What to repair, and how far to go.
 #[derive(Clone, Debug, Args)]
@@ -96,7 +96,7 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     if args.apply {
         swap::clear(dir)?;
     }
-    let mut losses = losses::find(&mut volume, now_ms())?;
+    let mut losses = losses::find(&mut volume, wall_clock::now_ms())?;
     losses.saved.extend(args.cluster_id.and_then(|id| give_cluster_id(&mut volume, id)));
     let plan = plan(&volume, &losses);
     if plan.lines.is_empty() {
@@ -146,7 +146,7 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         say(format!("what was there before is kept in {}", swap::exchange(dir)?.display()));
         // A repair must leave nothing for the next one. No broker may start before that is known.
         volume = Volume::read(dir, &scratch, volume.close())?;
-        let left = losses::find(&mut volume, now_ms())?;
+        let left = losses::find(&mut volume, wall_clock::now_ms())?;
         let left = self::plan(&volume, &left).lines;
         if !left.is_empty() {
             left.iter().for_each(say);
@@ -204,10 +204,6 @@ fn give_cluster_id(volume: &mut Volume, id: u128) -> Option<String> {
     let catalogue = volume.groups[0].machine.catalogue_mut().filter(|catalogue| !catalogue.is_founded())?;
     catalogue.keep_founding(id, engine);
     Some(format!("the id of the cluster is missing; it is set to {id:032x}"))
-}
-
-fn now_ms() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_millis() as u64)
 }
 
 fn unreadable(error: peers::MembersError) -> StoreError {

@@ -13,7 +13,7 @@ use std::io::IsTerminal;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpSocket};
 use tracing_subscriber::EnvFilter;
@@ -55,7 +55,7 @@ pub fn run(config: Config) -> ExitCode {
             tracing::error!("{failure}: this broker asks the others for their data");
             ran_alone = false;
             metrics = Metrics::new();
-            metrics.set_data_given_up(SystemTime::now());
+            metrics.gave_up_data();
             continue;
         }
         if ran_alone

@@ -6,7 +6,7 @@ mod refusal;
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -31,6 +31,7 @@ use crate::metrics::{CallMetrics, Metrics};
 use crate::replication::answers::AnswerShare;
 use crate::service::Service;
 use crate::tls::Tls;
+use crate::wall_clock;
 use refusal::Refusal;
 
 pub use early::put_off;
@@ -255,7 +256,14 @@ impl Port {
             }
         };
         let asked = sqs::Asked { form, id: self.0.ids.next() };
-        let request = sqs::Request::read(asked, &self.0.access, head, self.0.is_tls, now_s(), &bytes);
+        let request = sqs::Request::read(
+            asked,
+            &self.0.access,
+            head,
+            self.0.is_tls,
+            wall_clock::now().as_secs(),
+            &bytes,
+        );
         let in_use = in_use.filter(|_| !request.is_receive());
         Read::Sqs(request, in_use)
     }
@@ -265,7 +273,7 @@ impl Port {
             method: head.method.as_str(),
             host: pages::host(head),
             path: head.uri.path(),
-            now_s: now_s(),
+            now_s: wall_clock::now().as_secs(),
         };
         let request = cmq::Request::read(self.0.ids.next(), &self.0.access, &cmq_head, parameters);
         let in_use = in_use.filter(|_| !request.is_receive());
@@ -298,11 +306,6 @@ impl Port {
         body::drain(head, body, by, caller).await;
         Err(refusal)
     }
-}
-
-/// The time in Unix seconds.
-fn now_s() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
 /// Numbers by which answers name their requests. They count up from one that no other process is likely to be near, and stay below 63

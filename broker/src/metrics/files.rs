@@ -1,11 +1,10 @@
 //! Files that are followed while the broker runs: what was taken from them, and what was not.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use prometheus::{Gauge, IntCounter, IntGauge, Registry};
 
 use super::{NAMESPACE, options, register};
 use crate::access::GuardFigures;
+use crate::wall_clock;
 
 const IS_REFUSED: &str = "1 while the files are wrong, and older ones are in use.";
 
@@ -39,7 +38,7 @@ impl FileMetrics {
     pub fn took(&self, items: usize) {
         self.items.set(i64::try_from(items).unwrap_or(i64::MAX));
         self.is_refused.set(0);
-        self.last_success.set(now_seconds());
+        self.last_success.set(wall_clock::now().as_secs_f64());
     }
 
     /// The files changed and were not taken.
@@ -124,7 +123,7 @@ impl TlsMetrics {
     pub fn took(&self, not_after_ms: u64) {
         self.expiry.set(not_after_ms as f64 / 1_000.0);
         self.is_refused.set(0);
-        self.last_success.set(now_seconds());
+        self.last_success.set(wall_clock::now().as_secs_f64());
     }
 
     /// The files changed and were not taken.
@@ -142,10 +141,6 @@ impl TlsMetrics {
     pub fn expiry(&self) -> f64 {
         self.expiry.get()
     }
-}
-
-fn now_seconds() -> f64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64()
 }
 
 /// Manifests, and how far the queues are what they say.

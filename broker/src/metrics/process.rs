@@ -4,13 +4,14 @@
 
 use std::collections::HashMap;
 use std::fs;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use prometheus::core::{Collector, Desc};
 use prometheus::proto::MetricFamily;
 use rustix::process::{Resource, getrlimit};
 
 use super::families::{counter, gauge};
+use crate::wall_clock;
 
 const START: &str = "process_start_time_seconds";
 const START_HELP: &str = "Unix time at which the process started.";
@@ -18,7 +19,8 @@ const START_HELP: &str = "Unix time at which the process started.";
 /// Reads `/proc` at each look.
 #[derive(Clone, Debug)]
 pub(super) struct ProcessMetrics {
-    started: SystemTime,
+    /// Since 1970.
+    started: Duration,
     /// What the registry tells this collector by.
     start: Desc,
 }
@@ -28,7 +30,7 @@ impl ProcessMetrics {
     pub(super) fn new() -> Self {
         let start = Desc::new(START.to_owned(), START_HELP.to_owned(), Vec::new(), HashMap::new());
         let start = start.expect("the name is well formed");
-        Self { started: SystemTime::now(), start }
+        Self { started: wall_clock::now(), start }
     }
 }
 
@@ -38,8 +40,7 @@ impl Collector for ProcessMetrics {
     }
 
     fn collect(&self) -> Vec<MetricFamily> {
-        let started = self.started.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
-        let mut families = vec![gauge(START, START_HELP, started)];
+        let mut families = vec![gauge(START, START_HELP, self.started.as_secs_f64())];
         if let Some(limit) = getrlimit(Resource::Nofile).current {
             families.push(gauge("process_max_fds", "File descriptors that may be open.", limit as f64));
         }

@@ -184,7 +184,7 @@ fn arguments(dir: &Path, apply: bool, accept_loss: bool) -> RepairArgs {
 
 /// What a repair would say is lost.
 fn lost_lines(dir: &Path) -> Vec<String> {
-    losses::find(&mut Volume::open(dir, &std::env::temp_dir()).unwrap(), now_ms()).unwrap().lines
+    losses::find(&mut Volume::open(dir, &std::env::temp_dir()).unwrap(), wall_clock::now_ms()).unwrap().lines
 }
 
 /// The names and numbers of the queues.

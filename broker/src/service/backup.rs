@@ -1,6 +1,6 @@
 //! A backup of everything, made while the broker serves.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::mpsc::Sender;
@@ -10,6 +10,7 @@ use super::Service;
 use super::types::ServiceError;
 use crate::replication::copy::format::{Beginning, Block, BlockWriter};
 use crate::replication::copy::{COPY_MS_MAX, CopyError, GroupCopy, NotNow};
+use crate::wall_clock;
 
 /// Why a backup was not made to its end.
 #[derive(Debug, thiserror::Error)]
@@ -57,7 +58,7 @@ impl Service {
         let (shown_ms, is_turned) = self.clock();
         let beginning = Beginning {
             written_by: env!("CARGO_PKG_VERSION").to_owned(),
-            made_ms: SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64,
+            made_ms: wall_clock::now_ms(),
             cluster_id,
             shards: copies.len() as u16 - 1,
             clock_ms: is_turned.then_some(shown_ms),

@@ -1,6 +1,6 @@
 //! What operators do through the service, over whole nodes with their storage: purge, rewind, and look at messages.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::CatalogueEvent;
@@ -19,7 +19,7 @@ async fn start(waits: Waits) -> (Service, TestNode) {
 }
 
 fn now_seconds() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs()
+    crate::wall_clock::now().as_secs()
 }
 
 impl Service {

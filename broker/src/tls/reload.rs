@@ -1,7 +1,6 @@
 //! Certificates that change while the broker runs.
 
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use tokio::sync::watch;
 
@@ -9,6 +8,7 @@ use super::files::{Files, Part};
 use super::{State, Tls};
 use crate::follow::{self, Follower};
 use crate::metrics::TlsMetrics;
+use crate::wall_clock;
 
 /// Follows the files of a port until `stop` turns true. A good change holds for connections from then on, those that are
 /// open go on; a bad one is reported once, and what was in use stays.
@@ -43,8 +43,7 @@ fn show(tls: &Tls, metrics: &TlsMetrics) {
     let not_after_ms = tls.facts().not_after_ms;
     metrics.took(not_after_ms);
     let dir: &Path = &tls.shared.dir;
-    let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
-    if not_after_ms <= now_ms {
+    if not_after_ms <= wall_clock::now_ms() {
         tracing::warn!(dir = %dir.display(), not_after_ms, "the TLS certificate has expired: clients refuse it");
     } else {
         tracing::info!(dir = %dir.display(), not_after_ms, "TLS certificate taken");

@@ -3,7 +3,7 @@
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use bytes::Bytes;
 use cmq_admin::LastBackup;
@@ -17,6 +17,7 @@ use tokio::task::JoinHandle;
 
 use crate::api::http::callers::Taken;
 use crate::service::backup::{Backup, BackupError};
+use crate::wall_clock;
 
 /// Blocks of about 1 MiB that wait for the caller.
 const BLOCKS_MAX: usize = 1;
@@ -97,8 +98,7 @@ pub(super) fn stream(
         let seconds = started.elapsed().as_secs_f64();
         match &made {
             Ok(bytes) => {
-                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-                last.send_replace(Some(LastBackup { completed_ms: now.as_millis() as u64, bytes: *bytes }));
+                last.send_replace(Some(LastBackup { completed_ms: wall_clock::now_ms(), bytes: *bytes }));
                 tracing::info!(bytes, seconds, "made a backup");
             }
             Err(error) => tracing::warn!(%error, seconds, "a backup was not made to its end"),

@@ -368,7 +368,7 @@ async fn signed_calls_have_their_time_and_count_once() {
     // Each broker remembers only the calls that it has taken itself.
     let setup = Setup { keys: Some(ONE_KEY), ..Setup::default() };
     let broker = Broker::start_bounded(setup, Bounds { policy, ..Bounds::default() }).await;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
+    let now = wall_clock::now().as_secs();
     let call = |action: &str, nonce: u32, time: u64| {
         signed(&format!("Action={action}&Nonce={nonce}&SecretId=AKIDexample&Timestamp={time}&queueName=q"))
     };

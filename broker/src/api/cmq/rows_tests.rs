@@ -149,7 +149,7 @@ async fn queues(caused: &mut Caused) {
     done(&broker, "Action=CreateQueue&queueName=q").await;
     done(&broker, "Action=CreateQueue&queueName=gone").await;
     done(&broker, "Action=DeleteQueue&queueName=gone").await;
-    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let now = crate::wall_clock::now().as_secs();
     let rewind_now = format!("RewindQueue&queueName=q&startConsumeTime={now}");
     for (form, row) in [
         ("CreateQueue&queueName=2q", (4000, 10020)),
@@ -250,7 +250,7 @@ async fn messages(caused: &mut Caused) {
 
 async fn keys(caused: &mut Caused) {
     let broker = Broker::start(Setup { keys: Some(ONE_KEY), ..Setup::default() }).await;
-    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let now = crate::wall_clock::now().as_secs();
     let form = |id: &str| {
         format!(
             "Action=ListQueue&Nonce=1&Timestamp={now}&SecretId={id}&Signature=AAAAAAAAAAAAAAAAAAAAAAAAAAA%3D"

@@ -20,7 +20,7 @@ const STEPS: [Step; 6] = [
     },
     |dir| {
         let mut volume = Volume::open(dir, &std::env::temp_dir())?;
-        let losses = losses::find(&mut volume, now_ms())?;
+        let losses = losses::find(&mut volume, wall_clock::now_ms())?;
         rebuild::write(&mut volume, &losses, true, &swap::fresh(dir))
     },
     swap::name_complete,

@@ -107,7 +107,7 @@ fn a_lost_body_that_only_a_rewind_needs_is_told_as_such() {
     edit(dir, Write::Delete(Tree::Log, SHARD.body(body)));
 
     let mut volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
-    let losses = losses::find(&mut volume, now_ms()).unwrap();
+    let losses = losses::find(&mut volume, wall_clock::now_ms()).unwrap();
     let Plan { lines, is_lossy, .. } = plan(&volume, &losses);
     assert!(is_lossy);
     assert!(matches!(&lines[..], [line] if line.starts_with("1 deleted messages")), "{lines:?}");
@@ -322,7 +322,7 @@ fn a_message_that_is_too_old_for_its_last_known_queue_goes_to_a_new_one() {
     let retention_ms = u64::from(QueueAttributes::default().retention_seconds) * 1_000;
     for (later_ms, place) in [(0, "the end of queue orders"), (retention_ms, "the new queue recovered-")] {
         let mut volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
-        let saved = losses::find(&mut volume, now_ms() + later_ms).unwrap().saved;
+        let saved = losses::find(&mut volume, wall_clock::now_ms() + later_ms).unwrap().saved;
         assert!(saved.len() == 1 && saved[0].contains(place), "{saved:?}");
     }
 }

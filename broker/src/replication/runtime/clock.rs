@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use crate::replication::{Fatal, keys};
 use crate::storage::{Store, Tree};
+use crate::wall_clock;
 
 /// Time as the driver is told it; cheap to clone.
 #[derive(Clone, Debug)]
@@ -26,7 +27,7 @@ impl Clock {
         let turned = match (is_manual, stood.map(u64::from_be_bytes)) {
             (false, None) => None,
             (true, Some(stood_ms)) => Some(stood_ms),
-            (true, None) if is_new => Some(time_of_day_ms()),
+            (true, None) if is_new => Some(wall_clock::now_ms()),
             (true, None) => return Err(Fatal::RealClock),
             (false, Some(_)) => return Err(Fatal::ManualClock),
         };
@@ -35,7 +36,7 @@ impl Clock {
 
     /// The time of queues, in Unix milliseconds.
     pub(super) fn now_ms(&self) -> u64 {
-        self.turned.as_ref().map_or_else(time_of_day_ms, |turned| turned.load(Ordering::Acquire))
+        self.turned.as_ref().map_or_else(wall_clock::now_ms, |turned| turned.load(Ordering::Acquire))
     }
 
     /// Turns the clock forward, and answers what it shows then; None: it is not one that can be turned.
@@ -46,8 +47,4 @@ impl Clock {
     pub(super) fn is_manual(&self) -> bool {
         self.turned.is_some()
     }
-}
-
-fn time_of_day_ms() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64
 }
