@@ -149,7 +149,7 @@ impl Declarer {
 
     fn refuse(&mut self, error: &ManifestError) {
         self.is_refused = true;
-        self.metrics.files.refused();
+        self.metrics.files.reloads.refused();
         tracing::error!("the changed manifests are wrong, and the queues stay as they are: {error}");
     }
 

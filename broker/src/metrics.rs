@@ -16,7 +16,7 @@ use prometheus::{IntCounter, IntGauge, Opts, Registry};
 
 use crate::wall_clock;
 pub use calls::CallMetrics;
-pub use files::{AccessMetrics, FileMetrics, ManifestMetrics, TlsMetrics};
+pub use files::{AccessMetrics, FileMetrics, ManifestMetrics, Reloads, TlsMetrics};
 use node::NodeMetrics;
 use process::ProcessMetrics;
 

@@ -44,7 +44,7 @@ pub async fn follow(access: Access, path: PathBuf, metrics: AccessMetrics, stop:
                 tracing::info!(file = %path.display(), keys = count, "access keys taken");
             }
             Some(Err(error)) => {
-                metrics.file.refused();
+                metrics.file.reloads.refused();
                 tracing::error!(%error, "the changed access keys are wrong, and the old ones stay valid");
             }
         }
@@ -118,16 +118,18 @@ mod tests {
         for (count, bad) in (1..).zip(["", "- {id: d}", "- {id: e, secret: ''}", "- {id: f, secret: s}\n- ["])
         {
             std::fs::write(&path, bad).unwrap();
-            following.until(bad, |it| it.metrics.file.refusals() == count).await;
+            following.until(bad, |it| it.metrics.file.reloads.errors.get() == count).await;
             assert!(following.knows("c"), "{bad}");
         }
         std::fs::remove_file(&path).unwrap();
-        following.until("the missing file", |it| it.metrics.file.refusals() == 5).await;
+        following.until("the missing file", |it| it.metrics.file.reloads.errors.get() == 5).await;
         sleep(3 * follow::PERIOD).await;
-        assert_eq!(following.metrics.file.refusals(), 5);
+        assert_eq!(following.metrics.file.reloads.errors.get(), 5);
         assert!(following.knows("c"));
+        assert_eq!(following.metrics.file.reloads.is_refused.get(), 1);
         std::fs::write(&path, keys(&["g"])).unwrap();
-        following.until("the key after all that", |it| it.knows("g") && !it.knows("c")).await;
+        following.until("the end of the refusal", |it| it.metrics.file.reloads.is_refused.get() == 0).await;
+        assert!(following.knows("g") && !following.knows("c"));
         following.end().await;
     }
 
@@ -146,7 +148,7 @@ mod tests {
         std::fs::rename(dir.path().join("..data_tmp"), dir.path().join("..data")).unwrap();
         std::fs::remove_dir_all(dir.path().join("v1")).unwrap();
         following.until("the key behind the new link", |it| it.knows("b") && !it.knows("a")).await;
-        assert_eq!(following.metrics.file.refusals(), 0);
+        assert_eq!(following.metrics.file.reloads.errors.get(), 0);
         following.end().await;
     }
 }

@@ -130,7 +130,7 @@ async fn changes_of_the_files_are_followed() {
             it.names() == ["a", "b", "c"] && first == 7
         })
         .await;
-    assert_eq!(broker.metrics.files.refusals(), 0);
+    assert_eq!(broker.metrics.files.reloads.errors.get(), 0);
     let described = broker.service.describe_queue("a").await.unwrap();
     assert_eq!((described.attributes.visibility_timeout_seconds, described.counts.active), (7, 1));
 
@@ -154,8 +154,9 @@ async fn changes_of_the_files_are_followed() {
         ("c.yaml", queue("C", "")),
     ]) {
         place.write(name, &bad);
-        broker.until(&bad, |it| it.metrics.files.refusals() == count).await;
+        broker.until(&bad, |it| it.metrics.files.reloads.errors.get() == count).await;
         assert_eq!(broker.queues(), before, "{bad}");
+        assert_eq!(broker.metrics.files.reloads.is_refused.get(), 1, "{bad}");
     }
     place.write("c.yaml", &queue("c", "  delaySeconds: 1\n"));
     broker
@@ -163,6 +164,7 @@ async fn changes_of_the_files_are_followed() {
             it.service.queues()[2].attributes.delay_seconds == 1 && it.metrics.pending.get() == 0
         })
         .await;
+    assert_eq!(broker.metrics.files.reloads.is_refused.get(), 0);
     broker.end().await;
 }
 
@@ -218,7 +220,7 @@ async fn no_queue_leaves_while_the_files_are_refused() {
     broker.until("closing", |it| it.metrics.closing.get() == 1).await;
     // Somebody tries to take that back.
     place.write("a.yaml", "kind: [");
-    broker.until("the refusal", |it| it.metrics.files.refusals() == 1).await;
+    broker.until("the refusal", |it| it.metrics.files.reloads.errors.get() == 1).await;
     broker.receive_and_delete("full").await;
     // Long enough for one more try.
     sleep(3 * follow::PERIOD + 2 * RETRY_PAUSE).await;
@@ -237,7 +239,7 @@ async fn with_refused_files(place: &Place) -> Running {
     let attributes = QueueAttributes { kind, ..QueueAttributes::default() };
     broker.service.create_queue("jobs.fifo", attributes, Default::default(), None).await.unwrap();
     place.write("a.yaml", &(queue("jobs", "  queueName: jobs.fifo\n  fifo: {}\n") + &queue("other", "")));
-    broker.until("the refusal", |it| it.metrics.files.refusals() == 1).await;
+    broker.until("the refusal", |it| it.metrics.files.reloads.errors.get() == 1).await;
     broker
 }
 
@@ -249,7 +251,7 @@ async fn refused_files_are_taken_when_the_queue_in_their_way_is_gone() {
     assert_eq!(broker.names(), ["a", "jobs.fifo"]);
     broker.service.delete_queue("jobs.fifo", false).await.unwrap();
     broker.until("the change", |it| it.names().contains(&"other".to_owned())).await;
-    assert_eq!(broker.metrics.files.refusals(), 1);
+    assert_eq!(broker.metrics.files.reloads.errors.get(), 1);
     broker.end().await;
 }
 
@@ -314,7 +316,7 @@ async fn files_that_changed_while_the_broker_was_down() {
     broker.receive_and_delete("full").await;
     broker.until("the end of the drained one", |it| it.names() == ["retained", "stays"]).await;
     std::fs::remove_file(place.manifests().join("a.yaml")).unwrap();
-    broker.until("the report of the empty directory", |it| it.metrics.files.refusals() == 1).await;
+    broker.until("the report of the empty directory", |it| it.metrics.files.reloads.errors.get() == 1).await;
     assert_eq!(broker.names(), ["retained", "stays"]);
     broker.end().await;
 }
@@ -377,13 +379,17 @@ async fn a_file_that_is_away_or_blank_deletes_nothing() {
     std::os::unix::fs::symlink(&outside, place.manifests().join("b.yaml")).unwrap();
     let broker = place.start().await;
     std::fs::remove_file(&outside).unwrap();
-    broker.until("a look", |it| it.metrics.files.refusals() == 1 || it.names().len() < 2).await;
+    broker.until("a look", |it| it.metrics.files.reloads.errors.get() == 1 || it.names().len() < 2).await;
     std::fs::write(&outside, "").unwrap();
-    broker.until("another look", |it| it.metrics.files.refusals() == 2 || it.names().len() < 2).await;
+    broker
+        .until("another look", |it| it.metrics.files.reloads.errors.get() == 2 || it.names().len() < 2)
+        .await;
     // Docker makes one where the file of a mount is missing.
     std::fs::remove_file(&outside).unwrap();
     std::fs::create_dir(&outside).unwrap();
-    broker.until("a third look", |it| it.metrics.files.refusals() == 3 || it.names().len() < 2).await;
+    broker
+        .until("a third look", |it| it.metrics.files.reloads.errors.get() == 3 || it.names().len() < 2)
+        .await;
     assert_eq!(broker.names(), ["a", "b"]);
     broker.end().await;
 }
@@ -399,8 +405,10 @@ async fn a_queue_of_another_kind_waits_until_the_closed_one_is_gone() {
     place.write("a.yaml", "# none");
     broker.until("closing", |it| it.service.queues()[0].attributes.closed).await;
     place.write("a.yaml", &fifo("MessageGroup"));
-    broker.until("a look", |it| it.metrics.pending.get() == 1 || it.metrics.files.refusals() > 0).await;
-    assert_eq!(broker.metrics.files.refusals(), 0);
+    broker
+        .until("a look", |it| it.metrics.pending.get() == 1 || it.metrics.files.reloads.errors.get() > 0)
+        .await;
+    assert_eq!(broker.metrics.files.reloads.errors.get(), 0);
     broker.receive_and_delete("f.fifo").await;
     broker.until("the new queue", |it| it.queues() == ["f.fifo by Queue default/f (manifests)"]).await;
     broker.end().await;

@@ -8,13 +8,35 @@ use crate::wall_clock;
 
 const IS_REFUSED: &str = "1 while the files are wrong, and older ones are in use.";
 
+/// What became of the changes of some files.
+#[derive(Clone, Debug)]
+pub struct Reloads {
+    /// How often they were not taken.
+    pub errors: IntCounter,
+    /// 1 while the latest change is not taken, otherwise 0.
+    pub is_refused: IntGauge,
+    last_success: Gauge,
+}
+
+impl Reloads {
+    fn took(&self) {
+        self.is_refused.set(0);
+        self.last_success.set(wall_clock::now().as_secs_f64());
+    }
+
+    /// The files changed and were not taken.
+    pub fn refused(&self) {
+        self.is_refused.set(1);
+        self.errors.inc();
+    }
+}
+
 /// One followed path.
 #[derive(Clone, Debug)]
 pub struct FileMetrics {
+    /// Its changes.
+    pub reloads: Reloads,
     items: IntGauge,
-    errors: IntCounter,
-    is_refused: IntGauge,
-    last_success: Gauge,
 }
 
 impl FileMetrics {
@@ -23,33 +45,21 @@ impl FileMetrics {
         let name = |end: &str| format!("{NAMESPACE}_{subject}{end}");
         let errors = "Changes of the files that were refused; the state before them stays.";
         let last_success = "Unix time at which the files were taken last; 0: there are none to follow.";
-        Self {
-            items: register(registry, IntGauge::new(name(""), items)),
+        let reloads = Reloads {
             errors: register(registry, IntCounter::new(name("_errors_total"), errors)),
             is_refused: register(registry, IntGauge::new(name("_refused"), IS_REFUSED)),
             last_success: register(
                 registry,
                 Gauge::new(name("_last_success_timestamp_seconds"), last_success),
             ),
-        }
+        };
+        Self { reloads, items: register(registry, IntGauge::new(name(""), items)) }
     }
 
     /// The files were taken and hold so many items.
     pub fn took(&self, items: usize) {
         self.items.set(i64::try_from(items).unwrap_or(i64::MAX));
-        self.is_refused.set(0);
-        self.last_success.set(wall_clock::now().as_secs_f64());
-    }
-
-    /// The files changed and were not taken.
-    pub fn refused(&self) {
-        self.errors.inc();
-        self.is_refused.set(1);
-    }
-
-    /// How often they were not taken.
-    pub fn refusals(&self) -> u64 {
-        self.errors.get()
+        self.reloads.took();
     }
 }
 
@@ -87,9 +97,8 @@ impl AccessMetrics {
 /// The certificate of a port.
 #[derive(Clone, Debug)]
 pub struct TlsMetrics {
-    errors: IntCounter,
-    is_refused: IntGauge,
-    last_success: Gauge,
+    /// Changes of its files.
+    pub reloads: Reloads,
     expiry: Gauge,
 }
 
@@ -102,7 +111,7 @@ impl TlsMetrics {
             )
         };
         let errors = "Changes of the certificate that were refused; the one before them stays in use.";
-        Self {
+        let reloads = Reloads {
             errors: register(
                 registry,
                 IntCounter::with_opts(options("tls_reload_errors_total", errors, port)),
@@ -112,29 +121,15 @@ impl TlsMetrics {
                 "last_success",
                 "Unix time at which the certificate was taken last; 0: the port does not speak TLS.",
             ),
-            expiry: gauge(
-                "certificate_expiry",
-                "Unix time at which the certificate in use ends; 0: the port does not speak TLS.",
-            ),
-        }
+        };
+        let expiry = "Unix time at which the certificate in use ends; 0: the port does not speak TLS.";
+        Self { reloads, expiry: gauge("certificate_expiry", expiry) }
     }
 
     /// A certificate was taken that ends at this Unix millisecond.
     pub fn took(&self, not_after_ms: u64) {
         self.expiry.set(not_after_ms as f64 / 1_000.0);
-        self.is_refused.set(0);
-        self.last_success.set(wall_clock::now().as_secs_f64());
-    }
-
-    /// The files changed and were not taken.
-    pub fn refused(&self) {
-        self.errors.inc();
-        self.is_refused.set(1);
-    }
-
-    /// How often they were not taken.
-    pub fn refusals(&self) -> u64 {
-        self.errors.get()
+        self.reloads.took();
     }
 
     /// Unix seconds at which the certificate in use ends.

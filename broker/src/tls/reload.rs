@@ -32,7 +32,7 @@ pub async fn follow(tls: Tls, metrics: TlsMetrics, stop: watch::Receiver<bool>) 
                 show(&tls, &metrics);
             }
             Some(Err(error)) => {
-                metrics.refused();
+                metrics.reloads.refused();
                 tracing::error!("the new TLS certificate is wrong, and the old one stays in use: {error}");
             }
         }

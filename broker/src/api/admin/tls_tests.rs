@@ -114,19 +114,22 @@ async fn a_rotation_fails_no_call() {
     let trusting_both = |own| client(&[first, &second], Some(own), &["http/1.1"]);
     let (before, after) = (first.operator(), second.operator());
     let (use_client, used) = watch::channel(trusting_both(&before));
+    let (count, calls) = watch::channel(0_usize);
     let calling = {
         let (address, mut stopped) = (place.address(), stopped);
         tokio::spawn(async move {
-            let mut calls = 0_usize;
             while !*stopped.borrow_and_update() {
                 let client: Arc<rustls::ClientConfig> = used.borrow().clone();
-                let answer = ask(address, &client, "GET", "/api/v1/broker", "").await;
-                let answer = answer.unwrap_or_else(|error| panic!("call {calls}: {error}"));
-                assert_eq!(status(&answer), 200, "call {calls}: {answer}");
-                calls += 1;
+                let answer = ask(address, &client, "GET", "/api/v1/broker", "").await.unwrap();
+                assert_eq!(status(&answer), 200, "{answer}");
+                count.send_modify(|calls| *calls += 1);
             }
-            calls
         })
+    };
+    // Each stage gets its calls, however slow the machine is.
+    let some_calls = async || {
+        let wanted = *calls.borrow() + 20;
+        calls.clone().wait_for(|calls| *calls >= wanted).await.map(drop).expect("no call fails");
     };
     let took = async |leaf: &crate::tls::testing::Leaf, authorities: &[&Authority]| {
         let before = place.tls.facts();
@@ -134,29 +137,29 @@ async fn a_rotation_fails_no_call() {
         while place.tls.facts() == before {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
+        some_calls().await;
     };
     took(&first.broker(), &[first, &second]).await;
     took(&second.broker(), &[first, &second]).await;
     use_client.send_replace(trusting_both(&after));
-    tokio::time::sleep(Duration::from_millis(200)).await;
+    some_calls().await;
 
     // Bad files change nothing, and are told once.
     let facts = place.tls.facts();
     std::fs::write(place.dir.path().join("tls.key"), first.broker().key).unwrap();
-    while metrics.tls.refusals() == 0 {
+    while metrics.tls.reloads.errors.get() == 0 {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     tokio::time::sleep(3 * crate::follow::PERIOD).await;
-    assert_eq!((place.tls.facts(), metrics.tls.refusals()), (facts, 1));
+    assert_eq!((place.tls.facts(), metrics.tls.reloads.errors.get()), (facts, 1));
+    assert_eq!(metrics.tls.reloads.is_refused.get(), 1);
 
     took(&second.broker(), &[&second]).await;
-    assert_eq!(metrics.tls.expiry(), place.tls.facts().not_after_ms as f64 / 1_000.0);
-    tokio::time::sleep(Duration::from_millis(200)).await;
     stop.send_replace(true);
-    let calls = calling.await.unwrap();
+    calling.await.unwrap();
     following.await.unwrap();
-    println!("{calls} calls while certificates changed, none failed");
-    assert!(calls > 10, "{calls}");
+    assert_eq!(metrics.tls.expiry(), place.tls.facts().not_after_ms as f64 / 1_000.0);
+    assert_eq!(metrics.tls.reloads.is_refused.get(), 0);
     // The authority of before opens no door any more.
     let old = client(&[first, &second], Some(&before), &["http/1.1"]);
     let answer = ask(place.address(), &old, "GET", "/api/v1/broker", "").await.unwrap();
