@@ -16,6 +16,7 @@ use time::OffsetDateTime;
 
 use super::signature::{self, Signer};
 use crate::backup::http::{Body, Server};
+use crate::config::whole;
 
 /// What `--help` says of the environment.
 pub(crate) const HELP: &str = "\
@@ -96,8 +97,9 @@ impl Bucket {
                 "the endpoint has an @: give the key in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
             ));
         }
-        let attempts = variable("AWS_MAX_ATTEMPTS").map_or(Ok(ATTEMPTS_MAX), |text| text.parse());
-        let attempts = attempts.map_err(|_| io::Error::other("AWS_MAX_ATTEMPTS must be a whole number"))?;
+        let attempts = variable("AWS_MAX_ATTEMPTS").map_or(Ok(ATTEMPTS_MAX), |text| whole(1..=1_000)(&text));
+        let attempts =
+            attempts.map_err(|allowed| io::Error::other(format!("AWS_MAX_ATTEMPTS: {allowed}")))?;
         let address = address(name, endpoint.as_deref(), &signer.region);
         let wrong = || io::Error::other(format!("{address} is no address of a bucket: https://HOST/BUCKET"));
         let uri: Uri = address.parse().map_err(|_| wrong())?;
@@ -123,21 +125,20 @@ impl Bucket {
     }
 
     pub(super) fn with_retries<T>(&self, mut attempt: impl FnMut() -> Result<T, Failure>) -> io::Result<T> {
-        let (mut attempts, mut pause, server) = (1, *PAUSES.start(), self.server.authority());
+        let (server, mut pauses) = (self.server.authority(), pauses(self.attempts).enumerate());
         loop {
-            match attempt() {
-                Ok(done) => return Ok(done),
-                Err(Failure::Passing(why)) if attempts < self.attempts => {
-                    if attempts == 1 {
+            match (attempt(), pauses.next()) {
+                (Ok(done), _) => return Ok(done),
+                (Err(Failure::Passing(why)), Some((before, pause))) => {
+                    if before == 0 {
                         eprintln!("{server}: {why}; trying again");
                     }
+                    std::thread::sleep(pause);
                 }
-                Err(Failure::Passing(why) | Failure::Missing(why) | Failure::Lasting(why)) => {
+                (Err(Failure::Passing(why) | Failure::Missing(why) | Failure::Lasting(why)), _) => {
                     return Err(io::Error::other(format!("{server}: {why}")));
                 }
             }
-            std::thread::sleep(pause);
-            (attempts, pause) = (attempts + 1, (2 * pause).min(*PAUSES.end()));
         }
     }
 
@@ -189,6 +190,12 @@ impl Bucket {
         request.headers_mut().extend(call.headers.clone());
         Ok(request)
     }
+}
+
+/// The waits between so many attempts.
+fn pauses(attempts: u32) -> impl Iterator<Item = Duration> {
+    let next = |pause: &Duration| Some((2 * *pause).min(*PAUSES.end()));
+    std::iter::successors(Some(*PAUSES.start()), next).take(attempts as usize - 1)
 }
 
 /// Without the end of line that a Secret made from a file has.
@@ -259,15 +266,24 @@ impl Document {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pauses_take_as_long_as_the_help_says() {
+        let all: Duration = pauses(ATTEMPTS_MAX).sum();
+        assert!(HELP.contains(&format!("default: {ATTEMPTS_MAX}, which take {:.0} s", all.as_secs_f64())));
+        assert_eq!(pauses(1).count(), 0);
+    }
+
     #[test]
     fn the_bucket_is_in_the_host_or_in_the_path() {
-        for (bucket, endpoint, address) in [
+        for (bucket, endpoint, expected) in [
             ("b", None, "https://b.s3.eu-west-3.amazonaws.com"),
             ("b.c", None, "https://s3.eu-west-3.amazonaws.com/b.c"),
             ("b", Some("http://b.example:9000/"), "http://b.example:9000/b"),
             ("b", Some("https://{bucket}.cos.example"), "https://b.cos.example"),
         ] {
-            assert_eq!(super::address(bucket, endpoint, "eu-west-3"), address);
+            assert_eq!(address(bucket, endpoint, "eu-west-3"), expected);
         }
     }
 }
