@@ -163,7 +163,8 @@ mod tests {
             .set_source(Box::new(|| Box::pin(async { Some(NodeFigures { pressure: None, ..figures() }) })));
         metrics.node.refresh().await;
         let page = page(&metrics);
-        assert!(page.contains("cmq_shard_leader") && !page.contains("cmq_storage_"), "{page}");
+        assert!(page.contains("cmq_shard_leader") && page.contains("cmq_storage_takes_sends"), "{page}");
+        assert!(!page.contains("cmq_storage_free_bytes"), "{page}");
     }
 
     #[tokio::test]

@@ -7,7 +7,9 @@ use super::node::NodeFigures;
 use crate::storage::ROW_BYTES;
 
 pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
-    let Some(pressure) = &figures.pressure else { return Vec::new() };
+    let has_room = "Whether the volume has room for more messages.";
+    let takes_sends = gauge("cmq_storage_takes_sends", has_room, f64::from(u8::from(figures.takes_sends)));
+    let Some(pressure) = &figures.pressure else { return vec![takes_sends] };
     let by_tree = |counts: [usize; 3]| {
         let trees = ["log", "state", "meta"].iter().zip(counts);
         trees.map(|(tree, count)| gauge_of(&[("tree", tree)], count as f64)).collect()
@@ -20,11 +22,7 @@ pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
             "Free bytes below which sends are refused, so that receives and deletes go on.",
             pressure.reserve_bytes as f64,
         ),
-        gauge(
-            "cmq_storage_takes_sends",
-            "Whether the volume has room for more messages.",
-            f64::from(u8::from(figures.takes_sends)),
-        ),
+        takes_sends,
         gauge("cmq_storage_log_bytes", "Bytes of the log's segments.", pressure.log_bytes as f64),
         gauge(
             "cmq_storage_log_segments",

@@ -336,17 +336,17 @@ async fn check_cluster(service: &Service, dir: &Path, wanted: u128) -> Result<()
 
 /// What the metrics show of the node and its storage.
 fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_max: usize) -> Source {
-    let turns = Arc::new(Mutex::new(()));
+    let reading = Arc::new(Mutex::new(()));
     Box::new(move || {
-        let (service, store, turns) = (service.clone(), store.clone(), turns.clone());
+        let (service, store, reading) = (service.clone(), store.clone(), reading.clone());
         Box::pin(async move {
             let mut figures = service.figures(queues_max).await?;
             figures.memory = Some(budget);
             figures.takes_sends = store.room() == Room::AboveReserve;
             // It waits while the tables sync. On a disk that hangs, that must cost one thread, and no worker.
             let pressure = async {
-                let turn = turns.lock_owned().await;
-                spawn_blocking(move || (store.pressure(), turn).0).await
+                let lock = reading.lock_owned().await;
+                spawn_blocking(move || (store.pressure(), lock).0).await
             };
             figures.pressure = timeout(PRESSURE_WITHIN, pressure).await.ok().and_then(Result::ok);
             Some(figures)
