@@ -5,6 +5,7 @@ mod peer;
 mod reload;
 #[cfg(test)]
 pub(crate) mod testing;
+mod usable;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -25,6 +26,7 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer;
 
 use files::{Files, Part};
+use usable::Own;
 
 pub use files::{Error, FILE_BYTES_MAX};
 pub(crate) use peer::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates};
@@ -60,6 +62,7 @@ struct State {
     client: Option<Arc<ClientConfig>>,
     /// Tells which peers the authority vouches for.
     verifier: Option<Arc<dyn ClientCertVerifier>>,
+    own: Own,
     facts: Facts,
     /// DNS names of the own certificate.
     names: BTreeSet<String>,
@@ -73,7 +76,7 @@ pub struct Facts {
     pub leaf_sha256: [u8; 32],
     /// SHA-256 of the bytes of `ca.crt`, where peers may show certificates.
     pub ca_sha256: Option<[u8; 32]>,
-    /// Unix milliseconds at which the certificate ends.
+    /// Unix milliseconds at which the certificate ends, or one of its intermediate certificates if that is sooner.
     pub not_after_ms: u64,
 }
 
@@ -129,7 +132,7 @@ impl State {
         let provider = Arc::new(ring::default_provider());
         let chain = files.chain()?;
         let leaf = chain[0].clone();
-        let not_after_ms = not_after_ms(&leaf).map_err(|detail| files.wrong(Part::Certificate, detail))?;
+        let own = Own::new(files, chain.clone(), peers)?;
         let key = files.certified_key(chain, &provider)?;
         let verifier = match peers {
             Peers::Anonymous => None,
@@ -142,24 +145,24 @@ impl State {
             Some(verifier) if peers == Peers::MustShowCertificate => verifier.clone(),
             Some(verifier) => Arc::new(peer::Lenient(verifier.clone())),
         };
-        let own = Arc::new(SingleCertAndKey::from(key));
+        let key = Arc::new(SingleCertAndKey::from(key));
         let client = match peers {
-            Peers::MustShowCertificate => Some(client_config(files, provider.clone(), own.clone())?),
+            Peers::MustShowCertificate => Some(client_config(files, provider.clone(), key.clone())?),
             Peers::Anonymous | Peers::MayShowCertificate => None,
         };
         let mut config = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS13, &TLS12])
             .expect("the provider has suites of both versions")
             .with_client_cert_verifier(asked)
-            .with_cert_resolver(own);
+            .with_cert_resolver(key);
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         let facts = Facts {
             leaf_sha256: Sha256::digest(&leaf).into(),
             ca_sha256: files.authority.as_deref().map(|authority| Sha256::digest(authority).into()),
-            not_after_ms,
+            not_after_ms: own.not_after_ms(),
         };
         let (names, fingerprint) = (dns_names(&leaf), files.fingerprint());
-        Ok(Self { config: Arc::new(config), client, verifier, facts, names, fingerprint })
+        Ok(Self { config: Arc::new(config), client, verifier, own, facts, names, fingerprint })
     }
 }
 
@@ -181,13 +184,6 @@ fn verifier(files: &Files, provider: Arc<CryptoProvider>) -> Result<Arc<dyn Clie
     WebPkiClientVerifier::builder_with_provider(roots, provider)
         .build()
         .map_err(|error| files.wrong(Part::Authority, error.to_string()))
-}
-
-fn not_after_ms(certificate: &[u8]) -> Result<u64, String> {
-    let (_, certificate) =
-        X509Certificate::from_der(certificate).map_err(|error| format!("the first certificate: {error}"))?;
-    let seconds = certificate.validity().not_after.timestamp();
-    Ok(u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000))
 }
 
 /// The DNS names that a certificate is for; none where it cannot be read.

@@ -2,14 +2,18 @@
 
 use std::path::PathBuf;
 
+use rcgen::CertificateParams;
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use tempfile::TempDir;
+use time::OffsetDateTime;
 
 use super::peer::{NotOperator, OPERATOR_NAME};
-use super::testing::{Authority, Leaf, write};
+use super::testing::{Authority, BROKER_NAME, Leaf, write};
 use super::*;
+use crate::metrics::{Metrics, TlsMetrics};
+use crate::testing::until;
 
 fn der(leaf: &Leaf) -> CertificateDer<'static> {
     CertificateDer::from_pem_slice(leaf.pem.as_bytes()).unwrap()
@@ -60,7 +64,7 @@ fn wrong_files_are_named_with_what_is_expected() {
         (
             "tls.crt",
             Some(b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"),
-            "the first certificate: ",
+            "certificate 1: ",
         ),
         ("tls.crt", Some(b"-----BEGIN CERTIFICATE-----\n%%\n-----END CERTIFICATE-----\n"), "is not PEM"),
         ("tls.key", Some(b"secret"), "holds no private key"),
@@ -140,4 +144,99 @@ fn the_name_and_the_authority_make_the_operator() {
     tls.replace(State::new(&files, Peers::MayShowCertificate).unwrap());
     assert_eq!(tls.check_operator(&shows(&authority.operator())), Ok(()));
     assert_eq!(tls.check_operator(&shows(&other.operator())), Ok(()));
+}
+
+#[test]
+fn an_intermediate_certificate_that_ends_sooner_tells_the_end() {
+    let (dir, authority) = (TempDir::new().unwrap(), Authority::new("a"));
+    let mut chain = authority.broker();
+    chain.pem += &authority.leaf_until("intermediate", ServerAuth, 2_040).pem;
+    write(dir.path(), &chain, &[&authority]);
+    assert_eq!(Tls::open(dir.path(), Peers::Anonymous).unwrap().facts().not_after_ms, 2_208_988_800_000);
+}
+
+/// The port of other brokers, whose files are followed. Its directory is a link, so that all files change at once.
+struct Followed {
+    place: TempDir,
+    tls: Tls,
+    metrics: TlsMetrics,
+    _stop: watch::Sender<bool>,
+}
+
+impl Followed {
+    fn start(leaf: &Leaf, authority: &Authority) -> Self {
+        let place = TempDir::new().unwrap();
+        mount(&place, leaf, authority);
+        let tls = Tls::open(&place.path().join("tls"), Peers::MustShowCertificate).unwrap();
+        let (metrics, (_stop, stopped)) = (Metrics::new().peer_tls, watch::channel(false));
+        tokio::spawn(follow(tls.clone(), metrics.clone(), stopped));
+        Self { place, tls, metrics, _stop }
+    }
+
+    fn uses(&self, leaf: &Leaf) -> bool {
+        self.tls.facts().leaf_sha256[..] == Sha256::digest(der(leaf))[..]
+    }
+}
+
+fn mount(place: &TempDir, leaf: &Leaf, authority: &Authority) {
+    let (files, link) = (TempDir::new_in(place).unwrap().keep(), place.path().join("next"));
+    write(&files, leaf, &[authority]);
+    std::os::unix::fs::symlink(files, &link).unwrap();
+    std::fs::rename(link, place.path().join("tls")).unwrap();
+}
+
+/// A certificate for all uses, which is valid from and until so many seconds from now.
+fn valid_within(authority: &Authority, [from, until]: [i64; 2]) -> Leaf {
+    let mut params = CertificateParams::new([BROKER_NAME.to_owned()]).unwrap();
+    let at = |seconds| OffsetDateTime::now_utc() + time::Duration::seconds(seconds);
+    (params.not_before, params.not_after) = (at(from), at(until));
+    authority.sign(&params)
+}
+
+#[tokio::test]
+async fn a_certificate_that_others_would_refuse_does_not_replace_one_that_works() {
+    let authority = Authority::new("a");
+    let good = valid_within(&authority, [-60, 3_600]);
+    let wrong = [
+        authority.leaf(BROKER_NAME, ServerAuth),
+        authority.leaf(BROKER_NAME, ClientAuth),
+        valid_within(&authority, [-60, -30]),
+        valid_within(&authority, [1_800, 3_600]),
+        valid_within(&Authority::new("b"), [-60, 3_600]),
+    ];
+    let ports = wrong.each_ref().map(|leaf| {
+        let port = Followed::start(&good, &authority);
+        mount(&port.place, leaf, &authority);
+        port
+    });
+    for (number, port) in ports.iter().enumerate() {
+        until("a look", || port.metrics.reloads.is_refused.get() == 1 || !port.uses(&good)).await;
+        assert!(port.uses(&good), "certificate {number}");
+    }
+}
+
+#[tokio::test]
+async fn a_certificate_that_is_held_back_is_taken_when_it_begins_or_the_old_one_ends() {
+    let authority = Authority::new("a");
+    let ports = [([-60, 3_600], [4, 3_600]), ([-60, 4], [1_800, 3_600])].map(|(old, new)| {
+        let port = Followed::start(&valid_within(&authority, old), &authority);
+        let new = valid_within(&authority, new);
+        mount(&port.place, &new, &authority);
+        (port, new)
+    });
+    for (port, new) in &ports {
+        until("the new certificate", || port.uses(new)).await;
+        assert_eq!(port.metrics.reloads.is_refused.get(), 0);
+    }
+}
+
+#[tokio::test]
+async fn an_authority_that_is_removed_is_not_kept_with_the_certificate() {
+    let (leaked, other) = (Authority::new("a"), Authority::new("b"));
+    let leaf = valid_within(&leaked, [-60, 3_600]);
+    let port = Followed::start(&leaf, &leaked);
+    let before = port.tls.facts();
+    mount(&port.place, &leaf, &other);
+    until("a look", || port.metrics.reloads.is_refused.get() == 1 || port.tls.facts() != before).await;
+    assert!(matches!(port.tls.check_backup(&shows(&leaf)), Err(NotOperator::NotVouchedFor(_))));
 }
