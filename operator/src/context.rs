@@ -193,7 +193,8 @@ impl Context {
 
     /// A call to a Broker failed: where that may be for its certificates, they are read anew before the next.
     pub fn call_failed(&self, broker: &Key, error: &CallError) {
-        if let CallError::Unreachable { .. } = error {
+        // A connection that is open outlasts the trust in its certificate, and its calls get 403.
+        if let CallError::Unreachable { .. } | CallError::Refused { status: 403, .. } = error {
             self.identities.forget(broker);
         }
     }

@@ -117,7 +117,9 @@ reasons! {
     CertificatesPending: "Certificates are not there yet."
         => "Wait. If cert-manager issues them, the events of the Certificate say more.",
     CertificatesRotating: "Certificates are being replaced, without a restart."
-        => "Wait.",
+        => "Wait. All pods must be ready for it: until then, the old certificates stay valid.",
+    CertificatesNotRotated: "A rotation was ordered, but cert-manager makes the internal certificates."
+        => "Give the issuer a new CA, as docs/operate.md says, and remove the annotation cmq.dev/rotate-certificates.",
     CertificatesValid: "Certificates are in use, and are renewed automatically."
         => "Nothing to do.",
     CertificateExpired: "A certificate has expired, so new connections to its port fail."

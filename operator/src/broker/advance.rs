@@ -189,7 +189,7 @@ async fn keys_are_there(context: &Context, model: &Model<'_>) -> Result<Option<R
         let message = format!("Secret {name} with the key {key} does not exist yet");
         return Ok(Some(Refusal::waiting(Reason::SecretMissing, message)));
     };
-    let problem = access_keys(&String::from_utf8_lossy(&data.0)).err();
+    let problem = access_keys(&data.0).err();
     Ok(problem.map(|problem| {
         let message = format!("Secret {name}: {key}: {problem}; pods that run keep the keys that they had");
         Refusal::waiting(Reason::SecretInvalid, message)

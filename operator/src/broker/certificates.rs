@@ -34,6 +34,8 @@ pub(super) struct Standing {
     pub(super) pending: Option<Refusal>,
     /// Whether a rotation is under way. The months in which it waits for clients do not count.
     pub(super) rotating: bool,
+    /// Whether a rotation is ordered of certificates that cert-manager makes.
+    pub(super) ignores_order: bool,
 }
 
 /// Why the certificates are not as they should be.
@@ -101,6 +103,7 @@ pub(super) async fn ensure(
             ends.push(keeper.leaf(authorities, secret, &[names::BACKUP_DNS_NAME.into()], Usage::Both).await?);
         }
     } else {
+        keeper.standing.ignores_order = broker.annotations().contains_key(ROTATE_CERTIFICATES);
         // Only backups wait for theirs.
         for secret in [pods_secret, names::operator_tls_secret(model.name)] {
             ends.push(keeper.issued(&secret, &["tls.crt", "tls.key", "ca.crt"]).await?);
@@ -127,7 +130,7 @@ struct Keeper<'a> {
     broker: &'a Broker,
     model: &'a Model<'a>,
     standing: Standing,
-    /// Whether a step of a rotation was taken.
+    /// Whether the authorities have changed.
     turned: bool,
 }
 
@@ -154,7 +157,10 @@ impl Keeper<'_> {
             }
         });
         let authorities = match known {
-            None => Authorities::new(certificate::authority(title, self.now)?, order.map(str::to_owned)),
+            None => {
+                self.turned = true;
+                Authorities::new(certificate::authority(title, self.now)?, order.map(str::to_owned))
+            }
             Some(authorities) => {
                 let leaf = self.own(leaf).await?;
                 let leaf = leaf.and_then(|secret| text(&secret, "tls.crt").ok());

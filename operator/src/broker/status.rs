@@ -15,6 +15,7 @@ use super::{backup, cluster, members, roll};
 use crate::admin::BrokerInfo;
 use crate::condition::{ConditionType, Finding, State, merge};
 use crate::labels;
+use crate::labels::ROTATE_CERTIFICATES;
 use crate::names::{self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT_NAME};
 use crate::reason::Reason;
 
@@ -452,13 +453,21 @@ fn certificates(outcome: &Outcome<'_>, now: Timestamp) -> Finding {
             let message = format!("a certificate expired at {end}, and was not renewed");
             finding(State::False, Reason::CertificateExpired, message)
         }
-        Some(_) if outcome.certificates.rotating => {
-            let silent = outcome.infos.iter().find_map(|(_, info)| info.as_ref().err());
-            let message = silent.map_or_else(
-                || Reason::CertificatesRotating.meaning().to_owned(),
-                |error| format!("{} {error}", Reason::CertificatesRotating.meaning()),
+        Some(_) if certificates.rotating => {
+            let silent = outcome.infos.iter().find_map(|(_, info)| info.as_ref().err().cloned());
+            let away = outcome.pods.iter().find(|pod| !pod.ready && !pod.ending);
+            let away = away.map(|pod| format!("It waits until {} is ready.", pod.name));
+            let message =
+                format!("{} {}", Reason::CertificatesRotating.meaning(), away.or(silent).unwrap_or_default());
+            finding(State::True, Reason::CertificatesRotating, bounded(message.trim_end()))
+        }
+        // After a rotation, which may be of the clients' authority: its reason wakes the Queues.
+        Some(_) if certificates.ignores_order => {
+            let message = format!(
+                "{ROTATE_CERTIFICATES} does not replace the certificates of spec.tls.internalIssuerRef: if they must go, give the issuer a new CA; then \
+                 remove the annotation"
             );
-            finding(State::True, Reason::CertificatesRotating, bounded(&message))
+            finding(State::True, Reason::CertificatesNotRotated, message)
         }
         Some(_) => {
             finding(State::True, Reason::CertificatesValid, Reason::CertificatesValid.meaning().into())

@@ -32,11 +32,12 @@ const ACCOUNT: &str = "000000000000";
 /// Bytes of the authorities at most. `envFrom` makes a variable of them too, and no process starts with one of 128 KiB.
 const AUTHORITIES_BYTES_MAX: usize = 64 << 10;
 
-/// The access keys in the text of a Secret.
+/// The access keys in a value of a Secret.
 ///
 /// # Errors
 /// With what is wrong, where the broker refuses the list too; never shows a secret.
-pub(crate) fn access_keys(text: &str) -> Result<Vec<AccessKey>, String> {
+pub(crate) fn access_keys(bytes: &[u8]) -> Result<Vec<AccessKey>, String> {
+    let text = str::from_utf8(bytes).map_err(|_| "not text in UTF-8".to_owned())?;
     let keys: Option<Vec<AccessKey>> =
         serde_saphyr::from_str(text).map_err(|_| "not a list of {id, secret}".to_owned())?;
     let keys = keys.unwrap_or_default();
@@ -145,7 +146,7 @@ async fn access_key(
     let Some(SecretKeyRef { name, key }) = former.as_ref().or(wanted) else {
         return Ok(Some(AccessKey { id: "any".into(), secret: "any".into(), namespaces: None }));
     };
-    let Some(keys) = secret_of(context, broker, name).await?.and_then(|secret| text(&secret, key).ok())
+    let Some(keys) = secret_of(context, broker, name).await?.and_then(|secret| secret.data?.remove(key))
     else {
         let detail = match former.as_ref().filter(|former| Some(*former) != wanted) {
             Some(_) => {
@@ -155,7 +156,7 @@ async fn access_key(
         };
         return Err(Error::Verdict(Verdict::waiting(Reason::SecretMissing, detail)));
     };
-    match access_keys(&keys) {
+    match access_keys(&keys.0) {
         Ok(keys) => Ok(keys.into_iter().find(|key| fits(key, queue, broker))),
         Err(problem) => {
             let detail = format!("Secret {name}: {key}: {problem}");

@@ -315,3 +315,13 @@ fn three_serve_while_one_reaches_a_majority() {
         assert!(conditions(&three, &outcome).contains(&expected.to_owned()));
     }
 }
+
+#[test]
+fn a_rotation_names_the_pod_that_it_waits_for() {
+    let (pods, claims) = ([pod(false, "a", None)], [claim()]);
+    let mut outcome = settled(&pods, &claims);
+    (outcome.certificates.rotating, outcome.certificates.ignores_order) = (true, true);
+    let conditions = status(&broker(json!({})), &outcome, now()).conditions;
+    let message = &conditions.iter().find(|it| it.type_ == "CertificatesReady").unwrap().message;
+    assert!(message.ends_with("It waits until orders-cmq-0 is ready."), "{message}");
+}

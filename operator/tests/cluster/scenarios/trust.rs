@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use cmq_operator::pki::certificate;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use cmq_operator::names::OPERATOR_DNS_NAME;
+use cmq_operator::pki::certificate::{self, LEAF_LIFE, Usage};
 use serde_json::json;
 
 use super::{
@@ -238,6 +240,46 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         let tls = json!({ "internalIssuerRef": { "name": "inner" }, "client": {} });
         super::broker(world, "bus", json!({ "tls": tls }));
     }]),
+    Scenario::new(
+        "an order to rotate what cert-manager makes",
+        &[|world| {
+            let now = world.server.write(|store| store.now());
+            let authority = certificate::authority("inner", now).unwrap();
+            let pods = format!("*.bus-cmq-pods.{}.svc", super::SHOP);
+            for (name, host) in [("bus-cmq-tls", pods), ("bus-cmq-operator-tls", OPERATOR_DNS_NAME.into())] {
+                let leaf = certificate::leaf(&authority, name, &[host], Usage::Both, now, LEAF_LIFE).unwrap();
+                secret(
+                    world,
+                    name,
+                    &[
+                        ("tls.crt", &leaf.certificate),
+                        ("tls.key", &leaf.key),
+                        ("ca.crt", &authority.certificate),
+                    ],
+                );
+            }
+            annotate(world, "Broker", "bus", "cmq.dev/rotate-certificates", json!("1"));
+        }],
+        |world| {
+            assert_eq!(condition(world, "Broker", "bus", "CertificatesReady"), "True CertificatesNotRotated")
+        },
+    )
+    .after(&[|world| {
+        super::broker(world, "bus", json!({ "tls": { "internalIssuerRef": { "name": "inner" } } }))
+    }]),
+    Scenario::new(
+        "access keys that are not UTF-8",
+        &[|world| {
+            let keys = BASE64_STANDARD.encode(b"- {id: c, secret: d} # M\xfcller has left");
+            super::edit(world, "Secret", "keys", &mut |secret| secret["data"]["keys.yaml"] = json!(keys));
+        }],
+        |world| assert_eq!(condition(world, "Broker", "bus", "Ready"), "True SecretInvalid"),
+    )
+    .after(&[
+        shared,
+        |world| secret(world, "keys", &[("keys.yaml", "- {id: a, secret: b}")]),
+        ask_for_keys,
+    ]),
     Scenario::new(
         "access keys go when the roll has begun",
         &[lose_keys_in_the_roll, |world| {
