@@ -113,6 +113,11 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     let node = peers::node_of(dir).map_err(unreadable)?.unwrap_or(1);
     let others = peers::others(dir).map_err(unreadable)?;
     if !decides_alone(&volume, node, others) {
+        // The others may lack a majority without it, and then could never replace its data. With findings it would not start.
+        if findings::of(&volume).is_empty() && peers::begins_anew(dir).map_err(unreadable)? {
+            say("other brokers vote: this one is not repaired, and the damage stays");
+            return trust_again(args);
+        }
         say(
             "other brokers vote, and have the data: this one is not repaired. If it is one of three or more, start it: it gets \
              theirs when it meets the damage. If it goes on with its own, or is one of two, give it an empty volume",

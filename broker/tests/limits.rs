@@ -99,6 +99,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("replication::runtime::PEER_BYTES_MAX", bytes(runtime::PEER_BYTES_MAX)),
         ("replication::fitness::DISK_HANGS_MS", time(Duration::from_millis(fitness::DISK_HANGS_MS))),
         ("replication::fitness::SLOW_SYNC_MS", format!("{} ms", fitness::SLOW_SYNC_MS)),
+        ("replication::fitness::DAMAGE_PAUSE_MS", format!("{} s", fitness::DAMAGE_PAUSE_MS / 1_000)),
         ("replication::fitness::HEIR_WITHIN_MS", format!("{} ms", fitness::HEIR_WITHIN_MS)),
         ("replication::pulse::CLOCK_OFF_MS", format!("{} ms", pulse::CLOCK_OFF_MS)),
         ("peers::OUTBOX_BYTES_MAX", bytes(peers::OUTBOX_BYTES_MAX)),

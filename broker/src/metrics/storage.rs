@@ -56,6 +56,13 @@ pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
             "Compactions that were forced to win space back.",
             pressure.forced_compactions as f64,
         ),
+        gauge(
+            "cmq_storage_damaged",
+            "Whether damaged data was met since the start.",
+            f64::from(u8::from(
+                pressure.damaged_reads > 0 || figures.driver.groups.iter().any(|group| group.is_damaged),
+            )),
+        ),
         counter(
             "cmq_storage_durable_batches_total",
             "Batches that are on disk, since the volume was made.",

@@ -6,6 +6,7 @@
 
 pub mod browse;
 mod copy;
+mod damage;
 mod leads;
 mod limits;
 mod lineage;
@@ -203,6 +204,7 @@ impl<T: Token> Driver<T> {
             pulses: Pulses::default(),
             fitness: Fitness::default(),
             stuck_ms: None,
+            damage: None,
             read_bytes: Arc::default(),
             writes: Vec::new(),
             entry_bytes: 0,
@@ -305,6 +307,7 @@ impl<T: Token> Driver<T> {
             group.send_snapshots(snapshots, &mut self.shared)?;
             group.housework(&mut self.shared)?;
         }
+        self.end_if_damaged()?;
         self.do_chores()?;
         self.drain_ready()?;
         self.count_empty_receives();

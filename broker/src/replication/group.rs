@@ -3,6 +3,7 @@
 mod apply;
 mod borrow;
 mod clock;
+mod damage;
 mod figures;
 mod fill;
 mod hashes;
@@ -181,6 +182,10 @@ pub(crate) struct Group<T> {
     /// The latest snapshot for which there was no room, until a page is taken again.
     refused: Option<SnapshotId>,
     pause: Pause,
+    /// See [`Self::has_met_damage`]; monotonic milliseconds.
+    damaged_until_ms: u64,
+    /// Whether the lead has yet to go to another voter for that. Once is enough: the other may be damaged too.
+    leaves_lead: bool,
     /// Bytes that came by snapshots and by fetching, since this process started.
     copied_bytes: usize,
     /// From this entry on, the state has the bodies of all its messages. Those that others had finished before came without.
@@ -285,6 +290,8 @@ impl<T: Token> Group<T> {
             receiving: None,
             refused: None,
             pause: Pause::default(),
+            damaged_until_ms: 0,
+            leaves_lead: false,
             copied_bytes: 0,
             whole_from,
             hold: None,

@@ -155,6 +155,8 @@ pub(crate) struct GroupLog {
     read_bytes: Arc<AtomicUsize>,
     /// Why a read for Raft failed. Raft only understands that entries are gone, and takes other errors for bugs.
     failure: Cell<Option<StoreError>>,
+    /// The same of entries that were to be sent to a follower. Raft goes on without them.
+    unsent: Cell<Option<StoreError>>,
 }
 
 impl fmt::Debug for GroupLog {
@@ -205,6 +207,7 @@ impl GroupLog {
             unmeasured: 0,
             read_bytes,
             failure: Cell::new(None),
+            unsent: Cell::new(None),
         };
         log.load_tail(window_bytes)?;
         if hard_state.commit > log.last.0 {
@@ -432,6 +435,11 @@ impl GroupLog {
     pub(crate) fn take_failure(&self) -> Result<(), StoreError> {
         self.failure.take().map_or(Ok(()), Err)
     }
+
+    /// As [`GroupLog::take_failure`], of reads for a follower.
+    pub(crate) fn take_unsent(&self) -> Result<(), StoreError> {
+        self.unsent.take().map_or(Ok(()), Err)
+    }
 }
 
 impl raft::Storage for GroupLog {
@@ -460,7 +468,13 @@ impl raft::Storage for GroupLog {
                 u64::MAX => self.read_kinds(low, high, first),
                 _ => self.read_entries(low, high.min(first), max_bytes),
             };
-            return read.map_err(|error| self.gone(error));
+            return read.map_err(|error| {
+                if !context.can_async() {
+                    return self.gone(error);
+                }
+                self.unsent.set(Some(error));
+                raft::Error::Store(StorageError::LogTemporarilyUnavailable)
+            });
         }
         let mut bytes = 0;
         let wanted = self.window.iter().skip((low - first) as usize).take((high - low) as usize);

@@ -22,7 +22,7 @@ use super::sizes::Sizes;
 use super::upgrade::Upgrade;
 use super::waiters::{Waiter, Waiters};
 use super::{GroupId, NodeId, Output, PeerBody, PeerMessage, Reply, Token, World};
-use crate::storage::{Store, Tree, Write};
+use crate::storage::{Store, StoreError, Tree, Write};
 
 /// What is said when the shards of this node are new enough.
 #[derive(Debug)]
@@ -66,6 +66,8 @@ pub(crate) struct Shared<T> {
     pub(crate) fitness: Fitness,
     /// When this node last had no room for entries or a snapshot that the others go on from, monotonic milliseconds.
     pub(crate) stuck_ms: Option<u64>,
+    /// Damage that was met in this turn, and that this node could go on with.
+    pub(crate) damage: Option<StoreError>,
     /// Bytes of entries that were read from the disk in this turn. Raft owns the logs that count them.
     pub(crate) read_bytes: Arc<AtomicUsize>,
     /// The batch that is being built.

@@ -3,6 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use super::StoreError;
+
 /// One look at the store. All sizes in bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StorePressure {
@@ -38,6 +40,8 @@ pub struct StorePressure {
     pub moved_rows: u64,
     /// Compactions that were forced to win space back.
     pub forced_compactions: u64,
+    /// Reads that met damaged data.
+    pub damaged_reads: u64,
 }
 
 /// What a histogram held at one moment, in the form that Prometheus takes.
@@ -105,6 +109,7 @@ pub(super) struct Counters {
     forced_compactions: AtomicU64,
     deletes: AtomicU64,
     moved: AtomicU64,
+    damaged_reads: AtomicU64,
 }
 
 impl Counters {
@@ -117,6 +122,7 @@ impl Counters {
             forced_compactions: AtomicU64::new(0),
             deletes: AtomicU64::new(0),
             moved: AtomicU64::new(0),
+            damaged_reads: AtomicU64::new(0),
         }
     }
 
@@ -147,11 +153,16 @@ impl Counters {
         self.forced_compactions.fetch_add(1, Ordering::Relaxed);
     }
 
+    pub(super) fn read_failed(&self, error: &StoreError) {
+        self.damaged_reads.fetch_add(u64::from(error.is_damage()), Ordering::Relaxed);
+    }
+
     pub(super) fn fill(&self, pressure: &mut StorePressure) {
         pressure.commit_micros = self.micros.figures();
         pressure.commit_batches = self.batches.figures();
         pressure.commit_bytes = self.bytes.figures();
         pressure.commits_held_back = self.held_back.load(Ordering::Relaxed);
+        pressure.damaged_reads = self.damaged_reads.load(Ordering::Relaxed);
         pressure.moved_rows = self.moved.load(Ordering::Relaxed);
         pressure.forced_compactions = self.forced_compactions.load(Ordering::Relaxed);
     }

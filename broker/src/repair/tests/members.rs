@@ -30,6 +30,17 @@ fn a_member_without_the_vote_is_not_repaired() {
 }
 
 #[test]
+fn a_voter_that_waits_in_vain_for_the_others_may_go_on_with_its_damage() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    of_second_node(dir, &[1, 2, 3], &[]);
+    std::fs::write(dir.join("member"), "volume 2\nnode 2\nfounder 1 1\nothers\nanew 5\n").unwrap();
+    assert!(!repair(&arguments(dir, true, false)).unwrap() && peers::begins_anew(dir).unwrap());
+    assert!(repair(&arguments(dir, true, true)).unwrap() && !peers::begins_anew(dir).unwrap());
+    assert_eq!(lost_lines(dir).len(), 1, "its log must stay as the others know it");
+}
+
+#[test]
 fn a_member_whose_rows_of_the_others_are_lost_is_not_repaired() {
     for (member, lost_progress) in [
         // Its rows may be from the time before the others came.

@@ -4,8 +4,8 @@ mod cluster;
 mod limits;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Mutex, PoisonError};
 
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
@@ -35,16 +35,26 @@ struct Memory {
     /// The most that one scan has passed over.
     passed_max: AtomicUsize,
     scans: AtomicUsize,
+    /// Whether reads that find a body fail.
+    is_damaged: AtomicBool,
 }
 
 impl Memory {
     fn with<R>(&self, with: impl FnOnce(&mut Rows) -> R) -> R {
         with(&mut self.rows.lock().unwrap_or_else(PoisonError::into_inner))
     }
+
+    fn check(&self, tree: Tree, key: &[u8]) -> Result<(), StoreError> {
+        if self.is_damaged.load(Relaxed) && tree == Tree::Log && keys::KeyPrefix::body_of(key).is_some() {
+            return Err(StoreError::Damaged { place: "a table".into(), detail: "planted".into() });
+        }
+        Ok(())
+    }
 }
 
 impl Store for Memory {
     fn get(&self, tree: Tree, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.check(tree, key)?;
         Ok(self.with(|rows| rows.get(&(tree, Bytes::copy_from_slice(key))).cloned()))
     }
 
@@ -67,6 +77,7 @@ impl Store for Memory {
         };
         let found: Vec<(Bytes, Bytes)> = self.with(found);
         self.scans.fetch_add(1, Relaxed);
+        found.iter().try_for_each(|(key, _)| self.check(tree, key))?;
         // A scan that is not full has gone on to the end.
         let is_full = found.len() == limit.rows
             || found.iter().map(|(key, row)| key.len() + row.len()).sum::<usize>() * 2 > limit.bytes;

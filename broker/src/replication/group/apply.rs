@@ -257,12 +257,10 @@ impl<T: Token> Group<T> {
                     && !deliveries.is_empty()
                     && self.role(node) != Role::Holder
                 {
-                    let rows = self.read_bodies(&deliveries, shared)?;
-                    self.lend(
-                        node,
-                        deliveries.iter().map(|delivery| delivery.body).zip(rows).collect(),
-                        shared,
-                    )?;
+                    let bodies = deliveries.iter().map(|delivery| delivery.body);
+                    let rows = self.read_bodies(&deliveries, shared).map_err(Fatal::from);
+                    let sent = rows.and_then(|rows| self.lend(node, bodies.zip(rows).collect(), shared));
+                    sent.or_else(|failure| self.outlast(failure, shared))?;
                 }
             }
             Caller::Client(token) => {
@@ -319,8 +317,14 @@ impl<T: Token> Group<T> {
         if !self.is_holder() {
             return self.borrow(waiter, deliveries, shared);
         }
-        let rows = self.read_bodies(&deliveries, shared)?;
-        self.hand_out(waiter, deliveries, rows, shared)
+        match self.read_bodies(&deliveries, shared) {
+            // An only voter must end: nobody else is sure to have them, and they would be received in vain until they are dead letters.
+            Err(error) if self.has_several_voters() => {
+                self.outlast(error, shared)?;
+                self.borrow(waiter, deliveries, shared)
+            }
+            rows => self.hand_out(waiter, deliveries, rows?, shared),
+        }
     }
 
     /// The body rows of messages that are being handed out.

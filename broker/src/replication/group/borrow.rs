@@ -45,14 +45,21 @@ impl<T: Token> Group<T> {
         transfer: Transfer,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
-        match transfer {
-            Transfer::Ask(bodies) => self.answer_ask(from, &bodies, shared)?,
-            Transfer::Rows(rows) => self.take_rows(rows, shared)?,
-            Transfer::AskPage(range) => self.send_page(from, range, shared)?,
-            Transfer::Page(page) => self.take_bodies(page, shared),
-            Transfer::Filled(since) => self.hear_filled(from, since),
-        }
-        Ok(())
+        let sent = match transfer {
+            Transfer::Ask(bodies) => self.answer_ask(from, &bodies, shared),
+            Transfer::AskPage(range) => self.send_page(from, range, shared),
+            Transfer::Rows(rows) => return self.take_rows(rows, shared),
+            Transfer::Page(page) => {
+                self.take_bodies(page, shared);
+                Ok(())
+            }
+            Transfer::Filled(since) => {
+                self.hear_filled(from, since);
+                Ok(())
+            }
+        };
+        // Who gets no answer asks again, at any holder.
+        sent.or_else(|failure| self.outlast(failure, shared))
     }
 
     /// Answers a receive as soon as the bodies of its messages are here.

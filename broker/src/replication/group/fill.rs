@@ -166,7 +166,7 @@ impl<T: Token> Group<T> {
     }
 
     pub(super) fn send_page(&self, to: NodeId, range: Range, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        if !self.may_lend(range.last, shared) {
+        if !self.may_lend(range.last, shared) || self.has_met_damage(shared) {
             return Ok(());
         }
         let is_all_written = shared.building_batch() <= shared.persisted_batch;

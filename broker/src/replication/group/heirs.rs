@@ -24,9 +24,10 @@ impl<T: Token> Group<T> {
         }
     }
 
-    /// Hands the lead to one of the `fitter` nodes, if there are any. To be repeated until it worked.
+    /// Hands the lead to one of the `fitter` nodes, if there are any; after damage, all are. To be repeated until it worked.
     pub(crate) fn give_way(&mut self, fitter: &[NodeId], shared: &mut Shared<T>) {
-        if fitter.is_empty() || !self.leads() {
+        self.leaves_lead &= self.leads() && self.has_met_damage(shared);
+        if fitter.is_empty() && !self.leaves_lead || !self.leads() {
             return;
         }
         let can_work = shared.world.has_room && !shared.fitness.hangs();
@@ -42,8 +43,8 @@ impl<T: Token> Group<T> {
             Some((level, _)) if !shared.fitness.hangs() => (level, AGAIN_MS),
             _ => (0, 0),
         };
-        let mut heirs: Vec<NodeId> =
-            fitter.iter().copied().filter(|node| self.is_level(*node, level)).collect();
+        let mut heirs = if self.leaves_lead { Vec::from_iter(others()) } else { fitter.to_vec() };
+        heirs.retain(|node| self.is_level(*node, level));
         if !shared.fitness.hangs() && !shared.placement.wanted().is_empty() {
             let staying = self.staying_voters(shared);
             heirs.retain(|node| staying.contains(node));

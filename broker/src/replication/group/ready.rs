@@ -82,6 +82,7 @@ impl<T: Token> Group<T> {
         self.rounds.applied(self.applied().0);
         self.release_former_voters();
         self.notice_leadership(shared);
+        self.raw.store().take_unsent().or_else(|failure| self.outlast(failure, shared))?;
         Ok(self.raw.store().take_failure()?)
     }
 

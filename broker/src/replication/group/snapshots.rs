@@ -210,7 +210,10 @@ impl<T: Token> Group<T> {
 
     /// Sends the pages that may leave, while this node sends so many `snapshots` of all groups.
     pub(crate) fn send_snapshots(&mut self, snapshots: usize, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        let (mut ended, committed) = (Vec::new(), self.raw.raft.raft_log.committed);
+        if self.has_met_damage(shared) {
+            return Ok(());
+        }
+        let (mut ended, mut read, committed) = (Vec::new(), Ok(()), self.raw.raft.raft_log.committed);
         for (peer, sending) in &mut self.sending {
             if sending.id.index < self.raw.store().progress.truncated.0 {
                 tracing::warn!(
@@ -223,17 +226,22 @@ impl<T: Token> Group<T> {
             }
             let (now_ms, ahead_max) = (shared.world.monotonic_ms, PAGES_AHEAD.div_ceil(snapshots));
             let status = loop {
-                match sending.step(&*shared.store, now_ms, shared.persisted_batch, ahead_max)? {
-                    Step::Send(mut page) => {
+                match sending.step(&*shared.store, now_ms, shared.persisted_batch, ahead_max) {
+                    Ok(Step::Send(mut page)) => {
                         if let Some(message) = &mut page.last {
                             // Bodies of messages that were finished up to here may be missing in the pages.
                             message.commit = committed;
                         }
                         shared.send(*peer, self.id, PeerBody::SnapshotPage(page));
                     }
-                    Step::Wait => break None,
-                    Step::GiveUp => break Some(SnapshotStatus::Failure),
-                    Step::Done => break Some(SnapshotStatus::Finish),
+                    Ok(Step::Wait) => break None,
+                    Ok(Step::GiveUp) => break Some(SnapshotStatus::Failure),
+                    Ok(Step::Done) => break Some(SnapshotStatus::Finish),
+                    Err(error) => {
+                        // It cannot go on: the page that was begun is lost.
+                        read = read.and(Err(error));
+                        break Some(SnapshotStatus::Failure);
+                    }
                 }
             };
             ended.extend(status.map(|status| (*peer, status)));
@@ -242,6 +250,6 @@ impl<T: Token> Group<T> {
             self.sending.remove(&peer);
             self.raw.report_snapshot(peer, status);
         }
-        Ok(())
+        read.or_else(|failure| self.outlast(failure, shared))
     }
 }

@@ -38,6 +38,15 @@ groups:
           description: The broker {{ $labels.instance }} ({{ $labels.job }}) has restarted {{ $value }} times in an hour.
           runbook_url: docs/metrics.md#cmqbrokerrestarting
 
+      - alert: CmqDataDamaged
+        expr: cmq_storage_damaged > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: Broker {{ $labels.instance }} serves with damaged data.
+          description: The broker {{ $labels.instance }} ({{ $labels.job }}) has met damaged data, and may end at any time.
+          runbook_url: docs/metrics.md#cmqdatadamaged
+
       - alert: CmqDataGivenUp
         expr: cmq_data_given_up_timestamp_seconds > 0 and time() - cmq_data_given_up_timestamp_seconds < 86400
         labels:

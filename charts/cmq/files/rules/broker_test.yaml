@@ -190,7 +190,18 @@ tests:
     input_series:
       - series: cmq_data_given_up_timestamp_seconds{job="cmq", instance="a"}
         values: 0x4 600x740
+      - series: cmq_storage_damaged{job="cmq", instance="b"}
+        values: 0x4 1x740
     alert_rule_test:
+      - {eval_time: 8m, alertname: CmqDataDamaged, exp_alerts: []}
+      - eval_time: 24h20m
+        alertname: CmqDataDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cmq, instance: b}
+            exp_annotations:
+              summary: Broker b serves with damaged data.
+              description: The broker b (cmq) has met damaged data, and may end at any time.
+              runbook_url: docs/metrics.md#cmqdatadamaged
       - {eval_time: 8m, alertname: CmqDataGivenUp, exp_alerts: []}
       - eval_time: 23h
         alertname: CmqDataGivenUp

@@ -2,6 +2,7 @@
 
 mod behind;
 mod calls;
+mod damage;
 mod fitness;
 mod full;
 mod lineage;
@@ -52,6 +53,11 @@ type Cluster = ClusterOf<u64>;
 impl<T: Token + Default> ClusterOf<T> {
     /// A node for each number of shards. The first `founders` of them begin the cluster.
     fn new(founders: u8, shards: &[u16]) -> Self {
+        Self::with_log(founders, shards, (1, LOG_BYTES))
+    }
+
+    /// The same, with logs that keep so many entries and bytes.
+    fn with_log(founders: u8, shards: &[u16], (log_keep, log_bytes): (u64, u64)) -> Self {
         let mut cluster = Self::default();
         for (node, shards) in (1..).zip(shards) {
             let config = Config {
@@ -59,8 +65,8 @@ impl<T: Token + Default> ClusterOf<T> {
                 seed: 7_919 * node,
                 founders: (1..=NodeId::from(founders)).collect(),
                 members: (1..=founders).map(member).collect(),
-                log_keep: 1,
-                log_bytes: LOG_BYTES,
+                log_keep,
+                log_bytes,
                 snapshot_page_bytes: 100,
                 ..Config::standalone(*shards, (1, [7; 32]))
             };

@@ -6,15 +6,15 @@ use super::*;
 use crate::replication::keys::KeyPrefix;
 use crate::replication::roles::Role;
 
-const MESSAGES: usize = 30;
-const RECEIVE: Request = Request::Receive {
+pub(super) const MESSAGES: usize = 30;
+pub(super) const RECEIVE: Request = Request::Receive {
     ticket: 0,
     receive: Receive { queue: QueueId(0), max: 1, wait_ms: 0, visibility_ms: None, attempt: None },
 };
 
 impl Cluster {
     /// Five members with so many shards. Each shard got its messages while there were three.
-    fn of_five(shards: u16) -> Self {
+    pub(super) fn of_five(shards: u16) -> Self {
         let mut cluster = Self::new(3, &[shards; 5]);
         assert!(cluster.takes(creation("q")));
         for shard in (1..=shards).cycle().take(MESSAGES * usize::from(shards)) {
@@ -32,7 +32,7 @@ impl Cluster {
     }
 
     /// How many bodies each node has on its disk.
-    fn stored(&self) -> Vec<usize> {
+    pub(super) fn stored(&self) -> Vec<usize> {
         let is_body = |(tree, key): &&(Tree, Bytes)| *tree == Tree::Log && KeyPrefix::body_of(key).is_some();
         self.nodes.values().map(|bench| bench.disk.with(|rows| rows.keys().filter(is_body).count())).collect()
     }
@@ -42,7 +42,7 @@ impl Cluster {
     }
 
     /// Gives a member of the first generation an empty volume; answers its new number.
-    fn replace(&mut self, node: NodeId) -> NodeId {
+    pub(super) fn replace(&mut self, node: NodeId) -> NodeId {
         assert!(self.takes(CatalogueCommand::ReplaceVolume { node, volume: 11 * u128::from(node) }));
         let Bench { driver, world, .. } = self.nodes.remove(&node).unwrap();
         let (config, disk) =

@@ -1,0 +1,107 @@
+//! A node meets damaged bodies.
+
+use super::placement::{MESSAGES, RECEIVE};
+use super::*;
+
+impl Cluster {
+    /// Three nodes with more messages than the log keeps; the leader of the shard comes first.
+    fn with_backlog() -> (Self, [NodeId; 3]) {
+        let (mut cluster, nodes) = Self::of_three();
+        (0..MESSAGES).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+        cluster.pass(5_000);
+        (cluster, nodes)
+    }
+
+    fn damage(&mut self, node: NodeId) {
+        self.node(node).disk.is_damaged.store(true, Relaxed);
+    }
+
+    fn is_settled(&self) -> bool {
+        self.nodes.values().all(|bench| bench.driver.membership().1)
+    }
+}
+
+#[test]
+fn a_damaged_leader_that_is_needed_lets_the_sound_voter_send_the_snapshot() {
+    let (mut cluster, [leader, failed, sound]) = Cluster::with_backlog();
+    cluster.damage(leader);
+    cluster.replace(failed);
+    cluster.pass(8_000);
+    assert_eq!(cluster.leader(), sound);
+    assert!(cluster.is_settled());
+    assert_eq!(cluster.stored(), [MESSAGES; 3]);
+}
+
+#[test]
+fn a_damaged_leader_that_is_needed_lets_the_sound_voter_send_the_log() {
+    let mut cluster = Cluster::with_log(3, &[1; 3], (1 << 20, 1 << 30));
+    assert!(cluster.takes(creation("q")));
+    (0..MESSAGES).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+    // Then the entries are on the disks alone.
+    cluster.pass(3_000);
+    (1..=3).for_each(|node| cluster.restart(node));
+    cluster.pass(8_000);
+    let leader = cluster.leader();
+    let (failed, sound) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    cluster.damage(leader);
+    let new = cluster.replace(failed);
+    cluster.pass(8_000);
+    assert_eq!(cluster.leader(), sound);
+    assert_eq!(cluster.stored(), [MESSAGES; 3]);
+    assert_eq!(cluster.node(new).driver.figures().groups[1].copied_bytes, 0, "no snapshot");
+}
+
+#[test]
+fn a_damaged_voter_that_is_needed_borrows_the_body_for_its_client() {
+    let (mut cluster, [_, failed, damaged]) = Cluster::with_backlog();
+    cluster.nodes.remove(&failed);
+    cluster.pass(5_000);
+    cluster.node(damaged).driver.shared.bodies = BodyCache::new(1 << 20);
+    cluster.damage(damaged);
+    assert_eq!(cluster.ask_at(damaged, RECEIVE), None);
+    cluster.pass(500);
+    assert!(cluster.node(damaged).driver.figures().groups[1].is_damaged);
+    assert!(
+        matches!(&cluster.replies[..], [Reply::Received(held)] if held[0].body == "x"),
+        "{:?}",
+        cluster.replies
+    );
+}
+
+#[test]
+fn two_damaged_voters_serve_on() {
+    let (mut cluster, [leader, failed, other]) = Cluster::with_backlog();
+    cluster.damage(leader);
+    cluster.damage(other);
+    cluster.replace(failed);
+    let term = |cluster: &mut Cluster| cluster.node(leader).driver.figures().groups[1].term;
+    let first = term(&mut cluster);
+    for _ in 0..40 {
+        cluster.pass(1_000);
+        assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+    }
+    assert!(!cluster.is_settled());
+    assert!(term(&mut cluster) <= first + 10, "each hands over once in ten seconds");
+}
+
+#[test]
+fn a_witness_fills_from_the_sound_voter_while_the_damaged_one_is_needed() {
+    let mut cluster = Cluster::of_five(1);
+    let leader = cluster.leader();
+    cluster.damage(leader);
+    cluster.nodes.remove(&(leader % 3 + 1));
+    cluster.pass(60_000);
+    assert!(cluster.order([leader as u8, (leader as u8 + 1) % 3 + 1, 4].map(member)));
+    cluster.pass(60_000);
+    assert!(cluster.node(4).driver.groups[1].has_vote(4));
+    assert_eq!(cluster.stored()[2], MESSAGES);
+}
+
+#[test]
+#[should_panic(expected = "planted")]
+fn a_damaged_voter_that_is_not_needed_ends() {
+    let mut cluster = Cluster::of_five(1);
+    (1..=3).for_each(|node| cluster.damage(node));
+    assert!(cluster.takes(CatalogueCommand::SetReplicationFactor(5)));
+    cluster.pass(30_000);
+}
