@@ -86,6 +86,21 @@ async fn a_purge_lets_long_polls_wait_on() {
     assert_eq!(timeout(SOON, waits).await.unwrap().unwrap().unwrap()[0].body, "a");
 }
 
+/// Some hundred of them in one entry would be more than a row can hold.
+#[tokio::test]
+async fn a_name_that_no_queue_can_have_does_not_get_into_the_log() {
+    let node = TestNode::start(1, Rules::default()).await;
+    let applied = async || node.handle.query(|driver| driver.figures().groups[0].applied).await.unwrap();
+    node.service.catch_up().await.unwrap();
+    let (before, name) = (applied().await, "a".repeat(60_000));
+    for _ in 0..10 {
+        assert!(matches!(node.service.purge_queue(&name).await, Err(ServiceError::QueueMissing(_))));
+        assert!(matches!(node.service.rewind_queue(&name, 0).await, Err(ServiceError::QueueMissing(_))));
+    }
+    assert!(applied().await < before + 10);
+    node.end().await;
+}
+
 #[tokio::test]
 async fn a_rewind_brings_deleted_messages_back() {
     let (service, _node) = start(Waits::default()).await;

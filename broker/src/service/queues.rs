@@ -13,6 +13,8 @@ use crate::replication::{Reply, Request};
 
 /// Bytes of the labels in one call: all that a queue has may go, and as many come.
 const CHANGED_LABELS_BYTES_MAX: usize = 2 * LABELS_BYTES_MAX;
+/// Bytes of a name beyond which no protocol could have made the queue.
+const NAME_BYTES_MAX: usize = 512;
 
 impl Service {
     /// Creates a queue. `labels` are texts that are kept with it. `dead_letter_queue` names the queue that
@@ -128,6 +130,13 @@ impl Service {
     ) -> Result<Option<QueueId>, ServiceError> {
         let name = command.queue().unwrap_or_default().to_owned();
         let target = command.target().unwrap_or_default().to_owned();
+        // The size of a log entry is bounded by its labels, and by how many commands it has.
+        if let Some(long) = [&name, &target].into_iter().find(|name| name.len() > NAME_BYTES_MAX) {
+            return Err(ServiceError::QueueMissing(format!(
+                "{}…",
+                &long[..long.floor_char_boundary(NAME_BYTES_MAX)]
+            )));
+        }
         if command.label_bytes() > CHANGED_LABELS_BYTES_MAX {
             return Err(ServiceError::LabelsTooLarge(name));
         }
