@@ -55,10 +55,8 @@ impl FromStr for PeerAddress {
     fn from_str(text: &str) -> Result<Self, String> {
         let parts = text.trim().rsplit_once(':');
         let parts = parts.and_then(|(host, port)| Some((host, port.parse().ok().filter(|port| *port > 0)?)));
-        match parts {
-            Some((host, port)) if !host.is_empty() => {
-                Ok(Self { host: host.trim_matches(['[', ']']).to_owned(), port })
-            }
+        match parts.map(|(host, port)| (host.trim_matches(['[', ']']), port)) {
+            Some((host, port)) if !host.is_empty() => Ok(Self { host: host.to_owned(), port }),
             _ => Err("allowed: host names or IP addresses, each with a port, such as 127.0.0.1:9325,127.0.0.1:9425".into()),
         }
     }

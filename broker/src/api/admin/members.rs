@@ -151,6 +151,7 @@ mod tests {
         let read_one = |member: String| read(format!(r#"{{"members": [{member}]}}"#).as_bytes());
         let expected = Member { slot: 1, volume: 42, address: "a:1".into(), zone: "".into() };
         assert_eq!(read_one(member(volume)).unwrap().members, [expected]);
+        read_one(member(volume).replace("a:1", "[]:1")).unwrap_err();
         let in_zone = |zone: &str| read_one(member(volume).replace('}', &format!(r#", "zone": "{zone}"}}"#)));
         assert_eq!(&*in_zone("west").unwrap().members[0].zone, "west");
         in_zone(&"z".repeat(ZONE_BYTES_MAX + 1)).unwrap_err();
