@@ -75,12 +75,12 @@ fn look(args: &InspectArgs, scratch: &Path) -> Result<(Value, bool), StoreError>
     let volume = Volume::open(&args.data_dir, scratch)?;
     let problems: Vec<String> = findings::of(&volume).into_iter().map(|finding| finding.what).collect();
     let is_well = problems.is_empty();
-    let shown = match (&args.queue, args.log) {
+    let mut shown = match (&args.queue, args.log) {
         (Some(queue), _) => report::messages(&volume, queue, args.bodies, args.limit)?,
         (None, Some(group)) => report::entries(&volume, group, args.from, args.limit)?,
         (None, None) => report::overview(&volume),
     };
-    let mut shown = shown;
+    volume.image.check_reads()?;
     shown["problems"] = json!(problems);
     Ok((shown, is_well))
 }

@@ -71,6 +71,7 @@ pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreErro
         let blocks = gaps.iter().filter(|gap| gap.row().is_none());
         losses.blocks.extend(blocks.map(|_| format!("a block of a table of {tree:?}")));
     }
+    image.check_reads()?;
     if losses.lines.len() >= NAMED_MAX {
         losses.lines.push(format!("… {} messages in all", losses.messages + losses.deleted));
     }

@@ -40,5 +40,6 @@ pub(super) fn write(
         });
         written?;
     }
+    image.check_reads()?;
     writer.finish()
 }

@@ -7,11 +7,22 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Advice, fadvise};
 
+use rustix::io::Errno;
+
 use super::StoreError;
 
 /// An error of the operating system, with the file it is about.
 pub(super) fn io_error(what: &'static str, path: &Path, error: &io::Error) -> StoreError {
     StoreError::Io(what, format!("{}: {error}", path.display()))
+}
+
+/// The same for a read. A bad sector shows as EIO, but so does a disk that is away for a moment: it does not count as damage.
+pub(super) fn read_error(what: &'static str, path: &Path, error: &io::Error) -> StoreError {
+    let advice = match error.raw_os_error() == Some(Errno::IO.raw_os_error()) {
+        true => "; if this stays so, see docs/repair.md#the-disk-cannot-read",
+        false => "",
+    };
+    StoreError::Io(what, format!("{}: {error}{advice}", path.display()))
 }
 
 /// Writes a file so that after a crash it is there whole or not at all.

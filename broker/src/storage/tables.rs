@@ -17,7 +17,7 @@ use bytes::Bytes;
 use fjall::{AbstractTree, Database, Keyspace, Slice};
 use rustix::io::Errno;
 
-use super::files::io_error;
+use super::files::{io_error, read_error};
 use super::options::{KEY_BYTES_MAX, OPEN_FILES_MAX, SHARED_VALUE_BYTES_MIN};
 use super::pace::Pace;
 use super::{PREFIX_BYTES, StoreError, Tree, manifest};
@@ -269,7 +269,7 @@ impl Tables {
             fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error))
                 if is_refusal(error) =>
             {
-                io_error("read a row", &self.dir, error)
+                read_error("read a row", &self.dir, error)
             }
             error => damaged(&self.dir, &format!("a row of {} cannot be read: {error}", options::name(tree))),
         }
@@ -291,7 +291,7 @@ fn open_error(dir: &Path, error: &fjall::Error) -> StoreError {
     match error {
         Error::Locked => StoreError::InUse(dir.display().to_string()),
         Error::Io(error) | Error::Storage(fjall::LsmError::Io(error)) if is_refusal(error) => {
-            io_error("open the tables", dir, error)
+            read_error("open the tables", dir, error)
         }
         Error::InvalidVersion(_) | Error::Storage(fjall::LsmError::InvalidVersion(_)) => damaged(
             dir,

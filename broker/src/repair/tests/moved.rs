@@ -3,6 +3,7 @@
 use cmq_engine::chunk::ChunkKey;
 
 use super::*;
+use crate::storage::offline::Image;
 use crate::storage::options::{LOG_BYTES_MAX, SEGMENT_BYTES};
 
 /// A value that is in one frame of the log only.
@@ -93,6 +94,38 @@ fn a_flipped_bit_in_a_body_costs_that_message() {
     assert!(repair(&arguments(dir, true, true)).unwrap());
     let others = BTreeSet::from_iter((usize::from(IN_FLIGHT)..MESSAGES).filter(|number| *number != 333));
     run(dir, |node| assert_eq!(drain(&node.handle()), others));
+}
+
+#[test]
+fn a_log_that_is_cut_off_in_a_body_is_repaired() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    let find = |(path, bytes): (PathBuf, Vec<u8>)| Some((memchr::memmem::find(&bytes, b"598")?, path, bytes));
+    let (at, path, bytes) = segments(dir).find_map(find).unwrap();
+    std::fs::write(path, &bytes[..at]).unwrap();
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+}
+
+#[test]
+fn a_read_that_the_system_refuses_is_no_lost_message() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, scratch) = (dir.path(), std::env::temp_dir());
+    let body = SHARD.body(fill(dir)[300]);
+    move_oldest(dir);
+    let mut volume = Volume::open(dir, &scratch).unwrap();
+    // One that has opened no table yet.
+    volume.image = Image::open(dir, &scratch, &volume.survey).unwrap();
+    let table = std::fs::read_dir(database(dir).join("trees/keyspaces/1/tables")).unwrap().next().unwrap();
+    let (table, aside) = (table.unwrap().path(), dir.join("aside"));
+    std::fs::rename(&table, &aside).unwrap();
+    // A read at its beginning gives EIO.
+    std::os::unix::fs::symlink("/proc/self/mem", &table).unwrap();
+    volume.image.get(Tree::Log, &body).unwrap_err();
+    std::fs::rename(aside, table).unwrap();
+
+    let error = losses::find(&mut volume, wall_clock::now_ms()).unwrap_err();
+    assert!(!error.is_damage() && error.to_string().contains("#the-disk-cannot-read"), "{error}");
 }
 
 #[test]

@@ -17,7 +17,7 @@ use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate};
 use rustix::io::Errno;
 
 use super::super::StoreError;
-use super::super::files::io_error;
+use super::super::files::{io_error, read_error};
 use super::super::options::skips_commit_sync;
 use super::super::pace::{PIECE_BYTES, Pace};
 use super::frame::{PAGE, Value};
@@ -139,7 +139,7 @@ impl SegmentFile {
 
     /// Its first bytes.
     pub(super) fn read(&self, bytes_max: usize) -> Result<Vec<u8>, StoreError> {
-        let fail = |error: io::Error| io_error("read the log", &self.path, &error);
+        let fail = |error: io::Error| read_error("read the log", &self.path, &error);
         let length = self.file.metadata().map_err(fail)?.len();
         let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX).min(bytes_max)];
         self.file.read_exact_at(&mut bytes, 0).map_err(fail)?;
@@ -225,10 +225,12 @@ impl Segment {
             }
             let (run, later) = rest.split_at(count);
             let mut bytes = vec![0; (end - first.offset) as usize];
-            self.file
-                .file
-                .read_exact_at(&mut bytes, u64::from(first.offset))
-                .map_err(|error| io_error("read the log", &self.file.path, &error))?;
+            let (path, read) =
+                (&self.file.path, self.file.file.read_exact_at(&mut bytes, u64::from(first.offset)));
+            read.map_err(|error| match error.kind() {
+                io::ErrorKind::UnexpectedEof => damaged(path, format!("the file ends before byte {end}")),
+                _ => read_error("read the log", path, &error),
+            })?;
             let bytes = Bytes::from(bytes);
             for value in run {
                 let at = (value.offset - first.offset) as usize;

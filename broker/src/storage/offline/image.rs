@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::os::unix::fs::symlink;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 
@@ -49,6 +49,8 @@ pub struct Image {
     recent: Recent,
     log: Arc<Remains>,
     has_gaps: bool,
+    /// The first read that failed for another reason than damage.
+    refusal: OnceLock<StoreError>,
     origin: PathBuf,
     _copy: tempfile::TempDir,
 }
@@ -84,12 +86,34 @@ impl Image {
         log.read(|segment, rows| recent.apply(segment.life(), &rows))?;
         let has_gaps =
             survey.log_batch < survey.synced() || survey.log_damage.iter().any(|damage| damage.is_gap);
-        Ok(Self { tables, recent, log, has_gaps, origin: from, _copy: copy })
+        Ok(Self { tables, recent, log, has_gaps, refusal: OnceLock::new(), origin: from, _copy: copy })
     }
 
     /// Whether writes are missing without a trace. The rows are then not those of one moment: any may be old, or missing.
     pub fn has_gaps(&self) -> bool {
         self.has_gaps
+    }
+
+    /// Whether all that could not be read so far is damaged. Callers go on past such rows, and must ask this before they drop them.
+    ///
+    /// # Errors
+    /// The operating system has refused a read: the row may be whole.
+    pub fn check_reads(&self) -> Result<(), StoreError> {
+        self.refusal.get().cloned().map_or(Ok(()), Err)
+    }
+
+    fn noted<R>(&self, read: Result<R, StoreError>) -> Result<R, StoreError> {
+        read.inspect_err(|error| {
+            if !error.is_damage() {
+                self.refusal.get_or_init(|| error.clone());
+            }
+        })
+    }
+
+    /// A row, or that it cannot be read. Damage makes fjall fail an assertion in places.
+    fn guarded(&self, next: impl FnOnce() -> ReadRow) -> Result<Option<(Bytes, Bytes)>, ()> {
+        let row = catch_unwind(AssertUnwindSafe(next)).map_err(drop)?;
+        self.noted(row.transpose()).map_err(drop)
     }
 
     /// Whether the log says that a row was deleted.
@@ -112,7 +136,7 @@ impl Image {
         self.log.read(|segment, rows| {
             for row in rows.iter().filter(|row| row.tree == tree && (from..to).contains(&row.key.as_slice()))
             {
-                let values = segment.read(row.value.as_slice()).unwrap_or_default();
+                let values = self.noted(segment.read(row.value.as_slice())).unwrap_or_default();
                 values.iter().for_each(|value| visit(row.key.as_slice(), value));
             }
         })?;
@@ -137,7 +161,7 @@ impl Image {
         let mut lost = Vec::new();
         let mut visit_recent = |(key, place): Found, visit: &mut dyn FnMut(Bytes, Bytes)| {
             let key = Bytes::copy_from_slice(key.as_slice());
-            match place.map(|(segment, value)| segment.read(&[value])) {
+            match place.map(|(segment, value)| self.noted(segment.read(&[value]))) {
                 Some(Ok(mut values)) => values.drain(..).for_each(|value| visit(key.clone(), value)),
                 Some(Err(_)) => lost.push(Gap { tree, after: key.clone(), before: Some(key) }),
                 None => {}
@@ -189,7 +213,7 @@ impl Image {
             let mut last = next.clone();
             let mut rows = range(next.clone());
             loop {
-                match guarded(|| rows.next()) {
+                match self.guarded(|| rows.next()) {
                     Ok(None) => return gaps,
                     Ok(Some((key, value))) => {
                         last = key.clone();
@@ -205,7 +229,7 @@ impl Image {
                     break;
                 }
                 let mut rows = range(probe);
-                match guarded(|| rows.next()) {
+                match self.guarded(|| rows.next()) {
                     Err(()) => {}
                     Ok(None) => break,
                     Ok(Some((found, _))) => {
@@ -225,7 +249,7 @@ impl Image {
         let range = (Bound::Excluded(after.clone()), Bound::Included(found.clone()));
         let mut rows = self.tables.range(tree, range);
         let mut first = found;
-        while let Ok(Some((key, _))) = guarded(|| rows.next_back()) {
+        while let Ok(Some((key, _))) = self.guarded(|| rows.next_back()) {
             first = key;
         }
         first
@@ -234,7 +258,7 @@ impl Image {
 
 impl Store for Image {
     fn get(&self, tree: Tree, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let read = || get(|key: &Key| self.recent.get(tree, key), &self.tables, tree, key);
+        let read = || self.noted(get(|key: &Key| self.recent.get(tree, key), &self.tables, tree, key));
         catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| {
             Err(StoreError::Damaged {
                 place: self.origin.display().to_string(),
@@ -250,19 +274,17 @@ impl Store for Image {
         to: &[u8],
         limit: ScanLimit,
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
-        scan(|from, to, max| self.recent.scan(tree, from, to, max), &self.tables, tree, (from, to), limit)
+        self.noted(scan(
+            |from, to, max| self.recent.scan(tree, from, to, max),
+            &self.tables,
+            tree,
+            (from, to),
+            limit,
+        ))
     }
 }
 
 type ReadRow = Option<Result<(Bytes, Bytes), StoreError>>;
-
-/// A row, or that it cannot be read. Damage makes fjall fail an assertion in places.
-fn guarded(next: impl FnOnce() -> ReadRow) -> Result<Option<(Bytes, Bytes)>, ()> {
-    match catch_unwind(AssertUnwindSafe(next)) {
-        Ok(row) => row.transpose().map_err(|_| ()),
-        Err(_) => Err(()),
-    }
-}
 
 /// A key that is `1 << step` behind another one, both taken as numbers of the same length.
 fn advanced(key: &[u8], step: u32) -> Bytes {
