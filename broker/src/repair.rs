@@ -59,7 +59,7 @@ pub fn run(args: &RepairArgs) -> ExitCode {
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
             let advice = match peers::others(&args.data_dir) {
-                _ if !error.is_damage() => "",
+                _ if !error.is_damage() || matches!(error, StoreError::VersionFile) => "",
                 Ok(Others::Present) => {
                     ". This cannot be repaired: start the broker, and it gets the data of the others"
                 }

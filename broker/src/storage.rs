@@ -111,6 +111,11 @@ pub enum StoreError {
         /// What was found.
         detail: String,
     },
+    /// The file in which fjall notes its format is missing or damaged. It is the same in all data directories.
+    #[error(
+        "db/trees/version is missing or damaged in the data directory: copy it from a new one of the same version. Nothing is lost by that"
+    )]
+    VersionFile,
     /// The volume lost batches that had been synced.
     #[error(
         "the volume lost data that had been synced: it holds batch {found}, batch {expected} had been durable"
@@ -211,7 +216,7 @@ pub enum StoreError {
 impl StoreError {
     /// Whether data is damaged or missing.
     pub fn is_damage(&self) -> bool {
-        matches!(self, Self::Damaged { .. } | Self::LostTail { .. })
+        matches!(self, Self::Damaged { .. } | Self::VersionFile | Self::LostTail { .. })
     }
 }
 

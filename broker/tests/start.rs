@@ -315,6 +315,23 @@ fn damage_is_told_with_what_helps() {
 }
 
 #[test]
+fn the_version_file_of_the_tables_is_no_reason_for_a_backup() {
+    let place = tempfile::tempdir().unwrap();
+    let dir = &place.path().join("data");
+    let id = cluster_id(&Broker::start(&program(&[]), dir));
+    let file = dir.join("db/trees/version");
+    let whole = std::fs::read(&file).unwrap();
+    for junk in [None, Some("junk")] {
+        junk.map_or_else(|| std::fs::remove_file(&file), |junk| std::fs::write(&file, junk)).unwrap();
+        for said in [refused(dir, &[]), String::from_utf8(tool(dir, &["repair"]).stderr).unwrap()] {
+            assert!(said.contains("copy it from a new one") && !said.contains("backup"), "{said}");
+        }
+    }
+    std::fs::write(&file, whole).unwrap();
+    assert_eq!(cluster_id(&Broker::start(&program(&[]), dir)), id);
+}
+
+#[test]
 fn only_a_broker_that_runs_alone_takes_manifests() {
     let place = tempfile::tempdir().unwrap();
     let said = refused(place.path(), &["--manifests", "missing.yaml", "--join"]);

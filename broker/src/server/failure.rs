@@ -107,6 +107,7 @@ impl Failure {
     /// What helps against damage; empty for every other failure.
     pub(crate) fn advice(&self, dir: &Path) -> String {
         match self {
+            Self::Store(StoreError::VersionFile) => String::new(),
             Self::Store(error) | Self::Fatal(Fatal::Store(error)) if error.is_damage() => {
                 let dir = dir.display();
                 format!(

@@ -32,7 +32,7 @@ use super::space::{Ballast, Room, Space};
 use super::tables::{ALL_TREES, Tables, TreeFigures};
 use super::{Batch, StoreError, Tree, Write};
 pub(super) use open::{
-    check_not_half_repaired, database, has_tables, log_dir, repaired, restoring, tables_dir,
+    check_not_half_repaired, database, has_tables, log_dir, repaired, restoring, tables_dir, without_tables,
 };
 pub(super) use read::{bounds, get, read_all, scan};
 

@@ -293,6 +293,7 @@ fn open_error(dir: &Path, error: &fjall::Error) -> StoreError {
         Error::Io(error) | Error::Storage(fjall::LsmError::Io(error)) if is_refusal(error) => {
             read_error("open the tables", dir, error)
         }
+        Error::InvalidVersion(None) => StoreError::VersionFile,
         Error::InvalidVersion(_) | Error::Storage(fjall::LsmError::InvalidVersion(_)) => damaged(
             dir,
             &format!(

@@ -167,6 +167,17 @@ pub(in super::super) fn has_tables(dir: &Path) -> Result<bool, StoreError> {
     marker.try_exists().map_err(|error| io_error("look for the tables", &marker, &error))
 }
 
+/// Why a database that has stored something has no tables.
+pub(in super::super) fn without_tables(dir: &Path) -> StoreError {
+    match tables_dir(dir).join("keyspaces").exists() {
+        true => StoreError::VersionFile,
+        false => StoreError::Damaged {
+            place: tables_dir(dir).display().to_string(),
+            detail: "the tables are missing".into(),
+        },
+    }
+}
+
 /// Opens the side file, which is there before the data is, so that one without the other tells what happened.
 fn open_side_file(dir: &Path) -> Result<SideFile, StoreError> {
     let path = dir.join(SIDE_FILE);
@@ -187,8 +198,7 @@ fn open_side_file(dir: &Path) -> Result<SideFile, StoreError> {
     }
     let durable = side_file.durable();
     if durable.newest > 0 && data.exists() {
-        let place = tables_dir(dir).join(FJALL_MARKER).display().to_string();
-        return Err(StoreError::Damaged { place, detail: "the file is missing".into() });
+        return Err(without_tables(dir));
     }
     if durable.newest > 0 {
         return Err(StoreError::LostTail { found: 0, expected: durable.batch });

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::super::disk::{has_tables, log_dir, tables_dir};
+use super::super::disk::{has_tables, log_dir, tables_dir, without_tables};
 use super::super::log::salvage::{LogDamage, Remains};
 use super::super::side_file::{Durable, SideFile, Writer};
 use super::super::{StoreError, manifest};
@@ -72,6 +72,9 @@ impl Survey {
         };
         let (durable, writer): (Option<Durable>, Option<Writer>) = known.unzip();
         let newest = durable.map_or(0, |durable| durable.newest);
+        if !has_database && newest > 0 && matches!(without_tables(dir), StoreError::VersionFile) {
+            return Err(StoreError::VersionFile);
+        }
         let log = Arc::new(Remains::find(&log_dir(dir), durable)?);
         let (log_batch, log_damage) = log.read(|_, _| ())?;
         let ballast_bytes = std::fs::metadata(dir.join("ballast")).ok().map(|file| file.len());
