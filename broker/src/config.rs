@@ -28,7 +28,7 @@ const METRICS_QUEUES_DEFAULT: usize = 1_000;
 /// Calls a second that a limit of rates can name.
 const RATE_MAX: u32 = 1_000_000;
 
-/// A message queue that speaks the CMQ protocol and keeps every acknowledged message.
+/// A message queue that speaks the SQS and CMQ protocols and keeps every acknowledged message.
 ///
 /// With no flags it runs alone: data in ./cmq-data, on loopback, no signature checks.
 #[derive(Debug, Parser)]
@@ -88,8 +88,8 @@ pub struct Config {
     /// addresses, each with a port. All must be there when the cluster begins. Default: this broker runs alone.
     #[arg(long, env = "CMQ_PEERS", value_name = "HOST:PORT,...", value_delimiter = ',')]
     pub peers: Vec<PeerAddress>,
-    /// Belong to a cluster whose members are ordered by the admin API (PUT /api/v1/members): an empty volume waits until it is
-    /// ordered to begin one, or invited. The volume of a broker that ran alone begins one at once.
+    /// Run in a cluster whose members are set with PUT /api/v1/members. With an empty data directory, the broker waits until you
+    /// begin a cluster on it or add it to one. With data from running alone, it is the first member at once.
     #[arg(long, env = "CMQ_JOIN", conflicts_with = "peers")]
     pub join: bool,
     /// Where other brokers connect. A broker that runs alone does not listen there.

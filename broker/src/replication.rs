@@ -396,7 +396,7 @@ pub enum Fatal {
     },
     /// The stamps of the volume are of the time of day.
     #[error(
-        "the data was made by the time of day: start without --clock manual, or on an empty data directory"
+        "the data was made with the system clock: start without --clock manual, or on an empty data directory"
     )]
     RealClock,
     /// The stamps of the volume are of a clock that was turned.

@@ -50,7 +50,8 @@ pub const BODY_BYTES_MAX: usize = 4 << 10;
 /// Bytes of answers of the admin API that clients have not read yet; the largest page has room in it.
 pub const ANSWERS_BYTES_MAX: usize = 32 << 20;
 /// What the port serves, for callers who ask for something else.
-const PATHS: &str = "this port serves GET /livez, /readyz and /metrics, and the admin API below /api/v1/\n";
+const PATHS: &str = "this port serves GET /livez, /readyz and /metrics, and the admin API below /api/v1/. SDKs use \
+    the client port (--client-addr)\n";
 
 /// Serves the admin port until `stop` turns true or its sender is gone. `ready` says whether clients may be sent here.
 pub async fn serve(

@@ -37,7 +37,8 @@ use refusal::Refusal;
 pub use early::put_off;
 
 /// What a caller reads who asks for a path that no protocol has.
-const NOWHERE: &str = "nothing here: SQS clients call /, CMQ clients /v2/index.php\n";
+const NOWHERE: &str = "nothing here: SQS clients call /, CMQ clients /v2/index.php. Probes, metrics and the admin API \
+    are on the admin port (--admin-addr)\n";
 
 /// Serves clients until `stop` turns true or its sender is gone; then takes no more connections and lets calls in flight
 /// end. Long polls end when the service ends them. Call it once for one set of metrics.

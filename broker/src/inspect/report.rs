@@ -92,7 +92,10 @@ pub(super) fn messages(
     limit: usize,
 ) -> Result<Value, StoreError> {
     let Some(entry) = volume.catalogue().queues().find(|entry| &*entry.name == name) else {
-        return Err(StoreError::Io("list messages", format!("there is no queue {name}")));
+        return Err(StoreError::Io(
+            "list messages",
+            format!("there is no queue {name}; leave out --queue to see all"),
+        ));
     };
     let (mut shown, mut all, mut unknown) = (Vec::new(), 0_u64, 0_u64);
     for group in volume.shards() {

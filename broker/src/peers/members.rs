@@ -237,8 +237,11 @@ impl Members {
         if let Some(identity) = &state.identity {
             let is_of_it = card.founders == identity.founders
                 || card.founders.is_empty() && identity.founders.contains(&(peer, card.volume));
-            let reason =
-                || format!("the volume of broker {peer} is not one that its cluster was founded with");
+            let reason = || {
+                format!(
+                    "the volume of broker {peer} is not one that its cluster was founded with: see docs/cluster.md#a-volume-is-lost"
+                )
+            };
             return if is_of_it { Ok(()) } else { Err(reason()) };
         }
         let Some(own) = state.candidates.iter().position(|volume| *volume == Some(self.volume)) else {
@@ -286,7 +289,8 @@ impl Members {
             }
             Some(_) => Ok(()),
             None if volume != self.volume || card.founders.is_empty() => Err(format!(
-                "another volume is wanted: this one is {:032x}, and belongs to no cluster",
+                "another volume is wanted: this one is {:032x}, and belongs to no cluster; to take it in, send an order \
+                 with it to a member (docs/cluster.md#a-volume-is-lost)",
                 self.volume
             )),
             None => {

@@ -100,8 +100,7 @@ impl Meeting {
             );
         }
         let has_begun = self.members.joined().borrow().is_some();
-        let why =
-            "the cluster has not begun: start all brokers of --peers, or order the members (--join); retry";
+        let why = "this broker is in no cluster yet: start all brokers of --peers, or order it as a member (--join); retry";
         (!has_begun).then_some(why)
     }
 

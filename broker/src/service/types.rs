@@ -161,7 +161,7 @@ pub enum ServiceError {
     #[error("queue {0} was purged a moment ago")]
     PurgedTooSoon(String, u64),
     /// The queue keeps no deleted messages.
-    #[error("queue {0} cannot be rewound: its rewind time is 0")]
+    #[error("queue {0} cannot be rewound: it keeps no deleted messages; set rewindSeconds above 0")]
     RewindOff(String),
     /// The start lies before the reach of rewinding, or in the future.
     #[error("the start of a rewind must be between {earliest} and now, in Unix seconds")]
@@ -195,9 +195,7 @@ pub enum ServiceError {
     #[error("queue {0} is declared by {1}; change that object, or its file, instead")]
     Declared(String, String),
     /// The queue that a redrive names does not exist, is the same queue, or is closed.
-    #[error(
-        "queue {0} cannot take the messages: it does not exist, is the same queue, or goes when it is empty"
-    )]
+    #[error("queue {0} cannot take the messages: it does not exist, is the same queue, or is being deleted")]
     RedriveTargetMissing(String),
     /// Where one of the two queues is FIFO, messages only go back to the queue that gave them up.
     #[error("queue {0} cannot take the messages: from or to a FIFO queue, they only go to their source")]

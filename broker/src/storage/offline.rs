@@ -42,7 +42,7 @@ impl Guard {
     /// When the directory is none, or a process uses it.
     pub fn take(dir: &Path) -> Result<Self, StoreError> {
         if !dir.is_dir() {
-            let detail = format!("{} is no directory", dir.display());
+            let detail = format!("{} is not a directory; check --data-dir", dir.display());
             return Err(StoreError::Io("look at the data directory", detail));
         }
         Ok(Self { _lock: DirLock::open(dir)? })

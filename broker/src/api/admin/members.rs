@@ -24,9 +24,14 @@ pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
     let request: MembersRequest<Object<cmq_admin::Member>> = object_of(body, FORM)?;
     let member = |Object(member): Object<cmq_admin::Member>| {
         let volume = cmq_admin::long_id(&member.volume);
-        let volume = volume.ok_or_else(|| invalid(format!("volume {:?} is none", member.volume)))?;
+        let volume = volume.ok_or_else(|| {
+            invalid(format!(
+                "{:?} is not a volume id: GET /api/v1/members at that broker shows it",
+                member.volume
+            ))
+        })?;
         if !(1..=MEMBERS_MAX).contains(&usize::from(member.slot)) {
-            return Err(invalid(format!("slot {} is none", member.slot)));
+            return Err(invalid(format!("there cannot be a slot {}", member.slot)));
         }
         if member.zone.len() > ZONE_BYTES_MAX {
             return Err(invalid(format!("the zone of slot {} is too long", member.slot)));
@@ -132,10 +137,10 @@ fn found(own: &Members, wanted: Option<u128>, order: &[Member]) -> Result<(), Ap
             .found(u64::from(only.slot))
             .map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", error.to_string())),
         _ => {
-            let message = "this broker belongs to no cluster: order it alone, by its own volume, to begin one, or send the \
-                           order to a broker that is a member";
+            let message = "this broker belongs to no cluster: send the order to a broker that is a member. Only if there is no \
+                           cluster yet, begin an empty one by an order that lists this broker alone";
             Err(ApiError::new(StatusCode::CONFLICT, "no_member", message)
-                .allowing(format!("one member with volume {:032x}", own.volume())))
+                .allowing(format!("for a new cluster: one member with volume {:032x}", own.volume())))
         }
     }
 }
