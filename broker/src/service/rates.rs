@@ -4,10 +4,10 @@
 use std::collections::HashMap;
 use std::num::NonZeroU32;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::limits::QUEUES_MAX;
+use tokio::time::Instant;
 
 use super::directory::Directory;
 
@@ -171,8 +171,8 @@ mod tests {
         assert!((3 * SECOND..=limiter.now() + 3 * SECOND).contains(&next), "{next}");
     }
 
-    #[test]
-    fn queues_and_directions_do_not_share() {
+    #[tokio::test(start_paused = true)]
+    async fn queues_and_directions_do_not_share() {
         let limiter = Limiter::new(Rates { queue: NonZeroU32::new(1), manage: None }, Directory::default());
         for queue in [QueueId(1), QueueId(2)] {
             assert!(limiter.send(queue) && limiter.receive(queue));

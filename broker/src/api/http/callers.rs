@@ -9,11 +9,11 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicIsize, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Instant;
 
 use bytes::Bytes;
 use prometheus::IntCounter;
 use tokio::task::AbortHandle;
+use tokio::time::Instant;
 
 use super::limits::READ_BUFFER_BYTES;
 use crate::replication::answers::{AnswerMemory, AnswerShare, WaitList};

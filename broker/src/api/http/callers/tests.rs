@@ -1,6 +1,5 @@
-//! Who has to give way to whom, without sockets.
+//! Who has to give way to whom, without sockets. The clock stands still until a test turns it.
 
-use std::thread::sleep;
 use std::time::Duration;
 
 use prometheus::IntCounter;
@@ -17,8 +16,8 @@ fn callers([connections, calls, requests, answers]: [usize; 4]) -> Callers {
     Callers::new([connections, calls, requests, answers, answers], IntCounter::new("closed", "help").unwrap())
 }
 
-fn later() {
-    sleep(MOVES_WITHIN + Duration::from_millis(20));
+async fn later() {
+    tokio::time::advance(MOVES_WITHIN + Duration::from_millis(20)).await;
 }
 
 fn free(callers: &Callers) -> [isize; 4] {
@@ -82,14 +81,14 @@ fn heads_count_from_a_length_on() {
     assert_eq!(free(&callers)[2], 20_000, "what comes during a call is its body, which counts itself");
 }
 
-#[test]
-fn the_largest_that_does_not_move_gives_way() {
+#[tokio::test(start_paused = true)]
+async fn the_largest_that_does_not_move_gives_way() {
     let callers = callers([10, 10, 1_000, 0]);
     let mut open = enter(&callers, &[A, A, A, A]);
     let take = |at: usize, bytes| open[at].caller().take(Resource::RequestBytes, bytes);
     let (_small, large, mut moving) = (take(0, 100).unwrap(), take(1, 300).unwrap(), take(2, 500).unwrap());
     assert!(take(3, 200).is_err(), "all have just moved");
-    later();
+    later().await;
     moving.grow(100).unwrap();
     let _wanted = take(3, 200).unwrap();
     assert_eq!((closed(&callers), free(&callers)[2]), (1, 100));
@@ -98,22 +97,22 @@ fn the_largest_that_does_not_move_gives_way() {
     assert_eq!(free(&callers)[2], 100);
 }
 
-#[test]
-fn what_the_broker_works_on_does_not_give_way() {
+#[tokio::test(start_paused = true)]
+async fn what_the_broker_works_on_does_not_give_way() {
     let callers = callers([1, 10, 1_000, 0]);
     let open = enter(&callers, &[A]);
     let _call = open[0].caller().take(Resource::Calls, 1).unwrap();
     let mut request = open[0].caller().take(Resource::RequestBytes, 1_000).unwrap();
     request.received();
-    later();
+    later().await;
     for peer in [A, B] {
         assert!(callers.enter(peer.into()).is_err());
     }
     assert_eq!(closed(&callers), 0);
 }
 
-#[test]
-fn who_holds_most_gives_way_to_others() {
+#[tokio::test(start_paused = true)]
+async fn who_holds_most_gives_way_to_others() {
     let callers = callers([4, 8, 0, 0]);
     let open = enter(&callers, &[A, A, A]);
     // Long polls: four on one connection, two on each of the others.
@@ -121,18 +120,18 @@ fn who_holds_most_gives_way_to_others() {
         [0, 0, 0, 0, 1, 1, 2, 2].map(|at: usize| open[at].caller().take(Resource::Calls, 1).unwrap()).into();
     let next = callers.enter(A.into()).unwrap();
     assert!(next.caller().take(Resource::Calls, 1).is_err(), "they have just begun");
-    later();
+    later().await;
     next.caller().take(Resource::Calls, 1).unwrap();
     assert_eq!(closed(&callers), 1);
     assert!(!callers.0.open().callers.contains_key(&0), "the one with four");
 }
 
-#[test]
-fn a_network_with_few_connections_gets_one_from_a_network_with_many() {
+#[tokio::test(start_paused = true)]
+async fn a_network_with_few_connections_gets_one_from_a_network_with_many() {
     let callers = callers([4, 8, 0, 0]);
     let open = enter(&callers, &[A, A, A, A]);
     let _polls: Vec<Taken> = open.iter().map(|one| one.caller().take(Resource::Calls, 1).unwrap()).collect();
-    later();
+    later().await;
     assert!(callers.enter(A.into()).is_err());
     let _first = callers.enter(B.into()).unwrap();
     assert_eq!(closed(&callers), 1);
@@ -140,8 +139,8 @@ fn a_network_with_few_connections_gets_one_from_a_network_with_many() {
     assert_ne!(network("2001:db8::1".parse().unwrap()), network("2001:db8:0:1::1".parse().unwrap()));
 }
 
-#[test]
-fn a_network_with_many_connections_cannot_keep_one_with_few_out() {
+#[tokio::test(start_paused = true)]
+async fn a_network_with_many_connections_cannot_keep_one_with_few_out() {
     let callers = callers([4, 8, 0, 1_000]);
     let open = enter(&callers, &[A, A, A, A]);
     let unread = |one: &Entered| one.caller().take(Resource::StreamBytes, 1).unwrap();
@@ -153,23 +152,23 @@ fn a_network_with_many_connections_cannot_keep_one_with_few_out() {
     assert_eq!(closed(&callers), 1);
 }
 
-#[test]
-fn a_connection_without_a_call_gives_way_before_one_with_a_call() {
+#[tokio::test(start_paused = true)]
+async fn a_connection_without_a_call_gives_way_before_one_with_a_call() {
     let callers = callers([3, 8, 0, 0]);
     let mut open = enter(&callers, &[A, A]);
     let _polls: Vec<Taken> = open.iter().map(|one| one.caller().take(Resource::Calls, 1).unwrap()).collect();
-    later();
+    later().await;
     open.extend(enter(&callers, &[A, B]));
     assert!(closed(&callers) == 1 && !callers.0.open().callers.contains_key(&2));
 }
 
-#[test]
-fn an_unused_connection_goes_first_and_one_with_a_call_last() {
+#[tokio::test(start_paused = true)]
+async fn an_unused_connection_goes_first_and_one_with_a_call_last() {
     let callers = callers([8, 8, 0, 1_000]);
     let open = enter(&callers, &[A, A, A, A, A, A, A, B]);
     let take = |at: usize, resource| open[at].caller().take(resource, 1).unwrap();
     let _backup = take(0, Resource::Calls);
-    later();
+    later().await;
     let _being_read = Vec::from_iter((1..7).map(|at| take(at, Resource::AnswerBytes)));
     let is_open = |number| callers.0.open().callers.contains_key(&number);
     let _first = enter(&callers, &[[10, 0, 0, 3]]);
@@ -178,18 +177,18 @@ fn an_unused_connection_goes_first_and_one_with_a_call_last() {
     assert!(closed(&callers) == 2 && is_open(0) && is_open(8));
 }
 
-#[test]
-fn a_small_unread_answer_gives_way_where_that_is_enough() {
+#[tokio::test(start_paused = true)]
+async fn a_small_unread_answer_gives_way_where_that_is_enough() {
     let callers = callers([10, 10, 0, 1_000]);
     let open = enter(&callers, &[A, B]);
     let _unread = open[0].caller().take(Resource::AnswerBytes, 200).unwrap();
-    later();
+    later().await;
     let _large = open[1].caller().take(Resource::AnswerBytes, 900).unwrap();
     assert_eq!(closed(&callers), 1);
 }
 
-#[test]
-fn a_long_poll_does_not_protect_the_unread_answers_of_its_connection() {
+#[tokio::test(start_paused = true)]
+async fn a_long_poll_does_not_protect_the_unread_answers_of_its_connection() {
     let callers = callers([20, 20, 0, 1_000]);
     let open = enter(&callers, &[A; 11]);
     let hold = |one: &Entered| {
@@ -197,13 +196,13 @@ fn a_long_poll_does_not_protect_the_unread_answers_of_its_connection() {
             .map(|(resource, amount)| one.caller().take(resource, amount).unwrap())
     };
     let _held: Vec<_> = open[..10].iter().map(hold).collect();
-    later();
+    later().await;
     let _answer = open[10].caller().take(Resource::AnswerBytes, 150).unwrap();
     assert_eq!(closed(&callers), 2);
 }
 
-#[test]
-fn a_long_poll_does_not_protect_the_unfinished_bodies_of_its_connection() {
+#[tokio::test(start_paused = true)]
+async fn a_long_poll_does_not_protect_the_unfinished_bodies_of_its_connection() {
     let callers = callers([20, 30, 1_000, 0]);
     let open = enter(&callers, &[A; 11]);
     let hold = |one: &Entered| {
@@ -212,16 +211,16 @@ fn a_long_poll_does_not_protect_the_unfinished_bodies_of_its_connection() {
         [one.caller().take(Resource::Calls, 2).unwrap(), body]
     };
     let _held: Vec<_> = open[..10].iter().map(hold).collect();
-    later();
+    later().await;
     let _body = open[10].caller().take(Resource::RequestBytes, 150).unwrap();
     assert_eq!(closed(&callers), 2);
 }
 
-#[test]
-fn compressed_heads_that_come_and_go_are_no_progress() {
+#[tokio::test(start_paused = true)]
+async fn compressed_heads_that_come_and_go_are_no_progress() {
     let callers = callers([10, 10, 1_001, 0]);
     let open = enter(&callers, &[A, B]);
-    later();
+    later().await;
     let mut body = open[0].caller().begin_body();
     body.grow(1).unwrap();
     let head =
@@ -232,8 +231,8 @@ fn compressed_heads_that_come_and_go_are_no_progress() {
     assert_eq!(closed(&callers), 1);
 }
 
-#[test]
-fn networks_do_not_end_each_others_pause() {
+#[tokio::test(start_paused = true)]
+async fn networks_do_not_end_each_others_pause() {
     let callers = callers([10, 10, 0, 1_000]);
     let open = enter(&callers, &[A, A, B]);
     let _unread = open[0].caller().take(Resource::AnswerBytes, 1_000).unwrap();
@@ -246,25 +245,25 @@ fn networks_do_not_end_each_others_pause() {
     assert!(search(1, 1, now_ms + IN_VAIN_PAUSE.as_millis() as u64));
 }
 
-#[test]
-fn who_has_to_give_way_cannot_keep_his_neighbours_from_asking() {
+#[tokio::test(start_paused = true)]
+async fn who_has_to_give_way_cannot_keep_his_neighbours_from_asking() {
     let callers = callers([10, 10, 1_000, 0]);
     let entered = enter(&callers, &[A, A]);
     let mut stalled = entered[0].caller().take(Resource::RequestBytes, 1_000).unwrap();
-    later();
+    later().await;
     assert_eq!(stalled.grow(1), Err(UsedUp));
     assert!(entered[1].caller().take(Resource::RequestBytes, 1).is_ok());
 }
 
-#[test]
-fn an_overdraft_costs_only_who_leaves_it_unread() {
+#[tokio::test(start_paused = true)]
+async fn an_overdraft_costs_only_who_leaves_it_unread() {
     let callers = callers([10, 10, 0, 1_000]);
     let open = enter(&callers, &[A, A, A, B]);
     let overdraw = |at: usize| open[at].caller().take_anyway(Resource::AnswerBytes, 2_000);
     let _unread = [0, 1, 2].map(overdraw);
     drop(overdraw(3));
     assert_eq!((closed(&callers), free(&callers)[3]), (0, 1_000), "all have just moved");
-    later();
+    later().await;
     open[1].caller().sent(1_000);
     let _more = overdraw(2);
     assert_eq!((closed(&callers), free(&callers)[3]), (1, 1_000));
