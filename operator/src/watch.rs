@@ -1,21 +1,24 @@
 //! The objects that the operator watches: of the whole cluster, or of some namespaces with a watch each.
 
+mod guarded;
+
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt, future, stream};
 use k8s_openapi::NamespaceResourceScope;
-use kube::core::{DeserializeGuard, PartialObjectMeta};
+use kube::core::{ObjectMeta, PartialObjectMeta};
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{self, Lookup, ObjectRef, Store};
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::runtime::{Predicate, WatchStreamExt, predicates};
-use kube::{Api, Client, Resource, ResourceExt};
+use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
 
 use crate::labels;
 use crate::wakes::Key;
+pub(crate) use guarded::Guarded;
 
 /// Seconds after which a watch is opened anew: some load balancers drop idle connections silently after four minutes.
 pub const WATCH_SECONDS: u32 = 200;
@@ -127,11 +130,16 @@ where
     K: Lookup<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
     F: FnMut(&Event<K>) + Send + 'static,
 {
-    let guarded = api::<DeserializeGuard<K>>(client, part);
+    let guarded = api::<Guarded<K>>(client, part);
     let (part, mut listed) = (part.map(str::to_owned), false);
+    let store = writer.as_reader();
+    let known = move |meta: &ObjectMeta| {
+        let key = ObjectRef::new(meta.name.as_deref()?).within(meta.namespace.as_deref()?);
+        store.get(&key).map(Arc::unwrap_or_clone)
+    };
     watcher(guarded, watcher::Config::default().timeout(WATCH_SECONDS))
         .default_backoff()
-        .filter_map(|event| future::ready(readable(event)))
+        .filter_map(move |event| future::ready(readable(event, &known)))
         .flat_map(move |event| {
             let refused = !listed && part.is_some() && event.as_ref().is_err_and(is_refusal);
             listed |= refused || matches!(event, Ok(Event::InitDone));
@@ -168,10 +176,13 @@ where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
     K: Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
-    let api = api::<PartialObjectMeta<K>>(client, part);
+    let api = api::<Guarded<PartialObjectMeta<K>>>(client, part);
     let config =
         watcher::Config::default().labels(&labels::managed_text()).any_semantic().timeout(WATCH_SECONDS);
-    watcher(api, config).default_backoff().touched_objects()
+    watcher(api, config)
+        .default_backoff()
+        .filter_map(|event| future::ready(readable(event, |_| None)))
+        .touched_objects()
 }
 
 /// Whether the API server said that we may not.
@@ -179,32 +190,21 @@ fn is_refusal(error: &watcher::Error) -> bool {
     matches!(error, watcher::Error::InitialListFailed(kube::Error::Api(status)) if status.is_forbidden())
 }
 
-/// The event without managed fields, which nobody here reads; nothing for an object that cannot be read.
-fn readable<K>(event: watcher::Result<Event<DeserializeGuard<K>>>) -> Option<watcher::Result<Event<K>>>
-where
-    K: Resource + 'static,
-{
-    let object = |guard: DeserializeGuard<K>| match guard.0 {
-        Ok(mut object) => {
-            object.managed_fields_mut().clear();
-            Some(object)
-        }
-        Err(error) => {
-            tracing::warn!(
-                namespace = error.metadata.namespace,
-                name = error.metadata.name,
-                error = error.error,
-                "an object cannot be read and is left alone"
-            );
-            None
-        }
+/// An object that cannot be read counts as gone, as it will after the next list. `known` gives its last state that could.
+fn readable<K: Resource>(
+    event: watcher::Result<Event<Guarded<K>>>,
+    known: impl Fn(&ObjectMeta) -> Option<K>,
+) -> Option<watcher::Result<Event<K>>> {
+    let or_gone = |guarded: Guarded<K>, event: fn(K) -> Event<K>| {
+        let before = if let Guarded::Unreadable(meta, _) = &guarded { known(meta) } else { None };
+        guarded.read().map(event).or(before.map(Event::Delete))
     };
-    match event {
-        Ok(Event::Apply(guard)) => object(guard).map(Event::Apply).map(Ok),
-        Ok(Event::Delete(guard)) => object(guard).map(Event::Delete).map(Ok),
-        Ok(Event::InitApply(guard)) => object(guard).map(Event::InitApply).map(Ok),
-        Ok(Event::Init) => Some(Ok(Event::Init)),
-        Ok(Event::InitDone) => Some(Ok(Event::InitDone)),
-        Err(error) => Some(Err(error)),
-    }
+    let event = event.map(|event| match event {
+        Event::Apply(guarded) => or_gone(guarded, Event::Apply),
+        Event::Delete(guarded) => or_gone(guarded, Event::Delete),
+        Event::InitApply(guarded) => guarded.read().map(Event::InitApply),
+        Event::Init => Some(Event::Init),
+        Event::InitDone => Some(Event::InitDone),
+    });
+    event.transpose()
 }
