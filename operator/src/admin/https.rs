@@ -42,8 +42,10 @@ const ORDER_TIME: Duration = Duration::from_secs(10);
 const IDLE_CONNECTIONS: usize = 2;
 /// Time for which they are kept.
 const IDLE_TIME: Duration = Duration::from_secs(60);
-/// Bytes of an answer at most.
-const ANSWER_BYTES_MAX: usize = 16 << 20;
+/// Bytes of an answer at most. A team may run any image, and what is read from an answer can take thirty times its bytes.
+const ANSWER_BYTES_MAX: usize = 32 << 10;
+/// Bytes more for each queue that an answer may tell of.
+const BYTES_PER_QUEUE: usize = 4 << 10;
 /// Bytes of an error that are shown at most.
 const PROBLEM_BYTES_MAX: usize = 400;
 /// A Broker without a call for so long is forgotten with its connections.
@@ -73,6 +75,8 @@ struct Call {
     path: String,
     body: Bytes,
     time: Duration,
+    /// Queues that the answer may tell of.
+    queues: usize,
 }
 
 impl HttpsConnector {
@@ -108,7 +112,9 @@ impl HttpsConnector {
         let response =
             self.client(pod)?.request(request).await.map_err(|error| unreachable(pod, &chain(&error)))?;
         let status = response.status();
-        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
+        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX + call.queues * BYTES_PER_QUEUE)
+            .collect()
+            .await;
         let body = body.map_err(|error| unreachable(pod, &error.to_string()))?.to_bytes();
         if !status.is_success() {
             return Err(refusal(pod, status.as_u16(), &body));
@@ -148,7 +154,8 @@ impl BrokerConnector for HttpsConnector {
         pod: &'a PodAddress,
         request: &'a DeclareRequest,
     ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>> {
-        self.call(pod, write("declare", Method::POST, "/api/v1/declare", request, DECLARE_TIME)).boxed()
+        let call = write("declare", Method::POST, "/api/v1/declare", request, DECLARE_TIME);
+        self.call(pod, Call { queues: request.queues.len() + request.withdraw.len(), ..call }).boxed()
     }
 
     fn queues<'a>(
@@ -157,7 +164,8 @@ impl BrokerConnector for HttpsConnector {
         cursor: Option<&'a str>,
     ) -> BoxFuture<'a, Result<QueuePage, CallError>> {
         let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
-        self.call(pod, read("queues", format!("/api/v1/queues?limit={QUEUES_PAGE_MAX}{cursor}"))).boxed()
+        let call = read("queues", format!("/api/v1/queues?limit={QUEUES_PAGE_MAX}{cursor}"));
+        self.call(pod, Call { queues: QUEUES_PAGE_MAX, ..call }).boxed()
     }
 
     fn members<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {
@@ -174,7 +182,7 @@ impl BrokerConnector for HttpsConnector {
 }
 
 fn read(operation: &'static str, path: String) -> Call {
-    Call { operation, method: Method::GET, path, body: Bytes::new(), time: READ_TIME }
+    Call { operation, method: Method::GET, path, body: Bytes::new(), time: READ_TIME, queues: 0 }
 }
 
 fn write(
@@ -185,7 +193,7 @@ fn write(
     time: Duration,
 ) -> Call {
     let body = serde_json::to_vec(request).expect("plain data has a JSON form").into();
-    Call { operation, method, path: path.to_owned(), body, time }
+    Call { operation, method, path: path.to_owned(), body, time, queues: 0 }
 }
 
 /// A client that shows the identity's certificate and trusts the identity's authorities alone.
