@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cmq_crds::broker::Broker;
+use futures_util::FutureExt;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
 use k8s_openapi::api::core::v1::{Container, LocalObjectReference, PersistentVolumeClaim, PodTemplateSpec};
 use kube::ResourceExt;
 use kube::api::ListParams;
+use kube::core::PartialObjectMeta;
 use serde::Serialize;
 use serde_json::json;
 
@@ -27,7 +29,7 @@ use crate::labels::RESTART_AT;
 use crate::pki::certificate::sha256;
 use crate::reason::Reason;
 use crate::wakes::Key;
-use crate::watch::api;
+use crate::watch::{Guarded, api};
 use crate::{labels, names};
 
 /// What `kubectl rollout restart` writes into a template. It is kept: losing it would restart the pods once more.
@@ -348,14 +350,22 @@ fn generation(broker: &Broker) -> Option<String> {
 async fn upgrade(context: &Context, model: &Model<'_>, turns: &mut Turns) -> kube::Result<Option<Refusal>> {
     let own = model.key();
     let exists = |broker: &Key| context.brokers.get(broker).is_some();
-    let holder = match turns.holder(exists) {
-        Some(holder) => holder.clone(),
-        None => {
-            changing(context).await?.into_iter().find(|broker| *broker != own).unwrap_or_else(|| own.clone())
+    // Until all namespaces are listed, the Broker that has the turn could pass for gone.
+    if context.brokers.filled().now_or_never().is_some() {
+        let holder = match turns.holder(exists) {
+            Some(holder) => holder.clone(),
+            None => {
+                let other = changing(context).await?.into_iter().find(|broker| *broker != own);
+                other
+                    .inspect(
+                        |broker| tracing::info!(%broker, "other Brokers wait for the upgrade of this one"),
+                    )
+                    .unwrap_or_else(|| own.clone())
+            }
+        };
+        if turns.take(&own, holder) {
+            return Ok(None);
         }
-    };
-    if turns.take(&own, holder) {
-        return Ok(None);
     }
     // Which one is nothing that every team may know.
     let message = "the pods change after those of other Brokers; cmq.dev/restart-at changes them now";
@@ -367,21 +377,22 @@ async fn changing(context: &Context) -> kube::Result<Vec<Key>> {
     let ours = ListParams::default().labels(&labels::managed_text());
     let mut brokers = Vec::new();
     for part in context.settings.scope.parts() {
-        let sets = match api::<StatefulSet>(&context.client, part).list_metadata(&ours).await {
-            // A namespace that was deleted took our rights along.
-            Err(kube::Error::Api(status)) if status.is_forbidden() && part.is_some() => continue,
-            sets => sets?,
+        let sets =
+            match api::<Guarded<PartialObjectMeta<StatefulSet>>>(&context.client, part).list(&ours).await {
+                // A namespace that was deleted took our rights along.
+                Err(kube::Error::Api(status)) if status.is_forbidden() && part.is_some() => continue,
+                sets => Vec::from_iter(sets?.into_iter().filter_map(Guarded::read)),
+            };
+        // Nobody would end the turn of one that a deleted Broker left behind, or that somebody else has made.
+        let broker_of = |set: &PartialObjectMeta<StatefulSet>| {
+            let key = Key::new(set.namespace()?, set.labels().get(labels::INSTANCE)?.as_str());
+            let broker = context.brokers.get(&key).filter(|broker| !labels::is_paused(&**broker))?;
+            owned(&set.metadata, "", &owner_reference(&*broker)).ok()?;
+            (set.name_any() == names::child(&key.name)).then_some(key)
         };
-        // Nobody would end the turn of one that a deleted Broker left behind.
-        let owned = sets.iter().filter(|set| !set.owner_references().is_empty());
-        let changing = owned.filter(|set| set.annotations().contains_key(roll::UPGRADE));
-        let changing = changing
-            .filter_map(|set| Some(Key::new(set.namespace()?, set.labels().get(labels::INSTANCE)?.as_str())));
-        let is_paused = |broker: &Key| {
-            let broker = context.brokers.get(broker);
-            broker.is_some_and(|broker| labels::is_paused(&*broker))
-        };
-        brokers.extend(changing.filter(|broker| !is_paused(broker)));
+        brokers.extend(
+            sets.iter().filter(|set| set.annotations().contains_key(roll::UPGRADE)).filter_map(broker_of),
+        );
     }
     Ok(brokers)
 }

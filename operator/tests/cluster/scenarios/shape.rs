@@ -208,6 +208,27 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[single, remember_pods]),
     Scenario::new(
+        "a StatefulSet that only looks like one in an upgrade holds up nobody",
+        &[
+            |world| {
+                let mut forged = get(world, "StatefulSet", &format!("{}-cmq", SINGLE[0]));
+                let metadata = forged["metadata"].take();
+                forged["metadata"] = json!({
+                    "name": "ghost-cmq", "namespace": metadata["namespace"], "ownerReferences": metadata["ownerReferences"],
+                    "labels": { "app.kubernetes.io/managed-by": "cmq-operator", "app.kubernetes.io/instance": "ghost" },
+                    "annotations": { "cmq.dev/upgrade": "true" },
+                });
+                forged["spec"]["replicas"] = json!(0);
+                forged["spec"]["selector"]["matchLabels"] = json!({ "app": "ghost" });
+                forged["spec"]["template"]["metadata"]["labels"] = json!({ "app": "ghost" });
+                world.server.write(|store| crate::api::created(store, forged));
+            },
+            |world| world.upgrade("registry.test/cmq-broker:2"),
+        ],
+        |world| SINGLE.iter().for_each(|name| assert!(!same_pod(world, &format!("{name}-cmq-0")))),
+    )
+    .after(&[single, remember_pods]),
+    Scenario::new(
         "a new version of the operator whose pods do not start is stopped by the first Broker",
         &[
             |world| {
