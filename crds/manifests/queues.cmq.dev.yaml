@@ -83,7 +83,7 @@ spec:
 
           cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue that a client created.
 
-          cmq.dev/may-adopt (Queues, such as "team-a/orders,team-a/bills"): lets these Queues of other namespaces use cmq.dev/adopt on this Broker.
+          cmq.dev/may-adopt (namespaces with queue names, such as "team-a/orders,team-a/bills"): lets a Queue of that namespace take over the queue of that name on this Broker, with cmq.dev/adopt.
 
           cmq.dev/restart-at (any new text): restarts the pods, one at a time.
 

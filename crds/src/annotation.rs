@@ -60,8 +60,8 @@ pub const ALL: [Annotation; 8] = [
     Annotation {
         name: MAY_ADOPT,
         kinds: &["Broker", "Queue"],
-        value: "Queues, such as \"team-a/orders,team-a/bills\"",
-        effect: "lets these Queues of other namespaces use cmq.dev/adopt on this Broker",
+        value: "namespaces with queue names, such as \"team-a/orders,team-a/bills\"",
+        effect: "lets a Queue of that namespace take over the queue of that name on this Broker, with cmq.dev/adopt",
     },
     Annotation {
         name: RESTART_AT,

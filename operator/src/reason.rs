@@ -165,7 +165,7 @@ reasons! {
     OtherQueueDeclares: "Another Queue object declares the queue of this name, or did so when the backup of the Broker was made."
         => "Choose another name. After a restore, create the Queue with the name and in the namespace that it had.",
     AdoptionNotAllowed: "A queue of this name exists, and this Queue is in another namespace than the Broker."
-        => "Ask the owner of the Broker to name this Queue in its annotation cmq.dev/may-adopt, or create it anew with another name.",
+        => "Ask the owner of the Broker to add NAMESPACE/QUEUE-NAME to its annotation cmq.dev/may-adopt, or create the Queue anew with another name.",
     TooManyQueues: "The Broker has as many queues as it can hold."
         => "Delete queues that nobody needs, or create this one anew on another Broker.",
     NameClosed: "A queue of this name was deleted a moment ago, and the name cannot be used again yet."

@@ -68,12 +68,12 @@ pub(super) fn serves(broker: &Broker) -> bool {
 }
 
 /// Whether a Queue may take over what exists on a Broker. In another namespace that can be what another team kept there, so the
-/// Broker's owner has a say. Pure.
+/// Broker's owner has a say. It names the queue on the wire: an object can come again with another `queueName`. Pure.
 fn may_adopt(queue: &Queue, broker: &Broker) -> bool {
     let key = Key::of(queue);
     let allowed = || broker.annotations().get(labels::MAY_ADOPT).map(String::as_str).unwrap_or_default();
     broker.metadata.namespace.as_deref() == Some(&*key.namespace)
-        || allowed().split(',').any(|name| name.trim() == key.to_string())
+        || allowed().split(',').any(|name| name.trim() == format!("{}/{}", key.namespace, queue.wire_name()))
 }
 
 /// What the broker is told. Pods and programs are none of its business: every queue is declared as one on a shared Broker. Pure.

@@ -98,6 +98,8 @@ fn another_team_takes_nothing_over_without_the_brokers_owner() {
     let allowed = "team-a/bills, team-b/bills".to_owned();
     main.metadata.annotations = Some([(labels::MAY_ADOPT.to_owned(), allowed)].into());
     assert!(may_adopt(&theirs, &main));
+    theirs.spec.queue_name = Some("payroll".into());
+    assert!(!may_adopt(&theirs, &main), "the same object asks for another queue");
 }
 
 #[test]
