@@ -9,6 +9,21 @@ use super::Driver;
 use crate::replication::Token;
 
 impl<T: Token> Driver<T> {
+    /// A broker that begins anew changes the number of its volume by itself, so an order that is repeated may still have the old one.
+    /// While the new node answers at that address, the order means it: to go back would leave the slot to a node that is gone.
+    pub(super) fn follow_new_volumes(&self, command: &mut CatalogueCommand) {
+        let CatalogueCommand::SetMembers { members } = command else { return };
+        for seat in self.catalogue().map(Catalogue::seats).unwrap_or_default() {
+            let Some((former, _)) = seat.former.filter(|_| !self.shared.is_away(seat.node())) else {
+                continue;
+            };
+            let old = (seat.member.slot, &seat.member.address, former);
+            if let Some(member) = members.iter_mut().find(|it| (it.slot, &it.address, it.volume) == old) {
+                member.volume = seat.member.volume;
+            }
+        }
+    }
+
     /// Whether every group has a majority of voters that are in reach, and that a command leaves where they are.
     pub(super) fn leaves_majority(&self, command: &CatalogueCommand) -> bool {
         let seats = self.catalogue().map(Catalogue::seats).unwrap_or_default();

@@ -53,11 +53,15 @@ impl<T: Token> Driver<T> {
             return;
         }
         match request {
-            Request::Catalogue(command) if !self.leaves_majority(&command) => {
-                let refused = Reply::Catalogue(Err(CatalogueRefusal::NoMajorityStays));
-                self.shared.out.replies.push((token, refused));
+            Request::Catalogue(mut command) => {
+                self.follow_new_volumes(&mut command);
+                if self.leaves_majority(&command) {
+                    self.call(token, GroupId::CATALOGUE, Work::Catalogue(command));
+                } else {
+                    let refused = Reply::Catalogue(Err(CatalogueRefusal::NoMajorityStays));
+                    self.shared.out.replies.push((token, refused));
+                }
             }
-            Request::Catalogue(command) => self.call(token, GroupId::CATALOGUE, Work::Catalogue(command)),
             Request::Send { queue, messages, bodies, home } => {
                 self.send(token, queue, messages, bodies, home);
             }

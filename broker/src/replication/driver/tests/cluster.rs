@@ -222,7 +222,10 @@ fn no_order_puts_most_voters_out_of_reach() {
     assert!(cluster.node(1).driver.membership().1, "the right order undoes the wrong one");
     cluster.nodes.remove(&2);
     cluster.pass(5_000);
-    assert!(!cluster.order([member(1), member(2), replaced(3)]), "another one is away");
+    assert!(
+        !cluster.order([member(1), member(2), Member { volume: 23, ..member(3) }]),
+        "another one is away"
+    );
 }
 
 #[test]

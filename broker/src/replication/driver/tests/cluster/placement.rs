@@ -263,6 +263,17 @@ fn a_cluster_says_that_it_lacks_a_voter_until_the_new_volume_votes() {
 }
 
 #[test]
+fn an_order_that_is_repeated_keeps_a_member_that_began_anew() {
+    let (mut cluster, _) = Cluster::of_three();
+    let node = cluster.replace(3);
+    cluster.pass(10_000);
+    assert!(cluster.order([1, 2, 3].map(member)));
+    cluster.pass(10_000);
+    assert!(cluster.node(1).driver.membership().1);
+    assert_eq!(cluster.voters(), [1, 2, node].into());
+}
+
+#[test]
 fn a_witness_stands_in_for_a_new_volume_that_is_too_small() {
     let mut cluster = Cluster::of_five(1);
     // Most of the voters that an empty replica knows of are gone then.
