@@ -39,6 +39,8 @@ pub struct MembersAnswer {
     pub volume: String,
     /// Number of this broker as a node; 0: it belongs to no cluster yet.
     pub node: u64,
+    /// Whether it has data that it does not trust, and waits for the others to take it in anew. `node` is 0 then.
+    pub distrusts_data: bool,
     /// Whether every shard has the members that were ordered, and nothing is on its way.
     pub settled: bool,
     /// Whether a volume was replaced, and the new one does not vote in its place yet. No other member should stop meanwhile.

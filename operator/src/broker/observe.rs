@@ -165,6 +165,11 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
     }
     for pod in pods.iter_mut().filter(|pod| !pod.ready) {
         let (reason, message) = match (said.get(&pod.ordinal), silent.get(&pod.ordinal)) {
+            (Some(said), _) if said.distrusts_data => {
+                let message = "it does not trust its data, and waits for that of the others; if they wait too, delete no claim, and \
+                               see docs/cluster.md#damaged-data";
+                (Reason::Starting, message.into())
+            }
             (Some(said), _) if said.node == 0 => {
                 (Reason::Starting, "its volume is empty, and it waits until the others take it in".into())
             }

@@ -109,6 +109,7 @@ pub(super) async fn answer(
     let answer = MembersAnswer {
         volume: format!("{:032x}", own.volume()),
         node: own.joined().borrow().as_ref().map_or(0, |identity| identity.node),
+        distrusts_data: own.is_lost(),
         settled: is_settled,
         degraded: is_degraded,
         replication_factor,

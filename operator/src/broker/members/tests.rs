@@ -47,6 +47,7 @@ fn said(pods: &str, seats: &str) -> BTreeMap<i32, MembersAnswer> {
         (
             ordinal,
             MembersAnswer {
+                distrusts_data: false,
                 volume,
                 node,
                 settled,
