@@ -114,6 +114,8 @@ impl Plan {
             checkpoint_entries: *pick(&mut rng, &[5, 50, 1_000]),
             checkpoint_bytes: *pick(&mut rng, &[10_000, 1 << 20]),
             batch_rows: *pick(&mut rng, &[30, 16_384, 16_384]),
+            // Few, so that crashes and snapshots meet queues that are half freed.
+            freed_rows: 16,
             snapshot_page_bytes: *pick(&mut rng, &[300, 3_000, 30_000, 1 << 20]),
             calm_ms: *pick(&mut rng, &[500, 5_000]),
             farewell_ms: *pick(&mut rng, &[0, 1_000, 30_000]),

@@ -106,6 +106,8 @@ pub struct Config {
     pub kept_max: usize,
     /// Bytes of one page of a snapshot; at least one row goes into each.
     pub snapshot_page_bytes: usize,
+    /// Rows of deleted and purged queues that a shard frees in one turn, about.
+    pub freed_rows: usize,
     /// Milliseconds in which no leader changed, before leads are shared out.
     pub calm_ms: u64,
     /// Milliseconds after its last vote in which a node that leaves goes on learning, unless it ends. Until then its
@@ -142,6 +144,7 @@ impl Config {
             checkpoint_bytes: 16 << 20,
             batch_rows: 16_384,
             kept_max: KEPT_MAX,
+            freed_rows: 4_096,
             snapshot_page_bytes: 1 << 20,
             // A node whose disk hangs again and again gets few back.
             calm_ms: 60_000,

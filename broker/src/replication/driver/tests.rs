@@ -248,6 +248,16 @@ fn a_stop_does_not_wait_for_what_falls_due() {
 }
 
 #[test]
+fn purged_queues_are_freed_as_fast_as_they_come() {
+    let mut bench = Bench::new(1);
+    let names = Vec::from_iter((0..500).map(|number| format!("q{number}")));
+    names.iter().for_each(|name| _ = bench.create(name));
+    let purge = |name: &String| CatalogueCommand::Purge { name: name.as_str().into(), wait_ms: 0 };
+    bench.settle(names.iter().map(|name| Input::Request(0, Request::Catalogue(purge(name)))).collect());
+    assert!(!bench.driver.groups[1].machine.shard().unwrap().has_remains());
+}
+
+#[test]
 fn a_stop_lets_a_purge_that_has_begun_end() {
     let mut bench = Bench::new(1);
     bench.create("q");

@@ -4,6 +4,7 @@ use std::mem;
 
 use cmq_engine::chunk::Pages;
 use cmq_engine::faults::{self, Fault};
+use cmq_engine::limits::CHUNK_MESSAGES;
 use cmq_engine::row::RowKey;
 
 use super::propose::expire_interval_ms;
@@ -19,8 +20,6 @@ use crate::storage::{Part, ScanLimit, Tree, Write};
 
 /// Rows of a dead incarnation that are deleted in one turn.
 const CLEAN_ROWS: ScanLimit = ScanLimit { rows: 256, bytes: 1 << 20 };
-/// Chunks or lanes of deleted queues that are freed in one turn.
-const CLEAN_UP_STEPS: usize = 8;
 /// How many times as many entries as usual stay for a member that is behind, where not all that it lacks does.
 const LAG_FACTOR: u64 = 16;
 
@@ -123,17 +122,20 @@ impl<T: Token> Group<T> {
             }
         }
         let prefix = self.prefix();
-        let steps = if self.may_free() { CLEAN_UP_STEPS } else { 0 };
-        for _ in 0..steps {
-            let Machine::Shard(shard) = &mut self.machine else { break };
-            if !shard.has_remains() {
-                break;
-            }
-            let mut pages = Pages::default();
-            if let Some(key) = shard.clean_up_page() {
+        // By rows, not by steps: clients can leave a thousand empty queues behind with each entry.
+        let mut rows_left = if self.may_free() { shared.config.freed_rows } else { 0 };
+        while rows_left > 0
+            && let Machine::Shard(shard) = &mut self.machine
+            && shard.has_remains()
+        {
+            let (mut pages, page, marked) = (Pages::default(), shard.clean_up_page(), shard.dirty_rows());
+            if let Some(key) = page {
                 self.pages.load(&[key], prefix, &*shared.store, shared.page_bytes(), &mut pages)?;
             }
             let effects = shard.clean_up(&pages);
+            let rows = effects.dead_bodies.len() + shard.dirty_rows() - marked;
+            rows_left =
+                rows_left.saturating_sub(rows.max(if page.is_some() { CHUNK_MESSAGES as usize } else { 1 }));
             self.take_effects(effects, self.applied().0, shared);
             self.dirty.add_entry(shared.world.monotonic_ms);
         }
