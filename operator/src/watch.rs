@@ -5,6 +5,7 @@ mod guarded;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, future, stream};
 use k8s_openapi::NamespaceResourceScope;
@@ -15,6 +16,7 @@ use kube::runtime::watcher::{self, Event, watcher};
 use kube::runtime::{Predicate, WatchStreamExt, predicates};
 use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
+use tokio::time::timeout;
 
 use crate::labels;
 use crate::wakes::Key;
@@ -22,6 +24,8 @@ pub(crate) use guarded::Guarded;
 
 /// Seconds after which a watch is opened anew: some load balancers drop idle connections silently after four minutes.
 pub const WATCH_SECONDS: u32 = 200;
+/// Time between two looks at whether a view is filled.
+const FILLED_LOOKS_EVERY: Duration = Duration::from_millis(100);
 
 /// Which objects the operator looks after.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,7 +115,12 @@ where
     /// When a writer is gone.
     pub async fn filled(&self) -> Result<(), reflector::store::WriterDropped> {
         for store in &self.stores {
-            store.wait_until_ready().await?;
+            // A store wakes only the last of the tasks that wait for it.
+            loop {
+                if let Ok(ready) = timeout(FILLED_LOOKS_EVERY, store.wait_until_ready()).await {
+                    break ready?;
+                }
+            }
         }
         Ok(())
     }
@@ -207,4 +216,33 @@ fn readable<K: Resource>(
         Event::InitDone => Some(Event::InitDone),
     });
     event.transpose()
+}
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::api::core::v1::ConfigMap;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn all_who_wait_for_a_view_go_on_when_it_is_filled() {
+        let (view, mut writers) = View::<ConfigMap>::new(&Scope::Cluster);
+        let waiting = [(); 3].map(|()| View { stores: view.stores.clone() });
+        let waiting = waiting.map(|view| tokio::spawn(async move { view.filled().await }));
+        tokio::task::yield_now().await;
+        writers[0].apply_watcher_event(&Event::InitDone);
+        timeout(Duration::from_secs(1), future::join_all(waiting)).await.unwrap();
+    }
+
+    #[test]
+    fn an_object_that_cannot_be_read_any_more_is_gone() {
+        let unreadable = || Guarded::<ConfigMap>::Unreadable(Box::default(), String::new());
+        for event in [Event::Apply, Event::Delete] {
+            assert!(matches!(
+                readable(Ok(event(unreadable())), |_| Some(ConfigMap::default())),
+                Some(Ok(Event::Delete(_)))
+            ));
+            assert!(readable(Ok(event(unreadable())), |_| None).is_none());
+        }
+    }
 }
