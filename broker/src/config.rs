@@ -157,6 +157,10 @@ pub struct Config {
     #[arg(long, env = "CMQ_UPGRADE_WAIT", value_name = "HOURS", default_value_t = UPGRADE_WAIT_HOURS,
           value_parser = whole(0..=365 * 24_u64))]
     pub upgrade_wait: u64,
+    /// Seconds from one scrub to the next. A scrub reads all data slowly, and reports damage. 0: never.
+    #[arg(long, env = "CMQ_SCRUB_INTERVAL", value_name = "SECONDS", default_value_t = 86_400,
+          value_parser = whole(0..=365 * 86_400_u64))]
+    pub scrub_interval: u64,
     /// Number of queues with metrics of their own. If there are more queues, those with the most messages have them. The
     /// sums cover all queues.
     #[arg(long, env = "CMQ_METRICS_QUEUES", value_name = "N", default_value_t = METRICS_QUEUES_DEFAULT,

@@ -236,8 +236,7 @@ fn plan(volume: &Volume, losses: &losses::Losses) -> Plan {
     let findings = findings::of(volume);
     let line = |finding: &Finding| format!("{}; {}", finding.what, finding.remedy);
     let mut lines: Vec<String> = findings.iter().map(line).collect();
-    let of_block = |block: &String| format!("{block} cannot be read; what is left is written anew");
-    lines.extend(losses.blocks.iter().map(of_block));
+    lines.extend(losses.tables.iter().map(|what| format!("{what}; what can be read is written anew")));
     lines.extend_from_slice(&losses.saved);
     let losses::Losses { messages, deleted, .. } = *losses;
     if messages > 0 {
@@ -251,7 +250,7 @@ fn plan(volume: &Volume, losses: &losses::Losses) -> Plan {
     let is_lossy = findings.iter().any(|finding| finding.is_lossy)
         || !losses.saved.is_empty()
         || !losses.lines.is_empty();
-    let rebuilds = is_lossy || !volume.survey.log_damage.is_empty() || !losses.blocks.is_empty();
+    let rebuilds = is_lossy || !volume.survey.log_damage.is_empty() || !losses.tables.is_empty();
     Plan { lines, rebuilds, is_lossy }
 }
 

@@ -426,12 +426,21 @@ pub struct Output<T> {
     pub replies: Vec<(T, Reply)>,
     /// Changes of the catalogue, in order.
     pub events: Vec<CatalogueEvent>,
+    /// Damage that the node has met, and goes on with.
+    pub damage: Option<StoreError>,
     /// The replica must stop; nothing else in this output may be used.
     pub fatal: Option<Fatal>,
 }
 
 impl<T> Default for Output<T> {
     fn default() -> Self {
-        Self { batch: None, messages: Vec::new(), replies: Vec::new(), events: Vec::new(), fatal: None }
+        Self {
+            batch: None,
+            messages: Vec::new(),
+            replies: Vec::new(),
+            events: Vec::new(),
+            damage: None,
+            fatal: None,
+        }
     }
 }

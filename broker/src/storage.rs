@@ -22,6 +22,7 @@ pub mod options;
 mod pace;
 pub mod pressure;
 mod recent;
+mod scrub;
 mod side_file;
 mod space;
 mod tables;

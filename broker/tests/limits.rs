@@ -161,6 +161,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("storage::options::LAST_RESERVE_BYTES", bytes(options::LAST_RESERVE_BYTES)),
         ("storage::options::NEARLY_FULL_BYTES", bytes(options::NEARLY_FULL_BYTES)),
         ("storage::options::MOVE_ROOM_BYTES", bytes(options::MOVE_ROOM_BYTES)),
+        ("storage::options::SCRUB_BYTES_PER_SECOND", bytes(options::SCRUB_BYTES_PER_SECOND)),
         ("storage::options::VOLUME_BYTES_MIN", bytes(options::VOLUME_BYTES_MIN)),
     ])
 }

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -166,6 +167,27 @@ fn wrong_files_are_shown_until_they_are_mended() {
             std::thread::sleep(Duration::from_millis(50));
         }
     }
+}
+
+#[test]
+fn damage_that_nobody_reads_is_shown() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = start(&dir, &["--scrub-interval", "1"]);
+    assert_eq!(broker.call("Action=CreateQueue&queueName=orders")["code"], 0);
+    let until = |series| {
+        let begun = Instant::now();
+        while page(&broker).value(series) == 0.0 {
+            assert!(begun.elapsed() < Duration::from_secs(60), "{series} stays 0");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    };
+    until("cmq_storage_scrubs_total");
+    assert_eq!(page(&broker).value("cmq_storage_damaged"), 0.0);
+    let log = fs::File::options().write(true).open(dir.path().join("data/db/log/00000000.log"));
+    log.unwrap().write_all_at(b"damage", 4096).unwrap();
+    until("cmq_storage_damaged");
+    assert!(broker.admin("/api/v1/broker").1.contains(r#""damaged":true"#));
+    assert_eq!(broker.call("Action=SendMessage&queueName=orders&msgBody=x")["code"], 0);
 }
 
 #[test]

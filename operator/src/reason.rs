@@ -102,6 +102,8 @@ reasons! {
         => "Nothing to do.",
     DiskFull: "A broker refuses sends because its volume is nearly full."
         => "Receive and delete messages, or raise spec.storage.size.",
+    DataDamaged: "A broker has found damaged data on its volume. It serves, but may end when it needs that data."
+        => "Do what the message says, soon.",
     NameConflict: "The operator must create an object whose name is in use."
         => "Delete the object that the message names, or choose another name.",
     Invalid: "The spec is wrong."

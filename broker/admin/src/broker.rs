@@ -18,6 +18,8 @@ pub struct BrokerInfo {
     pub ready: bool,
     /// Whether it takes sends; false on a full disk.
     pub takes_sends: bool,
+    /// Whether it knows of damaged data on its volume, and goes on.
+    pub damaged: bool,
     /// Queues on it.
     pub queues: u64,
     /// Bytes free on its volume.

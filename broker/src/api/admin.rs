@@ -39,7 +39,7 @@ use crate::metrics::Metrics;
 use backup::Body;
 use error::ApiError;
 
-pub use calls::{Console, Settings, VolumeRoom};
+pub use calls::{Console, Settings, VolumeState};
 
 /// Connections at once at most.
 pub const CONNECTIONS_MAX: usize = 256;

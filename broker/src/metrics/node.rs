@@ -29,6 +29,8 @@ pub struct NodeFigures {
     pub pressure: Option<StorePressure>,
     /// Whether the volume has room for more messages.
     pub takes_sends: bool,
+    /// Whether it is known to hold damaged data.
+    pub is_damaged: bool,
     /// How its memory is split.
     pub memory: Option<MemoryBudget>,
 }

@@ -9,7 +9,9 @@ use crate::storage::ROW_BYTES;
 pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
     let has_room = "Whether the volume has room for more messages.";
     let takes_sends = gauge("cmq_storage_takes_sends", has_room, f64::from(u8::from(figures.takes_sends)));
-    let Some(pressure) = &figures.pressure else { return vec![takes_sends] };
+    let has_damage = "Whether the broker knows of damaged data, and goes on.";
+    let damaged = gauge("cmq_storage_damaged", has_damage, f64::from(u8::from(figures.is_damaged)));
+    let Some(pressure) = &figures.pressure else { return vec![takes_sends, damaged] };
     let by_tree = |counts: [usize; 3]| {
         let trees = ["log", "state", "meta"].iter().zip(counts);
         trees.map(|(tree, count)| gauge_of(&[("tree", tree)], count as f64)).collect()
@@ -56,12 +58,12 @@ pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
             "Compactions that were forced to win space back.",
             pressure.forced_compactions as f64,
         ),
-        gauge(
-            "cmq_storage_damaged",
-            "Whether damaged data was met since the start.",
-            f64::from(u8::from(
-                pressure.damaged_reads > 0 || figures.driver.groups.iter().any(|group| group.is_damaged),
-            )),
+        damaged,
+        counter("cmq_storage_scrubs_total", "Passes of the scrub over all files.", pressure.scrubs as f64),
+        counter(
+            "cmq_storage_scrubbed_bytes_total",
+            "Bytes that the scrub has read.",
+            pressure.scrubbed_bytes as f64,
         ),
         counter(
             "cmq_storage_durable_batches_total",

@@ -29,8 +29,8 @@ pub(super) struct Losses {
     pub(super) deleted: u64,
     /// Messages and queues that are kept, but not as they were.
     pub(super) saved: Vec<String>,
-    /// Blocks of tables that cannot be read, whether or not anything that is needed lies in them.
-    pub(super) blocks: Vec<String>,
+    /// What is wrong with tables, whether or not anything that is needed lies in them.
+    pub(super) tables: Vec<String>,
     /// Chunks that need a substitute, by the position of their shard among the groups.
     pub(super) chunks: Vec<(usize, ChunkKey)>,
 }
@@ -65,11 +65,14 @@ pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreErro
         }
     }
     let mut losses = search.losses;
-    // Also where no group has its rows: a merge of tables reads them all.
-    for tree in [Tree::Log, Tree::State, Tree::Meta] {
-        let gaps = image.salvage(tree, &[0], &[0xff; KEY_BYTES_MAX], |_, _| ());
-        let blocks = gaps.iter().filter(|gap| gap.row().is_none());
-        losses.blocks.extend(blocks.map(|_| format!("a block of a table of {tree:?}")));
+    losses.tables = image.damaged_tables()?.iter().map(ToString::to_string).collect();
+    // A block may have been wrong before its file was written. Also where no group has its rows: a merge of tables reads them all.
+    if losses.tables.is_empty() {
+        for tree in [Tree::Log, Tree::State, Tree::Meta] {
+            let gaps = image.salvage(tree, &[0], &[0xff; KEY_BYTES_MAX], |_, _| ());
+            let blocks = gaps.iter().filter(|gap| gap.row().is_none());
+            losses.tables.extend(blocks.map(|_| format!("a block of a table of {tree:?} cannot be read")));
+        }
     }
     image.check_reads()?;
     if losses.lines.len() >= NAMED_MAX {

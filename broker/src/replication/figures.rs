@@ -100,8 +100,6 @@ pub struct GroupFigures {
     pub is_changing: bool,
     /// Whether another replica had another state after the same entry, since this process started.
     pub has_differed: bool,
-    /// Whether this replica has met damage, and goes on.
-    pub is_damaged: bool,
     /// Bytes that came by snapshots and by fetching, since this process started.
     pub copied_bytes: usize,
     /// Term of the Raft protocol.

@@ -196,6 +196,9 @@ impl Turning {
             if let Some(fatal) = output.fatal {
                 return Err(fatal);
             }
+            if let Some(damage) = &output.damage {
+                self.store.note_failure(damage);
+            }
             if let Some((batch, _)) = output.batch {
                 self.inbox.commit.begin();
                 self.committer.submit(batch);

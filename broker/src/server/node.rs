@@ -176,7 +176,8 @@ fn open(
         // A broker that runs alone has made no files yet, which a restore would take for data.
         return Err(Failure::NoCluster { dir: config.data_dir.clone(), wanted });
     }
-    let store = DiskStore::open(&Options::new(&config.data_dir, budget))?;
+    let scrub_interval = (config.scrub_interval > 0).then(|| Duration::from_secs(config.scrub_interval));
+    let store = DiskStore::open(&Options { scrub_interval, ..Options::new(&config.data_dir, budget) })?;
     let cluster_id = u128::from_be_bytes(random()?).max(1);
     let alone = driver::Config::standalone(config.shards, (cluster_id, random()?));
     let driver = driver::Config {

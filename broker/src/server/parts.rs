@@ -18,7 +18,7 @@ use super::node::{self, Meeting};
 use super::signals::Signals;
 use crate::access::{self, Access};
 use crate::api;
-use crate::api::admin::{Console, Settings, VolumeRoom};
+use crate::api::admin::{Console, Settings, VolumeState};
 use crate::api::http::limits::Limits;
 use crate::config::{Config, Switch};
 use crate::declare::{Declarer, Loaded};
@@ -163,8 +163,9 @@ impl Parts {
         if let Some(wanted) = self.config.cluster_id {
             check_cluster(service, &self.config.data_dir, wanted).await?;
         }
-        console.open(service.clone(), move || VolumeRoom {
+        console.open(service.clone(), move || VolumeState {
             takes_sends: store.room() == Room::AboveReserve,
+            is_damaged: store.is_damaged(),
             free_bytes: store.free_bytes(),
             total_bytes: store.total_bytes(),
         });
@@ -343,6 +344,7 @@ fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_m
             let mut figures = service.figures(queues_max).await?;
             figures.memory = Some(budget);
             figures.takes_sends = store.room() == Room::AboveReserve;
+            figures.is_damaged = store.is_damaged();
             // It waits while the tables sync. On a disk that hangs, that must cost one thread, and no worker.
             let pressure = async {
                 let lock = reading.lock_owned().await;

@@ -15,6 +15,7 @@ use super::disk::DiskStore;
 use super::keeper::Keeper;
 use super::mover::Mover;
 use super::options::{COMMIT_BYTES_MAX, ROOM_CHECK_BYTES};
+use super::scrub::Scrubber;
 use super::{Batch, StoreError};
 pub(super) use queue::Queue;
 
@@ -35,7 +36,7 @@ pub struct Committer {
     store: DiskStore,
     queue: Arc<Queue>,
     thread: Option<JoinHandle<()>>,
-    helpers: Option<(Keeper, Mover)>,
+    helpers: Option<(Keeper, Mover, Option<Scrubber>)>,
 }
 
 impl Committer {
@@ -47,6 +48,8 @@ impl Committer {
         let queue = Arc::new(Queue::new(store.last_batch()));
         let keeper = Keeper::start(store.clone(), queue.clone())?;
         let mover = Mover::start(store.clone(), queue.clone())?;
+        let scrubber =
+            store.scrub_interval().map(|every| Scrubber::start(store.clone(), every)).transpose()?;
         let mut worker = Worker {
             store: store.clone(),
             queue: queue.clone(),
@@ -58,7 +61,7 @@ impl Committer {
             .name("committer".to_owned())
             .spawn(move || worker.run_to_the_end())
             .map_err(|error| StoreError::Io("start the committer", error.to_string()))?;
-        Ok(Self { store, queue, thread: Some(thread), helpers: Some((keeper, mover)) })
+        Ok(Self { store, queue, thread: Some(thread), helpers: Some((keeper, mover, scrubber)) })
     }
 
     /// Hands over a batch. Batches come in the order of their numbers, without gaps. Blocks while more than
@@ -84,7 +87,8 @@ impl Committer {
         self.queue.close();
         let committed =
             thread.join().map_err(|_| StoreError::Io("commit", "the committer panicked".to_owned()));
-        if let Some((keeper, mover)) = self.helpers.take() {
+        if let Some((keeper, mover, scrubber)) = self.helpers.take() {
+            scrubber.into_iter().for_each(Scrubber::stop);
             mover.stop();
             keeper.stop();
         }

@@ -17,10 +17,11 @@ mod tests;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LockResult, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::budget::MemoryBudget;
 use super::files::DirLock;
+use super::log::check::WrittenLife;
 use super::log::segment::Segment;
 use super::log::{Files, Log};
 use super::offline::Guard;
@@ -57,6 +58,7 @@ struct Inner {
     memory: MemoryBudget,
     reclaim: ReclaimPolicy,
     merges_first_below_bytes: u64,
+    scrub_interval: Option<Duration>,
     /// The newest batch at the open.
     last_batch: u64,
     /// The newest batch that is known to be synced.
@@ -148,6 +150,18 @@ impl DiskStore {
         self.inner.space.total()
     }
 
+    /// Whether a read has met damage since the open, or the last pass of the scrub found some. Costs nothing.
+    pub fn is_damaged(&self) -> bool {
+        self.counters().is_damaged()
+    }
+
+    /// Takes note of why rows could not be used, for [`Self::is_damaged`].
+    pub fn note_failure(&self, error: &StoreError) {
+        if error.is_damage() {
+            self.counters().met_damage();
+        }
+    }
+
     /// Figures for metrics. Blocks while the tables sync: not for an async task, and not for every message.
     pub fn pressure(&self) -> StorePressure {
         // The index is let go at once: the tables may keep us waiting for several syncs, and commits would wait too.
@@ -198,6 +212,15 @@ impl DiskStore {
 
     pub(super) fn merges_first_below_bytes(&self) -> u64 {
         self.inner.merges_first_below_bytes
+    }
+
+    pub(super) fn scrub_interval(&self) -> Option<Duration> {
+        self.inner.scrub_interval
+    }
+
+    /// What the log holds now. Waits for a commit that is under way.
+    pub(super) fn written_lives(&self) -> Vec<WrittenLife> {
+        entered(self.inner.log.lock()).written(&self.recent().segments())
     }
 
     pub(super) fn check_directory(&self) -> Result<(), StoreError> {

@@ -44,8 +44,12 @@ pub(super) fn sync_dir(dir: &Path) -> Result<(), StoreError> {
 /// Makes reads return what is on the disk. A process that was killed may have left what it never synced. And after a sync has failed,
 /// Linux keeps the pages in its cache, but never writes them.
 pub(super) fn sync_and_uncache(file: &File, path: &Path) -> Result<(), StoreError> {
-    let uncache = |()| Ok(fadvise(file, 0, None, Advice::DontNeed)?);
-    file.sync_all().and_then(uncache).map_err(|error| io_error("sync a file", path, &error))
+    file.sync_all().and_then(|()| uncache(file)).map_err(|error| io_error("sync a file", path, &error))
+}
+
+/// Takes what is synced of a file out of the page cache.
+pub(super) fn uncache(file: &File) -> io::Result<()> {
+    Ok(fadvise(file, 0, None, Advice::DontNeed)?)
 }
 
 /// The lock of a data directory. It ends when this is dropped, or the process is killed.

@@ -11,6 +11,7 @@
 //! A frame is written only after the one before was synced. So when a frame is not whole, and a later one is, the broken one
 //! had been synced: that is damage. Without a later one it is the end that a crash tore, which nobody was told of.
 
+pub(super) mod check;
 mod files;
 pub(super) mod frame;
 pub(super) mod replay;

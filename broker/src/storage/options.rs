@@ -21,6 +21,8 @@ pub struct Options {
     pub merges_first_below_bytes: u64,
     /// Size of a file of the log. Tests take less than [`SEGMENT_BYTES`].
     pub segment_bytes: u64,
+    /// How often all files are read to find damage. None: never.
+    pub scrub_interval: Option<Duration>,
 }
 
 impl Options {
@@ -32,6 +34,7 @@ impl Options {
             reclaim: ReclaimPolicy::default(),
             merges_first_below_bytes: 4 * RESERVE_BYTES,
             segment_bytes: SEGMENT_BYTES,
+            scrub_interval: None,
         };
         #[cfg(feature = "test-faults")]
         if std::env::var_os("CMQ_TEST_SMALL_STORE").is_some() {
@@ -148,6 +151,13 @@ const _: () = assert!(
 pub const KEEPER_INTERVAL: Duration = Duration::from_millis(250);
 /// Free space is also looked at after this many written bytes.
 pub(super) const ROOM_CHECK_BYTES: u64 = 16 * MIB;
+
+/// When the first scrub begins, unless its interval is shorter. A broker that has just started has other work.
+pub const SCRUB_FIRST_AFTER: Duration = Duration::from_secs(600);
+/// What the scrub reads at most, in bytes a second.
+pub const SCRUB_BYTES_PER_SECOND: u64 = 8 * MIB;
+/// The scrub reads during at most one part in so many of the time.
+pub const SCRUB_TIME_PART: u32 = 20;
 
 /// Table files that fjall keeps open.
 pub(super) const OPEN_FILES_MAX: usize = 512;

@@ -1,9 +1,7 @@
 //! Figures about the store for the metrics, and for those who decide whether to slow down.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
-
-use super::StoreError;
 
 /// One look at the store. All sizes in bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,8 +38,10 @@ pub struct StorePressure {
     pub moved_rows: u64,
     /// Compactions that were forced to win space back.
     pub forced_compactions: u64,
-    /// Reads that met damaged data.
-    pub damaged_reads: u64,
+    /// Passes of the scrub that have ended.
+    pub scrubs: u64,
+    /// Bytes that the scrub has read.
+    pub scrubbed_bytes: u64,
 }
 
 /// What a histogram held at one moment, in the form that Prometheus takes.
@@ -109,7 +109,11 @@ pub(super) struct Counters {
     forced_compactions: AtomicU64,
     deletes: AtomicU64,
     moved: AtomicU64,
-    damaged_reads: AtomicU64,
+    scrubs: AtomicU64,
+    scrubbed_bytes: AtomicU64,
+    /// Whether the scrub has found something in this pass, or in the one before.
+    has_scrub_failed: AtomicBool,
+    has_met_damage: AtomicBool,
 }
 
 impl Counters {
@@ -122,7 +126,10 @@ impl Counters {
             forced_compactions: AtomicU64::new(0),
             deletes: AtomicU64::new(0),
             moved: AtomicU64::new(0),
-            damaged_reads: AtomicU64::new(0),
+            scrubs: AtomicU64::new(0),
+            scrubbed_bytes: AtomicU64::new(0),
+            has_scrub_failed: AtomicBool::new(false),
+            has_met_damage: AtomicBool::new(false),
         }
     }
 
@@ -153,8 +160,25 @@ impl Counters {
         self.forced_compactions.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(super) fn read_failed(&self, error: &StoreError) {
-        self.damaged_reads.fetch_add(u64::from(error.is_damage()), Ordering::Relaxed);
+    pub(super) fn scrubbed(&self, bytes: usize) {
+        self.scrubbed_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    pub(super) fn scrub_failed(&self) {
+        self.has_scrub_failed.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn scrub_ended(&self, is_sound: bool) {
+        self.has_scrub_failed.store(!is_sound, Ordering::Relaxed);
+        self.scrubs.fetch_add(1, Ordering::Release);
+    }
+
+    pub(super) fn met_damage(&self) {
+        self.has_met_damage.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_damaged(&self) -> bool {
+        self.has_met_damage.load(Ordering::Relaxed) || self.has_scrub_failed.load(Ordering::Relaxed)
     }
 
     pub(super) fn fill(&self, pressure: &mut StorePressure) {
@@ -162,7 +186,8 @@ impl Counters {
         pressure.commit_batches = self.batches.figures();
         pressure.commit_bytes = self.bytes.figures();
         pressure.commits_held_back = self.held_back.load(Ordering::Relaxed);
-        pressure.damaged_reads = self.damaged_reads.load(Ordering::Relaxed);
+        pressure.scrubs = self.scrubs.load(Ordering::Acquire);
+        pressure.scrubbed_bytes = self.scrubbed_bytes.load(Ordering::Relaxed);
         pressure.moved_rows = self.moved.load(Ordering::Relaxed);
         pressure.forced_compactions = self.forced_compactions.load(Ordering::Relaxed);
     }

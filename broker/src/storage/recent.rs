@@ -102,6 +102,11 @@ impl Recent {
         self.lives.len()
     }
 
+    /// Their segments, oldest first.
+    pub(super) fn segments(&self) -> Vec<Arc<Segment>> {
+        self.lives.values().map(|life| life.segment.clone()).collect()
+    }
+
     /// The oldest life; lives before [`Recent::written_life`] get no more rows.
     pub(super) fn oldest_life(&self) -> u32 {
         self.lives.keys().next().copied().unwrap_or(self.written)

@@ -3,6 +3,7 @@
 //! Rows come only as sorted runs that the mover writes, so fjall's own journal and memtables stay empty: what is here is synced,
 //! and what is not here yet is still in the log.
 
+mod check;
 mod compactor;
 mod options;
 pub(super) mod rewrite;

@@ -10,7 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use super::certificates::Standing;
 use super::pods::{PodView, Trouble};
 use super::refusal::Refusal;
-use super::volumes::{ClaimView, Growth};
+use super::volumes::{ClaimView, Growth, REPLACING_PODS};
 use super::{backup, cluster, members, roll};
 use crate::admin::BrokerInfo;
 use crate::condition::{ConditionType, Finding, State, merge};
@@ -282,10 +282,32 @@ fn deleted_volume(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Optio
     let claim = outcome.claims.iter().find(|claim| claim.ordinal < spec.replicas && claim.ending)?;
     let pod = names::pod(name, claim.ordinal);
     let advice = match spec.replicas {
-        ..3 => format!("its data goes when {pod} ends; scale to 3 pods first, and delete {pod} then"),
+        ..REPLACING_PODS => {
+            format!("its data goes when {pod} ends; scale to 3 pods first, and delete {pod} then")
+        }
         _ => format!("{pod} gets a new volume with the data of the others, once all pods serve"),
     };
     Some((Reason::VolumeDeleted, format!("{} is being deleted: {advice}", claim.name)))
+}
+
+/// The pods that serve with damaged data, and what helps. While a claim is being deleted, that is the greater news.
+fn damaged_volumes(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<String> {
+    let infos = || outcome.infos.iter().filter_map(|(ordinal, info)| Some((*ordinal, info.as_ref().ok()?)));
+    let damaged = Vec::from_iter(infos().filter(|(_, info)| info.damaged).map(|(ordinal, _)| ordinal));
+    if damaged.is_empty() || deleted_volume(name, spec, outcome).is_some() {
+        return None;
+    }
+    let others_have_all = spec.replicas >= REPLACING_PODS
+        && outcome.members == Some(members::Step::Settled)
+        && count(infos().count()) == spec.replicas;
+    let advice = match damaged[..] {
+        [only] if others_have_all => {
+            format!("delete the claim {}, and the pod gets the data of the others", names::claim(name, only))
+        }
+        _ => "delete no claim yet, and see docs/repair.md#the-scrub".into(),
+    };
+    let pods = Vec::from_iter(damaged.iter().map(|ordinal| names::pod(name, *ordinal)));
+    Some(format!("damaged data on the volume of {}: {advice}", pods.join(", ")))
 }
 
 /// What helps when pods are back at the last revision.
@@ -405,6 +427,9 @@ fn storage(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
     {
         let message = format!("{} refuses sends until its volume has room again", names::pod(name, *ordinal));
         return finding(State::False, Reason::DiskFull, message);
+    }
+    if let Some(message) = damaged_volumes(name, spec, outcome) {
+        return finding(State::False, Reason::DataDamaged, message);
     }
     if let Some(Growth::Refused(refusal)) = &outcome.growth {
         return finding(State::False, refusal.reason, refusal.message.clone());

@@ -247,7 +247,8 @@ fn bind(found: &Found<'_>, findings: &mut Vec<Finding>) {
 pub(super) fn volume_trouble(broker: &Broker) -> Option<(Reason, &str)> {
     let said = condition::find(&broker.status.as_ref()?.conditions, ConditionType::StorageReady)?;
     let reason = Reason::named(&said.reason)?;
-    matches!(reason, Reason::DiskFull | Reason::VolumeDeleted).then_some((reason, &said.message))
+    matches!(reason, Reason::DiskFull | Reason::DataDamaged | Reason::VolumeDeleted)
+        .then_some((reason, &said.message))
 }
 
 /// Whether a Broker takes any call, though its spec names access keys.

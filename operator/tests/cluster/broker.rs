@@ -265,6 +265,7 @@ impl Brokers {
             leads: self.leads.get(&process.pod).copied().unwrap_or(0),
             ready: !self.behind.contains(&process.pod),
             takes_sends: !self.are_full,
+            damaged: false,
             queues: self.clusters[&cluster_id].queues.len() as u64,
             cluster_id,
             free_bytes: 5 << 30,

@@ -18,7 +18,7 @@ const SIDE_FILE_US: u64 = 1_000_000;
 impl World {
     /// Does what a turn wants done. A crash may come in between.
     pub(super) fn carry_out(&mut self, id: NodeId, output: Output<OperationId>) {
-        let Output { batch, mut messages, mut replies, events: _, fatal: _ } = output;
+        let Output { batch, mut messages, mut replies, events: _, damage: _, fatal: _ } = output;
         let Some(process) = self.node(id).process() else { return };
         let number = process.number;
         let doom = process.doom.filter(|_| batch.is_some());

@@ -91,7 +91,7 @@ impl World {
         process.turned_us = now_us;
         let is_idle = is_idle && is_early && output.batch.is_none() && output.messages.is_empty();
         process.idle_turns = if is_idle { process.idle_turns + 1 } else { 0 };
-        let (is_spinning, is_damaged) = (process.idle_turns > IDLE_TURNS_MAX, process.driver.is_damaged());
+        let is_spinning = process.idle_turns > IDLE_TURNS_MAX;
         if let Some(row) = self.node(id).disk.misread() {
             return self
                 .find("a row is read while a batch in flight touches it", format!("node {id}: {row}"));
@@ -99,7 +99,7 @@ impl World {
         if let Some(fatal) = &output.fatal {
             return self.process_is_fatal(id, fatal);
         }
-        if is_damaged && !self.node(id).disk.damage_found() {
+        if output.damage.is_some() && !self.node(id).disk.damage_found() {
             return self.find(
                 "a replica gives up",
                 format!("node {id} goes on with damage that is not of its disk"),

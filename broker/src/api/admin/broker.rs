@@ -2,7 +2,7 @@
 
 use cmq_admin::{BrokerInfo, BrokerTls, EngineInfo, EngineWait, LastBackup, LoadedCertificate};
 
-use super::VolumeRoom;
+use super::VolumeState;
 use crate::hex;
 use crate::service::Service;
 use crate::service::types::ServiceError;
@@ -12,7 +12,7 @@ use crate::tls::Facts;
 pub(super) async fn info(
     service: &Service,
     ready: bool,
-    volume: VolumeRoom,
+    volume: VolumeState,
     tls: [Option<Facts>; 2],
     last_backup: Option<LastBackup>,
 ) -> Result<BrokerInfo, ServiceError> {
@@ -33,6 +33,7 @@ pub(super) async fn info(
         leads: service.leads().await?,
         ready,
         takes_sends: volume.takes_sends,
+        damaged: volume.is_damaged,
         queues: service.queue_count() as u64,
         free_bytes: volume.free_bytes,
         volume_bytes: volume.total_bytes,

@@ -54,14 +54,16 @@ pub struct Settings {
 
 struct Opened {
     service: Service,
-    volume: Box<dyn Fn() -> VolumeRoom + Send + Sync>,
+    volume: Box<dyn Fn() -> VolumeState + Send + Sync>,
 }
 
-/// Room on the volume.
+/// How it stands with the volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct VolumeRoom {
+pub struct VolumeState {
     /// Whether it has room for more messages.
     pub takes_sends: bool,
+    /// Whether it is known to hold damaged data.
+    pub is_damaged: bool,
     /// Bytes that are free.
     pub free_bytes: u64,
     /// Bytes in all.
@@ -97,7 +99,7 @@ impl Console {
     }
 
     /// Says that the broker is open. The first one stays.
-    pub fn open(&self, service: Service, volume: impl Fn() -> VolumeRoom + Send + Sync + 'static) {
+    pub fn open(&self, service: Service, volume: impl Fn() -> VolumeState + Send + Sync + 'static) {
         // A process has one broker.
         let _ = self.opened.set(Opened { service, volume: Box::new(volume) });
     }

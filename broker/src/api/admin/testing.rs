@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::{Console, Settings, VolumeRoom, serve};
+use super::{Console, Settings, VolumeState, serve};
 use crate::metrics::Metrics;
 use crate::replication::runtime::NodeHandle;
 use crate::service::types::{Outgoing, ReceivedMessage, ServiceError};
@@ -47,7 +47,7 @@ impl Broker {
         let running = TestNode::start(shards, Rules::default()).await;
         let (node, service) = (running.handle.clone(), running.service.clone());
         let console = Arc::new(console);
-        let volume = VolumeRoom { takes_sends: true, free_bytes: 1, total_bytes: 2 };
+        let volume = VolumeState { takes_sends: true, is_damaged: false, free_bytes: 1, total_bytes: 2 };
         console.open(service.clone(), move || volume);
 
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

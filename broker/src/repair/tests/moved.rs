@@ -193,6 +193,26 @@ fn messages_of_which_no_row_tells_go_to_a_new_queue() {
     });
 }
 
+/// Otherwise the scrub would report it for ever.
+#[test]
+fn a_damaged_table_whose_rows_can_all_be_read_is_repaired() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    move_oldest(dir);
+    let mut tables = std::fs::read_dir(database(dir).join("trees/keyspaces/1/tables")).unwrap();
+    let path = tables.next().unwrap().unwrap().path();
+    let mut bytes = std::fs::read(&path).unwrap();
+    // The length of the table of contents, which nobody reads.
+    *bytes.last_mut().unwrap() ^= 1;
+    std::fs::write(path, bytes).unwrap();
+
+    assert!(!repair(&arguments(dir, false, false)).unwrap(), "it found nothing");
+    assert!(repair(&arguments(dir, true, false)).unwrap());
+    assert!(repair(&arguments(dir, false, false)).unwrap(), "something is left");
+    run(dir, |node| assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT)));
+}
+
 /// A merge of the tables meets it all the same, and the broker then names the repair.
 #[test]
 fn a_damaged_block_of_rows_that_nobody_needs_is_repaired() {

@@ -1,15 +1,9 @@
 //! Whether a node ends for damage that it could go on with (`group/damage.rs`).
 
 use super::Driver;
-use crate::replication::group::Group;
 use crate::replication::{Fatal, Token};
 
 impl<T: Token> Driver<T> {
-    /// Whether this node has met damage, and goes on.
-    pub fn is_damaged(&self) -> bool {
-        self.groups.iter().any(Group::is_damaged)
-    }
-
     /// Fails with the damage of this turn if the others can replace the data of this node. Otherwise they need its vote.
     pub(super) fn end_if_damaged(&mut self) -> Result<(), Fatal> {
         let Some(error) = self.shared.damage.take() else { return Ok(()) };
@@ -24,6 +18,7 @@ impl<T: Token> Driver<T> {
             "{error}: this broker goes on, because the others have no majority without it; see \
              docs/cluster.md#damaged-data"
         );
+        self.shared.out.damage = Some(error);
         Ok(())
     }
 }

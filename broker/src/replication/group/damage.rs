@@ -24,11 +24,6 @@ impl<T: Token> Group<T> {
         }
     }
 
-    /// Whether damage was met since the start.
-    pub(crate) fn is_damaged(&self) -> bool {
-        self.damaged_until_ms > 0
-    }
-
     /// Whether damage was met a moment ago. The replica then sends no snapshots or pages, and lets another one lead, which can.
     pub(super) fn has_met_damage(&self, shared: &Shared<T>) -> bool {
         shared.world.monotonic_ms < self.damaged_until_ms

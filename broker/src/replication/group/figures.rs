@@ -23,7 +23,6 @@ impl<T: Token> Group<T> {
         GroupFigures {
             is_serving: self.is_serving(),
             is_changing: !placement.wanted().is_empty() && !self.has_settled(placement),
-            is_damaged: self.is_damaged(),
             has_differed: self.hashes.is_reported,
             copied_bytes: self.copied_bytes,
             term: self.raw.raft.term,

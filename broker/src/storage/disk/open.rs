@@ -140,6 +140,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
             memory: options.memory,
             reclaim: options.reclaim,
             merges_first_below_bytes: options.merges_first_below_bytes,
+            scrub_interval: options.scrub_interval,
             last_batch: end.next.batch,
             durable: AtomicU64::new(end.next.batch),
             space: Space::look(dir)?,

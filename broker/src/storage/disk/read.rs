@@ -16,7 +16,7 @@ use super::DiskStore;
 impl Store for DiskStore {
     fn get(&self, tree: Tree, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         get(|key| self.recent().get(tree, key), self.tables(), tree, key)
-            .inspect_err(|error| self.counters().read_failed(error))
+            .inspect_err(|error| self.note_failure(error))
     }
 
     fn scan(
@@ -27,7 +27,7 @@ impl Store for DiskStore {
         limit: ScanLimit,
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
         scan(|from, to, max| self.recent().scan(tree, from, to, max), self.tables(), tree, (from, to), limit)
-            .inspect_err(|error| self.counters().read_failed(error))
+            .inspect_err(|error| self.note_failure(error))
     }
 
     fn part_end(&self, tree: Tree, from: &[u8]) -> Option<Bytes> {

@@ -14,6 +14,7 @@ use super::*;
 mod crash;
 mod damage;
 mod power;
+mod scrub;
 mod space;
 
 fn options(dir: &Path) -> Options {

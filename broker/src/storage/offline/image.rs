@@ -52,7 +52,7 @@ pub struct Image {
     /// The first read that failed for another reason than damage.
     refusal: OnceLock<StoreError>,
     origin: PathBuf,
-    _copy: tempfile::TempDir,
+    copy: tempfile::TempDir,
 }
 
 impl std::fmt::Debug for Image {
@@ -86,7 +86,7 @@ impl Image {
         log.read(|segment, rows| recent.apply(segment.life(), &rows))?;
         let has_gaps =
             survey.log_batch < survey.synced() || survey.log_damage.iter().any(|damage| damage.is_gap);
-        Ok(Self { tables, recent, log, has_gaps, refusal: OnceLock::new(), origin: from, _copy: copy })
+        Ok(Self { tables, recent, log, has_gaps, refusal: OnceLock::new(), origin: from, copy })
     }
 
     /// Whether writes are missing without a trace. The rows are then not those of one moment: any may be old, or missing.
@@ -100,6 +100,17 @@ impl Image {
     /// The operating system has refused a read: the row may be whole.
     pub fn check_reads(&self) -> Result<(), StoreError> {
         self.refusal.get().cloned().map_or(Ok(()), Err)
+    }
+
+    /// What is wrong with the files of tables, also where all their rows can be read.
+    ///
+    /// # Errors
+    /// When the operating system refuses.
+    pub fn damaged_tables(&self) -> Result<Vec<StoreError>, StoreError> {
+        let (files, copy) = (self.tables.files(), self.copy.path().join("trees"));
+        let errors = files.iter().filter_map(|table| self.tables.check(table, &mut |_| true).err());
+        let errors = errors.map(|error| renamed(error, &copy, &self.origin));
+        errors.map(|error| if error.is_damage() { Ok(error) } else { Err(error) }).collect()
     }
 
     fn noted<R>(&self, read: Result<R, StoreError>) -> Result<R, StoreError> {
@@ -309,6 +320,7 @@ fn renamed(error: StoreError, copy: &Path, origin: &Path) -> StoreError {
         StoreError::Damaged { place, detail } => {
             StoreError::Damaged { place: name(place), detail: name(detail) }
         }
+        StoreError::Io(what, detail) => StoreError::Io(what, name(detail)),
         other => other,
     }
 }

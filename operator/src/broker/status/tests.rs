@@ -106,6 +106,25 @@ fn storage_is_not_ready_between_two_replaced_volumes() {
 }
 
 #[test]
+fn a_damaged_volume_is_given_up_only_while_the_others_have_everything() {
+    let info = |ordinal, damaged| (ordinal, Ok(BrokerInfo { damaged, ..BrokerInfo::default() }));
+    let (one, two) =
+        ([info(0, false), info(1, true), info(2, false)], [info(0, true), info(1, true), info(2, false)]);
+    for (what, replicas, infos, members, deletes) in [
+        ("all is well beside", 3, &one[..], members::Step::Settled, true),
+        ("two pods", 2, &one[..2], members::Step::Settled, false),
+        ("one is away", 3, &one[..2], members::Step::Settled, false),
+        ("one is being filled", 3, &one, members::Step::Changing, false),
+        ("two are damaged", 3, &two, members::Step::Settled, false),
+    ] {
+        let outcome = Outcome { infos, members: Some(members), ..Outcome::default() };
+        let said =
+            damaged_volumes("orders", &broker(json!({ "replicas": replicas })).spec, &outcome).unwrap();
+        assert_eq!(said.contains("delete the claim data-orders-cmq-1"), deletes, "{what}: {said}");
+    }
+}
+
+#[test]
 fn the_same_look_gives_the_same_status() {
     let (pods, claims) = ([pod(false, "a", Some((Reason::CrashLooping, "no room")))], [claim()]);
     let mut broker = broker(json!({}));
@@ -128,6 +147,7 @@ fn a_table_of_looks() {
     let pending = [ClaimView { bound: false, capacity: 0, ..claim() }];
     let growing = [ClaimView { capacity: 5 << 30, ..claim() }];
     let full = [(0, Ok(BrokerInfo { ready: true, takes_sends: false, ..BrokerInfo::default() }))];
+    let damaged = [(0, Ok(BrokerInfo { takes_sends: true, damaged: true, ..BrokerInfo::default() }))];
     let silent = [(0, Err("orders-cmq-0 cannot be reached".to_owned()))];
     let deleted = [ClaimView { ending: true, ..claim() }];
     let refusal = |reason, recoverable| Some(Refusal { reason, message: "x".into(), recoverable });
@@ -270,6 +290,18 @@ fn a_table_of_looks() {
             &plain,
             Outcome { infos: &full, ..settled(&serving, &claims) },
             vec!["Ready=True/DiskFull", "StorageReady=False/DiskFull"],
+        ),
+        (
+            "damaged data",
+            &plain,
+            Outcome { infos: &damaged, ..settled(&serving, &claims) },
+            vec!["Ready=True/DataDamaged", "StorageReady=False/DataDamaged"],
+        ),
+        (
+            "a damaged volume is being deleted",
+            &plain,
+            Outcome { infos: &damaged, ..settled(&serving, &deleted) },
+            vec!["Ready=True/VolumeDeleted", "StorageReady=False/VolumeDeleted"],
         ),
         (
             "stopping",

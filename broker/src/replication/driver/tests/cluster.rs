@@ -36,6 +36,8 @@ struct ClusterOf<T> {
     /// Whether all that is said about bodies gets lost.
     loses_bodies: bool,
     replies: Vec<Reply>,
+    /// Nodes that have gone on with damage.
+    damaged: BTreeSet<NodeId>,
     /// How long the syncs of slow nodes take.
     sync_ms: BTreeMap<NodeId, u64>,
     /// Their batches, and when each is durable.
@@ -96,6 +98,7 @@ impl<T: Token + Default> ClusterOf<T> {
         while let Some((node, input)) = inputs.pop_front() {
             let Some(bench) = self.nodes.get_mut(&node) else { continue };
             let output = bench.turn(Vec::from_iter(input));
+            self.damaged.extend(output.damage.as_ref().map(|_| node));
             let bytes = output.messages.iter().map(|(_, message)| message.body.bytes()).sum();
             self.turn_bytes = self.turn_bytes.max(bytes);
             if let Some((batch, _)) = output.batch {

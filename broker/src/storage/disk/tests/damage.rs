@@ -310,7 +310,7 @@ fn no_flipped_bit_in_a_table_changes_a_row() {
                     Ok(rows) => assert_eq!(rows.len() as u64, BATCHES / 2, "{place}"),
                     Err(_) => failed = true,
                 }
-                assert_eq!(store.pressure().damaged_reads > 0, failed, "{place}");
+                assert_eq!(store.is_damaged(), failed, "{place}");
                 if failed { failed_reads += 1 } else { harmless += 1 }
             }
         }

@@ -60,7 +60,7 @@ fn a_damaged_voter_that_is_needed_borrows_the_body_for_its_client() {
     cluster.damage(damaged);
     assert_eq!(cluster.ask_at(damaged, RECEIVE), None);
     cluster.pass(500);
-    assert!(cluster.node(damaged).driver.figures().groups[1].is_damaged);
+    assert_eq!(Vec::from_iter(&cluster.damaged), [&damaged]);
     assert!(
         matches!(&cluster.replies[..], [Reply::Received(held)] if held[0].body == "x"),
         "{:?}",
