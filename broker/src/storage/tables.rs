@@ -27,7 +27,7 @@ use compactor::{Compactor, KEEP_FROM};
 
 /// The trees in the order of all arrays by tree.
 pub(super) const ALL_TREES: [Tree; 3] = [Tree::Log, Tree::State, Tree::Meta];
-/// fjall writes this file last when it makes a database.
+/// fjall writes this file when it has made a database, which has no trees yet.
 pub(super) const FJALL_MARKER: &str = "version";
 /// Where fjall has the tables of a tree, each under its number.
 pub(super) const TABLES_DIR: &str = "tables";

@@ -13,7 +13,7 @@ use super::super::pressure::Counters;
 use super::super::recent::Recent;
 use super::super::side_file::{Durable, SideFile};
 use super::super::space::{Ballast, Space, Volume};
-use super::super::tables::{FJALL_MARKER, Tables, check_lists};
+use super::super::tables::{FJALL_MARKER, TABLES_DIR, Tables, check_lists};
 use super::super::{StoreError, Tree};
 use super::{DiskStore, Inner};
 
@@ -179,6 +179,21 @@ pub(in super::super) fn without_tables(dir: &Path) -> StoreError {
     }
 }
 
+/// Whether the log has a file, or one of our trees has. The side file does not tell if a repair has written it.
+fn was_used(dir: &Path) -> Result<bool, StoreError> {
+    let tables = ["1", "2", "3"].map(|tree| tables_dir(dir).join("keyspaces").join(tree).join(TABLES_DIR));
+    for folder in tables.into_iter().chain([log_dir(dir)]) {
+        match std::fs::read_dir(&folder).map(|mut files| files.next()) {
+            Ok(Some(_)) => return Ok(true),
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                return Err(io_error("list files", &folder, &error));
+            }
+            _ => {}
+        }
+    }
+    Ok(false)
+}
+
 /// Opens the side file, which is there before the data is, so that one without the other tells what happened.
 fn open_side_file(dir: &Path) -> Result<SideFile, StoreError> {
     let path = dir.join(SIDE_FILE);
@@ -194,10 +209,11 @@ fn open_side_file(dir: &Path) -> Result<SideFile, StoreError> {
         prepare(dir)?;
     }
     let side_file = SideFile::open(&path)?;
-    if has_data {
+    let durable = side_file.durable();
+    // fjall would finish half-made trees under other numbers than `manifest` looks for.
+    if has_data && (durable != NEW || was_used(dir)?) {
         return Ok(side_file);
     }
-    let durable = side_file.durable();
     if durable.newest > 0 && data.exists() {
         return Err(without_tables(dir));
     }

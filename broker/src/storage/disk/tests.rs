@@ -142,6 +142,29 @@ fn a_missing_version_file_is_named() {
 }
 
 #[test]
+fn a_volume_whose_trees_were_half_made_opens_more_than_once() {
+    let dir = tempfile::tempdir().unwrap();
+    DiskStore::prepare(dir.path()).unwrap();
+    drop(fjall::Database::builder(tables_dir(dir.path())).open().unwrap());
+    Driven::open(&options(dir.path())).apply(vec![put(1, 10)]);
+    let store = DiskStore::open(&options(dir.path())).unwrap();
+    assert!(store.get(Tree::Log, &key(1)).unwrap().is_some());
+}
+
+#[test]
+fn tables_without_a_log_do_not_pass_for_half_made() {
+    let mut driven = Driven::new();
+    let dir = driven.dir.take().unwrap();
+    driven.apply(vec![put(1, 10)]);
+    driven.store.move_all().unwrap();
+    drop(driven);
+    std::fs::remove_dir_all(log_dir(dir.path())).unwrap();
+    DiskStore::prepare(dir.path()).unwrap();
+    let store = DiskStore::open(&options(dir.path())).unwrap();
+    assert!(store.get(Tree::Log, &key(1)).unwrap().is_some());
+}
+
+#[test]
 fn a_half_made_volume_is_made_again() {
     let dir = tempfile::tempdir().unwrap();
     drop(DiskStore::open(&options(dir.path())).unwrap());
