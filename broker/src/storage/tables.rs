@@ -16,7 +16,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use fjall::{AbstractTree, Database, Keyspace, Slice};
-use rustix::io::Errno;
 
 use super::files::{io_error, read_error};
 use super::options::{KEY_BYTES_MAX, OPEN_FILES_MAX, SHARED_VALUE_BYTES_MIN};
@@ -305,18 +304,17 @@ fn open_error(dir: &Path, error: &fjall::Error) -> StoreError {
     }
 }
 
-/// Whether the operating system refused for a reason outside the files. Everything else is damage, for what a damaged
-/// file makes fjall ask for is refused too: files that are not there, places beyond their end, negative offsets.
+/// Whether the operating system refused for a reason outside the files. A member gives up damaged data, so damage is only what a damaged
+/// file makes fjall ask for: files that are not there, places beyond their end, negative offsets.
 fn is_refusal(error: &std::io::Error) -> bool {
     use std::io::ErrorKind::{
-        Deadlock, OutOfMemory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull,
+        InvalidData, InvalidInput, IsADirectory, NotADirectory, NotFound, Other, UnexpectedEof,
     };
-    let by_kind = matches!(
+    // Not by the number: a library between may have kept only the kind.
+    !matches!(
         error.kind(),
-        Deadlock | OutOfMemory | PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull
-    );
-    let by_number = [Errno::IO, Errno::MFILE, Errno::NFILE].map(|errno| errno.raw_os_error());
-    by_kind || error.raw_os_error().is_some_and(|number| by_number.contains(&number))
+        InvalidData | InvalidInput | IsADirectory | NotADirectory | NotFound | Other | UnexpectedEof
+    )
 }
 
 /// Why a write failed. The process has to end.

@@ -14,6 +14,18 @@ impl Tables {
     }
 }
 
+#[test]
+fn errors_of_the_system_are_no_damage() {
+    use rustix::io::Errno;
+    let is_damage = |error| open_error(Path::new("db"), &fjall::Error::Io(error)).is_damage();
+    for errno in [Errno::IO, Errno::MFILE, Errno::STALE, Errno::NOTCONN, Errno::TIMEDOUT, Errno::NOLCK] {
+        let error = std::io::Error::from(errno);
+        assert!(!is_damage(std::io::Error::new(error.kind(), "with a path")), "{errno}");
+        assert!(!is_damage(error), "{errno}");
+    }
+    assert!([Errno::NOENT, Errno::INVAL].into_iter().all(|errno| is_damage(errno.into())));
+}
+
 fn key(prefix: u8, number: u32) -> Bytes {
     Bytes::from([&[prefix; PREFIX_BYTES][..], &number.to_be_bytes()].concat())
 }
