@@ -1,7 +1,7 @@
 //! Everything that is wrong with a volume, apart from messages that cannot be read: `repair` looks for these.
 
 use super::volume::Volume;
-use crate::storage::offline::SideFileState;
+use crate::storage::offline::{Mend, SideFileState};
 
 /// What a gap in the log costs.
 const GAP: &str = "Messages that were sent in missing batches are gone, and not all of them can be named. Deletes and changes of \
@@ -26,7 +26,12 @@ pub fn of(volume: &Volume) -> Vec<Finding> {
     let mut add = |what, remedy: String, is_lossy| found.push(Finding { what, remedy, is_lossy });
     for damage in &survey.damaged_trees {
         let what = format!("{}: {}", damage.path.display(), damage.what);
-        add(what, "the file \"current\" is written anew, nothing is lost".to_owned(), false);
+        match damage.mend {
+            Some(Mend::NewestList) => {
+                add(what, "the file \"current\" is written anew, nothing is lost".to_owned(), false)
+            }
+            _ => add(what, "the list before it is used, which may lack messages and queues".to_owned(), true),
+        }
     }
     let rewritten = || {
         format!(

@@ -11,12 +11,11 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::StoreError;
 use super::files::{io_error, write_whole};
-use super::offline::TreeDamage;
+use super::offline::{Mend, TreeDamage};
 
 /// Numbers of the trees: fjall's own list of trees, then ours in the order in which they were made.
 const TREES: [&str; 4] = ["0", "1", "2", "3"];
-/// Number of the manifest, its checksum, and which kind of checksum it is.
-const CURRENT_BYTES: usize = 8 + 16 + 1;
+/// The kind of checksum, which ends the file `current`.
 const CHECKSUM_XXH3: u8 = 0;
 
 /// Checks those that are there; all of them must be when `is_complete`, that is when batches were stored.
@@ -33,10 +32,18 @@ pub(super) fn damaged_trees(db_dir: &Path, is_complete: bool) -> Result<Vec<Tree
     TREES.into_iter().filter_map(check).collect()
 }
 
-/// Writes the file `current` of a tree anew, so that it names the newest manifest. A manifest has no checksum but
-/// the one in `current`; fjall reads it whole when it opens.
+/// Writes the file `current` of a tree anew, so that it names the newest manifest, or the one before a manifest that does not fit its
+/// checksum. A manifest has no checksum but the one in `current`; fjall reads it whole when it opens.
 pub(super) fn mend(dir: &Path) -> Result<(), StoreError> {
-    let Some((number, bytes)) = newest_manifest(dir) else {
+    let named = std::fs::read(dir.join("current")).ok().and_then(|current| parse(&current));
+    let unfit = named.filter(|(number, checksum)| {
+        manifest(dir, *number).is_some_and(|(_, bytes)| xxh3_128(&bytes) != *checksum)
+    });
+    let found = match unfit {
+        Some((number, _)) => before(dir, number),
+        None => newest_manifest(dir),
+    };
+    let Some((number, bytes)) = found else {
         let detail = "no manifest is there".to_owned();
         return Err(StoreError::Damaged { place: dir.display().to_string(), detail });
     };
@@ -46,52 +53,57 @@ pub(super) fn mend(dir: &Path) -> Result<(), StoreError> {
     write_whole(&dir.join("current"), &current)
 }
 
+/// What the file `current` says: the number of a manifest, and its checksum.
+fn parse(current: &[u8]) -> Option<(u64, u128)> {
+    let (number, rest) = current.split_first_chunk()?;
+    let (checksum, kind) = rest.split_first_chunk()?;
+    (kind == [CHECKSUM_XXH3]).then(|| (u64::from_le_bytes(*number), u128::from_le_bytes(*checksum)))
+}
+
+fn manifest(dir: &Path, number: u64) -> Option<(u64, Vec<u8>)> {
+    Some((number, std::fs::read(dir.join(format!("v{number}"))).ok()?))
+}
+
 /// The newest manifest of a tree. What older ones list that it does not is still in the log, or merged.
 fn newest_manifest(dir: &Path) -> Option<(u64, Vec<u8>)> {
-    let manifests = std::fs::read_dir(dir).ok()?.filter_map(|entry| {
-        let path = entry.ok()?.path();
-        let number = path.file_name()?.to_str()?.strip_prefix('v')?.parse::<u64>().ok()?;
-        Some((number, path))
-    });
-    let (number, path) = manifests.max()?;
-    Some((number, std::fs::read(path).ok()?))
+    let numbers = std::fs::read_dir(dir)
+        .ok()?
+        .filter_map(|entry| entry.ok()?.file_name().to_str()?.strip_prefix('v')?.parse().ok());
+    manifest(dir, numbers.max()?)
+}
+
+/// The manifest before another one. After a failed sync, fjall's next change takes the same number, and writes over the manifest that
+/// `current` names. The log then has all that the one before lacks. But a power cut can bring it back too, when that is no longer so.
+fn before(dir: &Path, number: u64) -> Option<(u64, Vec<u8>)> {
+    manifest(dir, number.checked_sub(1)?)
 }
 
 fn check_tree(dir: &Path, is_complete: bool) -> Result<Option<TreeDamage>, StoreError> {
-    let damage = |what: String, is_mendable| {
-        Ok(Some(TreeDamage {
-            path: dir.to_owned(),
-            what,
-            is_mendable: is_mendable && newest_manifest(dir).is_some(),
-        }))
-    };
+    let found = |what, mend| Ok(Some(TreeDamage { path: dir.to_owned(), what, mend }));
+    let damage = |what| found(what, newest_manifest(dir).map(|_| Mend::NewestList));
     let current = match std::fs::read(dir.join("current")) {
         Ok(current) => current,
         Err(error) if error.kind() == io::ErrorKind::NotFound && !is_complete => return Ok(None),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            return damage("the file \"current\" is missing".to_owned(), true);
+            return damage("the file \"current\" is missing".to_owned());
         }
         Err(error) => return Err(io_error("read a manifest", dir, &error)),
     };
-    let Ok(current) = <&[u8; CURRENT_BYTES]>::try_from(&current[..]) else {
-        return damage("the file \"current\" has not the right length".to_owned(), true);
+    let Some((number, checksum)) = parse(&current) else {
+        return damage("the file \"current\" is not what it was".to_owned());
     };
-    let (number, rest) = current.split_first_chunk::<8>().expect("8 of 25 bytes");
-    let (checksum, kind) = rest.split_first_chunk::<16>().expect("16 of 17 bytes");
-    if kind != [CHECKSUM_XXH3] {
-        return damage("the file \"current\" is not what it was".to_owned(), true);
-    }
-    let name = format!("v{}", u64::from_le_bytes(*number));
+    let name = format!("v{number}");
     let bytes = match std::fs::read(dir.join(&name)) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            return damage(format!("the manifest {name} that the file \"current\" names is missing"), true);
+            return damage(format!("the manifest {name} that the file \"current\" names is missing"));
         }
         Err(error) => return Err(io_error("read a manifest", dir, &error)),
     };
-    if xxh3_128(&bytes) != u128::from_le_bytes(*checksum) {
+    if xxh3_128(&bytes) != checksum {
         // Either of the two files may be the damaged one.
-        return damage(format!("the manifest {name} does not fit its checksum"), false);
+        let mend = before(dir, number).map(|_| Mend::OlderList);
+        return found(format!("the manifest {name} does not fit its checksum"), mend);
     }
     Ok(None)
 }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 pub use super::log::salvage::LogDamage;
 pub use fresh::FreshVolume;
 pub use image::{Gap, Image};
-pub use survey::{SideFileState, Survey, TreeDamage};
+pub use survey::{Mend, SideFileState, Survey, TreeDamage};
 
 use super::disk::log_dir;
 use super::files::{DirLock, io_error, sync_dir};

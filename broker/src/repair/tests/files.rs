@@ -10,6 +10,23 @@ fn a_restore_that_was_interrupted_is_not_called_whole() {
     assert!(matches!(repair(&arguments(dir.path(), false, false)), Err(StoreError::HalfRestored(_))));
 }
 
+#[test]
+fn a_list_of_tables_that_was_written_over_gives_way_to_the_one_before() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    let tree = database(dir).join("trees/keyspaces/1");
+    let mut current = std::fs::read(tree.join("current")).unwrap();
+    current[0] += 1;
+    std::fs::write(tree.join(format!("v{}", current[0])), "half of another list").unwrap();
+    std::fs::write(tree.join("current"), current).unwrap();
+    assert!(!repair(&arguments(dir, true, false)).unwrap(), "nobody knows whether it lacks a table");
+    assert!(repair(&arguments(dir, true, true)).unwrap());
+    let node = start(dir).unwrap();
+    assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT));
+    stop(node);
+}
+
 type Step = fn(&Path) -> Result<(), StoreError>;
 
 /// The steps of a repair that writes the database anew; the first one is as far as a process comes that is killed at once.

@@ -72,7 +72,7 @@ impl Image {
         let copy = tempfile::Builder::new().prefix("cmq-look-").tempdir_in(scratch).map_err(fail)?;
         let (from, to) = (tables_dir(dir), copy.path().join("trees"));
         copy_folder(&from, &to)?;
-        if let Some(damage) = survey.damaged_trees.iter().find(|damage| !damage.is_mendable) {
+        if let Some(damage) = survey.damaged_trees.iter().find(|damage| damage.mend.is_none()) {
             return Err(damage.clone().into());
         }
         for damage in &survey.damaged_trees {

@@ -46,8 +46,17 @@ pub struct TreeDamage {
     pub path: PathBuf,
     /// What is wrong.
     pub what: String,
-    /// Whether the list itself is there and whole, so that the file that names it can be written anew.
-    pub is_mendable: bool,
+    /// None: nothing helps.
+    pub mend: Option<Mend>,
+}
+
+/// Which list of tables the file `current` of a tree can name instead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mend {
+    /// The newest one, which is whole.
+    NewestList,
+    /// The one before it. It may lack a table.
+    OlderList,
 }
 
 impl From<TreeDamage> for StoreError {
