@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::super::StoreError;
-use super::super::files::{io_error, sync_dir};
+use super::super::files::io_error;
 use super::super::pace::Pace;
 use super::segment::{Segment, SegmentFile};
 
@@ -94,8 +94,7 @@ impl Files {
             self.path(state.next_name - 1)
         };
         // Without the lock, for the writer may need a file meanwhile.
-        let made = SegmentFile::create(path, self.segment_bytes, Some(pace))
-            .and_then(|file| sync_dir(&self.dir).map(|()| file));
+        let made = SegmentFile::create(path, self.segment_bytes, Some(pace));
         let mut state = self.lock();
         match made {
             Ok(file) => state.free.push(file),
@@ -106,7 +105,6 @@ impl Files {
 
     fn make(&self, state: &mut State) -> Result<SegmentFile, StoreError> {
         let file = SegmentFile::create(self.path(state.next_name), self.segment_bytes, None)?;
-        sync_dir(&self.dir)?;
         state.all += 1;
         state.next_name += 1;
         Ok(file)

@@ -99,7 +99,7 @@ pub(super) struct SegmentFile {
 }
 
 impl SegmentFile {
-    /// Makes a file whose blocks are allocated. With a pace they are filled with zeros: syncing them later costs no change of the file
+    /// Makes a durable file whose blocks are allocated. With a pace they are filled with zeros: syncing them later costs no change of the file
     /// system's own, but making it takes a while.
     pub(super) fn create(
         path: PathBuf,
@@ -113,6 +113,7 @@ impl SegmentFile {
                 None => allocate(&file, bytes)?,
             }
             file.sync_all()?;
+            File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all()?;
             Ok(file)
         };
         let made = make().map_err(|error| {
