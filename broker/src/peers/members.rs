@@ -216,7 +216,7 @@ impl Members {
             "belongs to a cluster from now on"
         );
         state.identity = Some(identity.clone());
-        state.guard = None;
+        (state.has_others, state.guard) = (false, None);
         self.joined.send_replace(Some(identity));
         Ok(())
     }

@@ -176,6 +176,8 @@ fn a_member_without_useful_data_is_another_node() {
     assert_eq!(members.answer_to(1 | 1 << 8, 99, &card), Ok(()));
     assert!(!members.is_lost() && !members.replaces(7));
     assert!(dir.path().join("replaced/db").exists() && !dir.path().join("db").exists());
+    members.follow(&[seat(1, 1, "", true), seat(2, 0, "", true), seat(3, 0, "", true)]).unwrap();
+    assert_eq!(others(dir.path()).unwrap(), Others::Present, "it could not begin anew once more");
     let again = open();
     assert_eq!((again.volume(), again.is_lost(), node(&again)), (99, false, Some(257)), "it is written down");
 }
