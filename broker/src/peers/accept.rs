@@ -28,6 +28,8 @@ pub const GREETINGS_MAX: usize = 64;
 pub const GREETING_WITHIN: Duration = Duration::from_secs(3);
 /// Pause between two lines of the log about refused brokers: without TLS, anybody can cause them.
 const REFUSALS_PAUSE: Duration = Duration::from_secs(5);
+/// Time for the rest of a frame that has begun. With a damaged length, it would swallow all later ones for hours.
+const FRAME_WITHIN: Duration = Duration::from_secs(10);
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// Takes connections for ever.
@@ -173,7 +175,9 @@ fn has_frame(bytes: &[u8]) -> bool {
     bytes.split_at_checked(HEAD_BYTES).is_some_and(|(head, rest)| wire::head(head).0 <= rest.len())
 }
 
-async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<crate::replication::PeerMessage> {
+pub(super) async fn read(
+    stream: &mut (impl AsyncRead + Unpin),
+) -> io::Result<crate::replication::PeerMessage> {
     let mut head = [0; HEAD_BYTES];
     stream.read_exact(&mut head).await?;
     let (length, crc) = wire::head(&head);
@@ -181,6 +185,6 @@ async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<crate::replic
         return Err(invalid(format!("a frame of {length} bytes")));
     }
     let mut frame = BytesMut::zeroed(length);
-    stream.read_exact(&mut frame).await?;
+    timeout(FRAME_WITHIN, stream.read_exact(&mut frame)).await??;
     wire::decode(&frame.freeze(), crc).map_err(invalid)
 }

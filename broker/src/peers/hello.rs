@@ -7,9 +7,10 @@ use cmq_engine::codec::{DecodeError, Reader, Writer};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::members::Founder;
+use crate::checksum;
 use crate::replication::NodeId;
 
-const PROTOCOL: u8 = 6;
+const PROTOCOL: u8 = 7;
 const MAGIC: &[u8] = b"cmq-peer";
 /// Bytes of a greeting or of its answer at most.
 const BYTES_MAX: usize = 4 << 10;
@@ -86,7 +87,7 @@ impl Hello {
         out.blob(self.address.as_bytes()).blob(self.peers.as_bytes());
         out.bytes.extend_from_slice(&self.volume.to_be_bytes());
         self.card.encode(&mut out);
-        out.bytes
+        sealed(out)
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
@@ -98,7 +99,7 @@ impl Hello {
         let (address, peers) = (from.text()?.to_owned(), from.text()?.to_owned());
         let volume = u128::from_be_bytes(from.array()?);
         let hello = Self { from: who, to, volume, address, peers, card: Card::decode(&mut from)? };
-        from.end()?;
+        check_seal(bytes, from)?;
         Ok(hello)
     }
 }
@@ -109,22 +110,39 @@ impl Answer {
         match self {
             Self::Welcome(card) => card.encode(out.u8(0)),
             Self::Later(card) => card.encode(out.u8(1)),
-            Self::Refused(reason) => _ = out.u8(2).blob(reason.as_bytes()),
+            Self::Refused(reason) => {
+                out.u8(2).blob(reason.as_bytes());
+                return out.bytes;
+            }
             Self::Lost(volume) => out.u8(3).bytes.extend_from_slice(&volume.to_be_bytes()),
         }
-        out.bytes
+        sealed(out)
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut from = Reader::new(bytes, "what another broker answers to a greeting");
-        Ok(match from.u8()? {
+        let answer = match from.u8()? {
             0 => Self::Welcome(Card::decode(&mut from)?),
             1 => Self::Later(Card::decode(&mut from)?),
-            2 => Self::Refused(from.text()?.to_owned()),
+            2 => return Ok(Self::Refused(from.text()?.to_owned())),
             3 => Self::Lost(u128::from_be_bytes(from.array()?)),
             _ => return Err(from.error()),
-        })
+        };
+        check_seal(bytes, from)?;
+        Ok(answer)
     }
+}
+
+/// Appends a checksum. One wrong bit would credit all that comes on a connection to another broker.
+fn sealed(Writer { mut bytes }: Writer) -> Vec<u8> {
+    bytes.extend_from_slice(&checksum::of(&bytes).to_be_bytes());
+    bytes
+}
+
+/// Checks that the rest of `bytes` is the checksum of what was read.
+fn check_seal(bytes: &[u8], mut from: Reader<'_>) -> Result<(), DecodeError> {
+    let read = &bytes[..bytes.len() - from.rest().len()];
+    if from.array()? == checksum::of(read).to_be_bytes() { from.end() } else { Err(from.error()) }
 }
 
 /// Writes a greeting or an answer.

@@ -42,6 +42,30 @@ proptest! {
     }
 }
 
+#[test]
+fn a_flipped_bit_in_a_greeting_or_its_answer_is_noticed() {
+    let card = Card { volume: 2, founders: vec![(1, 7)] };
+    let answers = [hello::Answer::Welcome(card.clone()), hello::Answer::Lost(1 << 100)];
+    let hello = hello::Hello { from: 2, to: 1, volume: 7, address: "b:1".into(), peers: String::new(), card };
+    for bytes in answers.iter().map(hello::Answer::encode).chain([hello.encode()]) {
+        for bit in 0..8 * bytes.len() {
+            let mut bent = bytes.clone();
+            bent[bit / 8] ^= 1 << (bit % 8);
+            // A refusal only makes the caller try again.
+            let is_harmless = matches!(hello::Answer::decode(&bent), Err(_) | Ok(hello::Answer::Refused(_)));
+            assert!(is_harmless && hello::Hello::decode(&bent).is_err(), "bit {bit} of {bytes:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_frame_that_does_not_end_ends_the_connection() {
+    let (mut near, mut far) = tokio::io::duplex(1 << 10);
+    near.write_all(&[0, 128, 0, 9, 0, 0, 0, 0, 1]).await.unwrap();
+    let read = timeout(Duration::from_secs(60), accept::read(&mut far)).await.expect("it waits on");
+    assert_eq!(read.unwrap_err().kind(), std::io::ErrorKind::TimedOut);
+}
+
 fn founder(dir: &Path, place: NodeId) -> Members {
     Members::open(dir, Some((place, 3)), 100 + u128::from(place)).unwrap()
 }
