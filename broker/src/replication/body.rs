@@ -53,6 +53,14 @@ pub(super) fn has_head(row: &Bytes) -> bool {
     row.first() == Some(&WITH_HEAD)
 }
 
+/// Checks a row before it goes to another node, which would store it unread. The row of a finished message is empty.
+///
+/// The checksums of the disk and of the connection do not cover a bit that flipped in memory before they were made. Damage must be
+/// found by the node that has it: otherwise it spreads, and sound nodes give up their data.
+pub(super) fn check(row: &Bytes, place: &dyn Fn() -> String) -> Result<(), StoreError> {
+    if row.is_empty() { Ok(()) } else { read(row.clone(), place).map(drop) }
+}
+
 /// Reads a row.
 ///
 /// # Errors

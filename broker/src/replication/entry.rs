@@ -249,6 +249,15 @@ pub(super) fn has_bodies(entry: &eraftpb::Entry, group: GroupId) -> bool {
     rows(entry, group).is_ok_and(|(_, bodies)| bodies.iter().any(|body| !body.is_empty()))
 }
 
+/// Checks the checksums of an entry.
+pub(super) fn check(entry: &eraftpb::Entry, group: GroupId) -> Result<(), StoreError> {
+    if !has_commands(entry) {
+        return Ok(());
+    }
+    let place = || At { group, index: entry.index }.place();
+    bodies(&entry.data, group, entry.index)?.iter().try_for_each(|row| body::check(row, &place))
+}
+
 /// Takes the bodies out of an entry, for a witness.
 pub(super) fn strip(entry: &mut eraftpb::Entry, group: GroupId) {
     if has_commands(entry)

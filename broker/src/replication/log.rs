@@ -436,6 +436,11 @@ impl GroupLog {
         self.failure.take().map_or(Ok(()), Err)
     }
 
+    /// Takes note of why entries cannot go to a follower.
+    pub(crate) fn note_unsent(&self, error: StoreError) {
+        self.unsent.set(Some(error));
+    }
+
     /// As [`GroupLog::take_failure`], of reads for a follower.
     pub(crate) fn take_unsent(&self) -> Result<(), StoreError> {
         self.unsent.take().map_or(Ok(()), Err)
@@ -472,7 +477,7 @@ impl raft::Storage for GroupLog {
                 if !context.can_async() {
                     return self.gone(error);
                 }
-                self.unsent.set(Some(error));
+                self.note_unsent(error);
                 raft::Error::Store(StorageError::LogTemporarilyUnavailable)
             });
         }

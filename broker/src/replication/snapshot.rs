@@ -22,7 +22,7 @@ use raft::eraftpb::Message;
 use super::keys::{KeyPrefix, after};
 use super::machine::Machine;
 use super::upgrade::check_engine;
-use super::{GroupId, NodeId};
+use super::{GroupId, NodeId, body};
 use crate::storage::{Part, ScanLimit, Store, StoreError, Tree, Write};
 
 /// Rows of one page.
@@ -270,10 +270,12 @@ impl Sending {
                         |body| self.finished.as_ref().is_some_and(|finished| !finished.contains(&body));
                     let is_short = faults::is_active(Fault::ShortSnapshot);
                     for (key, row) in found {
-                        if is_short || !KeyPrefix::body_of(&key).is_some_and(is_needed) {
+                        let Some(at) = KeyPrefix::body_of(&key).filter(|at| !is_short && is_needed(*at))
+                        else {
                             passed += key.len() + row.len();
                             continue;
-                        }
+                        };
+                        body::check(&row, &|| self.prefix.body_name(at))?;
                         bytes += key.len() + row.len();
                         rows.push((Tree::Log, Bytes::copy_from_slice(KeyPrefix::strip(&key)), row));
                     }

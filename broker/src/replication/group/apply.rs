@@ -318,12 +318,8 @@ impl<T: Token> Group<T> {
             return self.borrow(waiter, deliveries, shared);
         }
         match self.read_bodies(&deliveries, shared) {
-            // An only voter must end: nobody else is sure to have them, and they would be received in vain until they are dead letters.
-            Err(error) if self.has_several_voters() => {
-                self.outlast(error, shared)?;
-                self.borrow(waiter, deliveries, shared)
-            }
-            rows => self.hand_out(waiter, deliveries, rows?, shared),
+            Ok(rows) => self.hand_out(waiter, deliveries, rows, shared),
+            Err(error) => self.borrow_instead(error, waiter, deliveries, shared),
         }
     }
 
@@ -351,7 +347,7 @@ impl<T: Token> Group<T> {
 
     /// Answers a receive with its messages. Those that others have finished by now have empty rows.
     pub(super) fn hand_out(
-        &self,
+        &mut self,
         waiter: Waiter<T>,
         deliveries: Vec<Delivery>,
         rows: Vec<Bytes>,
@@ -367,9 +363,14 @@ impl<T: Token> Group<T> {
             return Ok(());
         }
         let mut received = Vec::with_capacity(deliveries.len());
-        for (delivery, row) in deliveries.into_iter().zip(rows) {
-            let Message { head, text } = body::read(row, &|| self.prefix().body_name(delivery.body))?;
-            received.push(Received { shard: self.id, delivery, head, body: text });
+        for (at, row) in rows.into_iter().enumerate() {
+            let delivery = deliveries[at];
+            match body::read(row, &|| self.prefix().body_name(delivery.body)) {
+                Ok(Message { head, text }) => {
+                    received.push(Received { shard: self.id, delivery, head, body: text })
+                }
+                Err(error) => return self.borrow_instead(error, waiter, deliveries, shared),
+            }
         }
         shared.woken.insert(waiter.queue);
         // A turn that reads many bodies takes milliseconds. Meanwhile other cores can write the first answers.

@@ -14,6 +14,7 @@ use crate::replication::shared::Shared;
 use crate::replication::transfer::{BodyRows, Transfer};
 use crate::replication::waiters::Waiter;
 use crate::replication::{Fatal, NodeId, PeerBody, Reply, Token, body};
+use crate::storage::StoreError;
 
 /// Milliseconds after which bodies that have not come are asked for. Twice as many pass before each repetition.
 const ASK_MS: u64 = 200;
@@ -74,6 +75,24 @@ impl<T: Token> Group<T> {
             Some(rows) => self.hand_out(waiter, deliveries, rows, shared)?,
             None => self.wait_for(bodies, Borrower::Receive(waiter, deliveries), shared),
         }
+        Ok(())
+    }
+
+    /// Answers a receive with the bodies of another holder, because those here are damaged.
+    pub(super) fn borrow_instead(
+        &mut self,
+        damage: StoreError,
+        waiter: Waiter<T>,
+        deliveries: Vec<Delivery>,
+        shared: &mut Shared<T>,
+    ) -> Result<(), Fatal> {
+        // An only voter must end: nobody else is sure to have them, and they would be received in vain until they are dead letters.
+        if !self.has_several_voters() {
+            return Err(damage.into());
+        }
+        self.outlast(damage, shared)?;
+        let bodies = deliveries.iter().map(|delivery| delivery.body).collect();
+        self.wait_for(bodies, Borrower::Receive(waiter, deliveries), shared);
         Ok(())
     }
 
@@ -168,11 +187,7 @@ impl<T: Token> Group<T> {
         Ok(())
     }
 
-    /// Damage must be found by the node that has it, or a sound one would begin anew.
-    pub(super) fn check_rows(&self, rows: &BodyRows) -> Result<(), Fatal> {
-        for (address, row) in rows.iter().filter(|(_, row)| !row.is_empty()) {
-            body::read(row.clone(), &|| self.prefix().body_name(*address))?;
-        }
-        Ok(())
+    pub(super) fn check_rows(&self, rows: &BodyRows) -> Result<(), StoreError> {
+        rows.iter().try_for_each(|(address, row)| body::check(row, &|| self.prefix().body_name(*address)))
     }
 }

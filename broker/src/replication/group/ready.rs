@@ -82,7 +82,11 @@ impl<T: Token> Group<T> {
         self.rounds.applied(self.applied().0);
         self.release_former_voters();
         self.notice_leadership(shared);
-        self.raw.store().take_unsent().or_else(|failure| self.outlast(failure, shared))?;
+        if let Err(failure) = self.raw.store().take_unsent() {
+            // The disk may have the entry whole, or without a body that is finished by now.
+            self.raw.mut_store().shrink_window(0);
+            self.outlast(failure, shared)?;
+        }
         Ok(self.raw.store().take_failure()?)
     }
 
@@ -107,7 +111,17 @@ impl<T: Token> Group<T> {
                 self.begin_snapshot(message, shared);
             } else {
                 self.strip_for_witness(&mut message);
-                shared.send(to, self.id, PeerBody::Raft(Box::new(message)));
+                // The entries of other messages only name a round of reads.
+                let is_append = message.get_msg_type() == MessageType::MsgAppend;
+                match message
+                    .entries
+                    .iter()
+                    .filter(|_| is_append)
+                    .try_for_each(|sent| entry::check(sent, self.id))
+                {
+                    Ok(()) => shared.send(to, self.id, PeerBody::Raft(Box::new(message))),
+                    Err(damage) => self.raw.store().note_unsent(damage),
+                }
             }
         }
     }

@@ -3,6 +3,8 @@
 use super::placement::{MESSAGES, RECEIVE};
 use super::*;
 
+const DAMAGES: [fn(&mut Cluster, NodeId); 2] = [Cluster::damage, Cluster::flip_bodies];
+
 impl Cluster {
     /// Three nodes with more messages than the log keeps; the leader of the shard comes first.
     fn with_backlog() -> (Self, [NodeId; 3]) {
@@ -12,8 +14,20 @@ impl Cluster {
         (cluster, nodes)
     }
 
+    /// The disk notices it.
     fn damage(&mut self, node: NodeId) {
         self.node(node).disk.is_damaged.store(true, Relaxed);
+    }
+
+    /// Only the checksums of the bodies tell: as if bits had flipped in memory, on their way to the tables.
+    fn flip_bodies(&mut self, node: NodeId) {
+        self.node(node).disk.with(|rows| {
+            let is_body =
+                |(tree, key): &(Tree, Bytes)| *tree == Tree::Log && keys::KeyPrefix::body_of(key).is_some();
+            for (_, row) in rows.iter_mut().filter(|(key, row)| is_body(key) && !row.is_empty()) {
+                *row = [&row[..row.len() - 1], b"?"].concat().into();
+            }
+        });
     }
 
     fn is_settled(&self) -> bool {
@@ -23,49 +37,55 @@ impl Cluster {
 
 #[test]
 fn a_damaged_leader_that_is_needed_lets_the_sound_voter_send_the_snapshot() {
-    let (mut cluster, [leader, failed, sound]) = Cluster::with_backlog();
-    cluster.damage(leader);
-    cluster.replace(failed);
-    cluster.pass(8_000);
-    assert_eq!(cluster.leader(), sound);
-    assert!(cluster.is_settled());
-    assert_eq!(cluster.stored(), [MESSAGES; 3]);
+    for damage in DAMAGES {
+        let (mut cluster, [leader, failed, sound]) = Cluster::with_backlog();
+        damage(&mut cluster, leader);
+        cluster.replace(failed);
+        cluster.pass(8_000);
+        assert_eq!(cluster.leader(), sound);
+        assert!(cluster.is_settled());
+        assert_eq!(cluster.stored(), [MESSAGES; 3]);
+    }
 }
 
 #[test]
 fn a_damaged_leader_that_is_needed_lets_the_sound_voter_send_the_log() {
-    let mut cluster = Cluster::with_log(3, &[1; 3], (1 << 20, 1 << 30));
-    assert!(cluster.takes(creation("q")));
-    (0..MESSAGES).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
-    // Then the entries are on the disks alone.
-    cluster.pass(3_000);
-    (1..=3).for_each(|node| cluster.restart(node));
-    cluster.pass(8_000);
-    let leader = cluster.leader();
-    let (failed, sound) = (leader % 3 + 1, (leader + 1) % 3 + 1);
-    cluster.damage(leader);
-    let new = cluster.replace(failed);
-    cluster.pass(8_000);
-    assert_eq!(cluster.leader(), sound);
-    assert_eq!(cluster.stored(), [MESSAGES; 3]);
-    assert_eq!(cluster.node(new).driver.figures().groups[1].copied_bytes, 0, "no snapshot");
+    for damage in DAMAGES {
+        let mut cluster = Cluster::with_log(3, &[1; 3], (1 << 20, 1 << 30));
+        assert!(cluster.takes(creation("q")));
+        (0..MESSAGES).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+        // Then the entries are on the disks alone.
+        cluster.pass(3_000);
+        (1..=3).for_each(|node| cluster.restart(node));
+        cluster.pass(8_000);
+        let leader = cluster.leader();
+        let (failed, sound) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+        damage(&mut cluster, leader);
+        let new = cluster.replace(failed);
+        cluster.pass(8_000);
+        assert_eq!(cluster.leader(), sound);
+        assert_eq!(cluster.stored(), [MESSAGES; 3]);
+        assert_eq!(cluster.node(new).driver.figures().groups[1].copied_bytes, 0, "no snapshot");
+    }
 }
 
 #[test]
 fn a_damaged_voter_that_is_needed_borrows_the_body_for_its_client() {
-    let (mut cluster, [_, failed, damaged]) = Cluster::with_backlog();
-    cluster.nodes.remove(&failed);
-    cluster.pass(5_000);
-    cluster.node(damaged).driver.shared.bodies = BodyCache::new(1 << 20);
-    cluster.damage(damaged);
-    assert_eq!(cluster.ask_at(damaged, RECEIVE), None);
-    cluster.pass(500);
-    assert_eq!(Vec::from_iter(&cluster.damaged), [&damaged]);
-    assert!(
-        matches!(&cluster.replies[..], [Reply::Received(held)] if held[0].body == "x"),
-        "{:?}",
-        cluster.replies
-    );
+    for damage in DAMAGES {
+        let (mut cluster, [_, failed, damaged]) = Cluster::with_backlog();
+        cluster.nodes.remove(&failed);
+        cluster.pass(5_000);
+        cluster.node(damaged).driver.shared.bodies = BodyCache::new(1 << 20);
+        damage(&mut cluster, damaged);
+        assert_eq!(cluster.ask_at(damaged, RECEIVE), None);
+        cluster.pass(500);
+        assert_eq!(Vec::from_iter(&cluster.damaged), [&damaged]);
+        assert!(
+            matches!(&cluster.replies[..], [Reply::Received(held)] if held[0].body == "x"),
+            "{:?}",
+            cluster.replies
+        );
+    }
 }
 
 #[test]
