@@ -45,7 +45,7 @@ pub struct PeerAddress {
 impl PeerAddress {
     /// Whether it names a machine, with or without its domain, and this port.
     pub fn is_on(&self, machine: &str, port: u16) -> bool {
-        self.port == port && self.host.split('.').next() == Some(machine)
+        self.port == port && (self.host == machine || self.host.split('.').next() == Some(machine))
     }
 }
 

@@ -31,7 +31,7 @@ const BUFFER_BYTES: usize = 64 << 10;
 /// Keeps a connection to another broker, and sends what the outbox has for it.
 pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox) {
     let (peer, addresses) = (contact.node, cluster.contacts.addresses(&contact));
-    let (mut at, mut heard) = (0, Instant::now());
+    let (mut failures, mut heard) = (0, Instant::now());
     // What the log has of each address.
     let mut told = vec![String::new(); addresses.len()];
     loop {
@@ -42,10 +42,11 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
             heard = Instant::now();
             continue;
         };
+        let (at, round) = (failures % addresses.len(), failures / addresses.len());
         let address = &addresses[at];
         let new_files = || stream::if_ever(cluster.tls.as_ref().map(Tls::replaced));
         let mut replaced = new_files();
-        let greeted = connect(&cluster, own, &contact, address).await;
+        let greeted = connect(&cluster, own, &contact, address, round).await;
         // Another broker may be there now.
         let has_failed = matches!(greeted, Err(_) | Ok((_, Answer::Refused(_))));
         let (pause, what, reason) = match greeted {
@@ -56,7 +57,7 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
                     let renewed = async {
                         replaced.await;
                         let replaced = new_files();
-                        match connect(&cluster, own, &contact, address).await? {
+                        match connect(&cluster, own, &contact, address, round).await? {
                             (stream, Answer::Welcome(_)) => Ok((stream, replaced)),
                             _ => Err(invalid("not welcome with the new certificate")),
                         }
@@ -95,22 +96,24 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
             tracing::error!(peer, %address, "{what}: {reason}");
             told[at] = problem;
         }
-        if has_failed {
-            at = (at + 1) % addresses.len();
-        }
+        failures += usize::from(has_failed);
         sleep(pause).await;
     }
 }
 
-/// Connects to a broker at one of its addresses, and greets it.
+/// Connects to a broker at one of its addresses, and greets it. If the name stands for several, each `round` begins with another: the one
+/// that accepts first may be of another broker.
 async fn connect(
     cluster: &Cluster,
     from: NodeId,
     contact: &Contact,
     address: &PeerAddress,
+    round: usize,
 ) -> io::Result<(Box<dyn Stream>, Answer)> {
     // The resolver has time limits of its own, and needs five seconds if its first server is down.
-    let found: Vec<_> = lookup_host((address.host.as_str(), address.port)).await?.collect();
+    let mut found: Vec<_> = lookup_host((address.host.as_str(), address.port)).await?.collect();
+    let first = round.checked_rem(found.len()).unwrap_or(0);
+    found.rotate_left(first);
     let greeting = async {
         let stream = stream::connect(cluster, &address.host, &found).await?;
         greet(cluster, from, contact, stream).await

@@ -38,6 +38,20 @@ pub enum MembersError {
          and order the others as members", .0.display()
     )]
     OfLoneBroker(PathBuf),
+    /// The volume is of another member than `--peers` says.
+    #[error(
+        "{}: the data is of the member in slot {slot}, and --peers has this broker as number {place}: list the addresses in the \
+         order of the slots, with any unused one for a slot without a member; or start with --join; or mount the right \
+         volume", dir.display()
+    )]
+    OtherPlace {
+        /// The data directory.
+        dir: PathBuf,
+        /// The slot of its member.
+        slot: u8,
+        /// The place of this broker in the list, from 1.
+        place: NodeId,
+    },
     /// The volume was of a cluster, and is empty.
     #[error(
         "{}: the data of this broker is gone, and only its number is left: mount the volume that has it. If it is lost, delete \
@@ -97,8 +111,8 @@ impl Members {
     /// together, on empty volumes.
     ///
     /// # Errors
-    /// Another process uses the directory, the file cannot be read or written, the volume has data where it must be empty, or lost
-    /// what it had.
+    /// Another process uses the directory, the file cannot be read or written, the volume has data where it must be empty, lost
+    /// what it had, or is of another place.
     pub fn open(dir: &Path, place: Option<(NodeId, usize)>, fresh: u128) -> Result<Self, MembersError> {
         let guard = Guard::create(dir)?;
         let memory = match Memory::read(dir)? {
@@ -117,6 +131,12 @@ impl Members {
                 memory
             }
         };
+        let slot = memory.identity.as_ref().map(|identity| Seat::slot_of(identity.node));
+        if let Some((slot, (place, _))) =
+            slot.zip(place).filter(|(slot, (place, _))| NodeId::from(*slot) != *place)
+        {
+            return Err(MembersError::OtherPlace { dir: dir.to_owned(), slot, place });
+        }
         let accepts_loss = memory.accepts_loss;
         if accepts_loss {
             // It does not hold for a later loss.
@@ -260,6 +280,11 @@ impl Members {
             let identity = Identity { node: own.0, founders: card.founders.clone() };
             return self.join(&mut state, identity).map_err(|error| error.to_string());
         }
+        if (1..).zip(&state.candidates).any(|(other, volume)| other != peer && *volume == Some(card.volume)) {
+            return Err(format!(
+                "the data directory of broker {peer} is a copy of another one: empty both, and start again"
+            ));
+        }
         if let Some(volume) = state.candidates.get_mut(peer as usize - 1) {
             *volume = Some(card.volume);
         }
@@ -284,8 +309,13 @@ impl Members {
                 Err("the two brokers are of different clusters: to move one to the other's, start it on an empty volume".into())
             }
             Some(identity) if identity.node != node => {
-                let advice = "correct the order; if it is right, start this broker on an empty directory, and order its new volume";
-                Err(format!("node {node} is wanted, and this is node {}: {advice}", identity.node))
+                let advice = match [node, identity.node].map(Seat::slot_of) {
+                    [wanted, own] if wanted == own => {
+                        "if this lasts, correct the order; if that is right, start the one that answers on an empty directory, and order its new volume"
+                    }
+                    _ => "a volume keeps its slot, so check the order, DNS, and which volume is mounted where; delete nothing yet",
+                };
+                Err(format!("node {node} is wanted, and node {} answers: {advice}", identity.node))
             }
             Some(_) => Ok(()),
             None if volume != self.volume || card.founders.is_empty() => Err(format!(

@@ -94,10 +94,23 @@ fn a_cluster_begins_when_all_are_there_and_takes_no_other_volume() {
     assert_eq!(node(&two), Some(2));
     assert_eq!(founder(dirs[0].path(), 1).card(), one.card(), "it is written down");
 
+    let error = Members::open(dirs[0].path(), Some((2, 3)), 5).unwrap_err().to_string();
+    assert!(error.contains("in slot 1, and --peers has this broker as number 2"), "{error}");
+
     let empty = Members::open(dirs[3].path(), Some((3, 3)), 777).unwrap();
     let refused = introduce(&[(1, &one), (3, &empty)]);
     assert!(refused[0].contains("the volume of broker 3 is not one"), "{refused:?}");
     assert!(refused[1].contains("start it with --join"), "{refused:?}");
+}
+
+#[test]
+fn copies_of_one_directory_begin_no_cluster() {
+    let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [one, two] =
+        [1, 2].map(|place| Members::open(dirs[place as usize - 1].path(), Some((place, 2)), 7).unwrap());
+    let refused = introduce(&[(1, &one), (2, &two)]);
+    assert!(refused.len() == 2 && refused[0].contains("is a copy"), "{refused:?}");
+    assert_eq!((node(&one), node(&two)), (None, None));
 }
 
 #[test]
@@ -117,7 +130,10 @@ fn an_empty_volume_takes_the_number_by_which_a_member_calls_it() {
     );
     assert_eq!(newcomer.answer_to(2 | 1 << 8, newcomer.volume(), &card), Ok(()));
     assert_eq!(node(&open(1)), Some(2 | 1 << 8), "it is written down");
-    assert!(newcomer.answer_to(2, newcomer.volume(), &card).unwrap_err().contains("this is node 258"));
+    for (node, advice) in [(2, "empty directory"), (3, "delete nothing")] {
+        let refusal = newcomer.answer_to(node, newcomer.volume(), &card).unwrap_err();
+        assert!(refusal.contains("node 258 answers") && refusal.contains(advice), "{refusal}");
+    }
     assert!(
         newcomer
             .answer_to(258, newcomer.volume(), &stranger.card())
@@ -314,6 +330,7 @@ fn addresses_are_names_or_numbers_with_a_port() {
         assert_eq!(text.parse::<PeerAddress>().unwrap().to_string(), shown.unwrap_or(text));
     }
     assert!("a-0.a.svc:1".parse::<PeerAddress>().unwrap().is_on("a-0", 1));
+    assert!("a-0.a.svc:1".parse::<PeerAddress>().unwrap().is_on("a-0.a.svc", 1));
     assert!(!"a-0.a.svc:1".parse::<PeerAddress>().unwrap().is_on("a-0", 2));
     for wrong in ["", "127.0.0.1", ":9325", "host:0", "host:port"] {
         assert!(wrong.parse::<PeerAddress>().unwrap_err().contains("such as 127.0.0.1:9325"), "{wrong}");
