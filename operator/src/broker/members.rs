@@ -165,6 +165,9 @@ pub(super) fn plan(seen: &Seen<'_>) -> Plan {
     if seen.replicas == 0 {
         return Plan { pods: 0, step: Step::Settled };
     }
+    if let Some(refusal) = misplaced(seen) {
+        return Plan { pods: seen.all_pods(), step: Step::Blocked(refusal) };
+    }
     // Whoever names members hears from a majority of them.
     match seen.said.iter().find(|(_, said)| !said.members.is_empty()) {
         Some((speaker, cluster)) => split(seen, *speaker, cluster)
@@ -178,10 +181,32 @@ pub(super) fn plan(seen: &Seen<'_>) -> Plan {
     }
 }
 
+/// A pod with the volume of another one, as after volumes were bound by hand. All other steps take the claim of an ordinal for the
+/// data of its member, and would delete the wrong one.
+fn misplaced(seen: &Seen<'_>) -> Option<Refusal> {
+    // The lowest byte of a node is its slot.
+    let mut owners = seen
+        .said
+        .iter()
+        .filter(|(_, said)| said.node != 0)
+        .map(|(ordinal, said)| (*ordinal, i32::from(said.node as u8) - 1));
+    let (ordinal, owner) = owners.find(|(ordinal, owner)| ordinal != owner)?;
+    let message = format!(
+        "{} has the volume of {}: stop the Broker, set the reclaim policy of its volumes to Retain, and bind that one to the claim \
+         {}. Only if it is a copy that you do not need, delete its claim, and then its pod",
+        names::pod(seen.name, ordinal),
+        names::pod(seen.name, owner),
+        names::claim(seen.name, owner)
+    );
+    Some(Refusal::waiting(Reason::VolumeLost, message))
+}
+
 /// What to do while no pod hears of a cluster that works.
 fn begin(seen: &Seen<'_>) -> Step {
     if seen.said.values().any(|said| said.node != 0) {
-        return Step::Wait("most of the members must be there, with their volumes".into());
+        return Step::Wait(
+            "most of the members must be there, with their volumes, under the names that they had".into(),
+        );
     }
     // If one volume had data, two clusters would share the name. A claim that is not bound yet may get data from a snapshot.
     let is_new = !seen.is_founded && !seen.may_have_data;

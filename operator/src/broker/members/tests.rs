@@ -110,6 +110,8 @@ fn pods_come_before_they_join_and_go_after_they_left() {
         ("settled", 3, 3, "0 1 2", all, three, "3: settled"),
         ("one is away", 3, 3, "0 1 2", "0:a/1 1:b/2", three, "3: settled"),
         ("stopped", 0, 3, "0 1 2", all, three, "0: settled"),
+        ("the only voter has another pod", 1, 2, "0 1", "0:b/2 1:a/1", "1:a/1", "2: blocked"),
+        ("the only volume has another pod", 1, 2, "0 1", "0:b/0 1:a/1", "1:a/1", "2: blocked"),
         ("more are wanted", 3, 1, "0", "0:a/1", "1:a/1", "3: wait"),
         ("they start", 3, 3, "0 1 2", "0:a/1 1:b/0 2:c/0", "1:a/1", "3: order 1:a 2:b 3:c"),
         ("one starts", 3, 3, "0 1 2", "0:a/1 2:c/0", "1:a/1", "3: order 1:a 3:c"),
