@@ -30,6 +30,8 @@ const TEMPLATE: &str = "cmq.dev/template-hash";
 const REFUSED: &str = "cmq.dev/refused-template";
 /// On the StatefulSet: what its pods said.
 const REFUSED_WHY: &str = "cmq.dev/refused-because";
+/// On the StatefulSet: hash of the spec that asked for that template, unless the operator may be to blame.
+const REFUSED_SPEC: &str = "cmq.dev/refused-spec";
 /// On the StatefulSet: the [`Attempt`], as its number and its pod.
 const ATTEMPT: &str = "cmq.dev/attempt";
 /// On the StatefulSet: generation of the Broker that it was last made to fit.
@@ -59,6 +61,8 @@ pub(super) struct Memory {
     pub(super) template: Option<String>,
     /// Hash of a wanted template whose pods did not serve, or of an image that nobody could pull, and why.
     pub(super) refused: Option<(String, String)>,
+    /// Hash of the spec that asked for that template, unless the operator may be to blame.
+    pub(super) refused_spec: Option<String>,
     /// Generation of the Broker that the StatefulSet was last made to fit.
     pub(super) generation: Option<String>,
     /// Whether pods change because the operator did.
@@ -115,6 +119,7 @@ impl Memory {
         let refused = self.refused.clone().into_iter();
         let refused =
             refused.flat_map(|(hash, why)| [(REFUSED.to_owned(), hash), (REFUSED_WHY.to_owned(), why)]);
+        let refused = refused.chain(self.refused_spec.clone().map(|hash| (REFUSED_SPEC.to_owned(), hash)));
         let generation = self.generation.clone().map(|generation| (GENERATION.to_owned(), generation));
         let upgrade = self.upgrade.then(|| (UPGRADE.to_owned(), "true".to_owned()));
         let attempt = self.attempt.as_ref();
@@ -145,6 +150,7 @@ impl SetView {
             memory: Memory {
                 template: note(TEMPLATE),
                 refused: note(REFUSED).map(|hash| (hash, note(REFUSED_WHY).unwrap_or_default())),
+                refused_spec: note(REFUSED_SPEC),
                 generation: note(GENERATION),
                 upgrade: note(UPGRADE).is_some(),
                 attempt: note(ATTEMPT).as_deref().and_then(Attempt::parse),

@@ -98,6 +98,13 @@ pub(super) async fn ensure(
         return Ok(Done::waiting());
     }
     keep_restarted_at(&mut template, set);
+    // What a person asked for in vain is not tried again because the operator changed: it would fail, and stop the upgrade of all
+    // other Brokers. Template and spec each keep the refusal while the other one changes.
+    if let (Some((refused, _)), Some(spec)) = (&mut view.memory.refused, &mut view.memory.refused_spec)
+        && (*refused == wanted || *spec == asked(model, &template))
+    {
+        (*refused, *spec) = (wanted.clone(), asked(model, &template));
+    }
     let memory = view.memory.clone();
     // An image that nobody could pull is not tried again because something else changed.
     if let Some((refused, _)) =
@@ -334,6 +341,10 @@ impl Roller<'_> {
         let refused = if is_bad_image { image(&self.template) } else { self.wanted.clone() };
         (memory.template, memory.attempt) = (None, None);
         memory.refused = Some((refused, why.to_owned()));
+        let has_new_default =
+            model.spec.image.is_none() && broker_image(&self.template) != broker_image(&good);
+        let is_spec_to_blame = !(is_bad_image || memory.upgrade || has_new_default);
+        memory.refused_spec = is_spec_to_blame.then(|| asked(model, &self.template));
         form.template = good;
         context.absences.forget(&model.key());
         context.metrics.rollout("stuck");
@@ -406,6 +417,15 @@ pub(super) async fn end_turn(context: &Context, broker: &Key) {
 /// An annotation of a template.
 fn note<'a>(template: &'a PodTemplateSpec, key: &str) -> Option<&'a String> {
     template.metadata.as_ref()?.annotations.as_ref()?.get(key)
+}
+
+/// Hash of what a person asks for: the spec, and the last order to restart.
+fn asked(model: &Model<'_>, template: &PodTemplateSpec) -> String {
+    digest(&(model.spec, note(template, RESTART_AT)))
+}
+
+fn broker_image(template: &PodTemplateSpec) -> Option<&String> {
+    containers(template).find(|container| container.name == names::CONTAINER)?.image.as_ref()
 }
 
 /// Hash of what decides whether a node can pull the images of a template, and of the last order to restart, which tries it again.
