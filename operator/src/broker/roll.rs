@@ -188,7 +188,7 @@ pub(super) fn not_created(broker: &str, ordinal: i32) -> String {
 }
 
 /// What to do next, for so many wanted pods and the wanted template's hash. `absence` is what to say of a pod that was not created for
-/// longer than it has to serve.
+/// too long.
 pub(super) fn step(
     set: &SetView,
     pods: &[PodView],

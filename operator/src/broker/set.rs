@@ -21,7 +21,7 @@ use super::pods::{PodView, Trouble};
 use super::refusal::Refusal;
 use super::roll::{self, Attempt, Memory, SetView, Step};
 use super::turns::Turns;
-use super::volumes::Growth;
+use super::volumes::{Growth, REPLACING_PODS};
 use super::{Error, build::stateful_set::Form};
 use crate::apply::{self, ApplyError, owned, owner_reference};
 use crate::context::Context;
@@ -39,6 +39,9 @@ const WORDS_MAX: usize = 400;
 
 /// Time that a pod may lack before that is shown: it is created at once, unless something is against it.
 const ABSENCE_UNTOLD: Duration = Duration::from_secs(30);
+
+/// Time that a pod of a new revision may lack, of one or two. The old one is gone by then, and no other serves in its place.
+const ABSENCE_OF_NEW_MAX: Duration = Duration::from_secs(60);
 
 /// What was done.
 pub(super) struct Done {
@@ -233,7 +236,9 @@ impl Roller<'_> {
 
     /// The step that a StatefulSet like this would take.
     fn next(&self, view: &SetView) -> Step {
-        let given_up = self.absence.as_ref().filter(|absence| absence.time > roll::PATIENCE);
+        let patience =
+            if self.view.open && self.pods < REPLACING_PODS { ABSENCE_OF_NEW_MAX } else { roll::PATIENCE };
+        let given_up = self.absence.as_ref().filter(|absence| absence.time > patience);
         let given_up = given_up.map(|absence| absence.message.as_str());
         roll::step(view, &self.staying, self.pods, &self.wanted, given_up, self.context.clock.now())
     }
