@@ -1699,9 +1699,7 @@ spec:
                     type: integer
                   resources:
                     default: {}
-                    description: >-
-                      Resources of a pod. Give memory the same limit and request, or the pod may be
-                      evicted.
+                    description: "Resources of a pod. Default: 1Gi of memory, and a request of 500m CPU without a limit. Memory must be 64Mi or more. Give it the same limit and request, or the pod may be evicted."
                     properties:
                       limits:
                         additionalProperties:

@@ -127,7 +127,7 @@ pub struct BrokerSpec {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub image_pull_secrets: Vec<SecretRef>,
-    /// Resources of a pod. Give memory the same limit and request, or the pod may be evicted.
+    /// Resources of a pod. Default: 1Gi of memory, and a request of 500m CPU without a limit. Memory must be 64Mi or more. Give it the same limit and request, or the pod may be evicted.
     pub resources: Resources,
     /// Memory for the broker's buffers and caches. Default: half of the memory limit, at most 512 MiB.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -99,10 +99,13 @@ pub(super) fn check(spec: &BrokerSpec) -> Result<(), Refusal> {
     let size = &spec.storage.size;
     byte_size(size)
         .ok_or_else(|| invalid(format!("spec.storage.size is {size:?}; allowed is a size such as 10Gi")))?;
+    let limit = spec.resources.limits.get("memory").or_else(|| spec.resources.requests.get("memory"));
+    let limit = limit.map_or(Some(super::build::pod::MEMORY_DEFAULT), whole_bytes);
+    if let Some(limit) = limit.filter(|limit| *limit < MEMORY_BYTES_MIN) {
+        return Err(invalid(format!("spec.resources has {limit} bytes of memory; allowed is 64Mi or more")));
+    }
     if let Some(text) = &spec.memory {
         let bytes = byte_size(text).unwrap_or_default();
-        let limit = spec.resources.limits.get("memory").or_else(|| spec.resources.requests.get("memory"));
-        let limit = limit.map_or(Some(super::build::pod::MEMORY_DEFAULT), whole_bytes);
         if bytes < MEMORY_BYTES_MIN || limit.is_some_and(|limit| bytes > limit) {
             let most = limit.map_or_else(
                 || "the memory limit".into(),
@@ -118,6 +121,10 @@ pub(super) fn check(spec: &BrokerSpec) -> Result<(), Refusal> {
 fn whole_bytes(quantity: &Quantity) -> Option<u64> {
     match quantity {
         Quantity::Number(bytes) => u64::try_from(*bytes).ok(),
+        // Thousandths of a byte, which is most likely a slip for Mi.
+        Quantity::Text(text) if text.ends_with('m') => {
+            Some(text.strip_suffix('m')?.parse::<u64>().ok()? / 1_000)
+        }
         Quantity::Text(text) => byte_size(text),
     }
 }
@@ -152,6 +159,14 @@ mod tests {
     }
 
     #[test]
+    fn a_limit_in_which_no_broker_runs_is_refused() {
+        for (limit, right) in [("64Mi", true), ("16Mi", false), ("512m", false), ("1.5e10", true)] {
+            let checked = check(&broker(json!({ "resources": { "limits": { "memory": limit } } })).spec);
+            assert_eq!(checked.is_ok(), right, "{limit}");
+        }
+    }
+
+    #[test]
     fn memory_fits_into_its_limit() {
         for (spec, right) in [
             (json!({ "memory": "64Mi" }), true),
@@ -160,7 +175,7 @@ mod tests {
             (json!({ "memory": "2Gi" }), false),
             (json!({ "memory": "2Gi", "resources": { "limits": { "memory": "4Gi" } } }), true),
             (json!({ "memory": "2Gi", "resources": { "requests": { "memory": "2Gi" } } }), true),
-            (json!({ "memory": "2Gi", "resources": { "limits": { "memory": 1_000_000 } } }), false),
+            (json!({ "memory": "2Gi", "resources": { "limits": { "memory": 100_000_000 } } }), false),
             (json!({ "memory": "2Gi", "resources": { "limits": { "memory": "1.5e10" } } }), true),
         ] {
             let (broker, settings) = (broker(spec.clone()), settings());

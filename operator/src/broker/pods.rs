@@ -17,6 +17,8 @@ const ZONE: &str = "topology.kubernetes.io/zone";
 const RESTARTS_MAX: i32 = 2;
 /// What a broker says on a volume that is not the one it should have.
 const FOREIGN_VOLUME: &str = "--cluster-id asks for";
+/// How the scheduler says that no node is to blame.
+const UNBOUND_CLAIM: &str = "unbound immediate PersistentVolumeClaims";
 /// Reasons that a node gives for a pod that is not ready, though its main containers are: a sidecar, or a readiness gate.
 const REPORTED: [&str; 2] = ["ContainersNotReady", "ReadinessGatesNotReady"];
 /// Bytes of a container's last words that are shown.
@@ -154,6 +156,10 @@ fn condition<'a>(pod: &'a Pod, type_: &str) -> Option<&'a PodCondition> {
 pub(super) fn trouble(pod: &Pod) -> Option<Trouble> {
     if let Some(scheduled) = condition(pod, "PodScheduled").filter(|scheduled| scheduled.status == "False") {
         let message = scheduled.message.clone().unwrap_or_default();
+        if message.contains(UNBOUND_CLAIM) {
+            let message = "its claim has no volume yet: check that the storage class of the spec exists, or else a default one".into();
+            return Some(Trouble { reason: Reason::VolumePending, message, hard: false });
+        }
         return Some(Trouble { reason: Reason::Unschedulable, message, hard: false });
     }
     let status = pod.status.as_ref()?;
@@ -208,6 +214,10 @@ fn last_words(container: &ContainerStatus) -> String {
         .flatten()
         .find_map(|state| state.terminated.as_ref());
     let ended = ended.filter(|ended| ended.exit_code != 0);
+    if ended.is_some_and(|ended| ended.reason.as_deref() == Some("OOMKilled")) {
+        // Its log does not know of that.
+        return "it was killed for lack of memory: raise its memory limit".into();
+    }
     let text = ended.and_then(|ended| ended.message.as_deref()).unwrap_or_default().trim();
     text[text.ceil_char_boundary(text.len().saturating_sub(WORDS_MAX))..].to_owned()
 }
@@ -251,11 +261,29 @@ mod tests {
         let waiting = |why: &str| json!({ "waiting": { "reason": why, "message": format!("said {why}") } });
         let ended = |words: &str| json!({ "terminated": { "exitCode": 1, "message": words } });
         let lost = "x: the volume is empty, and --cluster-id asks for cluster 7: mount the volume";
+        let killed = json!({ "terminated": { "exitCode": 137, "reason": "OOMKilled", "message": "serves" } });
+        let unbound = "0/3 nodes are available: pod has unbound immediate PersistentVolumeClaims. not found";
         let unschedulable = json!({ "conditions": [
             { "type": "PodScheduled", "status": "False", "message": "0/3 nodes" },
         ]});
         for (status, expected) in [
             (json!({}), None),
+            (
+                json!({ "conditions": [{ "type": "PodScheduled", "status": "False", "message": unbound }] }),
+                Some((
+                    Reason::VolumePending,
+                    "its claim has no volume yet: check that the storage class of the spec exists, or else a default one",
+                    false,
+                )),
+            ),
+            (
+                container(&waiting("CrashLoopBackOff"), &killed, 1),
+                Some((
+                    Reason::CrashLooping,
+                    "it was killed for lack of memory: raise its memory limit",
+                    false,
+                )),
+            ),
             (unschedulable, Some((Reason::Unschedulable, "0/3 nodes", false))),
             (
                 container(&waiting("ErrImagePull"), &json!({}), 0),
