@@ -59,7 +59,7 @@ pub fn run(args: &RepairArgs) -> ExitCode {
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
             let advice = match peers::others(&args.data_dir) {
-                _ if !error.is_damage() || matches!(error, StoreError::VersionFile) => "",
+                _ if !error.needs_advice() => "",
                 Ok(Others::Present) => {
                     ". This cannot be repaired: start the broker, and it gets the data of the others"
                 }

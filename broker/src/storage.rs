@@ -219,6 +219,11 @@ impl StoreError {
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Damaged { .. } | Self::VersionFile | Self::LostTail { .. })
     }
+
+    /// Whether it is damage whose text does not say what helps.
+    pub fn needs_advice(&self) -> bool {
+        self.is_damage() && !matches!(self, Self::VersionFile)
+    }
 }
 
 /// Rows on disk, or in the simulator's memory.

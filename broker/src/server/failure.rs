@@ -107,8 +107,7 @@ impl Failure {
     /// What helps against damage; empty for every other failure.
     pub(crate) fn advice(&self, dir: &Path) -> String {
         match self {
-            Self::Store(StoreError::VersionFile) => String::new(),
-            Self::Store(error) | Self::Fatal(Fatal::Store(error)) if error.is_damage() => {
+            Self::Store(error) | Self::Fatal(Fatal::Store(error)) if error.needs_advice() => {
                 let dir = dir.display();
                 format!(
                     ". `cmq-broker inspect --data-dir {dir}` shows what is there, `cmq-broker repair --data-dir {dir}` what \

@@ -7,14 +7,12 @@ use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Lab
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::limits::LABELS_BYTES_MAX;
 
-use super::types::{QueueDescription, QueuePage, ServiceError};
+use super::types::{NAME_BYTES_MAX, QueueDescription, QueuePage, ServiceError};
 use super::{Service, Waits, failure, run_to_end};
 use crate::replication::{Reply, Request};
 
 /// Bytes of the labels in one call: all that a queue has may go, and as many come.
 const CHANGED_LABELS_BYTES_MAX: usize = 2 * LABELS_BYTES_MAX;
-/// Bytes of a name beyond which no protocol could have made the queue.
-const NAME_BYTES_MAX: usize = 512;
 
 impl Service {
     /// Creates a queue. `labels` are texts that are kept with it. `dead_letter_queue` names the queue that

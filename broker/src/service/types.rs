@@ -17,6 +17,8 @@ use crate::replication::keys::{message_number, message_place};
 pub const BATCH_MESSAGES_MAX: usize = 16;
 /// Queues that one page of a listing holds at most.
 pub const LIST_PAGE_MAX: usize = 50;
+/// Bytes of a name that a call may ask for: it may go into the log. No protocol makes a queue with a longer one.
+pub const NAME_BYTES_MAX: usize = 512;
 
 /// Number of a message: shard, log index and position in the entry, in 63 bits. Kept over a dead-letter move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -2,6 +2,8 @@
 
 use hyper::header::HeaderMap;
 
+use crate::service::types::NAME_BYTES_MAX;
+
 /// The account that all queues belong to.
 pub(super) const ACCOUNT: &str = "000000000000";
 /// Characters of a host with its port.
@@ -61,8 +63,6 @@ pub(in crate::api) fn of_path(path: &str) -> Option<&str> {
 
 /// The queue that an ARN names, whatever its region; None: it is no ARN of a queue.
 pub(super) fn of_arn(arn: &str) -> Option<&str> {
-    /// No queue has a longer name, and what a call names may go into the log.
-    const NAME_BYTES_MAX: usize = 512;
     let mut parts = arn.splitn(6, ':');
     let is_arn = parts.next() == Some("arn");
     let (_partition, service) = (parts.next()?, parts.next()?);
