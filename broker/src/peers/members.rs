@@ -201,7 +201,9 @@ impl Members {
     pub fn follow(&self, seats: &[Seat]) -> Result<(), StoreError> {
         let mut state = self.lock();
         let Some(identity) = state.identity.clone() else { return Ok(()) };
-        let others = seats.iter().filter(|seat| seat.is_wanted && seat.node() != identity.node);
+        // A newcomer reads of the node before it in its slot.
+        let others =
+            seats.iter().filter(|seat| seat.is_wanted && seat.member.slot != Seat::slot_of(identity.node));
         let has_others = others.count() >= OTHERS_MIN;
         // Who leaves keeps a seat. So with fewer seats, the rows are from before the others came.
         if has_others != state.has_others && (has_others || seats.len() > OTHERS_MIN) {

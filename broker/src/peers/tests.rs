@@ -196,6 +196,15 @@ fn others_are_forgotten_when_they_leave_and_not_by_rows_from_before_they_came() 
 }
 
 #[test]
+fn the_node_before_in_the_same_slot_is_no_other() {
+    let dir = tempfile::tempdir().unwrap();
+    let second = Members::open(dir.path(), None, 7).unwrap();
+    second.answer_to(2 | 1 << 8, 7, &Card { volume: 1, founders: vec![(1, 1)] }).unwrap();
+    second.follow(&[seat(1, 0, "", true), seat(2, 0, "", true)]).unwrap();
+    assert_eq!(others(dir.path()).unwrap(), Others::Former);
+}
+
+#[test]
 fn a_member_without_useful_data_is_another_node() {
     let dir = tempfile::tempdir().unwrap();
     assert!(lost(dir.path(), 3));
