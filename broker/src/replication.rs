@@ -426,7 +426,7 @@ pub struct Output<T> {
     pub replies: Vec<(T, Reply)>,
     /// Changes of the catalogue, in order.
     pub events: Vec<CatalogueEvent>,
-    /// Damage that the node has met, and goes on with.
+    /// Damage that the node has met. It goes on, at least for the moment.
     pub damage: Option<StoreError>,
     /// The replica must stop; nothing else in this output may be used.
     pub fatal: Option<Fatal>,

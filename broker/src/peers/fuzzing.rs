@@ -90,6 +90,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
             is_clock_off: true,
             hears_you: false,
             lags: true,
+            may_end: false,
         }),
         PeerBody::Pulse(Pulse {
             engine: 2,
@@ -99,6 +100,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
             is_clock_off: false,
             hears_you: true,
             lags: false,
+            may_end: true,
         }),
         call(Work::Shard(send, vec![b"ab".to_vec().into(), b"cd".to_vec().into()])),
         call(Work::Catalogue(crate::fuzzing::catalogue_commands().remove(0))),

@@ -13,6 +13,7 @@ use super::outbox::{Open, Outbox};
 use super::stream::{self, Stream};
 use super::{Cluster, Contact, GREETING_WITHIN, PeerAddress, wire};
 use crate::replication::NodeId;
+use crate::replication::pulse::PRESENT_MS;
 use crate::tls::Tls;
 
 /// Time in which what was taken from the outbox at once must be written, or the connection is given up.
@@ -34,6 +35,7 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
     let (mut failures, mut heard) = (0, Instant::now());
     // What the log has of each address.
     let mut told = vec![String::new(); addresses.len()];
+    let mut lost_since = None;
     loop {
         let is_self = |own: NodeId| own == peer || cluster.place() == Some(peer);
         let Some(own) = cluster.own().filter(|own| !is_self(*own)) else {
@@ -49,6 +51,7 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
         let greeted = connect(&cluster, own, &contact, address, round).await;
         // Another broker may be there now.
         let has_failed = matches!(greeted, Err(_) | Ok((_, Answer::Refused(_))));
+        lost_since = lost_since.filter(|_| matches!(greeted, Ok((_, Answer::Lost(_)))));
         let (pause, what, reason) = match greeted {
             Ok((mut stream, Answer::Welcome(_))) => {
                 tracing::info!(peer, %address, "connected");
@@ -79,7 +82,10 @@ pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox
             Ok((_, Answer::Refused(reason))) => (PAUSE_AFTER_PROBLEM, "refused by another broker", reason),
             Ok((_, Answer::Lost(volume))) => {
                 heard = Instant::now();
-                cluster.replace(peer, volume);
+                // A member that failed just before still seems present, and the others may have no majority without it.
+                if lost_since.get_or_insert(heard).elapsed() > Duration::from_millis(PRESENT_MS) {
+                    cluster.replace(peer, volume);
+                }
                 let reason = "it gets theirs, once most of them are there".to_owned();
                 (PAUSE_AFTER_PROBLEM, "another broker asks for the data of the others", reason)
             }

@@ -473,6 +473,29 @@ async fn a_broker_is_found_although_another_has_its_old_address() {
 }
 
 #[tokio::test]
+async fn a_lost_broker_is_not_replaced_before_failed_ones_are_missed() {
+    let dir = tempfile::tempdir().unwrap();
+    let members = Members::open(dir.path(), None, 7).unwrap();
+    members.found(1).unwrap();
+    let (listener, node) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), NodeHandle::without_driver());
+    let address = listener.local_addr().unwrap().to_string().parse().unwrap();
+    let cluster = Cluster::new(None, members, Contacts::new(&[]), None, watch::channel(Some(node.clone())).1);
+    let (contact, began) =
+        (Contact { node: 2, volume: 2, address, claimed: None }, std::time::Instant::now());
+    let link = tokio::spawn(link::keep(Arc::new(cluster), contact, Outbox::default()));
+    while node.take_inputs().is_empty() {
+        assert!(began.elapsed() < Duration::from_secs(60), "it is never replaced");
+        if let Ok(accepted) = timeout(Duration::from_millis(50), listener.accept()).await {
+            let (mut stream, _) = accepted.unwrap();
+            hello::read(&mut stream).await.unwrap();
+            hello::write(&mut stream, &hello::Answer::Lost(9).encode()).await.unwrap();
+        }
+    }
+    assert!(began.elapsed() > Duration::from_millis(crate::replication::pulse::PRESENT_MS));
+    link.abort();
+}
+
+#[tokio::test]
 async fn connections_do_not_outlive_their_certificates() {
     use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 

@@ -94,13 +94,14 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
                 Rejection::DiskFull => 1,
             });
         }
-        PeerBody::Pulse(Pulse { engine, wall_ms, disk, sync_ms, is_clock_off, hears_you, lags }) => {
+        PeerBody::Pulse(Pulse { engine, wall_ms, disk, sync_ms, is_clock_off, hears_you, lags, may_end }) => {
             out.u8(7).int(group).int(u64::from(engine)).int(wall_ms).u8(match disk {
                 DiskState::HasRoom => 0,
                 DiskState::Full => 1,
                 DiskState::Stuck => 2,
             });
             out.int(sync_ms).u8(u8::from(is_clock_off)).u8(u8::from(hears_you)).u8(u8::from(lags));
+            out.u8(u8::from(may_end));
         }
     }
     out.int(bodies.len() as u64);
@@ -272,6 +273,7 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
             is_clock_off: from.flag()?,
             hears_you: from.flag()?,
             lags: from.flag()?,
+            may_end: from.flag()?,
         }),
         8 => PeerBody::Report(Box::new(Report::decode(&mut from)?)),
         9 => PeerBody::Transfer(Box::new(get_transfer(frame, &mut from)?)),

@@ -11,7 +11,8 @@ pub const DISK_HANGS_MS: u64 = 1_000;
 pub const SLOW_SYNC_MS: u64 = 500;
 /// Milliseconds after which the lead is offered to the next voter.
 pub const HEIR_WITHIN_MS: u64 = 300;
-/// Milliseconds for which a replica leaves it to others to fill one, after it has met damage in its own rows.
+/// Milliseconds for which a replica leaves it to others to fill one, after it has met damage in its own rows. It waits
+/// as long before it gives up its data: longer than an evicted pod goes on.
 pub const DAMAGE_PAUSE_MS: u64 = 10_000;
 /// Syncs by which a disk is judged.
 const SYNCS: usize = 8;

@@ -8,7 +8,7 @@ use super::{NodeId, World};
 /// Milliseconds between two pulses, unless the disk changes.
 const PULSE_MS: u64 = 1_000;
 /// Milliseconds after a pulse in which its sender counts as present.
-pub(super) const PRESENT_MS: u64 = 3 * PULSE_MS;
+pub const PRESENT_MS: u64 = 3 * PULSE_MS;
 /// Milliseconds by which a clock may differ from those of the others, and still be believed. Pulses may be some seconds on their way.
 pub const CLOCK_ERROR_MS_MAX: u64 = 10_000;
 /// Milliseconds by which the clock of a node that is fit to lead may differ from the median.
@@ -31,6 +31,8 @@ pub struct Pulse {
     pub hears_you: bool,
     /// Whether it is far behind a leader, a leader does not hear it, or it hears nobody.
     pub lags: bool,
+    /// Whether it stops, or has met damage and may give up its data.
+    pub may_end: bool,
 }
 
 impl Pulse {
@@ -120,6 +122,15 @@ impl Pulses {
             .map(|(member, _)| *member)
     }
 
+    /// The other members that were heard after some time, and said that they hear this node, and stay.
+    pub(super) fn reliable_after(&self, time_ms: u64) -> impl Iterator<Item = NodeId> {
+        let heard = self
+            .heard
+            .iter()
+            .filter(move |(_, (pulse, heard_ms))| pulse.hears_you && !pulse.may_end && *heard_ms > time_ms);
+        heard.map(|(member, _)| *member)
+    }
+
     pub(super) fn with_disk(&self, disk: DiskState, now_ms: u64) -> impl Iterator<Item = NodeId> {
         self.present(now_ms, move |pulse| pulse.disk == disk)
     }
@@ -191,6 +202,7 @@ mod tests {
                         is_clock_off: false,
                         hears_you: true,
                         lags: false,
+                        may_end: false,
                     },
                     0,
                 );

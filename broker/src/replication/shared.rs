@@ -66,8 +66,8 @@ pub(crate) struct Shared<T> {
     pub(crate) fitness: Fitness,
     /// When this node last had no room for entries or a snapshot that the others go on from, monotonic milliseconds.
     pub(crate) stuck_ms: Option<u64>,
-    /// Damage that was met in this turn, and that this node could go on with.
-    pub(crate) damage: Option<StoreError>,
+    /// Damage that this node could go on with, and when it was met, until the driver has decided.
+    pub(crate) damage: Option<(StoreError, u64)>,
     /// Bytes of entries that were read from the disk in this turn. Raft owns the logs that count them.
     pub(crate) read_bytes: Arc<AtomicUsize>,
     /// The batch that is being built.

@@ -129,7 +129,11 @@ async fn pods_and_volumes(
     let in_force = done.step == Step::Settled && done.given_up.is_none() && done.waits.is_none();
     if let Growth::Replace(claim) = growth {
         // A claim that somebody deletes waits for no roll, for the roll waits for it; nor for its own pod, which may be broken.
-        let (is_its_turn, except) = if claim.ending { (true, Some(claim.ordinal)) } else { (in_force, None) };
+        let (is_its_turn, except) = match claim.ending {
+            true => (true, Some(claim.ordinal)),
+            // A damaged pod may give up its data, counting on the one that is about to end.
+            false => (in_force && observed.damaged().all(|ordinal| ordinal == claim.ordinal), None),
+        };
         let is_settled = outcome.members == Some(members::Step::Settled);
         if claim.is_new || (may_start && is_its_turn && is_settled && observed.others_serve(pods, except)) {
             replace(context, broker, model, observed, claim).await?;

@@ -75,6 +75,14 @@ impl Observed {
         (0..pods).all(|ordinal| Some(ordinal) == except || serves(ordinal))
     }
 
+    /// The pods that say that they have damaged data.
+    pub(super) fn damaged(&self) -> impl Iterator<Item = i32> {
+        self.infos
+            .iter()
+            .filter(|(_, info)| info.as_ref().is_ok_and(|info| info.damaged))
+            .map(|(ordinal, _)| *ordinal)
+    }
+
     /// Whether the first pods, so many, have volumes that stay.
     pub(super) fn have_volumes(&self, pods: i32) -> bool {
         let stays = |claim: &&ClaimView| claim.bound && !claim.ending;

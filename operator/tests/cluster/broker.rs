@@ -44,6 +44,8 @@ pub(crate) struct Brokers {
     pub(crate) unreachable: BTreeSet<String>,
     /// Pods that answer, but are cut off from the others: they are not ready, and know of no message.
     pub(crate) behind: BTreeSet<String>,
+    /// Pods that know of damaged data.
+    pub(crate) damaged: BTreeSet<String>,
     /// Shards that pods lead, by their names; others lead none.
     pub(crate) leads: BTreeMap<String, u16>,
     /// Whether the volumes have no room for sends.
@@ -265,7 +267,7 @@ impl Brokers {
             leads: self.leads.get(&process.pod).copied().unwrap_or(0),
             ready: !self.behind.contains(&process.pod),
             takes_sends: !self.are_full,
-            damaged: false,
+            damaged: self.damaged.contains(&process.pod),
             queues: self.clusters[&cluster_id].queues.len() as u64,
             cluster_id,
             free_bytes: 5 << 30,

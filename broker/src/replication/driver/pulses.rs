@@ -64,6 +64,7 @@ impl<T: Token> Driver<T> {
             hears_you: pulses.is_present(to, now_ms),
             // Who hears nobody does not know how far behind it is, and is no better place for clients.
             lags: pulses.lags || pulses.present(now_ms, |_| true).next().is_none(),
+            may_end: self.shared.is_stopping || self.shared.damage.is_some(),
         }
     }
 

@@ -16,7 +16,8 @@ impl<T: Token> Group<T> {
                 if !self.has_met_damage(shared) {
                     self.damaged_until_ms = shared.world.monotonic_ms + DAMAGE_PAUSE_MS;
                     self.leaves_lead = true;
-                    shared.damage = Some(error);
+                    shared.damage.get_or_insert((error.clone(), shared.world.monotonic_ms));
+                    shared.out.damage = Some(error);
                 }
                 Ok(())
             }

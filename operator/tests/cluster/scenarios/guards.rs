@@ -66,6 +66,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[three, remember_pods]),
     Scenario::new(
+        "another storage class while a pod has damaged data",
+        &[|world| change(world, "storage/storageClassName", "fixed")],
+        |world| all_stay(world, "DataDamaged"),
+    )
+    .after(&[three, |world| _ = world.brokers().damaged.insert("bus-cmq-0".into()), remember_pods]),
+    Scenario::new(
         "a roll beside a pod that is called ready, and is silent",
         &[|world| {
             world.brokers().unreachable.insert("shop/bus-cmq-0".into());

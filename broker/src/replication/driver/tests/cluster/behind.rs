@@ -420,8 +420,16 @@ fn nobody_sends_clients_away_when_all_lag() {
     let mut cluster = Cluster::with_snapshot();
     cluster.pass(3_000);
     let (wall_ms, disk) = (cluster.node(LEADER).world.wall_ms, DiskState::HasRoom);
-    let pulse =
-        Pulse { engine: 1, wall_ms, disk, sync_ms: 0, is_clock_off: false, hears_you: true, lags: true };
+    let pulse = Pulse {
+        engine: 1,
+        wall_ms,
+        disk,
+        sync_ms: 0,
+        is_clock_off: false,
+        hears_you: true,
+        lags: true,
+        may_end: false,
+    };
     let message = PeerMessage { group: GroupId::CATALOGUE, body: PeerBody::Pulse(pulse) };
     cluster.settle(BEHIND, Some(Input::Peer(LEADER, message)));
     assert!(cluster.node(BEHIND).driver.lags() && !cluster.node(BEHIND).driver.is_held_up());

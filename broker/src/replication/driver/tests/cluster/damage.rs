@@ -30,6 +30,17 @@ impl Cluster {
         });
     }
 
+    /// A receive at a node fails to read its body, once.
+    fn meet_damage(&mut self, node: NodeId) {
+        self.node(node).driver.shared.bodies = BodyCache::new(1 << 20);
+        self.damage(node);
+        self.ask_at(node, RECEIVE);
+        self.pass(500);
+        assert!(matches!(self.replies.pop(), Some(Reply::Received(_))), "it borrows the body");
+        self.node(node).disk.is_damaged.store(false, Relaxed);
+        assert!(self.damaged.contains(&node));
+    }
+
     fn is_settled(&self) -> bool {
         self.nodes.values().all(|bench| bench.driver.membership().1)
     }
@@ -89,6 +100,27 @@ fn a_damaged_voter_that_is_needed_borrows_the_body_for_its_client() {
 }
 
 #[test]
+fn a_damaged_voter_does_not_count_on_one_that_is_about_to_end() {
+    let (mut cluster, [_, evicted, damaged]) = Cluster::with_backlog();
+    cluster.meet_damage(damaged);
+    cluster.pass(6_000);
+    cluster.nodes.remove(&evicted);
+    cluster.pass(20_000);
+    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+}
+
+#[test]
+fn a_damaged_voter_does_not_count_on_one_that_may_give_up_too() {
+    let (mut cluster, [_, first, second]) = Cluster::with_backlog();
+    cluster.meet_damage(first);
+    cluster.pass(5_000);
+    cluster.meet_damage(second);
+    // The first has decided by then, and the second has not.
+    cluster.pass(9_000);
+    assert!(cluster.node(first).driver.shared.damage.is_none());
+}
+
+#[test]
 fn two_damaged_voters_serve_on() {
     let (mut cluster, [leader, failed, other]) = Cluster::with_backlog();
     cluster.damage(leader);
@@ -112,8 +144,12 @@ fn a_witness_fills_from_the_sound_voter_while_the_damaged_one_is_needed() {
     cluster.nodes.remove(&(leader % 3 + 1));
     cluster.pass(60_000);
     assert!(cluster.order([leader as u8, (leader as u8 + 1) % 3 + 1, 4].map(member)));
-    cluster.pass(60_000);
-    assert!(cluster.node(4).driver.groups[1].has_vote(4));
+    // From then on it is not needed, and ends.
+    let mut has_vote = || {
+        cluster.pass(100);
+        cluster.node(4).driver.groups[1].has_vote(4)
+    };
+    assert!((0..600).any(|_| has_vote()));
     assert_eq!(cluster.stored()[2], MESSAGES);
 }
 
