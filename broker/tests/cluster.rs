@@ -460,6 +460,8 @@ async fn a_repair_lets_a_broker_go_on_with_data_that_it_had_given_up() {
     // The third stays away, so the other one has no majority without it.
     let [mut first, _second] = [0, 1].map(|at| spawn(dir.path(), &one_of(&ports), &ports[at]));
     first.ready().await.unwrap();
+    let member = std::fs::read_to_string(place.join("member")).unwrap();
+    assert!(!member.contains("trusted"), "a later loss would be accepted too");
 }
 
 #[tokio::test]

@@ -87,6 +87,8 @@ struct State {
     identity: Option<Identity>,
     /// Whether others can go on without this one, as it is written down.
     has_others: bool,
+    /// Whether a person lets it go on with its data, as it is written down.
+    accepts_loss: bool,
     /// Of a cluster that is to be founded: the volumes of all its brokers, None where it is not known yet.
     candidates: Vec<Option<u128>>,
     /// Keeps other processes off the directory until this broker has joined, and its store takes the lock.
@@ -100,7 +102,6 @@ pub struct Members {
     volume: u128,
     /// The number that this volume had, if its data could not be trusted when this process began.
     replaces: Option<u128>,
-    accepts_loss: bool,
     state: Arc<Mutex<State>>,
     joined: watch::Sender<Option<Identity>>,
 }
@@ -138,10 +139,6 @@ impl Members {
             return Err(MembersError::OtherPlace { dir: dir.to_owned(), slot, place });
         }
         let accepts_loss = memory.accepts_loss;
-        if accepts_loss {
-            // It does not hold for a later loss.
-            Memory { accepts_loss: false, ..memory.clone() }.write(dir)?;
-        }
         let (volume, identity, replaces) = match memory.anew {
             Some(volume) => (volume, None, Some(memory.volume)),
             None => (memory.volume, memory.identity, None),
@@ -160,9 +157,14 @@ impl Members {
         };
         let (joined, _) = watch::channel(identity.clone());
         let guard = identity.is_none().then_some(guard);
-        let state =
-            Arc::new(Mutex::new(State { identity, has_others: memory.has_others, candidates, guard }));
-        Ok(Self { dir: dir.to_owned(), volume, replaces, accepts_loss, state, joined })
+        let state = Arc::new(Mutex::new(State {
+            identity,
+            has_others: memory.has_others,
+            accepts_loss,
+            candidates,
+            guard,
+        }));
+        Ok(Self { dir: dir.to_owned(), volume, replaces, state, joined })
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -184,9 +186,24 @@ impl Members {
         self.replaces.is_some() && self.lock().identity.is_none()
     }
 
-    /// Whether a person let this process go on with data that could not be trusted.
+    /// Whether a person let this broker go on with data that could not be trusted, and it has not caught up since.
     pub fn accepts_loss(&self) -> bool {
-        self.accepts_loss
+        self.lock().accepts_loss
+    }
+
+    /// Takes note that this broker has all that the others have: a loss that was accepted does not cover a later one. Until then
+    /// every start must know of it, for the others have forgotten how far this one had come.
+    ///
+    /// # Errors
+    /// It cannot be written.
+    pub fn caught_up(&self) -> Result<(), StoreError> {
+        let mut state = self.lock();
+        if state.accepts_loss {
+            Memory { has_others: state.has_others, ..Memory::new(self.volume, state.identity.clone()) }
+                .write(&self.dir)?;
+            state.accepts_loss = false;
+        }
+        Ok(())
     }
 
     /// Whether this volume is to take the place of one whose data cannot be trusted.
@@ -207,7 +224,12 @@ impl Members {
         let has_others = others.count() >= OTHERS_MIN;
         // Who leaves keeps a seat. So with fewer seats, the rows are from before the others came.
         if has_others != state.has_others && (has_others || seats.len() > OTHERS_MIN) {
-            Memory { has_others, ..Memory::new(self.volume, Some(identity)) }.write(&self.dir)?;
+            Memory {
+                has_others,
+                accepts_loss: state.accepts_loss,
+                ..Memory::new(self.volume, Some(identity))
+            }
+            .write(&self.dir)?;
             state.has_others = has_others;
         }
         Ok(())
@@ -238,7 +260,7 @@ impl Members {
             "belongs to a cluster from now on"
         );
         state.identity = Some(identity.clone());
-        (state.has_others, state.guard) = (false, None);
+        (state.has_others, state.accepts_loss, state.guard) = (false, false, None);
         self.joined.send_replace(Some(identity));
         Ok(())
     }
@@ -391,7 +413,7 @@ pub fn others(dir: &Path) -> Result<Others, MembersError> {
 pub fn begin_anew(dir: &Path, fresh: u128) -> Result<bool, MembersError> {
     let memory = Memory::read(dir)?.filter(|memory| memory.has_others && memory.anew.is_none());
     let Some(memory) = memory else { return Ok(false) };
-    Memory { anew: Some(fresh), ..memory }.write(dir)?;
+    Memory { anew: Some(fresh), accepts_loss: false, ..memory }.write(dir)?;
     Ok(true)
 }
 

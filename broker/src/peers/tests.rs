@@ -242,7 +242,10 @@ fn a_member_that_others_cannot_replace_keeps_its_data() {
     trust_again(dir.path()).unwrap();
     let repaired = Members::open(dir.path(), None, 8).unwrap();
     assert_eq!((repaired.volume(), node(&repaired)), (7, Some(1)));
-    assert!(repaired.accepts_loss());
+    repaired.follow(&Vec::from_iter((1..=3).map(|slot| seat(slot, 0, "", slot == 1)))).unwrap();
+    let again = Members::open(dir.path(), None, 8).unwrap();
+    assert!(repaired.accepts_loss() && again.accepts_loss(), "it would vote as if it lacked nothing");
+    again.caught_up().unwrap();
     assert!(!Members::open(dir.path(), None, 8).unwrap().accepts_loss(), "only once");
 }
 

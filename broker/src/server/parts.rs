@@ -24,6 +24,7 @@ use crate::config::{Config, Switch};
 use crate::declare::{Declarer, Loaded};
 use crate::metrics::Metrics;
 use crate::metrics::node::Source;
+use crate::peers::Members;
 use crate::replication::runtime::{HANG_LOOKS_EVERY, Node, NodeHandle};
 use crate::service::types::ServiceError;
 use crate::service::{Feed, Service};
@@ -63,6 +64,8 @@ pub(super) struct Parts {
     tasks: Vec<JoinHandle<()>>,
     /// Where clients and operators connect, for the line that says so.
     admin_addr: Option<SocketAddr>,
+    /// None: this broker runs alone.
+    members: Option<Members>,
 }
 
 impl Parts {
@@ -80,6 +83,7 @@ impl Parts {
             ports: Vec::new(),
             tasks: Vec::new(),
             admin_addr: None,
+            members: None,
         }
     }
 
@@ -122,6 +126,7 @@ impl Parts {
             None => None,
             Some((meeting, talking)) => {
                 self.tasks.push(talking);
+                self.members = Some(meeting.members.clone());
                 console.meet(meeting.members.clone(), config.cluster_id);
                 let _early = meeting
                     .lacks()
@@ -159,6 +164,7 @@ impl Parts {
                 let ServiceError::Busy(_) = error else { return Err(Failure::NodeEnded) };
                 sleep(CATCH_UP_PAUSE).await;
             }
+            self.members.iter().try_for_each(Members::caught_up)?;
         }
         if let Some(wanted) = self.config.cluster_id {
             check_cluster(service, &self.config.data_dir, wanted).await?;

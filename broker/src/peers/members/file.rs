@@ -20,7 +20,7 @@ pub(super) struct Memory {
     pub(super) has_others: bool,
     /// The number that the volume gets when the others take it in anew, because its data cannot be trusted.
     pub(super) anew: Option<u128>,
-    /// Whether a person lets the next process go on with this data, whatever it lacks.
+    /// Whether a person lets the broker go on with this data, whatever it lacks, until it has caught up.
     pub(super) accepts_loss: bool,
 }
 
