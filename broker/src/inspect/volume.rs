@@ -9,6 +9,7 @@ use crate::peers;
 use crate::replication::offline::{Damage, GroupImage, shards};
 use crate::replication::{GroupId, NodeId};
 use crate::storage::StoreError;
+use crate::storage::disk::DiskStore;
 use crate::storage::offline::{Guard, Image, Survey, check_not_half_repaired, restoring};
 
 /// What a volume holds.
@@ -53,6 +54,10 @@ impl Volume {
         let survey = Survey::of(dir)?;
         if !survey.has_database {
             let detail = match survey.synced() {
+                _ if DiskStore::has_aside(dir) => {
+                    "its data was set aside: start the broker, and it gets that of the others. The old data is in the directory `replaced`"
+                        .to_owned()
+                }
                 0 => "no broker has stored anything in it".to_owned(),
                 synced => {
                     format!("the database is gone, {synced} batches had been durable: only a backup helps")
