@@ -3,26 +3,22 @@
 use super::Driver;
 use crate::replication::fitness::DAMAGE_PAUSE_MS;
 use crate::replication::pulse::PRESENT_MS;
-use crate::replication::{Fatal, Token};
+use crate::replication::{Fatal, NodeId, Token};
 
 impl<T: Token> Driver<T> {
     /// Fails with the damage if the others can replace the data of this node. Otherwise they need its vote.
     ///
-    /// Only those count that are heard a while later. Damage often shows just when another node has failed, and still seems present; when
-    /// its pod is evicted, and goes on for some seconds; or when it has met damage too.
+    /// They must have a majority from the moment of the damage until a while later. Damage often shows just when another node has failed,
+    /// and still seems present; when its pod is evicted, and goes on for some seconds; or when it has met damage too.
     pub(super) fn end_if_damaged(&mut self) -> Result<(), Fatal> {
         let Some((error, met_ms)) = self.shared.damage.take() else { return Ok(()) };
+        let (pulses, now_ms) = (&self.shared.pulses, self.shared.world.monotonic_ms);
         let from_ms = met_ms + DAMAGE_PAUSE_MS;
-        let others = || {
-            self.shared
-                .pulses
-                .reliable_after(from_ms)
-                .filter(|node| self.shared.placement.wanted().contains(node))
-        };
-        if self.groups.iter().all(|group| group.has_majority(others())) {
+        if self.are_majority(pulses.reliable_after(from_ms)) {
             return Err(error.into());
         }
-        if self.shared.world.monotonic_ms < from_ms + PRESENT_MS {
+        if now_ms < from_ms + PRESENT_MS && self.are_majority(pulses.present(now_ms, |pulse| pulse.hears_you))
+        {
             self.shared.damage = Some((error, met_ms));
             return Ok(());
         }
@@ -31,5 +27,11 @@ impl<T: Token> Driver<T> {
              docs/cluster.md#damaged-data"
         );
         Ok(())
+    }
+
+    /// Whether those of some nodes that are to stay are a majority of every group.
+    fn are_majority(&self, nodes: impl Iterator<Item = NodeId>) -> bool {
+        let staying = Vec::from_iter(nodes.filter(|node| self.shared.placement.wanted().contains(node)));
+        self.groups.iter().all(|group| group.has_majority(staying.iter().copied()))
     }
 }

@@ -144,12 +144,8 @@ fn a_witness_fills_from_the_sound_voter_while_the_damaged_one_is_needed() {
     cluster.nodes.remove(&(leader % 3 + 1));
     cluster.pass(60_000);
     assert!(cluster.order([leader as u8, (leader as u8 + 1) % 3 + 1, 4].map(member)));
-    // From then on it is not needed, and ends.
-    let mut has_vote = || {
-        cluster.pass(100);
-        cluster.node(4).driver.groups[1].has_vote(4)
-    };
-    assert!((0..600).any(|_| has_vote()));
+    cluster.pass(60_000);
+    assert!(cluster.node(4).driver.groups[1].has_vote(4));
     assert_eq!(cluster.stored()[2], MESSAGES);
 }
 
