@@ -15,21 +15,38 @@ const CUT_OFF_FOR_MS: u64 = 5_000;
 pub(super) struct Leads {
     leaders: Vec<Option<NodeId>>,
     since_ms: u64,
-    reach: Reach,
+    giving_way: GivingWay,
 }
 
-/// Whether another node reaches more members than this one.
-#[derive(Clone, Copy, Debug, Default)]
-enum Reach {
-    /// None does.
+/// Whether this node leaves the lead to others that reach more members.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum GivingWay {
+    /// None reaches more.
     #[default]
-    Level,
+    No,
     /// One does, and this node gives way from this time on, monotonic milliseconds.
-    LessFrom(u64),
+    From(u64),
     /// One has for long enough, and this node reached these then.
-    GivesWay(Slots),
+    Yes(Slots),
     /// This node reaches more since it gave way. To lead may be what breaks the link, so it does not give way again before this time.
-    RestsUntil(u64),
+    NotBefore(u64),
+}
+
+impl GivingWay {
+    /// The next state of a node that reaches `own`. `better` are the nodes that reach more.
+    fn next(self, own: Slots, better: &[NodeId], now_ms: u64, calm_ms: u64) -> Self {
+        match (self, better) {
+            (Self::NotBefore(until_ms), _) if now_ms < until_ms => self,
+            (Self::Yes(then), []) if !then.has_all(own) => Self::NotBefore(now_ms + calm_ms),
+            (_, []) => Self::No,
+            (Self::No | Self::NotBefore(_), _) => Self::From(now_ms + CUT_OFF_FOR_MS),
+            (Self::From(from_ms), _) if from_ms <= now_ms => {
+                tracing::warn!(nodes = ?better, "does not reach all members that these do, so they are to lead");
+                Self::Yes(own)
+            }
+            _ => self,
+        }
+    }
 }
 
 impl<T: Token> Driver<T> {
@@ -58,20 +75,8 @@ impl<T: Token> Driver<T> {
         let better = Vec::from_iter(
             pulses.present(now_ms, |pulse| pulse.is_fit() && !pulse.may_end).filter(reaches_more),
         );
-        self.leads.reach = match (self.leads.reach, better.is_empty()) {
-            (rest @ Reach::RestsUntil(until_ms), _) if now_ms < until_ms => rest,
-            (Reach::GivesWay(then), true) if !then.has_all(own) => {
-                Reach::RestsUntil(now_ms + self.shared.config.calm_ms)
-            }
-            (_, true) => Reach::Level,
-            (Reach::Level | Reach::RestsUntil(_), false) => Reach::LessFrom(now_ms + CUT_OFF_FOR_MS),
-            (Reach::LessFrom(from_ms), false) if from_ms <= now_ms => {
-                tracing::warn!(nodes = ?better, "does not reach all members that these do, and leaves the lead to them");
-                Reach::GivesWay(own)
-            }
-            (same, false) => same,
-        };
-        if matches!(self.leads.reach, Reach::GivesWay(_)) { better } else { Vec::new() }
+        self.leads.giving_way = self.leads.giving_way.next(own, &better, now_ms, self.shared.config.calm_ms);
+        if matches!(self.leads.giving_way, GivingWay::Yes(_)) { better } else { Vec::new() }
     }
 
     /// Hands over shards, while this node leads two more than another one that could take them.
@@ -96,5 +101,30 @@ impl<T: Token> Driver<T> {
         for group in &mut self.groups[1..] {
             group.share_lead(&mut led, shared);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_gives_way_only_after_a_while_and_not_again_if_that_healed_its_link() {
+        let (two, three) = (Slots::from_iter([1, 2]), Slots::from_iter([1, 2, 3]));
+        let mut state = GivingWay::No;
+        let mut gives_way = |own, better: &[NodeId], now_ms| {
+            state = state.next(own, better, now_ms, 60_000);
+            state == GivingWay::Yes(two)
+        };
+        assert!(!gives_way(two, &[2], 0));
+        assert!(!gives_way(two, &[], 4_000), "the other one has lost that member too");
+        assert!(!gives_way(two, &[2], 5_000));
+        assert!(!gives_way(two, &[2], 9_999));
+        assert!(gives_way(two, &[2], 10_000));
+        assert!(!gives_way(three, &[], 11_000));
+        for now_ms in [12_000, 70_999, 71_000, 75_999] {
+            assert!(!gives_way(two, &[2], now_ms), "at {now_ms}");
+        }
+        assert!(gives_way(two, &[2], 76_000));
     }
 }

@@ -26,7 +26,7 @@ impl<T: Token> Driver<T> {
                 (true, false) => tracing::info!("keeps up again"),
                 _ => {}
             }
-            others.into_iter().for_each(|node| self.send_pulse(node));
+            self.send_pulse(self.pulse(), &others);
             self.time_slow_disk();
         }
     }
@@ -42,18 +42,14 @@ impl<T: Token> Driver<T> {
         }
     }
 
-    fn send_pulse(&mut self, to: NodeId) {
-        self.shared.send(to, GroupId::CATALOGUE, PeerBody::Pulse(self.pulse()));
+    fn send_pulse(&mut self, pulse: Pulse, to: &[NodeId]) {
+        to.iter().for_each(|node| self.shared.send(*node, GroupId::CATALOGUE, PeerBody::Pulse(pulse)));
     }
 
     /// Answers a node that has just started: it must know the time before it leads, and an only voter asks for no votes first.
     pub(super) fn welcome(&mut self, node: NodeId) {
         let pulse = self.pulse();
-        self.shared.send(
-            node,
-            GroupId::CATALOGUE,
-            PeerBody::Pulse(Pulse { hears: pulse.hears.with(node), ..pulse }),
-        );
+        self.send_pulse(Pulse { hears: pulse.hears.with(node), ..pulse }, &[node]);
     }
 
     fn pulse(&self) -> Pulse {
@@ -81,7 +77,7 @@ impl<T: Token> Driver<T> {
             }
             // It may have started a moment ago, and must know the time before it leads.
             PeerBody::Raft(message) if message.get_msg_type() == MessageType::MsgRequestVote => {
-                self.send_pulse(from)
+                self.send_pulse(self.pulse(), &[from])
             }
             _ => {}
         }

@@ -145,7 +145,7 @@ impl<T: Token> Group<T> {
     }
 
     fn take_rows(&mut self, rows: BodyRows, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        self.get_bodies(shared.world.monotonic_ms);
+        self.note_bodies(shared.world.monotonic_ms);
         let (bodies, rows): (Vec<BodyRef>, Vec<Bytes>) = rows.into_iter().unzip();
         let Some(awaited) = self.borrowers.remove(&bodies) else {
             // Most often the receive is applied here in a moment.

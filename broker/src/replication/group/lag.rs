@@ -7,8 +7,8 @@ use crate::replication::{NodeId, Token};
 
 /// Milliseconds that a follower may take to apply what its leader has applied.
 const LAG_MS_MAX: u64 = 2_000;
-/// Milliseconds in which a shard usually has a leader again.
-const ELECTION_MS: u64 = 3_000;
+/// Milliseconds after the loss of a leader in which a follower is level with the next one, also if a first election fails.
+const NEW_LEADER_MS: u64 = 3_000;
 /// Milliseconds for which a replica leaves receives to others, after it got no bodies for one. Probes and clients need time to notice.
 const BORROW_PAUSE_MS: u64 = 15_000;
 
@@ -36,7 +36,7 @@ impl Lag {
     /// is too easy to end a lag.
     fn hear_follower(&mut self, index: u64, now_ms: u64) {
         if !self.is_too_long {
-            self.goal.get_or_insert((index, now_ms + ELECTION_MS));
+            self.goal.get_or_insert((index, now_ms + NEW_LEADER_MS));
         }
     }
 
@@ -78,7 +78,7 @@ impl<T: Token> Group<T> {
     }
 
     /// Takes note that bodies come, late or not. This node may only have been paused, or the holders busy.
-    pub(super) fn get_bodies(&mut self, now_ms: u64) {
+    pub(super) fn note_bodies(&mut self, now_ms: u64) {
         (self.lag.misses_bodies, self.lag.bodies_ms) = (None, Some(now_ms));
     }
 
@@ -115,14 +115,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_steady_lag_shows_whoever_reports_first() {
-        let mut lag = Lag::default();
-        for second in 4..40 {
-            let now_ms = 1_000 * second;
-            lag.look(second - 4, now_ms);
-            assert!(lag.is_too_long || second < 7, "after {second} s");
-            lag.hear_follower(second, now_ms);
-            lag.hear_leader(second, now_ms);
+    fn a_steady_lag_shows_whoever_reports_first_and_stays_when_the_leader_falls_silent() {
+        let [follower, leader] = [Lag::hear_follower, Lag::hear_leader];
+        for reports in [[follower, leader], [leader, follower]] {
+            let mut lag = Lag::default();
+            for second in 4..40 {
+                let now_ms = 1_000 * second;
+                lag.look(second - 4, now_ms);
+                assert!(lag.is_too_long || second < 7, "after {second} s");
+                let reports = if second < 20 { &reports[..] } else { &[follower] };
+                reports.iter().for_each(|hear| hear(&mut lag, second, now_ms));
+            }
         }
     }
 
