@@ -70,7 +70,7 @@ pub struct MemberStatus {
     pub node: u64,
     /// Whether it is to stay.
     pub wanted: bool,
-    /// Groups (the catalogue, and each shard) that have its vote.
+    /// Groups (the catalogue, and each shard) that have its vote. If it leaves: also those that may still give it one.
     pub votes: u16,
     /// Groups that it only follows.
     pub follows: u16,

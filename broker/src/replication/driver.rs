@@ -224,6 +224,7 @@ impl<T: Token> Driver<T> {
             reads: Reads::new(first_round),
             refreshes: Reads::new(first_round),
             catalogue_revision: 0,
+            members_revision: 0,
             newest_stamp_ms: 0,
             shards: 0,
             waiting_changes: VecDeque::new(),

@@ -95,6 +95,8 @@ pub(crate) struct Shared<T> {
     /// Who waits for the catalogue of this node to be as new as the call.
     pub(super) refreshes: Reads<Refresh<T>>,
     pub(crate) catalogue_revision: u64,
+    /// A revision of the catalogue that has the members of today.
+    pub(crate) members_revision: u64,
     /// The newest stamp of all groups.
     pub(crate) newest_stamp_ms: u64,
     /// Shards that this node has.
@@ -324,6 +326,7 @@ impl<T> Shared<T> {
     pub(crate) fn note_members(&mut self, catalogue: &Catalogue) {
         self.members_changed = true;
         self.ordered_ms = self.world.monotonic_ms;
+        self.members_revision = catalogue.revision();
         self.placement = Placement::of(catalogue);
     }
 

@@ -31,11 +31,6 @@ impl<T: Token> Driver<T> {
     /// Whether those of some nodes that are to stay are a majority of every group, and one of them could lead it.
     fn are_majority(&self, nodes: impl Iterator<Item = NodeId>) -> bool {
         let staying = Vec::from_iter(nodes.filter(|node| self.shared.placement.wanted().contains(node)));
-        self.groups.iter().all(|group| {
-            staying.iter().filter(|node| group.has_vote(**node)).any(|leader| {
-                let reach = self.shared.pulses.reach(*leader, self.shared.world.monotonic_ms);
-                group.has_majority(staying.iter().copied().filter(|node| reach.has(*node)))
-            })
-        })
+        self.groups.iter().all(|group| group.could_be_led_by(&staying, &self.shared))
     }
 }

@@ -24,7 +24,7 @@ impl<T: Token> Driver<T> {
         }
     }
 
-    /// Whether every group has a majority of voters that are in reach, and that a command leaves where they are.
+    /// Whether every group has a majority of voters that reach each other and this node, and that a command leaves where they are.
     pub(super) fn leaves_majority(&self, command: &CatalogueCommand) -> bool {
         let seats = self.catalogue().map(Catalogue::seats).unwrap_or_default();
         let is_displaced = |seat: &Seat| match command {
@@ -33,13 +33,12 @@ impl<T: Token> Driver<T> {
             _ => false,
         };
         let kept = Vec::from_iter(seats.iter().filter(|seat| !is_displaced(seat)).map(Seat::node));
-        let in_reach = || {
-            let others = self.shared.pulses.hearing(self.shared.world.monotonic_ms);
-            others.chain([self.shared.config.node]).filter(|node| kept.contains(node))
-        };
+        let here =
+            self.shared.pulses.hearing(self.shared.world.monotonic_ms).chain([self.shared.config.node]);
+        let in_reach = Vec::from_iter(here.filter(|node| kept.contains(node)));
         kept.len() == seats.len()
             || !self.moves_and_removes(command, seats)
-                && self.groups.iter().all(|group| group.has_majority(in_reach()))
+                && self.groups.iter().all(|group| group.could_be_led_by(&in_reach, &self.shared))
     }
 
     /// Who gets a wrong address is level until then. So it could get the votes of those who leave, and nobody would reach it.

@@ -96,7 +96,10 @@ impl<T: Token> Driver<T> {
             let count = |is_so: &dyn Fn(&Group<T>) -> bool| {
                 self.groups.iter().filter(|group| is_so(group)).count() as u16
             };
-            let votes = count(&|group| group.needs_vote_of(node));
+            // Who is told that a leaving node has no votes deletes its volume. So it must not get one afterwards.
+            let leaves = !seat.is_wanted && self.groups[0].has_member(node);
+            let votes =
+                count(&|group| group.needs_vote_of(node) || leaves && group.lacks_last_order(&self.shared));
             let follows = count(&|group| group.members().learners.contains(&node));
             let holds = count(&|group| {
                 group.id != GroupId::CATALOGUE && group.has_member(node) && group.role(node) == Role::Holder

@@ -98,6 +98,11 @@ impl<T: Token> Group<T> {
         self.machine.shard().is_none_or(|shard| shard.revision() == shared.catalogue_revision)
     }
 
+    /// Whether the leader may still follow an earlier order, as far as this replica can tell.
+    pub(crate) fn lacks_last_order(&self, shared: &Shared<T>) -> bool {
+        self.machine.shard().is_some_and(|shard| shard.revision() < shared.members_revision)
+    }
+
     /// Whether a node votes. While voters change, those before and those after are needed.
     pub(crate) fn has_vote(&self, node: NodeId) -> bool {
         let members = self.members();
@@ -122,6 +127,14 @@ impl<T: Token> Group<T> {
     /// Whether these nodes can decide without the others.
     pub(crate) fn has_majority(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
         self.raw.raft.prs().has_quorum(&nodes.into_iter().collect())
+    }
+
+    /// Whether one of these nodes could lead, with the votes of those among them that it reaches.
+    pub(crate) fn could_be_led_by(&self, nodes: &[NodeId], shared: &Shared<T>) -> bool {
+        nodes.iter().filter(|node| self.has_vote(**node)).any(|leader| {
+            let reach = shared.pulses.reach(*leader, shared.world.monotonic_ms);
+            self.has_majority(nodes.iter().copied().filter(|node| reach.has(*node)))
+        })
     }
 
     /// Whether the members are those that are wanted, and nothing changes any more.
@@ -196,8 +209,8 @@ impl<T: Token> Group<T> {
             |node: &NodeId| wanted.contains(node) || staying.contains(node) || (is_farewell && hears(node));
         let holders = self.next_holders(shared);
         let mut next = self.next_voters(&holders, level, shared);
-        if next.is_disjoint(&voters) {
-            // Nobody could take the lead: this node stays until somebody can.
+        if self.heir_among(&next, shared).is_none() {
+            // This node stays until somebody can take the lead.
             next.insert(raft.id);
         }
         if let Some(newcomer) = wanted.iter().find(|node| !voters.contains(node) && !learners.contains(node))
@@ -218,8 +231,7 @@ impl<T: Token> Group<T> {
             }
             if !next.contains(&raft.id) {
                 // A leader that removes itself would go on leading.
-                let is_unfit = |node: &NodeId| !shared.pulses.says(*node, now_ms, Pulse::is_fit);
-                if let Some(heir) = next.intersection(&voters).copied().min_by_key(is_unfit) {
+                if let Some(heir) = self.heir_among(&next, shared) {
                     self.with_raft(shared, |raw| raw.transfer_leader(heir));
                 }
                 return Ok(());
@@ -241,6 +253,16 @@ impl<T: Token> Group<T> {
             return Ok(());
         };
         self.propose_members(change, shared)
+    }
+
+    /// A voter that could lead the `next` voters: one of them, who reaches as many of them as this node. Fit ones come first.
+    fn heir_among(&self, next: &BTreeSet<NodeId>, shared: &Shared<T>) -> Option<NodeId> {
+        let (pulses, now_ms) = (&shared.pulses, shared.world.monotonic_ms);
+        let own = pulses.reach(self.raw.raft.id, now_ms);
+        let reached = next.iter().copied().filter(|node| own.has(*node)).collect();
+        let voters = self.raw.store().members.voters.iter().copied();
+        let able = voters.filter(|node| next.contains(node) && pulses.reach(*node, now_ms).has_all(reached));
+        able.min_by_key(|node| (!pulses.says(*node, now_ms, Pulse::is_fit), *node))
     }
 
     /// The voters that can be had now on the way to the `next` ones: these, if all are ready. Otherwise those that are ready take the

@@ -121,3 +121,52 @@ fn a_witness_that_gets_no_bodies_leaves_receives_to_others_for_a_while() {
     cluster.settle(5, Some(Input::Peer(1, PeerMessage { group: SHARD, body: late })));
     assert!(cluster.all_serve(), "bodies come again");
 }
+
+#[test]
+fn a_leaver_that_is_said_to_have_no_vote_gets_none_from_a_leader_that_missed_the_order() {
+    let mut cluster = Cluster::new(3, &[1; 4]);
+    let leader = cluster.leader();
+    let other = leader % 3 + 1;
+    let late = cluster.nodes.remove(&4).unwrap();
+    assert!(cluster.order([leader as u8, other as u8, 4].map(member)));
+    cluster.pass(5_000);
+    cluster.deaf = Some((leader, GroupId::CATALOGUE));
+    cluster.pass(5_000);
+    let members = [1, 2, 3].map(member).into();
+    cluster.ask_at(other, Request::Catalogue(CatalogueCommand::SetMembers { members }));
+    let world = cluster.node(other).world;
+    cluster.nodes.insert(4, BenchOf { world, ..late });
+    let mut has_left = false;
+    for second in 0..60 {
+        let (members, _) = cluster.node(other).driver.membership();
+        let votes = members.iter().any(|it| it.seat.node() == 4 && it.votes > 0);
+        assert!(!(has_left && votes), "after {second} s");
+        has_left = !votes;
+        cluster.deaf.take_if(|_| second == 15);
+        cluster.pass(1_000);
+    }
+    assert!(has_left);
+}
+
+#[test]
+fn members_leave_while_a_link_between_two_that_stay_is_cut() {
+    let mut cluster = Cluster::of_five(5);
+    cluster.cut(1, 2);
+    cluster.pass(15_000);
+    assert!(cluster.order([1, 2, 3].map(member)));
+    cluster.pass(60_000);
+    cluster.nodes.retain(|node, _| *node <= 3);
+    cluster.pass(10_000);
+    assert!(cluster.all_serve());
+    assert!(cluster.node(3).driver.membership().1);
+}
+
+#[test]
+fn no_order_takes_away_the_only_node_that_reaches_the_others() {
+    let (mut cluster, _) = Cluster::of_three();
+    cluster.cut(1, 2);
+    cluster.pass(15_000);
+    let members = vec![member(1), member(2), Member { address: "wrong:1".into(), ..member(3) }];
+    let reply = cluster.ask_at(3, Request::Catalogue(CatalogueCommand::SetMembers { members }));
+    assert!(matches!(reply, Some(Reply::Catalogue(Err(_)))), "{reply:?}");
+}
