@@ -4,6 +4,7 @@
 //! one direction shows as what it is. Order and arrival are not promised: the layers above repeat what matters.
 
 mod accept;
+mod frames;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
 mod hello;
@@ -27,7 +28,8 @@ use crate::replication::runtime::NodeHandle;
 use crate::replication::{NodeId, Request};
 use crate::tls::Tls;
 
-pub use accept::{FRAME_WITHIN, GREETING_WITHIN, GREETINGS_MAX};
+pub use accept::{GREETING_WITHIN, GREETINGS_MAX};
+pub use frames::{PIECE_BYTES, PIECE_WITHIN, WRITTEN_WITHIN};
 pub use members::{
     Identity, Members, MembersError, Others, begin_anew, begins_anew, is_of_cluster, node_of, others,
     stay_alone, trust_again,

@@ -6,18 +6,16 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use bytes::BytesMut;
-use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::Cluster;
+use super::frames::FrameReader;
 use super::hello::{self, Answer, Hello};
 use super::link::invalid;
 use super::stream::{self, Stream};
-use super::wire::{self, FRAME_BYTES_MAX, HEAD_BYTES};
 use crate::replication::NodeId;
 use crate::replication::runtime::NodeHandle;
 use crate::tls::PeerCertificates;
@@ -28,9 +26,6 @@ pub const GREETINGS_MAX: usize = 64;
 pub const GREETING_WITHIN: Duration = Duration::from_secs(3);
 /// Pause between two lines of the log about refused brokers: without TLS, anybody can cause them.
 const REFUSALS_PAUSE: Duration = Duration::from_secs(5);
-/// Time for the rest of a frame that has begun. With a damaged length, it would swallow all later ones for hours.
-pub const FRAME_WITHIN: Duration = Duration::from_secs(10);
-const BUFFER_BYTES: usize = 64 << 10;
 
 /// Takes connections for ever.
 pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
@@ -160,31 +155,13 @@ fn judge(cluster: &Cluster, hello: &Hello) -> Result<(), String> {
 }
 
 async fn receive(stream: Box<dyn Stream>, peer: NodeId, node: &NodeHandle) -> io::Result<()> {
-    let mut stream = BufReader::with_capacity(BUFFER_BYTES, stream);
+    let mut frames = FrameReader::new(stream);
     loop {
         // What came together costs the driver one turn.
-        let mut messages = vec![read(&mut stream).await?];
-        while has_frame(stream.buffer()) {
-            messages.push(read(&mut stream).await?);
+        let mut messages = vec![frames.next().await?];
+        while frames.has_next() {
+            messages.push(frames.next().await?);
         }
         node.deliver(peer, messages).await;
     }
-}
-
-fn has_frame(bytes: &[u8]) -> bool {
-    bytes.split_at_checked(HEAD_BYTES).is_some_and(|(head, rest)| wire::head(head).0 <= rest.len())
-}
-
-pub(super) async fn read(
-    stream: &mut (impl AsyncRead + Unpin),
-) -> io::Result<crate::replication::PeerMessage> {
-    let mut head = [0; HEAD_BYTES];
-    stream.read_exact(&mut head).await?;
-    let (length, crc) = wire::head(&head);
-    if length > FRAME_BYTES_MAX {
-        return Err(invalid(format!("a frame of {length} bytes")));
-    }
-    let mut frame = BytesMut::zeroed(length);
-    timeout(FRAME_WITHIN, stream.read_exact(&mut frame)).await??;
-    wire::decode(&frame.freeze(), crc).map_err(invalid)
 }

@@ -4,20 +4,19 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter};
+use tokio::io::AsyncReadExt;
 use tokio::net::lookup_host;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::frames::FrameWriter;
 use super::hello::{self, Answer, Card, Hello};
 use super::outbox::{Open, Outbox};
 use super::stream::{self, Stream};
-use super::{Cluster, Contact, GREETING_WITHIN, PeerAddress, wire};
+use super::{Cluster, Contact, GREETING_WITHIN, PeerAddress};
 use crate::replication::NodeId;
 use crate::replication::pulse::PRESENT_MS;
 use crate::tls::Tls;
 
-/// Time in which what was taken from the outbox at once must be written, or the connection is given up.
-const WRITTEN_WITHIN: Duration = Duration::from_secs(3);
 /// Pause before the next attempt.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Time after which the log names a broker that cannot be reached.
@@ -27,7 +26,6 @@ const AWAY: &str = "cannot reach another broker";
 const PAUSE_WHILE_AWAY: Duration = Duration::from_millis(500);
 /// Pause after something that a person has to mend.
 const PAUSE_AFTER_PROBLEM: Duration = Duration::from_secs(2);
-const BUFFER_BYTES: usize = 64 << 10;
 
 /// Keeps a connection to another broker, and sends what the outbox has for it.
 pub(super) async fn keep(cluster: Arc<Cluster>, contact: Contact, outbox: Outbox) {
@@ -171,20 +169,20 @@ async fn send<Next>(
 ) -> io::Result<Next> {
     let mut renewed = std::pin::pin!(renewed);
     let (mut reading, writing) = tokio::io::split(stream);
-    let mut writing = BufWriter::with_capacity(BUFFER_BYTES, writing);
+    let mut frames = FrameWriter::new(writing);
     let send = async {
         loop {
             let messages = tokio::select! {
                 messages = waiting.next() => messages,
                 next = &mut renewed => return next,
             };
-            let write = async {
-                for part in messages.into_iter().flat_map(wire::encode) {
-                    writing.write_all(&part).await?;
-                }
-                writing.flush().await
-            };
-            timeout(WRITTEN_WITHIN, write).await??;
+            let mut sent = std::pin::pin!(frames.send(messages, || waiting.urgent()));
+            // A greeting has little time, and a large frame may take long.
+            tokio::select! {
+                biased;
+                sent = &mut sent => sent?,
+                next = &mut renewed => return sent.await.and(next),
+            }
         }
     };
     tokio::select! {

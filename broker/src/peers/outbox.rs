@@ -1,12 +1,15 @@
 //! Messages on their way to other brokers.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
+use cmq_engine::message::BodyRef;
 use raft::eraftpb::MessageType;
 use tokio::sync::Notify;
 
-use crate::replication::{NodeId, PeerBody, PeerMessage};
+use crate::replication::copy::relay::{Relay, Word};
+use crate::replication::transfer::Transfer;
+use crate::replication::{GroupId, NodeId, PeerBody, PeerMessage};
 
 /// Bytes that wait for one broker at most; what comes on top is dropped, and repeated by whoever needs it.
 pub const OUTBOX_BYTES_MAX: usize = 32 << 20;
@@ -17,46 +20,105 @@ const TURN_BYTES: usize = 64 << 10;
 /// Bytes up to which a message goes before the larger ones: a heartbeat that waits behind entries costs an election.
 const SMALL_BYTES: usize = 4 << 10;
 
+/// What a message with data and its repetitions have in common. All senders repeat what is not answered soon, and on a slow link the
+/// copies would push out all else.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Subject {
+    /// Term, and the entry before those in it.
+    Entries(u64, u64),
+    /// Attempt and page.
+    Snapshot(u64, u64),
+    /// Copy and block.
+    Backup(u64, u64),
+    /// Term and number.
+    Call(u64, u64),
+    /// The first of so many bodies that are lent.
+    Lent(BodyRef, usize),
+    /// The range that is fetched.
+    Fill(BodyRef, u64),
+}
+
+impl Subject {
+    fn of(message: &PeerMessage) -> Option<(GroupId, Self)> {
+        let subject = match &message.body {
+            PeerBody::Raft(raft) if !raft.entries.is_empty() => Self::Entries(raft.term, raft.index),
+            PeerBody::SnapshotPage(page) => Self::Snapshot(page.id.attempt, page.number),
+            PeerBody::Call(call) => Self::Call(call.term, call.number),
+            PeerBody::Relay(relay) => match **relay {
+                Relay { id, word: Word::Block(number, _) } => Self::Backup(id, number),
+                _ => return None,
+            },
+            PeerBody::Transfer(transfer) => match &**transfer {
+                Transfer::Rows(rows) => Self::Lent(rows.first()?.0, rows.len()),
+                Transfer::Page(page) => Self::Fill(page.range.from, page.range.last),
+                _ => return None,
+            },
+            _ => return None,
+        };
+        Some((message.group, subject))
+    }
+}
+
 #[derive(Debug, Default)]
 struct Waiting {
     small: VecDeque<PeerMessage>,
     /// Also small appends behind large ones of their group: a follower refuses entries that come too early.
     large: VecDeque<PeerMessage>,
     bytes: usize,
+    /// Those of the large messages that wait, or are being written.
+    subjects: BTreeSet<(GroupId, Subject)>,
+    /// The ones that are being written.
+    leaving: Vec<(GroupId, Subject)>,
 }
 
 impl Waiting {
     fn push(&mut self, message: PeerMessage) {
         let bytes = message.body.bytes();
-        let has_data = is_append(&message)
-            || matches!(
-                message.body,
-                PeerBody::SnapshotPage(_) | PeerBody::Call(_) | PeerBody::Transfer(_) | PeerBody::Relay(_)
-            );
+        let has_data = has_data(&message);
         let bytes_max = OUTBOX_BYTES_MAX + if has_data { 0 } else { OUTBOX_RESERVE_BYTES };
-        if self.bytes + bytes > bytes_max || self.has_page_of(&message) {
+        let goes_behind =
+            has_data && bytes > SMALL_BYTES || is_append(&message) && self.has_entries(message.group);
+        if self.bytes + bytes > bytes_max
+            || goes_behind && Subject::of(&message).is_some_and(|subject| !self.subjects.insert(subject))
+        {
             return;
         }
         self.bytes += bytes;
-        let is_before = |other: &PeerMessage| other.group == message.group && is_append(other);
-        let goes_behind =
-            has_data && bytes > SMALL_BYTES || is_append(&message) && self.large.iter().rev().any(is_before);
         let queue = if goes_behind { &mut self.large } else { &mut self.small };
         queue.push_back(message);
     }
 
-    /// Whether this is a page of a snapshot or a backup that still waits here. Its sender repeats it, and on a slow link the copies
-    /// would push out all else.
-    fn has_page_of(&self, message: &PeerMessage) -> bool {
-        let mut waiting =
-            self.large.iter().filter(|other| other.group == message.group).map(|other| &other.body);
-        match &message.body {
-            PeerBody::SnapshotPage(page) => waiting.any(
-                |other| matches!(other, PeerBody::SnapshotPage(other) if (other.id, other.number) == (page.id, page.number)),
-            ),
-            PeerBody::Relay(relay) => waiting.any(|other| matches!(other, PeerBody::Relay(other) if other == relay)),
-            _ => false,
+    fn has_entries(&self, group: GroupId) -> bool {
+        let (first, last) = (Subject::Entries(0, 0), Subject::Entries(u64::MAX, u64::MAX));
+        self.subjects.range((group, first)..=(group, last)).next().is_some()
+    }
+
+    /// The small messages that may pass a piece of a large one. Those with data get about as many bytes as it, or it would starve.
+    fn take_urgent(&mut self) -> Vec<PeerMessage> {
+        let (mut urgent, mut data_bytes) = (Vec::new(), 0);
+        for message in std::mem::take(&mut self.small) {
+            if has_data(&message) && data_bytes >= TURN_BYTES {
+                self.small.push_back(message);
+                continue;
+            }
+            data_bytes += if has_data(&message) { message.body.bytes() } else { 0 };
+            self.bytes -= message.body.bytes();
+            urgent.push(message);
         }
+        urgent
+    }
+
+    /// All small messages, and a few large ones behind them. Those that were taken before have left.
+    fn take(&mut self) -> Vec<PeerMessage> {
+        self.leaving.drain(..).for_each(|subject| _ = self.subjects.remove(&subject));
+        let (mut next, mut bytes) = (Vec::from_iter(self.small.drain(..)), 0);
+        while let Some(message) = self.large.pop_front_if(|_| bytes < TURN_BYTES) {
+            bytes += message.body.bytes();
+            self.leaving.extend(Subject::of(&message));
+            next.push(message);
+        }
+        self.bytes -= next.iter().map(|message| message.body.bytes()).sum::<usize>();
+        next
     }
 }
 
@@ -104,6 +166,11 @@ impl Outbox {
     }
 }
 
+fn has_data(message: &PeerMessage) -> bool {
+    use PeerBody::{Call, Relay, SnapshotPage, Transfer};
+    is_append(message) || matches!(message.body, SnapshotPage(_) | Call(_) | Transfer(_) | Relay(_))
+}
+
 fn is_append(message: &PeerMessage) -> bool {
     matches!(&message.body, PeerBody::Raft(raft) if raft.get_msg_type() == MessageType::MsgAppend)
 }
@@ -116,24 +183,20 @@ pub(super) struct Open {
 }
 
 impl Open {
-    /// Waits for messages; gives all small ones, and a few large ones behind them.
+    /// Waits for messages; gives all small ones, and a few large ones behind them. To be called when those before are written.
     pub(super) async fn next(&self) -> Vec<PeerMessage> {
         loop {
-            {
-                let mut waiting = self.line.lock();
-                let mut next: Vec<PeerMessage> = waiting.small.drain(..).collect();
-                let mut bytes = 0;
-                while let Some(message) = waiting.large.pop_front_if(|_| bytes < TURN_BYTES) {
-                    bytes += message.body.bytes();
-                    next.push(message);
-                }
-                waiting.bytes -= next.iter().map(|message| message.body.bytes()).sum::<usize>();
-                if !next.is_empty() {
-                    return next;
-                }
+            let next = self.line.lock().take();
+            if !next.is_empty() {
+                return next;
             }
             self.line.arrived.notified().await;
         }
+    }
+
+    /// The messages that may pass one that is being written.
+    pub(super) fn urgent(&self) -> Vec<PeerMessage> {
+        self.line.lock().take_urgent()
     }
 }
 
@@ -149,12 +212,14 @@ impl Drop for Open {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::HashSet;
+
     use raft::eraftpb::MessageType::{MsgAppend, MsgHeartbeat};
     use raft::eraftpb::{Entry, Message};
 
     use super::*;
-    use crate::replication::copy::relay::{Relay, Word};
-    use crate::replication::{GroupId, SnapshotId, SnapshotPage};
+    use crate::peers::fuzzing::messages;
+    use crate::replication::{SnapshotId, SnapshotPage};
     use crate::storage::Tree;
 
     /// The places of messages, each of a group, a type and so many bytes, in the order in which they leave.
@@ -197,6 +262,42 @@ mod tests {
             waiting.push(PeerMessage { group: GroupId(1), body: PeerBody::Relay(Box::new(block)) });
         }
         assert_eq!(waiting.large.len(), 4 + 3, "and so does a block of a backup");
+    }
+
+    fn append(index: u64, bytes: usize) -> PeerMessage {
+        let entries = vec![Entry { data: vec![0; bytes].into(), ..Entry::default() }].into();
+        let raft = Message { msg_type: MsgAppend, index, entries, ..Message::default() };
+        PeerMessage { group: GroupId(1), body: PeerBody::Raft(Box::new(raft)) }
+    }
+
+    #[test]
+    fn only_some_small_appends_pass_a_piece_and_all_that_have_no_data() {
+        let mut waiting = Waiting::default();
+        (0..30).for_each(|index| waiting.push(append(index, 3_000)));
+        waiting.push(PeerMessage { group: GroupId(1), body: PeerBody::Hash { index: 1, hash: 1 } });
+        assert!(!has_data(waiting.take_urgent().last().unwrap()));
+        assert!((1..15).contains(&waiting.take_urgent().len()) && waiting.bytes == 0);
+    }
+
+    #[test]
+    fn what_is_being_written_is_neither_repeated_nor_passed_by_later_entries() {
+        let mut waiting = Waiting::default();
+        waiting.push(append(1, 1 << 20));
+        assert_eq!(waiting.take().len(), 1);
+        [append(1, 1 << 20), append(2, 1)].into_iter().for_each(|message| waiting.push(message));
+        assert!(waiting.take_urgent().is_empty());
+        assert_eq!(waiting.take().len(), 1);
+        waiting.push(append(1, 1 << 20));
+        assert_eq!(waiting.take().len(), 1, "it may have been refused");
+        assert!(waiting.take().is_empty() && waiting.subjects.is_empty() && waiting.bytes == 0);
+    }
+
+    #[test]
+    fn every_kind_of_message_that_carries_bodies_has_a_subject() {
+        let subjects =
+            messages().into_iter().filter_map(|body| Subject::of(&PeerMessage { group: GroupId(1), body }));
+        let kinds: HashSet<_> = subjects.map(|(_, subject)| std::mem::discriminant(&subject)).collect();
+        assert_eq!(kinds.len(), 6);
     }
 
     #[tokio::test]

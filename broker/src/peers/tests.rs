@@ -58,14 +58,6 @@ fn a_flipped_bit_in_a_greeting_or_its_answer_is_noticed() {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_frame_that_does_not_end_ends_the_connection() {
-    let (mut near, mut far) = tokio::io::duplex(1 << 10);
-    near.write_all(&[0, 128, 0, 9, 0, 0, 0, 0, 1]).await.unwrap();
-    let read = timeout(Duration::from_secs(60), accept::read(&mut far)).await.expect("it waits on");
-    assert_eq!(read.unwrap_err().kind(), std::io::ErrorKind::TimedOut);
-}
-
 fn founder(dir: &Path, place: NodeId) -> Members {
     Members::open(dir, Some((place, 3)), 100 + u128::from(place)).unwrap()
 }
