@@ -6,6 +6,7 @@ mod clock;
 mod damage;
 mod figures;
 mod fill;
+mod flow;
 mod hashes;
 mod heirs;
 pub(crate) mod hold;
@@ -49,6 +50,7 @@ use crate::storage::{ScanLimit, StoreError, Tree};
 use borrow::Borrowers;
 use clock::TermClock;
 use fill::Fill;
+use flow::{APPENDS_AHEAD, Window};
 use hashes::Hashes;
 use heirs::Offers;
 use hold::Hold;
@@ -74,6 +76,8 @@ struct Proposal<T> {
     index: u64,
     term: u64,
     proposed_ms: u64,
+    /// Bytes that were uncommitted then, with its own.
+    uncommitted: usize,
     stamp_ms: u64,
     commands: Commands,
     /// One for each command.
@@ -94,6 +98,7 @@ struct Lead {
     /// Since when requests wait, and none of them got into an entry.
     stalled_ms: Option<u64>,
     proposed: Proposed,
+    window: Window,
     /// The newest entry that adds shards.
     growth_index: u64,
     /// Calls of other nodes that came.
@@ -252,7 +257,7 @@ impl<T: Token> Group<T> {
             heartbeat_tick: HEARTBEAT_TICKS,
             applied: log.progress.applied.0,
             max_size_per_msg: 1 << 20,
-            max_inflight_msgs: 64,
+            max_inflight_msgs: APPENDS_AHEAD,
             check_quorum: true,
             pre_vote: true,
             // `skip_bcast_commit` stays off: followers answer their clients when they hear of the commit.

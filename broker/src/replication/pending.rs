@@ -107,6 +107,13 @@ impl Default for Allowance {
     }
 }
 
+impl Allowance {
+    /// For a turn whose sends end with the one that reaches so many bytes, at the latest.
+    pub(crate) fn with_sends(bytes: usize) -> Self {
+        Self { sends: bytes.min(TURN_BYTES_MAX), ..Self::default() }
+    }
+}
+
 /// The operations of one group that wait.
 #[derive(Debug)]
 pub(crate) struct Pending<T> {
@@ -221,7 +228,19 @@ impl<T> Pending<T> {
             }
             fits
         });
-        for operation in &taken[own..] {
+        self.forget(&taken[own..]);
+        taken
+    }
+
+    /// Takes the sends that are too late, wherever they stand.
+    pub(crate) fn take_late_sends(&mut self, now_ms: u64) -> Vec<Operation<T>> {
+        let late = self.sends.take_late(now_ms);
+        self.forget(&late);
+        late
+    }
+
+    fn forget(&mut self, taken: &[Operation<T>]) {
+        for operation in taken {
             self.total.remove(operation.bytes());
             if let Some(share) = self.shares.get_mut(&operation.queue()) {
                 share.remove(operation.bytes());
@@ -230,7 +249,6 @@ impl<T> Pending<T> {
                 }
             }
         }
-        taken
     }
 
     /// Takes everything, for when the lead is lost.

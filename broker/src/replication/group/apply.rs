@@ -95,6 +95,7 @@ impl<T: Token> Group<T> {
             self.proposals.pop_front_if(|first| first.index <= committed.index || first.term < committed.term)
         {
             if (first.index, first.term) == (committed.index, committed.term) {
+                self.lead.window.learn(first.uncommitted, shared.world.monotonic_ms - first.proposed_ms);
                 own = Some(first);
             } else {
                 self.give_back(first, shared)?;

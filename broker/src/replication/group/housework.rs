@@ -30,7 +30,7 @@ impl<T: Token> Group<T> {
         // What holds checkpoints up ends by a message or an order.
         let since_ms = self.dirty.since_ms.filter(|_| self.may_checkpoint());
         let checkpoint_ms = since_ms.map(|since_ms| since_ms + shared.config.checkpoint_interval_ms);
-        let mut wake_ms = checkpoint_ms.into_iter().chain(self.gathers_until(now_ms)).min();
+        let mut wake_ms = checkpoint_ms.into_iter().chain(self.gathers_until(shared)).min();
         // While the lead is handed over, Raft takes no entry.
         let takes_entries = self.is_serving() && self.raw.raft.lead_transferee.is_none();
         if takes_entries && !self.lead.proposed.expire && !shared.is_stopping {
@@ -178,13 +178,18 @@ impl<T: Token> Group<T> {
         let (applied, least, spans) =
             (self.applied().0, shared.config.log_keep, &self.raw.store().progress.spans);
         let (usual, some) = (applied.saturating_sub(least), applied.saturating_sub(LAG_FACTOR * least));
-        let World { monotonic_ms: now_ms, has_room, .. } = shared.world;
+        let World { monotonic_ms: now_ms, has_room, is_on_last_reserve, .. } = shared.world;
         let granted = mem::take(&mut self.snapshot_log_bytes);
         if faults::is_active(Fault::LogCutShort) {
             return usual;
         }
         if !self.leads() {
-            return spans.floor(bytes_max).max(if has_room { usual.min(self.leader_floor) } else { usual });
+            let kept = match (has_room, is_on_last_reserve) {
+                (true, _) => self.leader_floor,
+                (false, false) => self.leader_floor.max(some),
+                (false, true) => usual,
+            };
+            return spans.floor(bytes_max).max(usual.min(kept));
         }
         let mut floor = usual;
         for (node, progress) in self.raw.raft.prs().iter() {

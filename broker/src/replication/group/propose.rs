@@ -31,12 +31,18 @@ const GATHER_MS: u64 = 20;
 /// Milliseconds for which a receive of another node may wait for its entry. That node gives up after [`CALL_WITHIN_MS`], and needs the
 /// rest to get and apply the entry. Messages that are handed out later are hidden and counted, and nobody sees them.
 const RECEIVE_WAIT_MS: u64 = CALL_WITHIN_MS / 3;
+/// The same for a send. One that is stored after its caller has given up is most often sent again.
+const SEND_WAIT_MS: u64 = CALL_WITHIN_MS / 2;
 /// Bytes of requests that are worth an entry at any time.
 const GATHER_BYTES: usize = 256 << 10;
 
 /// Milliseconds between two proposals to do what is due. Who turns a clock waits for it, and nothing becomes due by itself.
 pub(super) fn expire_interval_ms(config: &Config) -> u64 {
     if config.is_clock_manual { 1 } else { EXPIRE_INTERVAL_MS }
+}
+
+fn is_send(work: &Work) -> bool {
+    matches!(work, Work::Shard(Command::Send { .. } | Command::Follow { .. }, _))
 }
 
 impl<T: Token> Group<T> {
@@ -125,12 +131,16 @@ impl<T: Token> Group<T> {
         if !has_room {
             return Some(Rejection::Busy);
         }
-        let is_send = matches!(work, Work::Shard(Command::Send { .. } | Command::Follow { .. }, _));
-        (is_send && !self.has_room(shared)).then_some(Rejection::DiskFull)
+        (is_send(work) && !self.has_room(shared)).then_some(Rejection::DiskFull)
     }
 
     fn push(&mut self, caller: Caller<T>, work: Work, shared: &Shared<T>) {
-        let can_be_late = work.is_receive() && matches!(caller, Caller::Elsewhere(_));
+        let wait_ms = match caller {
+            Caller::Elsewhere(_) if work.is_receive() => Some(RECEIVE_WAIT_MS),
+            Caller::Elsewhere(_) if is_send(&work) => Some(SEND_WAIT_MS),
+            Caller::Client(_) if is_send(&work) => Some(CALL_WITHIN_MS),
+            _ => None,
+        };
         match work {
             Work::Catalogue(command) => self.pending.push_catalogue(caller, command),
             Work::Shard(command, bodies) => {
@@ -143,7 +153,7 @@ impl<T: Token> Group<T> {
                     _ => 0,
                 };
                 let mut operation = Operation::new(caller, command, bodies, message_bytes);
-                operation.until_ms = can_be_late.then_some(shared.world.monotonic_ms + RECEIVE_WAIT_MS);
+                operation.until_ms = wait_ms.map(|wait_ms| shared.world.monotonic_ms + wait_ms);
                 self.pending.push(operation);
             }
         }
@@ -190,8 +200,25 @@ impl<T: Token> Group<T> {
             .flat_map(|proposal| mem::take(&mut proposal.callers))
             .collect();
         late.into_iter().for_each(|caller| shared.answer(caller, Reply::Unknown));
+        self.refuse_late_sends(shared);
         self.give_up_pending(shared);
         self.drop_late_calls(shared.world.monotonic_ms);
+    }
+
+    /// Refuses the sends that have waited too long for the others. Those that wait only for the disk here get into the next entry.
+    fn refuse_late_sends(&mut self, shared: &mut Shared<T>) {
+        let log = &self.raw.raft.raft_log;
+        if self.room_for_sends(shared) > 0 || log.committed == log.last_index() {
+            return;
+        }
+        for Operation { caller, .. } in self.pending.take_late_sends(shared.world.monotonic_ms) {
+            match caller {
+                Caller::Elsewhere(call) => self.turn_away(call, shared),
+                caller => {
+                    shared.answer(caller, Reply::Busy("the other brokers cannot store messages this fast"))
+                }
+            }
+        }
     }
 
     /// Refuses what waits for an entry, when this leader could make none for too long and nobody took its place.
@@ -259,10 +286,10 @@ impl<T: Token> Group<T> {
         }
         self.admit_early(shared);
         self.propose_own(catalogue, shared);
-        if self.gathers_until(shared.world.monotonic_ms).is_some() {
+        if self.gathers_until(shared).is_some() {
             return Ok(());
         }
-        let mut allowance = Allowance::default();
+        let mut allowance = Allowance::with_sends(self.room_for_sends(shared));
         while self.pending.has_more(&allowance) {
             let raft = &self.raw.raft;
             if raft.lead_transferee.is_some() || raft.uncommitted_size() > UNCOMMITTED_BYTES_MAX {
@@ -299,7 +326,9 @@ impl<T: Token> Group<T> {
                     self.lead.last_stamp_ms = stamp_ms;
                     let proposed_ms = shared.world.monotonic_ms;
                     let data = if shared.is_alone { Bytes::new() } else { self.newest_data() };
-                    let proposal = Proposal { index, term, proposed_ms, stamp_ms, commands, callers, data };
+                    let uncommitted = self.raw.raft.uncommitted_size();
+                    let proposal =
+                        Proposal { index, term, proposed_ms, uncommitted, stamp_ms, commands, callers, data };
                     self.proposals.push_back(proposal);
                 }
                 Err(raft::Error::ProposalDropped) => {
@@ -313,12 +342,17 @@ impl<T: Token> Group<T> {
         Ok(())
     }
 
+    fn room_for_sends(&self, shared: &Shared<T>) -> usize {
+        if shared.is_alone { usize::MAX } else { self.lead.window.room(self.raw.raft.uncommitted_size()) }
+    }
+
     /// Until when requests wait for the commit of the entry before, if any do. Every entry costs each replica a sync and some
     /// messages, however small it is, and a fast disk at the leader would make many small ones.
-    pub(super) fn gathers_until(&self, now_ms: u64) -> Option<u64> {
+    pub(super) fn gathers_until(&self, shared: &Shared<T>) -> Option<u64> {
+        let now_ms = shared.world.monotonic_ms;
         let until_ms = self.proposals.back()?.proposed_ms + GATHER_MS;
-        (now_ms < until_ms && !self.pending.is_empty() && self.pending.bytes() < GATHER_BYTES)
-            .then_some(until_ms)
+        let is_worth_an_entry = self.pending.bytes() >= GATHER_BYTES && self.room_for_sends(shared) > 0;
+        (now_ms < until_ms && !self.pending.is_empty() && !is_worth_an_entry).then_some(until_ms)
     }
 
     /// The data of the entry that was proposed last; it shares the log's memory.
@@ -343,7 +377,7 @@ impl<T: Token> Group<T> {
             let is_late = operation.is_late(now_ms);
             let Operation { caller, command, bodies: own, .. } = operation;
             let caller = match (caller, &command) {
-                (Caller::Elsewhere(call), _) if is_late => {
+                (Caller::Elsewhere(call), Command::Receive { .. }) if is_late => {
                     self.turn_away(call, shared);
                     continue;
                 }

@@ -1,16 +1,12 @@
 //! Disks that are full: when a leader takes sends, and when a follower stores them.
 
-use raft::ProgressState;
-use raft::eraftpb::{Message, MessageType};
+use raft::eraftpb::Message;
 
 use super::Group;
 use crate::replication::fitness::DISK_HANGS_MS;
-use crate::replication::pulse::{DiskState, PRESENT_MS, Pulse};
+use crate::replication::pulse::{DiskState, Pulse};
 use crate::replication::shared::Shared;
 use crate::replication::{NodeId, Token, entry};
-
-/// Milliseconds between two probes of a follower that is stuck. It says that it is only while they keep coming.
-const PROBE_MS: u64 = PRESENT_MS / 3;
 
 /// Whether a follower can be counted on. A leader that counted more of them than a full follower does would fill that one's disk.
 fn can_store(pulse: &Pulse) -> bool {
@@ -63,31 +59,5 @@ impl<T: Token> Group<T> {
             append.entries.truncate(first);
         }
         !append.entries.is_empty()
-    }
-
-    /// Gives a message to Raft. At each answer to a heartbeat, Raft would read and send again what a stuck follower has no room for.
-    pub(super) fn step_paced(&mut self, message: Message, shared: &mut Shared<T>) -> raft::Result<()> {
-        let (from, now_ms) = (message.from, shared.world.monotonic_ms);
-        let would_probe = message.get_msg_type() == MessageType::MsgHeartbeatResponse
-            && self.leads()
-            && message.term == self.raw.raft.term
-            && self.raw.raft.prs().get(from).is_some_and(|other| other.state == ProgressState::Probe)
-            && shared.pulses.has_disk(from, DiskState::Stuck, now_ms);
-        if !would_probe {
-            return self.with_raft(shared, |raw| raw.step(message));
-        }
-        self.probed_ms.retain(|_, at_ms| now_ms < *at_ms + PROBE_MS);
-        let waits = self.probed_ms.contains_key(&from);
-        if let Some(follower) = self.raw.raft.mut_prs().get_mut(from).filter(|_| waits) {
-            // Only in this state does Raft count the answer, for its lead and for reads, and send nothing.
-            follower.state = ProgressState::Snapshot;
-        }
-        let result = self.raw.step(message);
-        match self.raw.raft.mut_prs().get_mut(from) {
-            Some(follower) if waits => (follower.state, follower.paused) = (ProgressState::Probe, true),
-            Some(follower) if follower.paused => _ = self.probed_ms.insert(from, now_ms),
-            _ => {}
-        }
-        result
     }
 }

@@ -72,6 +72,19 @@ impl<T> Line<T> {
         }
     }
 
+    /// Takes the operations that are too late.
+    pub(super) fn take_late(&mut self, now_ms: u64) -> Vec<Operation<T>> {
+        let mut late = Vec::new();
+        self.queues.retain(|_, Waiting { operations, .. }| {
+            for operation in std::mem::take(operations) {
+                if operation.is_late(now_ms) { late.push(operation) } else { operations.push_back(operation) }
+            }
+            !operations.is_empty()
+        });
+        self.turns.retain(|queue| self.queues.contains_key(queue));
+        late
+    }
+
     pub(super) fn drain(&mut self) -> impl Iterator<Item = Operation<T>> {
         self.turns.clear();
         std::mem::take(&mut self.queues).into_values().flat_map(|waiting| waiting.operations)

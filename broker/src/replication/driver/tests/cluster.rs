@@ -5,6 +5,7 @@ mod calls;
 mod cuts;
 mod damage;
 mod fitness;
+mod flow;
 mod full;
 mod lineage;
 mod placement;
