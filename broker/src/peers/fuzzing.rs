@@ -59,7 +59,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
     let page = SnapshotPage {
         id: SnapshotId { index: 9, term: 2, attempt: u64::MAX },
         number: 4,
-        is_for_witness: true,
+        bodies: 1,
         rows: vec![
             (Tree::State, b"key".to_vec().into(), b"row".to_vec().into()),
             (Tree::Log, b"k".to_vec().into(), vec![3; 9_000].into()),

@@ -253,7 +253,7 @@ mod tests {
         for (group, attempt, number) in [(1, 0, 0), (1, 0, 0), (1, 0, 1), (1, 1, 0), (2, 0, 0), (1, 0, 1)] {
             let id = SnapshotId { index: 5, term: 1, attempt };
             let rows = vec![(Tree::Log, "key".into(), vec![0; 1 << 20].into())];
-            let page = SnapshotPage { id, number, is_for_witness: false, rows, last: None };
+            let page = SnapshotPage { id, number, bodies: 1, rows, last: None };
             waiting.push(PeerMessage { group: GroupId(group), body: PeerBody::SnapshotPage(Box::new(page)) });
         }
         assert_eq!(waiting.large.len(), 4);

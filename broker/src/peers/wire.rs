@@ -3,7 +3,7 @@
 //! ```text
 //! frame    length u32 | crc32c u32 | kind u8, group, fields | bodies
 //! ```
-//! Length and checksum are of all that follows. Bodies, which are most of the bytes, leave from the memory they are in.
+//! Length and checksum are of all that follows. Bodies, which are most of the bytes, are not copied here.
 
 use bytes::{Buf, Bytes};
 use cmq_engine::catalogue::CatalogueCommand;
@@ -42,9 +42,9 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
             put_raft(&mut out, &message);
         }
         PeerBody::SnapshotPage(page) => {
-            let SnapshotPage { id, number, is_for_witness, rows, last } = *page;
+            let SnapshotPage { id, number, bodies: all_bodies, rows, last } = *page;
             put_id(out.u8(2).int(group), id);
-            out.int(number).u8(u8::from(is_for_witness)).int(rows.len() as u64);
+            out.int(number).int(all_bodies).int(rows.len() as u64);
             for (tree, key, row) in rows {
                 out.u8(u8::from(tree == Tree::State)).blob(&key);
                 bodies.push(row);
@@ -210,7 +210,7 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
         }
         2 => {
             let id = get_id(&mut from)?;
-            let (number, is_for_witness) = (from.int()?, from.flag()?);
+            let (number, all_bodies) = (from.int()?, from.int()?);
             let keys = from.list(frame.len(), |from| {
                 let tree = if from.flag()? { Tree::State } else { Tree::Log };
                 Ok((tree, Bytes::copy_from_slice(from.blob()?)))
@@ -221,7 +221,7 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
                 return Err(from.error());
             }
             let rows = keys.into_iter().zip(bodies).map(|((tree, key), row)| (tree, key, row)).collect();
-            PeerBody::SnapshotPage(Box::new(SnapshotPage { id, number, is_for_witness, rows, last }))
+            PeerBody::SnapshotPage(Box::new(SnapshotPage { id, number, bodies: all_bodies, rows, last }))
         }
         3 => {
             let id = get_id(&mut from)?;

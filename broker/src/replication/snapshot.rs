@@ -37,6 +37,10 @@ pub const PAUSE_MS_MIN: u64 = 10_000;
 pub const PAUSE_MS_MAX: u64 = 120_000;
 /// Pages that wait for their acknowledgement. The snapshots of a node share them; each has one at least.
 pub const PAGES_AHEAD: usize = 4;
+/// Pages' worth of snapshots that a node takes without room, in equal parts for its shards. They may free much more than they take.
+pub(super) const SMALL_PAGES: usize = 32;
+/// Bytes that a body is taken to have until it is there.
+pub(super) const USUAL_BODY_BYTES: u64 = 1_024;
 /// Bytes of header rows that are passed over for one page. They lie between the bodies.
 const PASSED_BYTES: usize = 1 << 20;
 
@@ -58,8 +62,8 @@ pub struct Page {
     pub id: SnapshotId,
     /// Pages are numbered from 0.
     pub number: u64,
-    /// Whether the snapshot is for a witness. It is small then, and may free more than it takes.
-    pub is_for_witness: bool,
+    /// How many bodies the whole snapshot has, about: those of purged queues may come on top. 0 only where it has none for certain.
+    pub bodies: u64,
     /// Tree, key behind the prefix of the group, value.
     pub rows: Vec<(Tree, Bytes, Bytes)>,
     /// On the last page: what the Raft protocol says of the snapshot.
@@ -121,6 +125,7 @@ pub(crate) struct Sending {
     message: Message,
     rows: Capture,
     finished: Option<BTreeSet<BodyRef>>,
+    bodies: u64,
     phase: Phase,
     /// The pages that wait for their acknowledgement.
     ahead: VecDeque<Page>,
@@ -158,6 +163,7 @@ impl Sending {
             prefix,
             message,
             rows: machine.capture(),
+            bodies: machine.shard().filter(|_| finished.is_some()).map_or(0, |shard| shard.bodies().max(1)),
             finished,
             phase: Phase::State,
             ahead: VecDeque::new(),
@@ -292,7 +298,7 @@ impl Sending {
         }
         let number = self.next_number;
         self.next_number += 1;
-        Ok(Page { id: self.id, number, is_for_witness: self.finished.is_none(), rows, last })
+        Ok(Page { id: self.id, number, bodies: self.bodies, rows, last })
     }
 }
 
@@ -303,6 +309,8 @@ pub(crate) struct Receiving {
     pub(crate) from: NodeId,
     pub(crate) prefix: KeyPrefix,
     pub(crate) machine: Machine,
+    /// Bytes of the pages whose rows were written.
+    pub(crate) bytes: usize,
     next_number: u64,
     /// Pages that overtook the next one.
     early: BTreeMap<u64, Page>,
@@ -317,6 +325,7 @@ impl Receiving {
             from,
             prefix,
             machine: Machine::new(group),
+            bytes: 0,
             next_number: 0,
             early: BTreeMap::new(),
             heard_ms: 0,
@@ -345,12 +354,13 @@ impl Receiving {
         if (self.next_number..self.next_number + PAGES_AHEAD as u64).contains(&page.number) {
             self.early.insert(page.number, page);
         }
-        while let Some(Page { rows, last, .. }) = self.early.remove(&self.next_number) {
+        while let Some(page) = self.early.remove(&self.next_number) {
             self.next_number += 1;
-            self.write(rows, engines, writes)?;
-            if last.is_some() {
+            self.bytes += page.bytes();
+            self.write(page.rows, engines, writes)?;
+            if page.last.is_some() {
                 self.machine.finish_restore();
-                return Ok(last);
+                return Ok(page.last);
             }
         }
         Ok(None)

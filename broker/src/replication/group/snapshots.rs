@@ -14,9 +14,10 @@ use crate::replication::pulse::DiskState;
 use crate::replication::roles::{Role, Roles};
 use crate::replication::shared::Shared;
 use crate::replication::snapshot::{
-    Ack, PAGES_AHEAD, PAUSE_MS_MAX, PAUSE_MS_MIN, Page, Receipt, Receiving, Sending, SnapshotId, Source, Step,
+    Ack, PAGES_AHEAD, PAUSE_MS_MAX, PAUSE_MS_MIN, Page, Receipt, Receiving, SMALL_PAGES, Sending, SnapshotId,
+    Source, Step, USUAL_BODY_BYTES,
 };
-use crate::replication::{Fatal, GroupId, NodeId, PeerBody, Reply, Token};
+use crate::replication::{Fatal, NodeId, PeerBody, Reply, Token};
 use crate::storage::Tree;
 
 impl<T: Token> Group<T> {
@@ -31,7 +32,8 @@ impl<T: Token> Group<T> {
             return Ok(());
         }
         let is_needed = page.id.index > self.applied().0;
-        if is_needed && !shared.world.has_room && self.id != GroupId::CATALOGUE && !page.is_for_witness {
+        let is_paused = shared.world.monotonic_ms < self.pause.until_ms && page.bodies > 0;
+        if is_needed && !shared.world.has_room && (is_paused || !self.is_small(&page, shared)) {
             if self.refused.replace(page.id) != Some(page.id) {
                 tracing::error!(
                     group = self.id.0,
@@ -61,7 +63,6 @@ impl<T: Token> Group<T> {
                 return Ok(());
             }
             self.abandon_receiving(shared);
-            let is_paused = shared.world.monotonic_ms < self.pause.until_ms && !page.is_for_witness;
             if is_paused || !self.remains.is_empty() {
                 return Ok(());
             }
@@ -86,6 +87,15 @@ impl<T: Token> Group<T> {
             self.step_raft(message, shared)?;
         }
         Ok(())
+    }
+
+    /// Whether the snapshot of a page has no bodies, or few that were small so far. The old data of a full disk may all be of finished
+    /// messages, and only the snapshot frees it.
+    fn is_small(&self, page: &Page, shared: &Shared<T>) -> bool {
+        let bytes_max = SMALL_PAGES * shared.config.snapshot_page_bytes / usize::from(shared.shards.max(1));
+        let taken = self.receiving.as_ref().filter(|it| it.id == page.id).map_or(0, |it| it.bytes);
+        page.bodies == 0
+            || page.bodies <= bytes_max as u64 / USUAL_BODY_BYTES && taken + page.bytes() <= bytes_max
     }
 
     /// Whether Raft has taken the snapshot that was received, which now waits for room in a batch. There is no way back.

@@ -58,6 +58,10 @@ pub(super) fn prepare(dir: &Path) -> Result<(), StoreError> {
     SideFile::create(&dir.join(SIDE_FILE), NEW)
 }
 
+fn ballast(dir: &Path) -> Ballast {
+    Ballast::at(dir.join("ballast"))
+}
+
 /// Where data stays that was set aside: a data directory of its own.
 fn aside(dir: &Path) -> PathBuf {
     dir.join("replaced")
@@ -65,6 +69,7 @@ fn aside(dir: &Path) -> PathBuf {
 
 /// Each step may be repeated after a crash. What was set aside first stays: what came later had less in it.
 pub(super) fn set_aside(dir: &Path) -> Result<(), StoreError> {
+    ballast(dir).release_if_full(Volume::of(dir)?.free)?;
     let aside = aside(dir);
     std::fs::create_dir_all(&aside).map_err(|error| io_error("make a directory", &aside, &error))?;
     // What a repair has left goes first: without the database beside it, it would pass for the data.
@@ -102,7 +107,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
     check_not_half_repaired(dir)?;
     let volume = Volume::of(dir)?;
     volume.check_size(dir)?;
-    let ballast = Ballast::at(dir.join("ballast"));
+    let ballast = ballast(dir);
     ballast.release_if_full(volume.free)?;
 
     let mut side_file = open_side_file(dir)?;

@@ -142,3 +142,44 @@ fn a_node_that_stays_behind_is_probed_once_a_second() {
     refusals.dedup();
     assert!((5..=6).contains(&refusals.len()), "{refusals:?}");
 }
+
+/// A node that has missed more than the log keeps, and returns on its last reserve. So many messages of such a size wait by then.
+fn full_node_after_a_long_absence(messages: usize, bytes: usize) -> (Cluster, NodeId) {
+    let (mut cluster, [leader, full, _]) = Cluster::of_three();
+    cluster.set_free(full, Free::LastReserve);
+    let away = cluster.nodes.remove(&full).unwrap();
+    cluster.pass(5_000);
+    for _ in 0..50 {
+        assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+        cluster.drain_at(leader, 1);
+    }
+    for _ in 0..messages {
+        assert!(matches!(cluster.send_bytes_at(leader, bytes), Some(Reply::Sent(..))));
+    }
+    let world = World { monotonic_ms: cluster.node(leader).world.monotonic_ms, ..away.world };
+    cluster.nodes.insert(full, BenchOf { world, ..away });
+    cluster.pass(40_000);
+    (cluster, full)
+}
+
+#[test]
+fn a_full_node_takes_a_small_snapshot_and_no_other() {
+    for (messages, bytes, fits) in [(0, 1, true), (3, 100, true), (4, 100, false), (3, 4_000, false)] {
+        let (mut cluster, full) = full_node_after_a_long_absence(messages, bytes);
+        let driver = &cluster.node(full).driver;
+        assert_eq!(driver.is_ready(), fits, "{messages} of {bytes} bytes");
+        assert_eq!(driver.counts(QueueId(0)).active, if fits { messages as u64 } else { 0 });
+    }
+}
+
+#[test]
+fn a_follower_without_room_keeps_as_much_of_the_log_as_its_leader() {
+    let (mut cluster, [leader, follower, away]) = Cluster::of_three();
+    cluster.nodes.remove(&away);
+    (0..8).for_each(|_| assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..)))));
+    [leader, follower].into_iter().for_each(|node| cluster.set_free(node, Free::Reserve));
+    cluster.drain_at(leader, 2);
+    cluster.pass(3_000);
+    let [kept, follower] = [leader, follower].map(|node| cluster.node(node).driver.groups[1].floor());
+    assert!(follower <= kept, "{follower} beyond {kept}");
+}
