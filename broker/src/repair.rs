@@ -21,6 +21,7 @@ use crate::replication::NodeId;
 use crate::storage::StoreError;
 use crate::storage::offline::{Guard, SideFileState, check_not_half_repaired, mend_tree, write_side_file};
 use crate::wall_clock;
+pub use swap::old_databases;
 
 /// What to repair, and how far to go.
 #[derive(Clone, Debug, Args)]
@@ -34,6 +35,9 @@ pub struct RepairArgs {
     /// Do it even if messages, or other acknowledged changes, are lost by it.
     #[arg(long, requires = "apply")]
     pub accept_loss: bool,
+    /// Afterwards, if nothing is wrong, delete the old databases that this and earlier repairs have kept.
+    #[arg(long, requires = "apply")]
+    pub delete_old: bool,
     /// The id that the cluster had, if the volume has lost it: 32 hexadecimal digits. Default: the broker makes a new one.
     #[arg(long, env = "CMQ_CLUSTER_ID", value_name = "HEX", value_parser = config::cluster_id)]
     pub cluster_id: Option<u128>,
@@ -54,7 +58,9 @@ struct Plan {
 
 /// Looks, says what is to be done, and does it if it is told to. Fails when something is wrong and stays so.
 pub fn run(args: &RepairArgs) -> ExitCode {
-    match repair(args) {
+    match repair(args)
+        .and_then(|is_done| if is_done && args.delete_old { delete_old(args) } else { Ok(is_done) })
+    {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
@@ -145,9 +151,11 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         return Ok(false);
     }
     if plan.rebuilds {
-        // What is half written may be what fills the volume.
-        rebuild::write(&mut volume, &losses, plan.is_lossy, &swap::fresh(dir))
-            .inspect_err(|_| _ = swap::clear(dir))?;
+        rebuild::write(&mut volume, &losses, plan.is_lossy, &swap::fresh(dir)).inspect_err(|_| {
+            // What is half written may be what fills the volume.
+            _ = swap::clear(dir);
+            say("nothing was changed. If the new database did not fit beside the old one: enlarge the volume, or repair a copy");
+        })?;
         say(format!("what was there before is kept in {}", swap::exchange(dir)?.display()));
         // A repair must leave nothing for the next one. No broker may start before that is known.
         volume = Volume::read(dir, &scratch, volume.close())?;
@@ -168,6 +176,18 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     }
     say("done");
     trust_repaired(args)
+}
+
+/// Deletes the old databases if nothing is wrong with the volume, and says whether that is so. Not every repair ends with that check.
+fn delete_old(args: &RepairArgs) -> Result<bool, StoreError> {
+    let is_sound = repair(&RepairArgs { apply: false, accept_loss: false, ..args.clone() })?;
+    for old in old_databases(&args.data_dir).filter(|_| is_sound) {
+        std::fs::remove_dir_all(&old).map_err(|error| {
+            StoreError::Io("delete an old database", format!("{}: {error}", old.display()))
+        })?;
+        say(format!("{} is deleted", old.display()));
+    }
+    Ok(is_sound)
 }
 
 /// Whoever had the data repaired wants the broker to use it.

@@ -13,6 +13,16 @@ pub(super) fn fresh(dir: &Path) -> PathBuf {
     dir.join("repairing")
 }
 
+/// How the name of a directory begins in which an old volume is kept. A number follows.
+const KEPT: &str = "damaged-";
+
+/// The old databases that repairs have kept in a data directory; none if it cannot be read.
+pub fn old_databases(dir: &Path) -> impl Iterator<Item = PathBuf> {
+    let is_kept = |name: &str| name.strip_prefix(KEPT).is_some_and(|number| number.parse::<u32>().is_ok());
+    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    entries.filter(move |entry| entry.file_name().to_str().is_some_and(is_kept)).map(|entry| entry.path())
+}
+
 /// Removes what interrupted repairs left beside the volume.
 pub(super) fn clear(dir: &Path) -> Result<(), StoreError> {
     let mut left = [fresh(dir), repaired(dir)].into_iter().filter(|path| path.exists());
@@ -39,7 +49,7 @@ pub(super) fn name_complete(dir: &Path) -> Result<(), StoreError> {
 }
 
 pub(super) fn keep_old(dir: &Path) -> Result<PathBuf, StoreError> {
-    let kept = (1..).map(|number| dir.join(format!("damaged-{number}"))).find(|path| !path.exists());
+    let kept = (1..).map(|number| dir.join(format!("{KEPT}{number}"))).find(|path| !path.exists());
     let kept = kept.expect("some number is free");
     let fail = |error: std::io::Error| failure(dir, &error);
     std::fs::create_dir(&kept).map_err(fail)?;

@@ -179,7 +179,14 @@ fn bad(tree: Tree, key: Bytes) -> Write {
 }
 
 fn arguments(dir: &Path, apply: bool, accept_loss: bool) -> RepairArgs {
-    RepairArgs { data_dir: dir.to_owned(), apply, accept_loss, cluster_id: None, scratch: None }
+    RepairArgs {
+        data_dir: dir.to_owned(),
+        apply,
+        accept_loss,
+        delete_old: false,
+        cluster_id: None,
+        scratch: None,
+    }
 }
 
 /// What a repair would say is lost.

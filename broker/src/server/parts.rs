@@ -25,6 +25,7 @@ use crate::declare::{Declarer, Loaded};
 use crate::metrics::Metrics;
 use crate::metrics::node::Source;
 use crate::peers::Members;
+use crate::repair;
 use crate::replication::runtime::{HANG_LOOKS_EVERY, Node, NodeHandle};
 use crate::service::types::ServiceError;
 use crate::service::{Feed, Service};
@@ -142,6 +143,9 @@ impl Parts {
         if DiskStore::has_aside(&config.data_dir) {
             let forget = node::forget_replaced(node.handle(), config.data_dir.clone());
             self.tasks.push(tokio::spawn(forget));
+        }
+        for old in repair::old_databases(&config.data_dir) {
+            tracing::warn!(path = %old.display(), "the database from before a repair takes room: repair --apply --delete-old deletes it");
         }
         let source = figures_of(service.clone(), store.clone(), budget, config.metrics_queues);
         self.metrics.node.set_source(source);

@@ -27,6 +27,26 @@ fn a_list_of_tables_that_was_written_over_gives_way_to_the_one_before() {
     stop(node);
 }
 
+#[test]
+fn old_databases_are_deleted_on_request_and_only_beside_a_sound_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    std::fs::create_dir(dir.join("damaged-1-copy")).unwrap();
+    let left_after = |accept_loss, delete_old| {
+        run(&RepairArgs { delete_old, ..arguments(dir, true, accept_loss) });
+        old_databases(dir).count()
+    };
+    let damage = || edit(dir, bad(Tree::State, SHARD.row(&RowKey::Machine)));
+    damage();
+    assert_eq!(left_after(true, false), 1);
+    damage();
+    assert_eq!(left_after(false, true), 1, "the loss was not accepted");
+    assert_eq!(left_after(true, true), 0);
+    assert!(dir.join("damaged-1-copy").exists());
+    stop(start(dir).unwrap());
+}
+
 type Step = fn(&Path) -> Result<(), StoreError>;
 
 /// The steps of a repair that writes the database anew; the first one is as far as a process comes that is killed at once.
