@@ -54,6 +54,11 @@ pub const STATUS_MANAGER: &str = "cmq-operator-status";
 /// Field manager of [`PAUSED`] on the Broker of a Queue that is paused.
 pub const PAUSE_MANAGER: &str = "cmq-operator-pause";
 
+/// The value of [`OPERATOR`] for an installation.
+pub fn operator(namespace: &str, lease: &str) -> String {
+    format!("{namespace}/{lease}")
+}
+
 /// Whether the operator is asked to change nothing of an object.
 pub fn is_paused(object: &impl ResourceExt) -> bool {
     is_on(object, PAUSED)

@@ -13,8 +13,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::apply::is_absent;
 use crate::config::Installation;
+use crate::queue::neighbours::broker_of;
 use crate::watch::{Scope, api};
-use crate::{finalizer, lease, rights};
+use crate::{finalizer, labels, lease, rights};
 
 /// Objects of a page.
 const PAGE: u32 = 500;
@@ -42,13 +43,22 @@ pub enum UninstallError {
     /// There are objects.
     #[error(
         "refused: there are {0}. Delete them, or undo the attempt by helm rollback and set the chart's uninstall.policy by helm \
-         upgrade, to Orphan (they stay and serve on, without an operator) or to Delete"
+         upgrade, to Orphan (they stay and serve on, without an operator) or to Delete. A chart that was rendered without a \
+         cluster, as by Argo CD, always refuses"
     )]
     InUse(String),
+    /// There are objects of another installation. They would go with the definitions, or be taken for this one's.
+    #[error(
+        "refused: another installation of the operator seems to look after {0}. Do not delete them: undo the attempt by helm rollback, and \
+         set the chart's uninstall.policy to Orphan by helm upgrade, which deletes nothing. A Queue whose Broker is in a namespace that \
+         this installation does not watch counts too: if it is yours, delete it first"
+    )]
+    Foreign(String),
     /// Deletions wait, which only the finalizers hold back.
     #[error(
         "refused: without an operator these would go at once, with their pods: {0}. Undo the attempt by helm \
-         rollback, and end what they wait for (kubectl describe), or remove their finalizers to let them go"
+         rollback, and end what they wait for (kubectl describe), or remove their finalizers to let them go with \
+         their messages"
     )]
     BeingDeleted(String),
     /// They did not go, or not all of their finalizers.
@@ -68,6 +78,11 @@ pub async fn prepare(
     time: Duration,
 ) -> Result<(), UninstallError> {
     let objects = Objects { client, scope: installation.scope() };
+    if policy != Policy::Orphan
+        && let Some(named) = objects.foreign(&labels::operator(namespace, &installation.lease_name)).await?
+    {
+        return Err(UninstallError::Foreign(named));
+    }
     match policy {
         Policy::Refuse => match objects.named().await? {
             Some(named) => Err(UninstallError::InUse(named)),
@@ -173,6 +188,18 @@ impl Objects<'_> {
             }
         }
         Ok(in_words(&names_of(&objects)))
+    }
+
+    /// What seems to be of another installation than `own`, in words: its Brokers, and Queues whose Brokers are out of scope.
+    async fn foreign(&self, own: &str) -> Result<Option<String>, UninstallError> {
+        let (mut brokers, mut queues) = (self.list::<Broker>().await?, self.list::<Queue>().await?);
+        brokers.retain(|broker| match broker.annotations().get(labels::OPERATOR) {
+            Some(name) => name != own,
+            // One of two installations has taken the name off, to see whether the other is still there.
+            None => finalizer::is_set(broker),
+        });
+        queues.retain(|queue| finalizer::is_set(queue) && !self.scope.covers(&broker_of(queue).namespace));
+        Ok(in_words(&[names_of(&brokers), names_of(&queues)].concat()))
     }
 
     async fn list<K: Kind>(&self) -> Result<Vec<K>, UninstallError> {

@@ -1,3 +1,6 @@
+{{- if and (eq .Values.uninstall.policy "Orphan") .Values.crds.enabled (not .Values.crds.keep) }}
+{{- fail "uninstall.policy=Orphan needs crds.keep=true: Brokers and Queues are deleted with their definitions" }}
+{{- end }}
 {{- /* What is rendered without a cluster may be applied without Helm, and then this Job runs at once. So it only looks. */}}
 {{- $policy := .Values.uninstall.policy }}
 {{- if and (ne $policy "Refuse") (not (lookup "apps/v1" "Deployment" .Release.Namespace "")) }}

@@ -11,7 +11,7 @@ use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
 use crate::context::Context;
-use crate::labels::{FIELD_MANAGER, OPERATOR};
+use crate::labels::{self, FIELD_MANAGER, OPERATOR};
 use crate::reason::Reason;
 use crate::wakes::Key;
 
@@ -24,7 +24,7 @@ const ASK_EVERY: Duration = Duration::from_secs(900);
 pub(super) async fn take(context: &Context, broker: &Broker) -> kube::Result<Option<Duration>> {
     let key = Key::of(broker);
     let (namespace, name) = (&*key.namespace, &*key.name);
-    let own = format!("{}/{}", context.settings.namespace, context.settings.lease_name);
+    let own = labels::operator(&context.settings.namespace, &context.settings.lease_name);
     let asked = context.contested.since(&key);
     let left = |time: Duration| time.checked_sub(asked?.elapsed());
     match broker.annotations().get(OPERATOR) {

@@ -3,29 +3,50 @@
 use std::time::Duration;
 
 use cmq_operator::config::Installation;
-use cmq_operator::uninstall::{Policy, prepare};
+use cmq_operator::uninstall::{Policy, UninstallError, prepare};
 
 use crate::faults::Faults;
 use crate::operator::{Operator, run_to_rest};
 use crate::scenarios::{delete, get, shared};
 use crate::world::{Snapshot, World};
 
-/// Without its finalizer the Broker would go, and its pods too.
-#[tokio::test(start_paused = true)]
-async fn no_deletion_is_completed_by_orphaning() {
+/// A Broker with Queues, which the operator of `cmq-system` looks after.
+async fn installed() -> (World, Operator) {
     let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
     let mut operator = Operator::start(&world, &faults);
     shared(&world);
     run_to_rest(&world, &faults, &mut operator).await;
-    delete(&world, "Broker", "bus");
+    (world, operator)
+}
+
+async fn uninstall(world: &World, namespace: &str, policy: Policy) -> Result<(), UninstallError> {
     let installation = Installation {
         watch_namespaces: Vec::new(),
         cleanup_binding: None,
         lease_name: "cmq-operator".into(),
         namespace: None,
     };
-    let (client, time) = (world.server.plain_client(), Duration::from_secs(60));
-    let refused = prepare(&client, &installation, "default", Policy::Orphan, time).await.unwrap_err();
+    prepare(&world.server.plain_client(), &installation, namespace, policy, Duration::from_secs(60)).await
+}
+
+/// Without its finalizer the Broker would go, and its pods too.
+#[tokio::test(start_paused = true)]
+async fn no_deletion_is_completed_by_orphaning() {
+    let (world, _operator) = installed().await;
+    delete(&world, "Broker", "bus");
+    let refused = uninstall(&world, "cmq-system", Policy::Orphan).await.unwrap_err();
     assert!(refused.to_string().contains("Broker shop/bus"), "{refused}");
     assert!(get(&world, "Broker", "bus").is_object());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_installation_deletes_nothing_of_the_first() {
+    let (world, _operator) = installed().await;
+    for policy in [Policy::Delete, Policy::Refuse] {
+        let result = uninstall(&world, "default", policy).await;
+        assert!(matches!(result, Err(UninstallError::Foreign(_))), "{result:?}");
+    }
+    assert!(get(&world, "Queue", "work")["metadata"]["finalizers"].is_array());
+    let own = uninstall(&world, "cmq-system", Policy::Refuse).await;
+    assert!(matches!(own, Err(UninstallError::InUse(_))), "{own:?}");
 }
