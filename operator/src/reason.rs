@@ -163,7 +163,7 @@ reasons! {
     NamespaceNotAllowed: "The Broker does not serve objects of this namespace."
         => "Ask the owner of the Broker to add the namespace to spec.allowedNamespaces.",
     QueueExists: "A client created a queue of this name, which the operator does not change."
-        => "Set the annotation cmq.dev/adopt to \"true\" to take the queue over with its messages, or delete it as a client.",
+        => "Set the annotation cmq.dev/adopt to \"true\" to take the queue over with its messages, or delete it as a client. Check spec.retentionSeconds first: older messages are dropped at once.",
     OtherQueueDeclares: "Another Queue object declares the queue of this name, or did so when the backup of the Broker was made."
         => "Choose another name. After a restore, create the Queue with the name and in the namespace that it had.",
     AdoptionNotAllowed: "A queue of this name exists, and this Queue is in another namespace than the Broker."
@@ -191,7 +191,7 @@ reasons! {
     BindingWithoutKey: "The Broker has no access key for this namespace, so the Secret of spec.bindingSecretName has none."
         => "Ask the owner of the Broker to add an access key whose namespaces are this one and no other.",
     NotEmpty: "The queue will be deleted when it is empty. Until then it refuses sends."
-        => "Receive or purge the messages, or set spec.deletionPolicy to Delete.",
+        => "Receive or purge the messages, or set spec.deletionPolicy to Delete. To keep them, see docs/uninstall.md#a-queue-was-deleted-by-mistake.",
     BrokerGone: "The Queue was deleted without telling its broker, which is deleted, stopped or does not answer."
         => "Nothing to do.",
     NamespaceGone: "The Queue was deleted with its namespace. The queue may still be on the broker."

@@ -100,7 +100,10 @@ pub(super) fn remedy(broker: &str, lost: &[i32], claims: &[ClaimView]) -> String
 /// What helps a pod that has the wrong volume, while others have the data.
 pub(super) fn renewal(broker: &str, ordinal: i32) -> String {
     let (claim, pod) = (names::claim(broker, ordinal), names::pod(broker, ordinal));
-    format!("{pod} has the wrong volume, and the others have its messages: delete {claim}, and then the pod")
+    format!(
+        "{pod} has the wrong volume, and the others have its messages: delete {claim}, and then the pod. If another Broker may \
+         need that volume, set its reclaim policy to Retain first"
+    )
 }
 
 #[cfg(test)]

@@ -283,7 +283,9 @@ fn deleted_volume(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Optio
     let pod = names::pod(name, claim.ordinal);
     let advice = match spec.replicas {
         ..REPLACING_PODS => {
-            format!("its data goes when {pod} ends; scale to 3 pods first, and delete {pod} then")
+            format!(
+                "its data goes when {pod} ends, so do not end it; scale to 3 pods, and the operator does the rest"
+            )
         }
         _ => format!("{pod} gets a new volume with the data of the others, once all pods serve"),
     };

@@ -361,6 +361,11 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
     let blocked = |reason, detail: String| {
         Cleanup::Blocked(Verdict { reachable: Some(true), ..Verdict::waiting(reason, detail) })
     };
+    let how_long = if facts.volumes_stay || facts.namespace_goes {
+        ""
+    } else {
+        ", until the Broker is deleted: its volumes would go too"
+    };
     match withdrawn.state {
         // Its queue is not on the broker, so the broker has not looked at the messages that came with the volumes.
         WithdrawnState::Gone | WithdrawnState::Kept
@@ -377,9 +382,10 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
         WithdrawnState::Gone => {
             Cleanup::Done(Reason::Withdrawn, format!("{wire_name} is not on the broker any more"))
         }
-        WithdrawnState::Kept => {
-            Cleanup::Done(Reason::Retained, format!("{wire_name} stays on the broker with its messages"))
-        }
+        WithdrawnState::Kept => Cleanup::Done(
+            Reason::Retained,
+            format!("{wire_name} stays on the broker with its messages{how_long}"),
+        ),
         WithdrawnState::Waiting if facts.namespace_goes && !waits_for_sources(facts, withdrawn) => {
             Cleanup::Done(
                 Reason::NamespaceGone,
@@ -389,12 +395,13 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
         WithdrawnState::Waiting => match withdrawn.reason {
             Some(WaitReason::InUse) if facts.leaving_sources.is_empty() => {
                 let source = "a queue on the broker that was kept, or that a client made";
-                let keep = "with spec.deletionPolicy: Retain both stay there";
+                let keep = format!("with spec.deletionPolicy: Retain both stay there{how_long}");
                 blocked(Reason::InUse, format!("{wire_name} is the dead-letter queue of {source}; {keep}"))
             }
             Some(WaitReason::InUse) if !facts.kept_in_use => {
                 let sources = named(&facts.leaving_sources);
-                let keep = "with spec.deletionPolicy: Retain this one stays on the broker too";
+                let keep =
+                    format!("with spec.deletionPolicy: Retain this one stays on the broker too{how_long}");
                 blocked(
                     Reason::InUse,
                     format!("the dead letters of {sources}, or of a kept queue, come here; {keep}"),
