@@ -176,10 +176,13 @@ fn a_full_node_takes_a_small_snapshot_and_no_other() {
 fn a_follower_without_room_keeps_as_much_of_the_log_as_its_leader() {
     let (mut cluster, [leader, follower, away]) = Cluster::of_three();
     cluster.nodes.remove(&away);
+    cluster.nodes.values_mut().for_each(|bench| bench.driver.shared.config.log_bytes = KEPT_LOG_BYTES_MAX);
+    cluster.pass(5_000);
+    let missed_from = cluster.node(leader).driver.groups[1].last().0;
     (0..8).for_each(|_| assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..)))));
     [leader, follower].into_iter().for_each(|node| cluster.set_free(node, Free::Reserve));
     cluster.drain_at(leader, 2);
     cluster.pass(3_000);
-    let [kept, follower] = [leader, follower].map(|node| cluster.node(node).driver.groups[1].floor());
-    assert!(follower <= kept, "{follower} beyond {kept}");
+    let floors = [leader, follower].map(|node| cluster.node(node).driver.groups[1].floor());
+    assert!(floors.iter().all(|floor| *floor <= missed_from), "{floors:?} beyond {missed_from}");
 }
