@@ -84,7 +84,7 @@ impl Candidate {
     /// read or written never will.
     pub async fn acquire(&mut self, mut stands_by: impl FnMut(bool)) {
         loop {
-            let attempt = timeout(CALL_TIME, self.try_to_take()).await;
+            let attempt = timeout(2 * CALL_TIME, self.try_to_take()).await;
             stands_by(matches!(attempt, Ok(Ok(_))));
             match attempt {
                 Ok(Ok(true)) => return,
@@ -102,22 +102,20 @@ impl Candidate {
 
     /// Renews the Lease until that fails for too long. Pending until then.
     pub async fn hold(&mut self) -> Lost {
-        let mut renewed = self.seen.as_ref().map_or_else(Instant::now, |(_, at)| *at);
-        loop {
-            sleep(RETRY).await;
-            // What counts is when the call was made: the others may have seen the change that early.
-            let begun = Instant::now();
-            match timeout_at(renewed + RENEW_DEADLINE, timeout(CALL_TIME, self.renew())).await {
-                Ok(Ok(Ok(true))) => renewed = begun,
-                Ok(Ok(Ok(false))) => return Lost(self.name.clone()),
+        // What counts is when the last good call was made: the others may have seen the change that early.
+        while let Some((_, renewed)) = self.seen {
+            let attempt = async {
+                sleep(RETRY).await;
+                timeout(CALL_TIME, self.renew()).await
+            };
+            match timeout_at(renewed + RENEW_DEADLINE, attempt).await {
+                Ok(Ok(Ok(true))) => {}
                 Ok(Ok(Err(error))) => tracing::warn!(%error, lease = self.name, "cannot renew the lease"),
                 Ok(Err(_)) => tracing::warn!(lease = self.name, "no answer about the lease in time"),
-                Err(_) => return Lost(self.name.clone()),
-            }
-            if renewed.elapsed() >= RENEW_DEADLINE {
-                return Lost(self.name.clone());
+                Ok(Ok(Ok(false))) | Err(_) => break,
             }
         }
+        Lost(self.name.clone())
     }
 
     /// Gives the Lease up, so that the next need not wait. Only after everything that it protects has ended.
@@ -135,28 +133,20 @@ impl Candidate {
 
     /// One attempt to make the Lease ours.
     async fn try_to_take(&mut self) -> kube::Result<bool> {
-        let now = Instant::now();
         let Some(lease) = self.api.get_opt(&self.name).await? else {
-            let fresh = self.written(&Lease::default(), &self.identity);
+            let (fresh, now) = (self.written(&Lease::default(), &self.identity), Instant::now());
             let made = self.api.create(&PostParams::default(), &fresh).await;
             return self.won(made, now);
         };
-        let free = lease
-            .spec
-            .as_ref()
-            .and_then(|spec| spec.holder_identity.as_deref())
-            .unwrap_or_default()
-            .is_empty();
-        if !free && !self.has_expired(&lease, now) {
-            return Ok(false);
-        }
-        let taken = self.written(&lease, &self.identity);
-        let taken = self.api.replace(&self.name, &PostParams::default(), &taken).await;
-        self.won(taken, now)
+        // It is ours already if the answer to an earlier attempt was lost.
+        let is_free = ["", &self.identity].contains(&holder(&lease));
+        Ok((is_free || self.has_expired(&lease)) && self.replace(&lease).await?)
     }
 
     /// Whether the Lease did not change for its duration.
-    fn has_expired(&mut self, lease: &Lease, now: Instant) -> bool {
+    fn has_expired(&mut self, lease: &Lease) -> bool {
+        // Not when it was asked for: it may have changed while the call was on its way.
+        let now = Instant::now();
         match &self.seen {
             Some((seen, at)) if seen.metadata.resource_version == lease.metadata.resource_version => {
                 let spec = lease.spec.as_ref();
@@ -173,22 +163,22 @@ impl Candidate {
 
     /// One attempt to renew; false: somebody else holds the Lease.
     async fn renew(&mut self) -> kube::Result<bool> {
-        let now = Instant::now();
-        let Some((held, _)) = &self.seen else { return Ok(false) };
-        let renewed = self.written(held, &self.identity);
-        let result = self.api.replace(&self.name, &PostParams::default(), &renewed).await;
-        if self.won(result, now)? {
-            return Ok(true);
+        let Some((mut lease, _)) = self.seen.clone() else { return Ok(false) };
+        while !self.replace(&lease).await? {
+            // Somebody changed it, if only a label; or an answer of ours was lost.
+            match self.api.get_opt(&self.name).await? {
+                Some(now) if holder(&now) == self.identity => lease = now,
+                _ => return Ok(false),
+            }
         }
-        // Somebody changed it, if only a label; or an answer of ours was lost.
-        let Some(lease) = self.api.get_opt(&self.name).await? else { return Ok(false) };
-        let holder = lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref());
-        let ours = holder == Some(self.identity.as_str());
-        if ours && let Some((seen, _)) = &mut self.seen {
-            // The next attempt renews it; this one did not.
-            *seen = lease;
-        }
-        if ours { Err(kube::Error::Api(Box::new(conflict()))) } else { Ok(false) }
+        Ok(true)
+    }
+
+    /// Writes our name into the Lease; false: it is no longer as it was `before`.
+    async fn replace(&mut self, before: &Lease) -> kube::Result<bool> {
+        let (ours, now) = (self.written(before, &self.identity), Instant::now());
+        let written = self.api.replace(&self.name, &PostParams::default(), &ours).await;
+        self.won(written, now)
     }
 
     /// Whether a write won; losing to another is no error.
@@ -227,8 +217,9 @@ impl Candidate {
     }
 }
 
-fn conflict() -> kube::core::Status {
-    kube::core::Status::failure("the lease changed meanwhile", "Conflict").with_code(409)
+/// Empty for a Lease that is free.
+fn holder(lease: &Lease) -> &str {
+    lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref()).unwrap_or_default()
 }
 
 fn jittered(wait: Duration) -> Duration {

@@ -18,6 +18,8 @@ struct State {
     lease: Option<Value>,
     version: u64,
     down: bool,
+    /// How late the answers are to the calls that come now.
+    delay: Duration,
 }
 
 impl Server {
@@ -28,9 +30,12 @@ impl Server {
             async move {
                 let (head, body) = request.into_parts();
                 let body = body.collect().await?.to_bytes();
-                Ok::<_, kube::Error>(
-                    server.answer(&head.method, serde_json::from_slice(&body).unwrap_or_default()),
-                )
+                let answer = server.answer(&head.method, serde_json::from_slice(&body).unwrap_or_default());
+                let delay = server.0.lock().unwrap().delay;
+                if !delay.is_zero() {
+                    sleep(delay).await;
+                }
+                Ok::<_, kube::Error>(answer)
             }
         });
         Client::new(service, "cmq-system")
@@ -56,6 +61,10 @@ impl Server {
 
     fn set_down(&self, down: bool) {
         self.0.lock().unwrap().down = down;
+    }
+
+    fn set_delay(&self, delay: Duration) {
+        self.0.lock().unwrap().delay = delay;
     }
 
     fn spec(&self) -> Value {
@@ -152,6 +161,41 @@ async fn a_short_failure_is_lived_through() {
     assert!(held);
 }
 
+/// Whether a holder keeps the Lease for a minute.
+async fn keeps(holder: &mut Candidate) -> bool {
+    timeout(Duration::from_secs(60), holder.hold()).await.is_err()
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_late_answer_costs_nobody_the_lease() {
+    let server = Server::default();
+    let mut holder = candidate(&server, "a");
+    holder.acquire(|_| {}).await;
+    server.set_delay(2 * CALL_TIME);
+    let quick_again = async {
+        sleep(2 * RETRY).await;
+        server.set_delay(Duration::ZERO);
+    };
+    assert!(tokio::join!(keeps(&mut holder), quick_again).0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_server_gives_the_lease_and_a_silent_one_ends_it_in_time() {
+    let server = Server::default();
+    server.set_delay(Duration::from_secs(3));
+    let mut holder = candidate(&server, "a");
+    timeout(DURATION, holder.acquire(|_| {})).await.unwrap();
+    assert!(keeps(&mut holder).await);
+    for delay in 4..12 {
+        server.set_delay(Duration::ZERO);
+        timeout(RETRY, holder.acquire(|_| {})).await.expect("it has our name");
+        server.set_delay(Duration::from_secs(delay));
+        server.set_down(true);
+        timeout(RENEW_DEADLINE + RETRY / 10, holder.hold()).await.unwrap();
+        server.set_down(false);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn whoever_lost_the_lease_to_another_stops_at_the_next_renewal() {
     let server = Server::default();
@@ -180,8 +224,7 @@ async fn a_label_that_somebody_adds_costs_nobody_the_lease() {
         lease["metadata"]["labels"] = json!({ "team": "pay" });
         state.put(lease);
     }
-    let held = tokio::select! { _ = holder.hold() => false, () = sleep(Duration::from_secs(60)) => true };
-    assert!(held);
+    assert!(keeps(&mut holder).await);
     let lease = server.0.lock().unwrap().lease.clone().unwrap();
     assert_eq!(lease["metadata"]["labels"], json!({ "team": "pay" }));
 }
