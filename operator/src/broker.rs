@@ -58,7 +58,9 @@ const CONCURRENCY: u16 = 4;
 /// Changes that come so close to each other are looked at as one.
 const DEBOUNCE: Duration = Duration::from_millis(300);
 /// Time that one look may take.
-const TIME_MAX: Duration = Duration::from_secs(60);
+const TIME_MAX: Duration = Duration::from_secs(90);
+/// Time that its steps may take. The rest is for reading what is there, and for a status that tells of the delay.
+const STEPS_TIME_MAX: Duration = Duration::from_secs(60);
 /// Wait before the next look while something is under way that no watch shows: a growth, a rotation.
 const UNDER_WAY: Duration = Duration::from_secs(10);
 /// The same while members change, which takes the brokers a few seconds.
@@ -132,6 +134,10 @@ enum Error {
     Apply(#[from] ApplyError),
     #[error(transparent)]
     Certificates(#[from] certificates::Error),
+    #[error(
+        "the API server answers too slowly to change anything; look for admission webhooks that do not answer"
+    )]
+    Slow,
 }
 
 impl Error {
@@ -140,6 +146,7 @@ impl Error {
         let of_api = |error| Refusal::of_api(&error).ok_or(error);
         let apply = match self {
             Self::Api(error) => return of_api(error),
+            Self::Slow => return Ok(Refusal::waiting(Reason::Changing, self.to_string())),
             Self::Apply(error) | Self::Certificates(certificates::Error::Apply(error)) => error,
             Self::Certificates(certificates::Error::Certificate(error)) => {
                 return Ok(Refusal::waiting(Reason::CertificatesPending, error.to_string()));
@@ -193,7 +200,8 @@ async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action,
 }
 
 /// One look; says when the next one is due, nothing when only a change can make a difference.
-async fn reconcile_once(broker: &Broker, context: &Context) -> kube::Result<Option<Duration>> {
+async fn reconcile_once(watched: &Broker, context: &Context) -> kube::Result<Option<Duration>> {
+    let Some(broker) = &watch::current(&context.client, watched).await? else { return Ok(None) };
     let (paused, leaves) = (labels::is_paused(broker), broker.metadata.deletion_timestamp.is_some());
     if leaves && !finalizer::is_set(broker) {
         return Ok(None);
@@ -229,8 +237,11 @@ async fn advance(
 ) -> kube::Result<()> {
     let served = served::read(context, broker, observed).await?;
     outcome.is_open = served.is_open;
-    let Err(error) = advance::advance(context, broker, observed, &served, outcome).await else {
-        return Ok(());
+    let steps = advance::advance(context, broker, observed, &served, outcome);
+    let error = match timeout(STEPS_TIME_MAX, steps).await {
+        Ok(Ok(())) => return Ok(()),
+        Ok(Err(error)) => error,
+        Err(_) => Error::Slow,
     };
     let key = Key::of(broker);
     let (namespace, name) = (&*key.namespace, &*key.name);

@@ -1,11 +1,17 @@
 //! Events: what the operator tells users about changes, seen with `kubectl describe`.
 
+use std::time::Duration;
+
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::{Client, Resource};
+use tokio::time::timeout;
 
 use crate::reason::Reason;
+
+/// Time for an event. Clusters throttle them apart from other calls, and the step that it tells of waits meanwhile.
+const PUBLISHED_WITHIN: Duration = Duration::from_secs(3);
 
 /// Publishes events; repeats of one are folded.
 pub struct Events {
@@ -76,8 +82,10 @@ impl Events {
             action: action.into(),
             secondary: None,
         };
-        if let Err(error) = self.recorder.publish(&event, &object).await {
-            tracing::debug!(%error, reason = %reason, "an event was not published");
+        match timeout(PUBLISHED_WITHIN, self.recorder.publish(&event, &object)).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::debug!(%error, %reason, "an event was not published"),
+            Err(_) => tracing::debug!(%reason, "an event was not published in time"),
         }
     }
 }

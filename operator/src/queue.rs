@@ -136,7 +136,10 @@ async fn reconcile(queue: Arc<Queue>, context: Arc<Context>) -> Result<Action, s
 
 async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
     if queue.metadata.deletion_timestamp.is_some() {
-        return delete(queue, context).await;
+        return match watch::current(&context.client, queue).await? {
+            Some(queue) => delete(&queue, context).await,
+            None => Ok(Action::await_change()),
+        };
     }
     // A former object of this name may have lost its finalizer by hand.
     context.silences.forget(&Key::of(queue));

@@ -65,6 +65,20 @@ where
     }
 }
 
+/// An object of a watch as it is now, for a watch may be minutes behind. Nothing if it is gone, or cannot be read.
+///
+/// # Errors
+/// As the API server says.
+pub(crate) async fn current<K>(client: &Client, watched: &K) -> kube::Result<Option<K>>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
+{
+    let ObjectMeta { namespace, name, uid, .. } = watched.meta();
+    let objects = api::<Guarded<K>>(client, namespace.as_deref());
+    let now = objects.get_opt(name.as_deref().unwrap_or_default()).await?;
+    Ok(now.and_then(Guarded::read).filter(|now| now.meta().uid == *uid))
+}
+
 /// Objects of a kind as last seen. May be behind the API server: what decides about deletion is read there.
 pub struct View<K: Lookup + 'static>
 where

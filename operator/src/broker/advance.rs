@@ -15,7 +15,7 @@ use kube::api::PostParams;
 use kube::core::{ApiResource, DynamicObject, Status};
 use kube::{Api, ResourceExt};
 use serde_json::json;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::build::{self, Children};
 use super::cluster::{self, Known};
@@ -43,6 +43,8 @@ const SEVERAL_BUDGETS: &str = "more than one PodDisruptionBudget";
 const NEVER_GROWS: &str = "must support resize";
 /// Time for an eviction.
 const EVICTED_WITHIN: Duration = Duration::from_secs(5);
+/// Time after which an eviction that was given up shows, if the API server has carried it out anyway.
+const EVICTION_SHOWS_AFTER: Duration = Duration::from_secs(1);
 
 /// Takes every step that can be taken now.
 pub(super) async fn advance(
@@ -357,7 +359,14 @@ pub(super) async fn end_pod(context: &Context, model: &Model<'_>, pod: &PodView)
     let answer = api.create_subresource::<_, Status>("eviction", &pod.name, &parameters, &eviction);
     // The client asks again and again while the budget refuses.
     match timeout(EVICTED_WITHIN, answer).await {
-        Err(_) => return Ok(false),
+        // Or the call waited for a webhook that may be ignored, and goes on now that nobody waits.
+        Err(_) => {
+            sleep(EVICTION_SHOWS_AFTER).await;
+            let now = apply::metadata(&api, &pod.name).await?.map(|now| now.metadata);
+            return Ok(
+                now.is_none_or(|now| now.uid.as_ref() != Some(&pod.uid) || now.deletion_timestamp.is_some())
+            );
+        }
         Ok(Ok(_)) => return Ok(true),
         Ok(Err(kube::Error::Api(status))) if status.code == TOO_MANY_REQUESTS => return Ok(false),
         Ok(Err(kube::Error::Api(status))) if status.message.contains(SEVERAL_BUDGETS) => {}

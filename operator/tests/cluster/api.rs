@@ -46,6 +46,8 @@ pub(crate) struct Server {
     revision: watch::Sender<u64>,
     /// Kinds of custom resources that are not installed.
     absent: Vec<&'static str>,
+    /// A kind whose watches show nothing new.
+    lagging: Mutex<Option<&'static str>>,
 }
 
 impl Server {
@@ -56,7 +58,17 @@ impl Server {
     /// A server without some kinds.
     pub(crate) fn without(store: Store, absent: &[&'static str]) -> Arc<Self> {
         let revision = watch::Sender::new(store.revision());
-        Arc::new(Self { store: Mutex::new(store), revision, absent: absent.to_vec() })
+        Arc::new(Self {
+            store: Mutex::new(store),
+            revision,
+            absent: absent.to_vec(),
+            lagging: Mutex::default(),
+        })
+    }
+
+    /// Holds back what the watches of a kind would show from now on.
+    pub(crate) fn hold_back(&self, kind: &'static str) {
+        *self.lagging.lock().expect("no holder panics") = Some(kind);
     }
 
     /// Looks at the objects.

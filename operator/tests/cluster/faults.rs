@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use tokio::sync::Notify;
 
@@ -67,12 +68,23 @@ struct State {
     writes: Vec<Write>,
     /// The faults that are still to come.
     plans: Vec<Plan>,
+    /// A part of the paths of writes that are slow, and how long each takes.
+    slow: Vec<(&'static str, Duration)>,
 }
 
 impl Faults {
     /// Forgets the writes so far, and lets some of those to come go wrong.
     pub(crate) fn plan(&self, plans: Vec<Plan>) {
-        *self.state() = State { writes: Vec::new(), plans };
+        *self.state() = State { writes: Vec::new(), plans, slow: Vec::new() };
+    }
+
+    /// Lets the writes take so long that have `part` in their path. They are done also if the operator gives up.
+    pub(crate) fn slow_down(&self, part: &'static str, delay: Duration) {
+        self.state().slow.push((part, delay));
+    }
+
+    pub(crate) fn delay(&self, path: &str) -> Option<Duration> {
+        self.state().slow.iter().find(|(part, _)| path.contains(part)).map(|(_, delay)| *delay)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -81,7 +93,7 @@ impl Faults {
 
     /// What goes wrong with a write that is about to be made. Nothing does with one that changes nothing.
     pub(crate) fn at(&self, write: &str, changes: impl FnOnce() -> bool) -> Option<WriteFailure> {
-        let State { writes, plans } = &mut *self.state();
+        let State { writes, plans, .. } = &mut *self.state();
         let nth = || writes.iter().filter(|made| *made == write).count();
         let due = plans.iter().position(|plan| plan.write == write && plan.nth == nth())?;
         changes().then(|| plans.remove(due).fault)

@@ -17,6 +17,7 @@ mod scale;
 mod scenario;
 mod scenarios;
 mod scope;
+mod slow;
 mod sweep;
 mod truth;
 mod uninstall;

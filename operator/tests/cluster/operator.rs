@@ -194,6 +194,10 @@ impl Life {
         if self.is_confined && !self.has_rights(request.uri().path()) {
             return Ok(refused(&Refusal::forbidden("the operator cannot do that there")));
         }
+        if let Some(delay) = self.faults.delay(request.uri().path()).filter(|_| !request.method().is_safe()) {
+            let late = tokio::time::sleep(delay).map(move |()| server.answer(request));
+            return Ok(tokio::spawn(late).await?);
+        }
         let Some(write) = write(&request) else { return Ok(server.answer(request)) };
         let Some(fault) = self.faults.at(&write, || server.would_change(copy(&request))) else {
             return Ok(self.noted(write, || server.answer(request)));

@@ -87,6 +87,9 @@ impl Watch {
     /// What happened since the last look.
     fn news(&mut self) -> String {
         let server = self.server.clone();
+        if *server.lagging.lock().expect("no holder panics") == Some(self.call.kind.name) {
+            return String::new();
+        }
         let store: &Store = &server.read();
         let Some(changes) = store.since(self.seen) else {
             self.over = true;

@@ -1,0 +1,100 @@
+//! An API server that works, but late.
+
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::faults::Faults;
+use crate::operator::{Operator, run_to_rest};
+use crate::scenario::simulated;
+use crate::scenarios::{annotate, broker, condition, delete, get, messages, queue, ready, set, three};
+use crate::world::{Snapshot, World};
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// Runs a test in a cluster that has come to rest after `before`.
+fn after(before: impl FnOnce(&World), test: impl AsyncFnOnce(&World, &Faults)) {
+    simulated(async {
+        let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
+        let mut operator = Operator::start(&world, &faults);
+        before(&world);
+        run_to_rest(&world, &faults, &mut operator).await;
+        test(&world, &faults).await;
+    });
+}
+
+#[test]
+fn a_volume_is_retained_although_the_watch_has_not_shown_that_yet() {
+    let before = |world: &World| {
+        broker(world, "bus", json!({ "storage": { "deletionPolicy": "Delete" } }));
+        queue(world, "work", json!({ "brokerRef": { "name": "bus" }, "deletionPolicy": "Retain" }));
+    };
+    after(before, async |world, _| {
+        world.brokers().put_messages("work", 7);
+        delete(world, "Broker", "bus");
+        sleep(MINUTE).await;
+        world.server.hold_back("Broker");
+        set(world, "Broker", "bus", "/spec/storage/deletionPolicy", json!("Retain"));
+        delete(world, "Queue", "work");
+        sleep(10 * MINUTE).await;
+        assert!(get(world, "Broker", "bus").is_null());
+        assert_eq!(messages(world, "work"), Some(7));
+    });
+}
+
+#[test]
+fn a_queue_is_retained_although_the_watch_has_not_shown_that_yet() {
+    let before = |world: &World| {
+        broker(world, "bus", json!({}));
+        queue(world, "work", json!({ "brokerRef": { "name": "bus" }, "deletionPolicy": "DeleteIfEmpty" }));
+    };
+    after(before, async |world, _| {
+        world.brokers().put_messages("work", 7);
+        delete(world, "Queue", "work");
+        sleep(MINUTE).await;
+        world.server.hold_back("Queue");
+        set(world, "Queue", "work", "/spec/deletionPolicy", json!("Retain"));
+        sleep(10 * MINUTE).await;
+        assert!(get(world, "Queue", "work").is_null());
+        assert_eq!(messages(world, "work"), Some(7));
+    });
+}
+
+#[test]
+fn volumes_are_replaced_although_evictions_get_no_answer_in_time() {
+    after(three, async |world, faults| {
+        faults.slow_down("/eviction", Duration::from_millis(5_500));
+        set(world, "Broker", "bus", "/spec/storage/storageClassName", json!("fixed"));
+        sleep(30 * MINUTE).await;
+        ready(world, "Broker", &["bus"]);
+        assert_eq!(
+            get(world, "PersistentVolumeClaim", "data-bus-cmq-0")["spec"]["storageClassName"],
+            "fixed"
+        );
+    });
+}
+
+#[test]
+fn throttled_events_hold_up_no_roll() {
+    after(three, async |world, faults| {
+        let pod = || get(world, "Pod", "bus-cmq-0")["metadata"]["uid"].take();
+        let old = pod();
+        faults.slow_down("/events", 10 * MINUTE);
+        annotate(world, "Broker", "bus", "cmq.dev/restart-at", json!("now"));
+        sleep(10 * MINUTE).await;
+        ready(world, "Broker", &["bus"]);
+        assert_ne!(pod(), old);
+    });
+}
+
+#[test]
+fn the_status_tells_of_writes_that_are_too_slow_for_any_change() {
+    after(three, async |world, faults| {
+        faults.slow_down("/services/", Duration::from_secs(40));
+        set(world, "Broker", "bus", "/spec/memory", json!("512Mi"));
+        sleep(3 * MINUTE).await;
+        assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True Changing");
+        assert!(get(world, "Broker", "bus")["status"].to_string().contains("answers too slowly"));
+    });
+}
