@@ -134,10 +134,6 @@ enum Error {
     Apply(#[from] ApplyError),
     #[error(transparent)]
     Certificates(#[from] certificates::Error),
-    #[error(
-        "the API server answers too slowly to change anything; look for admission webhooks that do not answer"
-    )]
-    Slow,
 }
 
 impl Error {
@@ -146,7 +142,6 @@ impl Error {
         let of_api = |error| Refusal::of_api(&error).ok_or(error);
         let apply = match self {
             Self::Api(error) => return of_api(error),
-            Self::Slow => return Ok(Refusal::waiting(Reason::Changing, self.to_string())),
             Self::Apply(error) | Self::Certificates(certificates::Error::Apply(error)) => error,
             Self::Certificates(certificates::Error::Certificate(error)) => {
                 return Ok(Refusal::waiting(Reason::CertificatesPending, error.to_string()));
@@ -163,6 +158,17 @@ impl Error {
     }
 }
 
+/// Why a look is repeated after a back-off.
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Api(#[from] kube::Error),
+    #[error(
+        "the API server answers too slowly to change anything; look for admission webhooks that do not answer"
+    )]
+    Slow,
+}
+
 /// Never fails: what goes wrong is in the status of the object, in the log and in the metrics, and decides about the next look.
 async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action, std::convert::Infallible> {
     let counted = context.metrics.reconcile("broker");
@@ -176,8 +182,8 @@ async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action,
             counted.done();
             return Ok(wait.map_or_else(Action::await_change, Action::requeue));
         }
-        Ok(Err(error)) => error,
-        Err(_) => {
+        Ok(Err(Failure::Api(error))) => error,
+        Ok(Err(Failure::Slow)) | Err(_) => {
             tracing::warn!(namespace, name, "reconciling a Broker took too long and was stopped");
             counted.failed("timeout");
             return Ok(Action::requeue(context.broker_failures.note(&key).backoff()));
@@ -200,7 +206,7 @@ async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action,
 }
 
 /// One look; says when the next one is due, nothing when only a change can make a difference.
-async fn reconcile_once(watched: &Broker, context: &Context) -> kube::Result<Option<Duration>> {
+async fn reconcile_once(watched: &Broker, context: &Context) -> Result<Option<Duration>, Failure> {
     let Some(broker) = &watch::current(&context.client, watched).await? else { return Ok(None) };
     let (paused, leaves) = (labels::is_paused(broker), broker.metadata.deletion_timestamp.is_some());
     if leaves && !finalizer::is_set(broker) {
@@ -234,14 +240,18 @@ async fn advance(
     context: &Context,
     observed: &Observed,
     outcome: &mut Outcome<'_>,
-) -> kube::Result<()> {
+) -> Result<(), Failure> {
     let served = served::read(context, broker, observed).await?;
     outcome.is_open = served.is_open;
     let steps = advance::advance(context, broker, observed, &served, outcome);
     let error = match timeout(STEPS_TIME_MAX, steps).await {
         Ok(Ok(())) => return Ok(()),
         Ok(Err(error)) => error,
-        Err(_) => Error::Slow,
+        Err(_) => {
+            outcome.refusal = Some(Refusal::waiting(Reason::Changing, Failure::Slow.to_string()));
+            write_status(broker, context, outcome).await?;
+            return Err(Failure::Slow);
+        }
     };
     let key = Key::of(broker);
     let (namespace, name) = (&*key.namespace, &*key.name);
@@ -256,7 +266,7 @@ async fn advance(
                 outcome.refusal = Some(Refusal::of_failure(&error));
                 write_status(broker, context, outcome).await?;
             }
-            Err(error)
+            Err(error.into())
         }
     }
 }
@@ -344,7 +354,7 @@ pub(crate) async fn adopts_volumes(context: &Context, broker: &Broker) -> kube::
 }
 
 /// A look at a Broker that is being deleted. As long as something blocks that, it is kept as any other.
-async fn leave(broker: &Broker, context: &Context) -> kube::Result<Option<Duration>> {
+async fn leave(broker: &Broker, context: &Context) -> Result<Option<Duration>, Failure> {
     let observed = observe::observe(context, broker).await?;
     let step = cleanup::advance(context, broker, &observed).await?;
     let blocked = match step {

@@ -50,6 +50,7 @@ pub(crate) struct Operator {
     task: JoinHandle<()>,
     /// The image of brokers that it was installed with.
     image: String,
+    pub(crate) metrics: Arc<Metrics>,
 }
 
 impl Operator {
@@ -71,10 +72,11 @@ impl Operator {
         let connector = Arc::new(life.clone());
         let clock = Arc::new(life.clone());
         let image = settings.broker_image.clone();
-        let (context, writers) = Context::new(client, settings, connector, clock, Arc::new(Metrics::new()));
+        let metrics = Arc::new(Metrics::new());
+        let (context, writers) = Context::new(client, settings, connector, clock, metrics.clone());
         let never = std::future::pending::<()>().boxed().shared();
         let task = tokio::spawn(cmq_operator::run(context, writers, never));
-        Self { life, task, image }
+        Self { life, task, image, metrics }
     }
 
     /// Ends it as a kill would.

@@ -14,13 +14,13 @@ use crate::world::{Snapshot, World};
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// Runs a test in a cluster that has come to rest after `before`.
-fn after(before: impl FnOnce(&World), test: impl AsyncFnOnce(&World, &Faults)) {
+fn after(before: impl FnOnce(&World), test: impl AsyncFnOnce(&World, &Faults, &Operator)) {
     simulated(async {
         let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
         let mut operator = Operator::start(&world, &faults);
         before(&world);
         run_to_rest(&world, &faults, &mut operator).await;
-        test(&world, &faults).await;
+        test(&world, &faults, &operator).await;
     });
 }
 
@@ -30,7 +30,7 @@ fn a_volume_is_retained_although_the_watch_has_not_shown_that_yet() {
         broker(world, "bus", json!({ "storage": { "deletionPolicy": "Delete" } }));
         queue(world, "work", json!({ "brokerRef": { "name": "bus" }, "deletionPolicy": "Retain" }));
     };
-    after(before, async |world, _| {
+    after(before, async |world, _, _| {
         world.brokers().put_messages("work", 7);
         delete(world, "Broker", "bus");
         sleep(MINUTE).await;
@@ -49,7 +49,7 @@ fn a_queue_is_retained_although_the_watch_has_not_shown_that_yet() {
         broker(world, "bus", json!({}));
         queue(world, "work", json!({ "brokerRef": { "name": "bus" }, "deletionPolicy": "DeleteIfEmpty" }));
     };
-    after(before, async |world, _| {
+    after(before, async |world, _, _| {
         world.brokers().put_messages("work", 7);
         delete(world, "Queue", "work");
         sleep(MINUTE).await;
@@ -63,7 +63,7 @@ fn a_queue_is_retained_although_the_watch_has_not_shown_that_yet() {
 
 #[test]
 fn volumes_are_replaced_although_evictions_get_no_answer_in_time() {
-    after(three, async |world, faults| {
+    after(three, async |world, faults, _| {
         faults.slow_down("/eviction", Duration::from_millis(5_500));
         set(world, "Broker", "bus", "/spec/storage/storageClassName", json!("fixed"));
         sleep(30 * MINUTE).await;
@@ -77,7 +77,7 @@ fn volumes_are_replaced_although_evictions_get_no_answer_in_time() {
 
 #[test]
 fn throttled_events_hold_up_no_roll() {
-    after(three, async |world, faults| {
+    after(three, async |world, faults, _| {
         let pod = || get(world, "Pod", "bus-cmq-0")["metadata"]["uid"].take();
         let old = pod();
         faults.slow_down("/events", 10 * MINUTE);
@@ -89,12 +89,15 @@ fn throttled_events_hold_up_no_roll() {
 }
 
 #[test]
-fn the_status_tells_of_writes_that_are_too_slow_for_any_change() {
-    after(three, async |world, faults| {
+fn status_and_metrics_tell_of_writes_that_are_too_slow_for_any_change() {
+    after(three, async |world, faults, operator| {
         faults.slow_down("/services/", Duration::from_secs(40));
         set(world, "Broker", "bus", "/spec/memory", json!("512Mi"));
         sleep(3 * MINUTE).await;
         assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True Changing");
         assert!(get(world, "Broker", "bus")["status"].to_string().contains("answers too slowly"));
+        let counted =
+            prometheus::TextEncoder::new().encode_to_string(&operator.metrics.registry().gather()).unwrap();
+        assert!(counted.contains(r#"errors_total{kind="broker",reason="timeout"} 2"#), "{counted}");
     });
 }
