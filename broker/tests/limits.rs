@@ -56,6 +56,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("api::http::limits::HEADERS_MAX", number(http::HEADERS_MAX)),
         ("api::http::limits::HEADER_LIST_BYTES_MAX", bytes(http::HEADER_LIST_BYTES_MAX)),
         ("api::http::limits::MOVES_WITHIN", time(http::MOVES_WITHIN)),
+        ("api::http::limits::ANSWERS_MOVE_WITHIN", time(http::ANSWERS_MOVE_WITHIN)),
         ("api::http::limits::BODY_BYTES_MAX", bytes(http::BODY_BYTES_MAX)),
         ("api::http::limits::DRAINED_BYTES_MAX", bytes(http::DRAINED_BYTES_MAX)),
         ("api::http::limits::STREAM_WINDOW_BYTES", bytes(http::STREAM_WINDOW_BYTES)),

@@ -15,11 +15,13 @@ use prometheus::IntCounter;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
-use super::limits::READ_BUFFER_BYTES;
+use super::limits::{ANSWERS_MOVE_WITHIN, READ_BUFFER_BYTES};
 use crate::replication::answers::{AnswerMemory, AnswerShare, WaitList};
 
 /// Of what a caller holds, so much must move within [`MOVES_WITHIN`](super::limits::MOVES_WITHIN): one in so many bytes, or calls.
 const MOVES_ONE_IN: usize = 8;
+/// Of its answers, it is enough to read so much within [`ANSWERS_MOVE_WITHIN`].
+const READS_ONE_IN: usize = 32;
 
 /// Something that a port has a bounded amount of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -91,6 +93,8 @@ impl Callers {
             held: Default::default(),
             receiving: AtomicUsize::new(0),
             head_bytes: AtomicUsize::new(0),
+            read_bytes: AtomicUsize::new(0),
+            reads_until_ms: AtomicU64::new(0),
             written_off: Default::default(),
             task: OnceLock::new(),
         }));
@@ -156,6 +160,10 @@ struct Account {
     receiving: AtomicUsize,
     /// Bytes of the head of HTTP/1 that has not come to its end yet.
     head_bytes: AtomicUsize,
+    /// Bytes that the socket has taken, since it last earned time by that.
+    read_bytes: AtomicUsize,
+    /// The end of that time. Only such bytes earn it: to ask for an answer and to reset its stream costs nothing.
+    reads_until_ms: AtomicU64,
     /// What others were given before this connection has given it back.
     written_off: [AtomicUsize; RESOURCES],
     task: OnceLock<AbortHandle>,
@@ -274,6 +282,16 @@ impl Caller {
         for unread in UNREAD.map(|resource| &self.0.held[resource as usize]) {
             if unread.total() > 0 {
                 unread.moved(bytes, self.0.port.now_ms());
+            }
+        }
+        let account = &self.0;
+        let read = account.read_bytes.fetch_add(bytes, Relaxed) + bytes;
+        let unread = account.held(Resource::AnswerBytes);
+        if read * READS_ONE_IN >= unread {
+            account.read_bytes.store(0, Relaxed);
+            if unread > 0 {
+                let until_ms = account.port.now_ms() + ANSWERS_MOVE_WITHIN.as_millis() as u64;
+                account.reads_until_ms.store(until_ms, Relaxed);
             }
         }
     }

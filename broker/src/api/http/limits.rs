@@ -37,6 +37,9 @@ pub const STREAM_SEND_BYTES_MAX: usize = 256 << 10;
 
 /// Where others need what a client holds, an eighth of it must have moved within this time, or its connection is closed.
 pub const MOVES_WITHIN: Duration = Duration::from_millis(250);
+/// A client that reads a 32nd of its answers keeps them for so long. The messages of an answer that is cut off are hidden and counted, and
+/// nobody has seen them.
+pub const ANSWERS_MOVE_WITHIN: Duration = Duration::from_secs(1);
 /// How long a new connection may take to agree on TLS, from its first moment.
 pub const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
 /// How long a new connection may take to its first bytes.

@@ -153,7 +153,8 @@ impl Account {
     }
 
     fn is_slow(&self, resource: Resource, now_ms: u64) -> bool {
-        self.still_ms(resource, now_ms) >= MOVES_WITHIN.as_millis() as u64
+        let reads = resource == Resource::AnswerBytes && now_ms < self.reads_until_ms.load(Relaxed);
+        !reads && self.still_ms(resource, now_ms) >= MOVES_WITHIN.as_millis() as u64
     }
 
     /// Whether nothing is to be done before the client sends or reads more.

@@ -188,6 +188,22 @@ async fn a_small_unread_answer_gives_way_where_that_is_enough() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_reader_keeps_its_answer_and_a_trickle_does_not() {
+    let callers = callers([10, 10, 0, 3_200]);
+    let open = enter(&callers, &[A, B]);
+    let _answer = open[0].caller().take(Resource::AnswerBytes, 3_200).unwrap();
+    let gives_way_after = async |bytes| {
+        open[0].caller().sent(bytes);
+        tokio::time::advance(ANSWERS_MOVE_WITHIN * 9 / 10).await;
+        open[1].caller().take(Resource::AnswerBytes, 1).is_ok()
+    };
+    for _ in 0..10 {
+        assert!(!gives_way_after(100).await);
+    }
+    assert!(gives_way_after(99).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_long_poll_does_not_protect_the_unread_answers_of_its_connection() {
     let callers = callers([20, 20, 0, 1_000]);
     let open = enter(&callers, &[A; 11]);
