@@ -94,14 +94,24 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
                 Rejection::DiskFull => 1,
             });
         }
-        PeerBody::Pulse(Pulse { engine, wall_ms, disk, sync_ms, is_clock_off, hears, lags, may_end }) => {
+        PeerBody::Pulse(Pulse {
+            engine,
+            wall_ms,
+            disk,
+            sync_ms,
+            stall_ms,
+            is_clock_off,
+            hears,
+            lags,
+            may_end,
+        }) => {
             out.u8(7).int(group).int(u64::from(engine)).int(wall_ms).u8(match disk {
                 DiskState::HasRoom => 0,
                 DiskState::Full => 1,
                 DiskState::Stuck => 2,
             });
-            out.int(sync_ms).u8(u8::from(is_clock_off)).int(hears.0.into()).u8(u8::from(lags));
-            out.u8(u8::from(may_end));
+            out.int(sync_ms).int(stall_ms).u8(u8::from(is_clock_off)).int(hears.0.into());
+            out.u8(u8::from(lags)).u8(u8::from(may_end));
         }
     }
     out.int(bodies.len() as u64);
@@ -270,6 +280,7 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
                 _ => return Err(from.error()),
             },
             sync_ms: from.int()?,
+            stall_ms: from.int()?,
             is_clock_off: from.flag()?,
             hears: Slots(from.int16()?),
             lags: from.flag()?,

@@ -457,7 +457,8 @@ impl<T: Token> Driver<T> {
     }
 
     fn persisted(&mut self, batch: u64) {
-        self.shared.fitness.synced(self.shared.world.monotonic_ms - self.left_ms);
+        let now_ms = self.shared.world.monotonic_ms;
+        self.shared.fitness.synced(now_ms - self.left_ms, now_ms);
         self.shared.persisted_batch = batch;
         for group in &mut self.groups {
             group.persisted(batch, &mut self.shared);

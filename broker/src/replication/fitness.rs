@@ -3,6 +3,8 @@
 //! A node judges itself by what lasts, and others by what they say now. It gives way only to one that is clearly better, so that
 //! leads stay where they are when all have the same trouble.
 
+use std::collections::VecDeque;
+
 use super::pulse::{DiskState, Pulse};
 
 /// Time after which a disk counts as hung, with a batch that is not on it yet, milliseconds.
@@ -14,6 +16,10 @@ pub const HEIR_WITHIN_MS: u64 = 300;
 /// Milliseconds for which a replica leaves it to others to fill one, after it has met damage in its own rows. It waits
 /// as long before it gives up its data: longer than an evicted pod goes on.
 pub const DAMAGE_PAUSE_MS: u64 = 10_000;
+/// Milliseconds for which a slow sync is remembered.
+pub const STALLS_KEPT_MS: u64 = 30_000;
+/// The longest stall that is held against a disk, milliseconds. Any disk that works is better than one that has hung for twice as long.
+const STALL_MS_MAX: u64 = 2_500;
 /// Syncs by which a disk is judged.
 const SYNCS: usize = 8;
 /// How many times as fast another disk must be, to be better.
@@ -26,6 +32,8 @@ const CLOCK_OFF_FOR_MS: u64 = 5_000;
 pub(crate) struct Fitness {
     /// How long the newest syncs took.
     syncs_ms: [u64; SYNCS],
+    /// When the slow syncs of the last [`STALLS_KEPT_MS`] ended, and how long they took.
+    stalls: VecDeque<(u64, u64)>,
     /// For how long the disk hangs; 0: it does not.
     hung_ms: u64,
     /// When the clock began to differ from the others, and when that was seen last.
@@ -33,19 +41,27 @@ pub(crate) struct Fitness {
 }
 
 impl Fitness {
-    pub(super) fn synced(&mut self, took_ms: u64) {
+    pub(super) fn synced(&mut self, took_ms: u64, now_ms: u64) {
         self.syncs_ms.rotate_right(1);
         (self.syncs_ms[0], self.hung_ms) = (took_ms, 0);
+        self.stalls.extend((took_ms > SLOW_SYNC_MS).then_some((now_ms, took_ms)));
     }
 
     /// Takes what is seen at a tick.
     pub(super) fn look(&mut self, hung_ms: u64, is_clock_off: bool, now_ms: u64) {
         let since_ms = self.clock_off.map_or(now_ms, |(since_ms, _)| since_ms);
         (self.hung_ms, self.clock_off) = (hung_ms, is_clock_off.then_some((since_ms, now_ms)));
+        self.stalls.retain(|(ended_ms, _)| now_ms < ended_ms + STALLS_KEPT_MS);
     }
 
     pub(super) fn hangs(&self) -> bool {
         self.hung_ms > 0
+    }
+
+    /// Whether this disk hangs clearly longer than that of another would. Overloaded disks stall by turns, and each looks fast between its
+    /// stalls.
+    pub(super) fn hangs_longer_than(&self, other: &Pulse) -> bool {
+        other.sync_ms.max(other.stall_ms) < self.hung_ms / FASTER
     }
 
     pub(super) fn is_clock_off(&self) -> bool {
@@ -59,13 +75,20 @@ impl Fitness {
         syncs_ms[SYNCS / 2].max(self.hung_ms)
     }
 
+    /// See [`Pulse::stall_ms`].
+    pub(super) fn stall_ms(&self) -> u64 {
+        let mut stalls_ms = Vec::from_iter(self.stalls.iter().map(|(_, took_ms)| *took_ms));
+        stalls_ms.sort_unstable();
+        stalls_ms.into_iter().nth_back(1).unwrap_or(0).min(STALL_MS_MAX)
+    }
+
     /// Whether the sender of a pulse should lead instead of this node. A disk that works counts most, then room, speed, and the clock.
     pub(super) fn gives_way_to(&self, other: &Pulse, disk: DiskState) -> bool {
         if other.disk == DiskState::Stuck {
             return false;
         }
         if self.hangs() {
-            return other.sync_ms < self.hung_ms / FASTER;
+            return self.hangs_longer_than(other);
         }
         if other.disk != disk {
             let would_hand_back = other.sync_ms >= DISK_HANGS_MS && self.sync_ms() < other.sync_ms / FASTER;

@@ -1,6 +1,7 @@
 //! One node is away for 10 seconds: the others serve meanwhile, and it catches up without a snapshot.
 
 use cmq_broker::replication::calls::CALL_WITHIN_MS;
+use cmq_broker::replication::fitness::STALLS_KEPT_MS;
 use cmq_broker::replication::{NodeId, Reply};
 
 use super::{Phase, World};
@@ -36,6 +37,10 @@ impl World {
     pub(super) fn be_away(&mut self) -> Verdict {
         let Some(kind) = self.plan.absence else { return Ok(()) };
         self.phase = Phase::Calm;
+        if kind == Blow::HungSync {
+            // Disks that stalled in the storm do not count as well yet.
+            self.run_for(STALLS_KEPT_MS * 1_000)?;
+        }
         self.come_level()?;
         if self.running().len() < 3 || !self.may_mark() {
             return Ok(());

@@ -59,6 +59,7 @@ impl<T: Token> Driver<T> {
             wall_ms: self.shared.world.wall_ms,
             disk: self.shared.disk(),
             sync_ms: self.shared.fitness.sync_ms(),
+            stall_ms: self.shared.fitness.stall_ms(),
             is_clock_off: self.shared.fitness.is_clock_off(),
             hears: pulses.present(now_ms, |_| true).collect(),
             // Who hears nobody does not know how far behind it is, and is no better place for clients.

@@ -11,6 +11,7 @@ use crate::replication::figures::{
 };
 use crate::replication::fitness::DISK_HANGS_MS;
 use crate::replication::group::Group;
+use crate::replication::pulse::Pulse;
 use crate::replication::roles::Role;
 use crate::replication::upgrade::EngineWait;
 use crate::replication::{GroupId, NodeId, Token};
@@ -27,10 +28,12 @@ impl<T: Token> Driver<T> {
         has_begun && self.groups.iter().all(Group::is_in_touch) && !shared.is_left_behind()
     }
 
-    /// Whether this node cannot answer in time, while others could. If all lag, each of them is still better than none.
+    /// Whether this node cannot answer in time, while others could. If all lag or stall, each of them is still better than none.
     pub fn is_held_up(&self) -> bool {
-        let mut better = self.shared.pulses.present(self.shared.world.monotonic_ms, |pulse| !pulse.lags);
-        self.disk_hangs() || self.shared.is_left_behind() || self.lags() && better.next().is_some()
+        let (pulses, now_ms) = (&self.shared.pulses, self.shared.world.monotonic_ms);
+        let is_better =
+            |other: &Pulse| !other.lags && (self.lags() || self.shared.fitness.hangs_longer_than(other));
+        self.shared.is_left_behind() || pulses.present(now_ms, is_better).next().is_some()
     }
 
     /// Whether clients had better go to another node. A shard without a leader is no reason: it has none for any node.

@@ -34,15 +34,17 @@ impl<T: Token> Group<T> {
         if can_work && !self.has_fast_majority(shared) {
             return;
         }
-        // The heir would need this disk for its election, and for every commit.
-        let others = || shared.pulses.present(shared.world.monotonic_ms, |_| true);
-        if shared.fitness.hangs() && !self.has_majority(others()) {
+        // The heir would need this disk, or one that is as slow, for its election and for every commit.
+        let now_ms = shared.world.monotonic_ms;
+        let quicker = || shared.pulses.present(now_ms, |other| shared.fitness.hangs_longer_than(other));
+        if shared.fitness.hangs() && !self.has_majority(quicker()) {
             return;
         }
         let (level, again_ms) = match self.level {
             Some((level, _)) if !shared.fitness.hangs() => (level, AGAIN_MS),
             _ => (0, 0),
         };
+        let others = || shared.pulses.present(now_ms, |_| true);
         let mut heirs = if self.leaves_lead { Vec::from_iter(others()) } else { fitter.to_vec() };
         heirs.retain(|node| self.is_level(*node, level));
         if !shared.fitness.hangs() && !shared.placement.wanted().is_empty() {

@@ -40,6 +40,69 @@ fn the_lead_stays_when_all_disks_are_slow() {
     );
 }
 
+impl Cluster {
+    /// Has one sync of some nodes take so long, and then a dozen quick ones. Says who was held up meanwhile.
+    fn stall(&mut self, nodes: &[NodeId], time_ms: u64) -> BTreeSet<NodeId> {
+        let mut held_up = BTreeSet::new();
+        self.sync_ms = nodes.iter().map(|node| (*node, time_ms)).collect();
+        for _ in 0..time_ms / 100 + 12 {
+            self.send_at(1);
+            self.sync_ms.clear();
+            self.pass(100);
+            held_up.extend(self.nodes.iter().filter(|(_, it)| it.driver.is_held_up()).map(|(node, _)| *node));
+        }
+        held_up
+    }
+}
+
+#[test]
+fn disks_that_stall_by_turns_move_neither_lead_nor_clients_but_a_long_hang_does() {
+    let (mut cluster, nodes) = Cluster::of_three();
+    for _ in 0..2 {
+        assert_eq!(cluster.stall(&nodes, 1_500), [].into());
+    }
+    let leader = cluster.leader();
+    for node in nodes.repeat(5) {
+        assert_eq!((cluster.stall(&[node], 1_500), cluster.leader()), ([].into(), leader));
+    }
+    assert_eq!(cluster.stall(&[leader], 4_000), [leader].into());
+    assert_ne!(cluster.leader(), leader);
+}
+
+#[test]
+fn a_disk_that_hangs_for_good_gives_way_however_long_the_others_have_stalled() {
+    let (mut cluster, nodes) = Cluster::of_three();
+    let leader = cluster.leader();
+    for other in nodes.repeat(2).into_iter().filter(|node| *node != leader) {
+        cluster.stall(&[other], 4_000);
+    }
+    assert_eq!((cluster.leader(), cluster.stall(&[leader], 6_000)), (leader, [leader].into()));
+    assert_ne!(cluster.leader(), leader);
+}
+
+#[test]
+fn one_fast_disk_is_not_enough_for_an_election() {
+    let (mut cluster, [leader, slow, _]) = Cluster::of_three();
+    for node in [slow, slow, leader] {
+        cluster.stall(&[node], 1_500);
+    }
+    assert_eq!(cluster.leader(), leader);
+}
+
+#[test]
+fn a_single_stall_and_old_ones_are_not_held_against_an_heir() {
+    for (stalls, pause_ms) in [(1, 0), (2, 30_000)] {
+        let (mut cluster, nodes) = Cluster::of_three();
+        for _ in 0..stalls {
+            cluster.stall(&nodes, 1_500);
+        }
+        cluster.pass(pause_ms);
+        let leader = cluster.leader();
+        assert_eq!(cluster.stall(&[leader], 1_500), [leader].into());
+        assert_ne!(cluster.leader(), leader);
+    }
+}
+
 #[test]
 fn a_leader_whose_clock_stays_off_gives_way() {
     let (mut cluster, [leader, ..]) = Cluster::of_three();
