@@ -83,12 +83,21 @@ impl Candidate {
     /// Waits until the Lease is ours; as long as it takes. Tells after each attempt whether it could be: a Lease that cannot be
     /// read or written never will.
     pub async fn acquire(&mut self, mut stands_by: impl FnMut(bool)) {
+        let mut was_late = false;
         loop {
             let attempt = timeout(2 * CALL_TIME, self.try_to_take()).await;
-            stands_by(matches!(attempt, Ok(Ok(_))));
+            let is_late = matches!(attempt, Ok(Ok(true))) && !self.can_renew_in_time();
+            stands_by(matches!(attempt, Ok(Ok(_))) && !is_late);
             match attempt {
+                Ok(Ok(true)) if is_late => {
+                    tracing::warn!(lease = self.name, "writes take too long to keep the lease; trying again");
+                    if std::mem::replace(&mut was_late, true) {
+                        // Long enough for another candidate, whose writes may be quick, to take it.
+                        sleep(2 * DURATION).await;
+                    }
+                }
                 Ok(Ok(true)) => return,
-                Ok(Ok(false)) => {}
+                Ok(Ok(false)) => was_late = false,
                 Ok(Err(error)) => {
                     tracing::warn!(%error, lease = self.name, "cannot take the lease; trying again")
                 }
@@ -141,6 +150,12 @@ impl Candidate {
         // It is ours already if the answer to an earlier attempt was lost.
         let is_free = ["", &self.identity].contains(&holder(&lease));
         Ok((is_free || self.has_expired(&lease)) && self.replace(&lease).await?)
+    }
+
+    /// Whether a renewal would end in time if it took as long as the write that has just won. Who loses the Lease ends, and
+    /// Kubernetes waits for minutes before it starts a process that has ended again and again.
+    fn can_renew_in_time(&self) -> bool {
+        self.seen.as_ref().is_some_and(|(_, sent)| 2 * sent.elapsed() + RETRY < RENEW_DEADLINE)
     }
 
     /// Whether the Lease did not change for its duration.

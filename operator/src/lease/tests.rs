@@ -24,10 +24,18 @@ struct State {
 
 impl Server {
     fn client(&self) -> Client {
+        self.client_with(|_| Duration::ZERO)
+    }
+
+    /// `way` says how long a call takes to get here.
+    fn client_with(&self, way: impl Fn(&Method) -> Duration + Send + 'static) -> Client {
         let server = self.clone();
         let service = tower::service_fn(move |request: Request<Body>| {
-            let server = server.clone();
+            let (server, way) = (server.clone(), way(request.method()));
             async move {
+                if !way.is_zero() {
+                    sleep(way).await;
+                }
                 let (head, body) = request.into_parts();
                 let body = body.collect().await?.to_bytes();
                 let answer = server.answer(&head.method, serde_json::from_slice(&body).unwrap_or_default());
@@ -194,6 +202,73 @@ async fn a_slow_server_gives_the_lease_and_a_silent_one_ends_it_in_time() {
         timeout(RENEW_DEADLINE + RETRY / 10, holder.hold()).await.unwrap();
         server.set_down(false);
     }
+}
+
+/// A candidate whose calls of one method take so long to reach the server.
+fn far_candidate(server: &Server, identity: &str, method: Method, way: Duration) -> Candidate {
+    Candidate::new(
+        server.client_with(move |it| if *it == method { way } else { Duration::ZERO }),
+        "cmq-system",
+        "cmq-operator",
+        identity,
+    )
+}
+
+#[tokio::test(start_paused = true)]
+async fn whoever_writes_too_slowly_to_keep_the_lease_leaves_it_to_another() {
+    let server = Server::default();
+    candidate(&server, "dead").acquire(|_| {}).await;
+    let mut slow = far_candidate(&server, "a", Method::PUT, Duration::from_secs(6));
+    let quick = async {
+        sleep(4 * DURATION).await;
+        assert_eq!(server.spec()["holderIdentity"], "a");
+        timeout(4 * DURATION, candidate(&server, "b").acquire(|_| {})).await.unwrap();
+    };
+    tokio::select! {
+        () = slow.acquire(|_| {}) => panic!("it would lose the lease, and end"),
+        () = quick => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_slow_write_puts_the_lead_off_by_one_attempt() {
+    let (server, mut told) = (Server::default(), Vec::new());
+    server.set_delay(Duration::from_millis(4_500));
+    let tell = |stands_by| {
+        told.push(stands_by);
+        server.set_delay(Duration::ZERO);
+    };
+    timeout(DURATION, candidate(&server, "a").acquire(tell)).await.unwrap();
+    assert_eq!(told, [false, true]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_age_of_a_lease_counts_from_the_answer_that_showed_it() {
+    let server = Server::default();
+    let mut holder = candidate(&server, "a");
+    holder.acquire(|_| {}).await;
+    let mut far = far_candidate(&server, "b", Method::GET, Duration::from_secs(9));
+    let renewal = async {
+        sleep(Duration::from_secs(8)).await;
+        assert!(holder.renew().await.unwrap());
+    };
+    assert!(!tokio::join!(far.try_to_take(), renewal).0.unwrap());
+    far.api = holder.api;
+    sleep(DURATION / 2).await;
+    assert!(!far.try_to_take().await.unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_time_of_a_holder_counts_from_when_it_sent_its_write() {
+    let server = Server::default();
+    let mut holder = candidate(&server, "a");
+    holder.acquire(|_| {}).await;
+    server.set_delay(Duration::from_secs(3));
+    let sent = Instant::now();
+    assert!(holder.renew().await.unwrap());
+    server.set_down(true);
+    holder.hold().await;
+    assert_eq!(sent.elapsed(), RENEW_DEADLINE);
 }
 
 #[tokio::test(start_paused = true)]
