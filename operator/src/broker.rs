@@ -195,8 +195,11 @@ async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action,
     {
         counted.failed("forbidden");
         tracing::warn!(namespace, name, error = message, "the API server refuses a call");
+        // The watch may not have shown the last status yet, and would take it back.
+        let current = timeout(TIME_MAX, watch::current(&context.client, &*broker)).await;
+        let current = current.ok().and_then(Result::ok).flatten();
         // Without the right to write the status nothing is left but the log.
-        let _ = forbidden(&broker, &context, reason, &message).await;
+        let _ = forbidden(current.as_ref().unwrap_or(&broker), &context, reason, &message).await;
         return Ok(Action::requeue(retry::FORBIDDEN));
     }
     counted.failed("api");
@@ -248,7 +251,7 @@ async fn advance(
         Ok(Ok(())) => return Ok(()),
         Ok(Err(error)) => error,
         Err(_) => {
-            outcome.refusal = Some(Refusal::waiting(Reason::Changing, Failure::Slow.to_string()));
+            outcome.refusal = Some(Refusal::waiting(Reason::ApiServerFails, Failure::Slow.to_string()));
             write_status(broker, context, outcome).await?;
             return Err(Failure::Slow);
         }
@@ -324,7 +327,7 @@ fn next(broker: &Broker, outcome: &Outcome<'_>) -> Duration {
     // Members that wait for a pod may wait for long, and the watch tells when it serves.
     let changing = outcome.members.as_ref().is_some_and(members::Step::is_under_way)
         && outcome.pods.iter().all(|pod| pod.ready || pod.ordinal >= broker.spec.replicas);
-    let has_failed = outcome.notes.iter().any(|note| note.reason == Reason::Changing);
+    let has_failed = outcome.notes.iter().any(|note| note.reason == Reason::ApiServerFails);
     // No watch shows a quota or a storage class, and the volume may be filling up.
     let growth_waits = matches!(&outcome.growth, Some(volumes::Growth::Refused(refusal))
         if refusal.is_of_api() || refusal.reason == Reason::ClassMissing);

@@ -74,6 +74,8 @@ reasons! {
         => "Wait.",
     Changing: "A change of the spec is on its way to the pods."
         => "Wait.",
+    ApiServerFails: "The API server fails or answers too slowly, so the operator cannot finish its changes. It keeps trying."
+        => "Wait. If this lasts, look for admission webhooks that do not answer, and for limits of API Priority and Fairness.",
     Scaling: "Pods join the others or leave them, shards are added, or messages are copied to other pods. Clients are served meanwhile."
         => "Wait. If this lasts, the message says what is waited for.",
     RolloutStuck: "A pod did not serve after a change. The pods are back at the last revision that worked."

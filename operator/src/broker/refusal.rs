@@ -26,7 +26,7 @@ impl Refusal {
 
     /// An error of the API server that may pass.
     pub fn of_failure(error: &kube::Error) -> Self {
-        Self::waiting(Reason::Changing, format!("the API server fails: {error}"))
+        Self::waiting(Reason::ApiServerFails, format!("the API server fails: {error}"))
     }
 
     /// Whether the API server said so: what helps may be something else than the spec, and then nothing tells.

@@ -13,7 +13,7 @@ use super::refusal::Refusal;
 use super::volumes::{ClaimView, Growth, REPLACING_PODS};
 use super::{backup, cluster, members, roll};
 use crate::admin::BrokerInfo;
-use crate::condition::{ConditionType, Finding, State, merge};
+use crate::condition::{ConditionType, Finding, State, find, merge};
 use crate::labels;
 use crate::labels::ROTATE_CERTIFICATES;
 use crate::names::{self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT_NAME};
@@ -92,7 +92,7 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
     let rolling = matches!(&outcome.roll, Some(step) if *step != roll::Step::Settled);
     BrokerStatus {
         observed_generation: Some(generation),
-        conditions: merge(&before.conditions, &findings(name, spec, outcome, now), generation, now),
+        conditions: merge(&before.conditions, &findings(name, broker, outcome, now), generation, now),
         replicas: Some(count(outcome.pods.iter().filter(|pod| !pod.ending).count())),
         ready_replicas: Some(count(serving.count())),
         selector: Some(labels::selector_text(name)),
@@ -145,9 +145,26 @@ fn is_new(pod: &PodView, outcome: &Outcome<'_>) -> bool {
     outcome.set.as_ref().is_some_and(|set| set.update.is_empty() || pod.revision == set.update)
 }
 
-fn findings(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>, now: Timestamp) -> Vec<Finding> {
-    let mut found =
-        vec![ready(name, spec, outcome), replicas(name, spec, outcome), storage(name, spec, outcome)];
+/// What was wrong with the volumes under this spec, if the API server has ended the look before the steps that would find it again.
+fn unchecked_storage(broker: &Broker, outcome: &Outcome<'_>) -> Option<Finding> {
+    let is_cut_short = outcome.refusal.as_ref()?.reason == Reason::ApiServerFails && outcome.growth.is_none();
+    let old = find(&broker.status.as_ref()?.conditions, ConditionType::StorageReady)?;
+    let reason = Reason::named(&old.reason)?;
+    let is_seen_anyway = [Reason::DiskFull, Reason::DataDamaged, Reason::VolumeDeleted].contains(&reason);
+    let stays =
+        reason.needs_a_person() && !is_seen_anyway && old.observed_generation == broker.metadata.generation;
+    // The old message may ask to delete a volume, and somebody may have done that since.
+    let message = "this was found earlier, and cannot be checked again while the API server fails";
+    (is_cut_short && stays).then(|| Finding::new(ConditionType::StorageReady, State::False, reason, message))
+}
+
+fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> Vec<Finding> {
+    let spec = &broker.spec;
+    let storage = match storage(name, spec, outcome) {
+        found if found.reason.needs_a_person() => found,
+        found => unchecked_storage(broker, outcome).unwrap_or(found),
+    };
+    let mut found = vec![ready(name, spec, outcome), replicas(name, spec, outcome), storage];
     found.push(certificates(outcome, now));
     found.extend(backup::finding(spec, outcome.wants_no_pods, outcome.schedule.as_ref(), &outcome.backups));
     if outcome.paused {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
-use crate::faults::Faults;
+use crate::faults::{Faults, Plan, WriteFailure};
 use crate::operator::{Operator, run_to_rest};
 use crate::scenario::simulated;
 use crate::scenarios::{annotate, broker, condition, delete, get, messages, queue, ready, set, three};
@@ -94,10 +94,28 @@ fn status_and_metrics_tell_of_writes_that_are_too_slow_for_any_change() {
         faults.slow_down("/services/", Duration::from_secs(40));
         set(world, "Broker", "bus", "/spec/memory", json!("512Mi"));
         sleep(3 * MINUTE).await;
-        assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True Changing");
+        assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True ApiServerFails");
         assert!(get(world, "Broker", "bus")["status"].to_string().contains("answers too slowly"));
         let counted =
             prometheus::TextEncoder::new().encode_to_string(&operator.metrics.registry().gather()).unwrap();
         assert!(counted.contains(r#"errors_total{kind="broker",reason="timeout"} 2"#), "{counted}");
+    });
+}
+
+#[test]
+fn a_refusal_does_not_put_the_status_back_to_what_the_watch_shows() {
+    after(three, async |world, faults, _| {
+        world.server.hold_back("Broker");
+        set(world, "Broker", "bus", "/spec/memory", json!("512Mi"));
+        let write = "Patch(Apply) Broker shop/bus/status".into();
+        faults.plan(vec![Plan { act: 0, write, nth: 0, fault: WriteFailure::Forbidden }]);
+        let refused = async {
+            while condition(world, "Broker", "bus", "Stalled") != "True Refused" {
+                sleep(Duration::from_millis(50)).await;
+            }
+        };
+        timeout(60 * MINUTE, refused).await.unwrap();
+        let broker = get(world, "Broker", "bus");
+        assert_eq!(broker["status"]["observedGeneration"], broker["metadata"]["generation"]);
     });
 }

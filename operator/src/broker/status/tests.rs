@@ -373,3 +373,21 @@ fn a_rotation_names_the_pod_that_it_waits_for() {
     let message = &conditions.iter().find(|it| it.type_ == "CertificatesReady").unwrap().message;
     assert!(message.ends_with("It waits until orders-cmq-0 is ready."), "{message}");
 }
+
+#[test]
+fn a_look_that_the_api_server_cuts_short_keeps_the_problems_of_volumes_that_it_could_not_see() {
+    let (pods, claims) = ([pod(true, "a", None)], [claim()]);
+    let stays = |reason, generation, growth| {
+        let mut broker = broker(json!({}));
+        let refused = Some(Growth::Refused(Refusal::new(reason, "a problem")));
+        broker.status = Some(status(&broker, &Outcome { growth: refused, ..settled(&pods, &claims) }, now()));
+        broker.metadata.generation = Some(generation);
+        let refusal = Some(Refusal::waiting(Reason::ApiServerFails, "it is slow"));
+        conditions(&broker, &Outcome { refusal, growth, ..settled(&pods, &claims) })
+            .contains(&format!("StorageReady=False/{reason}"))
+    };
+    assert!(stays(Reason::ResizeRefused, 3, None));
+    assert!(!stays(Reason::ResizeRefused, 3, Some(Growth::Settled)), "it got so far");
+    assert!(!stays(Reason::ResizeRefused, 4, None), "the spec has changed");
+    assert!(!stays(Reason::DiskFull, 3, None), "the pods would have said so");
+}

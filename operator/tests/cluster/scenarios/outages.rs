@@ -78,7 +78,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             },
             |world| {
                 assert_eq!(get(world, "Broker", "bus")["status"]["readyReplicas"], 3);
-                assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True Changing");
+                assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True ApiServerFails");
                 end(world, NO_WEBHOOK);
             },
         ],
