@@ -246,7 +246,6 @@ impl DiskStore {
         let started = Instant::now();
         let mut log = entered(self.inner.log.lock());
         let written = log.append(batches, &mut |segment| self.begin_life(segment))?;
-        self.inner.note.write(newest.number)?;
         let mut recent = self.recent_mut();
         for (segment, rows) in &written {
             recent.apply(segment.life(), rows);
@@ -255,6 +254,8 @@ impl DiskStore {
         recent.written_to(life);
         let is_long = recent.rows_of(life) >= self.rows_max() / ROWS_PER_LIFE_PART;
         drop(recent);
+        // Not before: if it fails, the mover must still know all rows of the lives that it ends.
+        self.inner.note.write(newest.number)?;
         self.inner.durable.store(newest.number, Ordering::Release);
         if is_long {
             self.end_life(&mut log)?;

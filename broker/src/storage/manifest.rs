@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::StoreError;
-use super::files::{io_error, write_whole};
+use super::files::{io_error, sync_dir, write_whole};
 use super::offline::{Mend, TreeDamage};
 use super::tables::TABLES_DIR;
 
@@ -27,6 +27,12 @@ pub(super) fn check(db_dir: &Path, is_complete: bool) -> Result<(), StoreError> 
         Some(damage) => Err(damage.into()),
         None => Ok(()),
     }
+}
+
+/// Makes the newest manifests durable. A process may have been killed before it did, and fjall deletes what only older ones list.
+pub(super) fn sync(db_dir: &Path) -> Result<(), StoreError> {
+    let folders = TREES.into_iter().map(|tree| db_dir.join("keyspaces").join(tree));
+    folders.filter(|folder| folder.exists()).try_for_each(|folder| sync_dir(&folder))
 }
 
 /// What is wrong with each tree, and whether [`mend`] can help.

@@ -82,6 +82,7 @@ impl Tables {
             let detail = "db/trees/lock is missing: make sure that no broker uses this data, and create it as an empty file";
             return Err(StoreError::Io("open the tables", detail.to_owned()));
         }
+        manifest::sync(dir)?;
         let open = || {
             let db = Database::builder(dir)
                 .cache_size(cache_bytes)
