@@ -1,6 +1,6 @@
 //! The one thread that writes.
 //!
-//! Whatever was queued while one commit was being synced becomes the next one. No timer, no deliberate delay. Answers come in
+//! Whatever was queued while one commit was being synced becomes the next one. No timer, and no delay unless the mover is behind. Answers come in
 //! the order of the batches. The first failure is the last: a failed sync cannot be repeated, for the kernel may have dropped
 //! what it could not write.
 
@@ -9,11 +9,11 @@ mod queue;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread::{JoinHandle, Thread};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::disk::DiskStore;
 use super::keeper::Keeper;
-use super::mover::Mover;
+use super::mover::{Mover, commit_pause_factor};
 use super::options::{COMMIT_BYTES_MAX, ROOM_CHECK_BYTES};
 use super::scrub::Scrubber;
 use super::{Batch, StoreError};
@@ -108,6 +108,9 @@ impl Drop for Committer {
     }
 }
 
+/// The longest pause for the mover: a commit that hung says little about the next.
+const COMMIT_PAUSE_MAX: Duration = Duration::from_millis(750);
+
 struct Worker {
     store: DiskStore,
     queue: Arc<Queue>,
@@ -133,11 +136,16 @@ impl Worker {
         while self.queue.take(&mut batches, COMMIT_BYTES_MAX)? {
             let bytes = batches.iter().map(Batch::bytes).sum::<usize>() as u64;
             self.wait_for_room(bytes)?;
+            let began = Instant::now();
             self.store.commit(&batches)?;
+            let took = began.elapsed();
             (self.on_commit)(CommitEvent::Committed(self.store.durable_batch()));
             batches.clear();
             if self.store.wants_move() {
                 self.wake_mover.unpark();
+                std::thread::sleep(
+                    took.mul_f64(commit_pause_factor(self.store.free_part())).min(COMMIT_PAUSE_MAX),
+                );
             }
             self.bytes_since_look += bytes;
             if self.bytes_since_look >= ROOM_CHECK_BYTES {

@@ -33,6 +33,8 @@ const ROWS_PER_READ: usize = 64;
 const PAUSE_FACTOR_MAX: f64 = 8.0;
 /// With no more than this part of the log free, the mover hurries. The rest must last until a whole move is done.
 const HURRY_FROM_FREE: f64 = 0.25;
+/// The pause after a commit when nothing of the log is free, in times of what the commit took.
+const COMMIT_PAUSE_FACTOR_MAX: f64 = 2.0;
 
 impl DiskStore {
     /// Whether the oldest lives should go.
@@ -184,6 +186,12 @@ pub(super) fn next_step(free_part: f64, room: Room, activity: Activity) -> Step 
     }
 }
 
+/// The pause after a commit, in times of what it took. Each sync of the mover waits for a commit, and a move has many small ones. On a
+/// slow disk it would fall behind, and then a single commit would wait for a whole move.
+pub(super) fn commit_pause_factor(free_part: f64) -> f64 {
+    COMMIT_PAUSE_FACTOR_MAX * (1.0 - free_part / HURRY_FROM_FREE).clamp(0.0, 1.0)
+}
+
 /// Handle of the thread.
 pub(super) struct Mover {
     thread: JoinHandle<()>,
@@ -251,6 +259,11 @@ mod tests {
         let steps = [1.0, 0.5, 0.375, 0.25, -0.1]
             .map(|free| next_step(free, Room::AboveReserve, Activity::Committing));
         assert_eq!(steps, [Step::Pause(8.0), Step::Pause(8.0), Step::Pause(4.0), Step::Hurry, Step::Hurry]);
+    }
+
+    #[test]
+    fn commits_pause_only_once_the_mover_hurries() {
+        assert_eq!([0.5, 0.25, 0.125, 0.0, -0.1].map(commit_pause_factor), [0.0, 0.0, 1.0, 2.0, 2.0]);
     }
 
     #[test]

@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 
 /// Bytes that are synced together: about a millisecond of a disk.
 pub(super) const PIECE_BYTES: usize = 256 << 10;
+/// The same in a hurry. It is what a commit under load writes, so the file gets about half of a slow disk.
+const HURRIED_PIECE_BYTES: usize = 4 << 20;
 /// The longest pause: a piece that took long says little about the next.
 const PAUSE_MAX: Duration = Duration::from_millis(50);
 
@@ -18,7 +20,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(50);
 pub(super) enum Step {
     /// Sync it, and pause for so many times as long as it took.
     Pause(f64),
-    /// Go on without a sync: the file is needed soon, and on some disks the syncs would take most of its time.
+    /// Go on, and sync only [`HURRIED_PIECE_BYTES`] together: the file is needed soon, and on some disks more syncs would take most of its time.
     Hurry,
 }
 
@@ -27,15 +29,17 @@ pub(super) struct Pace<'a> {
     step: Box<dyn FnMut() -> Step + 'a>,
     /// When the piece began, and its bytes so far.
     piece: Option<(Instant, usize)>,
+    /// Bytes of whole pieces since the last sync.
+    unsynced: usize,
 }
 
 impl<'a> Pace<'a> {
     /// Asks `step` at the end of each piece.
     pub(super) fn new(step: impl FnMut() -> Step + 'a) -> Self {
-        Self { step: Box::new(step), piece: None }
+        Self { step: Box::new(step), piece: None, unsynced: 0 }
     }
 
-    /// As fast as it goes.
+    /// Without pauses.
     pub(super) fn at_once() -> Self {
         Self::new(|| Step::Hurry)
     }
@@ -45,10 +49,31 @@ impl<'a> Pace<'a> {
         let (began, so_far) = self.piece.take().unwrap_or_else(|| (Instant::now(), 0));
         if so_far + bytes < PIECE_BYTES {
             self.piece = Some((began, so_far + bytes));
-        } else if let Step::Pause(factor) = (self.step)() {
+            return Ok(());
+        }
+        self.unsynced += so_far + bytes;
+        let step = (self.step)();
+        if step != Step::Hurry || self.unsynced >= HURRIED_PIECE_BYTES {
             file.sync_data()?;
+            self.unsynced = 0;
+        }
+        if let Step::Pause(factor) = step {
             std::thread::sleep(began.elapsed().mul_f64(factor).min(PAUSE_MAX));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn also_in_a_hurry_no_commit_gets_behind_a_whole_table() {
+        // It cannot be synced, so each attempt shows.
+        let file = File::open("/dev/null").unwrap();
+        let mut pace = Pace::at_once();
+        let unsynced = (0..100).take_while(|_| pace.wrote(&file, PIECE_BYTES).is_ok()).count();
+        assert_eq!(unsynced + 1, HURRIED_PIECE_BYTES / PIECE_BYTES);
     }
 }
