@@ -18,7 +18,7 @@ pub const HEIR_WITHIN_MS: u64 = 300;
 pub const DAMAGE_PAUSE_MS: u64 = 10_000;
 /// Milliseconds for which a slow sync is remembered.
 pub const STALLS_KEPT_MS: u64 = 30_000;
-/// The longest stall that is held against a disk, milliseconds. Any disk that works is better than one that has hung for twice as long.
+/// The longest sync that counts as a stall, milliseconds. A longer one was an outage, which says little about the load of a disk.
 const STALL_MS_MAX: u64 = 2_500;
 /// Syncs by which a disk is judged.
 const SYNCS: usize = 8;
@@ -32,7 +32,7 @@ const CLOCK_OFF_FOR_MS: u64 = 5_000;
 pub(crate) struct Fitness {
     /// How long the newest syncs took.
     syncs_ms: [u64; SYNCS],
-    /// When the slow syncs of the last [`STALLS_KEPT_MS`] ended, and how long they took.
+    /// When the stalls of the last [`STALLS_KEPT_MS`] ended, and how long they took.
     stalls: VecDeque<(u64, u64)>,
     /// For how long the disk hangs; 0: it does not.
     hung_ms: u64,
@@ -44,7 +44,7 @@ impl Fitness {
     pub(super) fn synced(&mut self, took_ms: u64, now_ms: u64) {
         self.syncs_ms.rotate_right(1);
         (self.syncs_ms[0], self.hung_ms) = (took_ms, 0);
-        self.stalls.extend((took_ms > SLOW_SYNC_MS).then_some((now_ms, took_ms)));
+        self.stalls.extend((took_ms > SLOW_SYNC_MS && took_ms <= STALL_MS_MAX).then_some((now_ms, took_ms)));
     }
 
     /// Takes what is seen at a tick.
@@ -79,7 +79,7 @@ impl Fitness {
     pub(super) fn stall_ms(&self) -> u64 {
         let mut stalls_ms = Vec::from_iter(self.stalls.iter().map(|(_, took_ms)| *took_ms));
         stalls_ms.sort_unstable();
-        stalls_ms.into_iter().nth_back(1).unwrap_or(0).min(STALL_MS_MAX)
+        stalls_ms.into_iter().nth_back(1).unwrap_or(0)
     }
 
     /// Whether the sender of a pulse should lead instead of this node. A disk that works counts most, then room, speed, and the clock.

@@ -27,7 +27,7 @@ pub struct Pulse {
     pub disk: DiskState,
     /// The median of its newest syncs, or for how long its disk hangs, milliseconds.
     pub sync_ms: u64,
-    /// The second longest of its recent slow syncs, milliseconds; 0 if there are fewer. A single one says little about the next.
+    /// The second longest of its recent stalls, milliseconds; 0 if there are fewer. A single one says little about the next.
     pub stall_ms: u64,
     /// Whether its clock differs from those that it hears of.
     pub is_clock_off: bool,

@@ -70,13 +70,13 @@ fn disks_that_stall_by_turns_move_neither_lead_nor_clients_but_a_long_hang_does(
 }
 
 #[test]
-fn a_disk_that_hangs_for_good_gives_way_however_long_the_others_have_stalled() {
+fn outages_that_are_over_are_not_held_against_an_heir() {
     let (mut cluster, nodes) = Cluster::of_three();
     let leader = cluster.leader();
     for other in nodes.repeat(2).into_iter().filter(|node| *node != leader) {
         cluster.stall(&[other], 4_000);
     }
-    assert_eq!((cluster.leader(), cluster.stall(&[leader], 6_000)), (leader, [leader].into()));
+    assert_eq!((cluster.leader(), cluster.stall(&[leader], 1_500)), (leader, [leader].into()));
     assert_ne!(cluster.leader(), leader);
 }
 
