@@ -184,15 +184,19 @@ impl Share {
         self.amount.load(Relaxed) + self.overdraft.load(Relaxed)
     }
 
-    /// Takes note that so much came or went. Two at once may lose one of them, which does no harm.
+    /// Takes note that so much came or went.
     fn moved(&self, amount: usize, now_ms: u64) {
-        let moved = self.moved.load(Relaxed) + amount;
-        let is_enough = moved * MOVES_ONE_IN >= self.total();
-        self.moved.store(if is_enough { 0 } else { moved }, Relaxed);
-        if is_enough {
+        if reaches(&self.moved, amount, self.total().div_ceil(MOVES_ONE_IN)) {
             self.moved_ms.store(now_ms, Relaxed);
         }
     }
+}
+
+/// Adds to a count, and says whether it has reached the goal. It then begins anew. Two at once may lose one of them, which does no harm.
+fn reaches(count: &AtomicUsize, more: usize, goal: usize) -> bool {
+    let sum = count.load(Relaxed) + more;
+    count.store(if sum >= goal { 0 } else { sum }, Relaxed);
+    sum >= goal
 }
 
 impl Caller {
@@ -284,16 +288,7 @@ impl Caller {
                 unread.moved(bytes, self.0.port.now_ms());
             }
         }
-        let account = &self.0;
-        let read = account.read_bytes.fetch_add(bytes, Relaxed) + bytes;
-        let unread = account.held(Resource::AnswerBytes);
-        if read * READS_ONE_IN >= unread {
-            account.read_bytes.store(0, Relaxed);
-            if unread > 0 {
-                let until_ms = account.port.now_ms() + ANSWERS_MOVE_WITHIN.as_millis() as u64;
-                account.reads_until_ms.store(until_ms, Relaxed);
-            }
-        }
+        self.0.has_read(bytes);
     }
 
     /// The head has become a call, or there will be none.
@@ -314,6 +309,14 @@ fn counted_of_head(bytes: usize) -> usize {
 impl Account {
     fn held(&self, resource: Resource) -> usize {
         self.held[resource as usize].amount.load(Relaxed)
+    }
+
+    /// Earns time by bytes of answers that the socket has taken.
+    fn has_read(&self, bytes: usize) {
+        let unread = self.held(Resource::AnswerBytes);
+        if unread > 0 && reaches(&self.read_bytes, bytes, unread.div_ceil(READS_ONE_IN)) {
+            self.reads_until_ms.store(self.port.now_ms() + ANSWERS_MOVE_WITHIN.as_millis() as u64, Relaxed);
+        }
     }
 
     fn take(&self, resource: Resource, amount: usize) -> Result<(), UsedUp> {
