@@ -31,22 +31,24 @@ pub(super) fn check(db_dir: &Path, is_complete: bool) -> Result<(), StoreError> 
 
 /// Makes the newest manifests durable. A process may have been killed before it did, and fjall deletes what only older ones list.
 pub(super) fn sync(db_dir: &Path) -> Result<(), StoreError> {
-    let folders = TREES.into_iter().map(|tree| db_dir.join("keyspaces").join(tree));
-    folders.filter(|folder| folder.exists()).try_for_each(|folder| sync_dir(&folder))
+    tree_folders(db_dir).filter(|folder| folder.exists()).try_for_each(|folder| sync_dir(&folder))
 }
 
 /// What is wrong with each tree, and whether [`mend`] can help.
 pub(super) fn damaged_trees(db_dir: &Path, is_complete: bool) -> Result<Vec<TreeDamage>, StoreError> {
-    let check = |tree| {
-        let dir = db_dir.join("keyspaces").join(tree);
+    let check = |dir: PathBuf| {
         check_tree(&dir, is_complete).map_err(|error| io_error("read a manifest", &dir, &error)).transpose()
     };
-    TREES.into_iter().filter_map(check).collect()
+    tree_folders(db_dir).filter_map(check).collect()
+}
+
+fn tree_folders(db_dir: &Path) -> impl Iterator<Item = PathBuf> {
+    TREES.into_iter().map(|tree| db_dir.join("keyspaces").join(tree))
 }
 
 /// The folders with the tables of our trees.
 pub(super) fn table_folders(db_dir: &Path) -> impl Iterator<Item = PathBuf> {
-    TREES[1..].iter().map(|tree| db_dir.join("keyspaces").join(tree).join(TABLES_DIR))
+    tree_folders(db_dir).skip(1).map(|tree| tree.join(TABLES_DIR))
 }
 
 /// Writes the file `current` of a tree anew. A manifest has no checksum but the one in `current`; fjall reads it whole when it opens.

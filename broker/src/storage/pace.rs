@@ -8,10 +8,12 @@ use std::fs::File;
 use std::io;
 use std::time::{Duration, Instant};
 
+use super::options::COMMIT_BYTES_MAX;
+
 /// Bytes that are synced together: about a millisecond of a disk.
 pub(super) const PIECE_BYTES: usize = 256 << 10;
-/// The same in a hurry. It is what a commit under load writes, so the file gets about half of a slow disk.
-const HURRIED_PIECE_BYTES: usize = 4 << 20;
+/// The same in a hurry: a commit waits for no more than another commit may write.
+const HURRIED_PIECE_BYTES: usize = COMMIT_BYTES_MAX;
 /// The longest pause: a piece that took long says little about the next.
 const PAUSE_MAX: Duration = Duration::from_millis(50);
 
@@ -75,5 +77,12 @@ mod tests {
         let mut pace = Pace::at_once();
         let unsynced = (0..100).take_while(|_| pace.wrote(&file, PIECE_BYTES).is_ok()).count();
         assert_eq!(unsynced + 1, HURRIED_PIECE_BYTES / PIECE_BYTES);
+    }
+
+    #[test]
+    fn after_a_sync_in_a_hurry_a_whole_piece_goes_without_one() {
+        let mut pace = Pace::at_once();
+        pace.wrote(&tempfile::tempfile().unwrap(), HURRIED_PIECE_BYTES).unwrap();
+        pace.wrote(&File::open("/dev/null").unwrap(), HURRIED_PIECE_BYTES - 1).unwrap();
     }
 }

@@ -137,7 +137,7 @@ impl SideFile {
 
 /// The part of the file that is not synced.
 #[derive(Debug)]
-pub(super) struct Note(File);
+pub(super) struct Note(pub(super) File);
 
 impl Note {
     /// Says that a batch is synced. Only then may it be said: the note can reach the disk at any moment.

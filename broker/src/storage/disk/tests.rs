@@ -93,6 +93,18 @@ impl Store for Driven {
 }
 
 #[test]
+fn a_commit_whose_note_fails_leaves_the_mover_no_rows_that_it_does_not_know() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut store = DiskStore::open(&options(dir.path())).unwrap();
+    Arc::get_mut(&mut store.inner).unwrap().note = Note(std::fs::File::open("/dev/null").unwrap());
+    store.commit(&[Batch { number: 1, writes: vec![put(1, 10)] }]).unwrap_err();
+    store.move_all().unwrap();
+    drop(store);
+    let store = DiskStore::open(&options(dir.path())).unwrap();
+    assert_eq!((store.last_batch(), store.get(Tree::Log, &key(1)).unwrap().is_some()), (1, true));
+}
+
+#[test]
 fn it_conforms() {
     conformance::check(Driven::new, |store, batch| store.apply(batch.writes));
 }
