@@ -101,8 +101,8 @@ pub(super) fn remedy(broker: &str, lost: &[i32], claims: &[ClaimView]) -> String
 pub(super) fn renewal(broker: &str, ordinal: i32) -> String {
     let (claim, pod) = (names::claim(broker, ordinal), names::pod(broker, ordinal));
     format!(
-        "{pod} has the wrong volume, and the others have its messages: delete {claim}, and then the pod. If another Broker may \
-         need that volume, set its reclaim policy to Retain first"
+        "{pod} has the wrong volume, and the others have its messages. If another Broker may need that volume, set its \
+         reclaim policy to Retain. Then delete {claim}, and then the pod"
     )
 }
 
