@@ -19,7 +19,7 @@ pub const DAMAGE_PAUSE_MS: u64 = 10_000;
 /// Milliseconds for which a slow sync is remembered.
 pub const STALLS_KEPT_MS: u64 = 30_000;
 /// The longest sync that counts as a stall, milliseconds. A longer one was an outage, which says little about the load of a disk.
-const STALL_MS_MAX: u64 = 2_500;
+pub const STALL_MS_MAX: u64 = 2_500;
 /// Syncs by which a disk is judged.
 const SYNCS: usize = 8;
 /// How many times as fast another disk must be, to be better.

@@ -1,7 +1,7 @@
 //! One node is away for 10 seconds: the others serve meanwhile, and it catches up without a snapshot.
 
 use cmq_broker::replication::calls::CALL_WITHIN_MS;
-use cmq_broker::replication::fitness::STALLS_KEPT_MS;
+use cmq_broker::replication::fitness::{DISK_HANGS_MS, STALL_MS_MAX, STALLS_KEPT_MS};
 use cmq_broker::replication::{NodeId, Reply};
 
 use super::{Phase, World};
@@ -22,6 +22,8 @@ pub(super) const OUTAGE_US: u64 = 3_000_000;
 const SPLIT_VOTE_US: u64 = 1_300_000;
 /// What a leader that is deaf adds, microseconds: if it offers its lead just then, it notices later that nobody answers.
 const DEAF_US: u64 = 600_000;
+/// How much later a hung disk may count as away if the other disks have stalled lately, microseconds.
+const AFTER_STALLS_US: u64 = (2 * STALL_MS_MAX - DISK_HANGS_MS) * 1_000;
 
 /// The node that is away.
 #[derive(Debug)]
@@ -37,9 +39,13 @@ impl World {
     pub(super) fn be_away(&mut self) -> Verdict {
         let Some(kind) = self.plan.absence else { return Ok(()) };
         self.phase = Phase::Calm;
+        let mut noticed_after_us = 0;
         if kind == Blow::HungSync {
-            // Disks that stalled in the storm do not count as well yet.
-            self.run_for(STALLS_KEPT_MS * 1_000)?;
+            if self.rng.bool() {
+                noticed_after_us = AFTER_STALLS_US;
+            } else {
+                self.run_for(STALLS_KEPT_MS * 1_000)?;
+            }
         }
         self.come_level()?;
         if self.running().len() < 3 || !self.may_mark() {
@@ -49,7 +55,8 @@ impl World {
         let snapshots = self.tally.sights[Sight::Snapshot as usize];
         self.trace.note(self.now_us, || format!("node {node} is away: {kind}"));
         self.tally.sight(Sight::Absence);
-        let absent = Absent { node, since_us: self.now_us, terms: self.terms(self.running()[0]) };
+        let since_us = self.now_us + noticed_after_us;
+        let absent = Absent { node, since_us, terms: self.terms(self.running()[0]) };
         (self.phase, self.absent) = (Phase::Absence, Some(absent));
         self.node(node).down_until_us = until_us;
         match kind {
