@@ -26,7 +26,8 @@ pub const STREAMS_MAX: u32 = 128;
 /// An answer of at most so many bytes is sent even where the memory for answers is used up. There may be [`STREAMS_MAX`] of
 /// them on a connection, so it has to be small.
 pub const ANSWER_ALWAYS_BYTES_MAX: usize = 2 << 10;
-/// Streams that a peer may reset before the broker has answered them, before the connection is closed.
+/// Streams that a peer may reset before the broker has answered them, before the connection is closed. It is also closed after so many
+/// streams with protocol errors, in its whole life: their resets take memory until the peer reads them.
 pub const RESETS_MAX: usize = 64;
 /// Bytes of bodies that one stream of HTTP/2 may have on the way.
 pub const STREAM_WINDOW_BYTES: u32 = 256 << 10;

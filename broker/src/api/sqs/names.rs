@@ -31,7 +31,10 @@ impl Names {
             let is_allowed = |c: u8| c.is_ascii_alphanumeric() || b"-._:[]".contains(&c);
             (1..=HOST_CHARS_MAX).contains(&host.len()) && host.bytes().all(is_allowed)
         };
-        let host = [forwarded("x-forwarded-host"), Some(host)].into_iter().flatten().find(is_host);
+        // Some proxies leave out the port there.
+        let name = host.rsplit_once(':').map(|(name, _port)| name);
+        let forwarded_host = forwarded("x-forwarded-host").filter(|forwarded| Some(*forwarded) != name);
+        let host = [forwarded_host, Some(host)].into_iter().flatten().find(is_host);
         let host = host.unwrap_or("localhost");
         Self { base: format!("{scheme}://{host}"), region: region.unwrap_or(REGION).to_owned() }
     }
@@ -88,6 +91,8 @@ mod tests {
         let names = Names::new(&headers, "10.0.0.1:9324", false, Some("eu-west-1"));
         assert_eq!(names.url("orders.fifo"), "https://mq.example/000000000000/orders.fifo");
         assert_eq!(names.arn("orders"), "arn:aws:sqs:eu-west-1:000000000000:orders");
+        let names = Names::new(&headers, "mq.example:8443", false, None);
+        assert_eq!(names.url("orders"), "https://mq.example:8443/000000000000/orders");
         headers.insert("x-forwarded-host", HeaderValue::from_str(&"long.".repeat(100)).unwrap());
         headers.insert("x-forwarded-proto", HeaderValue::from_static("gopher"));
         let names = Names::new(&headers, "10.0.0.1:9324", false, None);
