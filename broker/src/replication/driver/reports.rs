@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::faults::{self, Fault};
+use raft::eraftpb::Message;
 use raft::eraftpb::MessageType::{
     MsgRequestPreVote, MsgRequestPreVoteResponse, MsgRequestVote, MsgRequestVoteResponse,
 };
@@ -85,30 +86,33 @@ impl<T: Token> Driver<T> {
             }
             PeerBody::Raft(raft) => {
                 let group = self.groups.get(usize::from(message.group.0));
-                let has_waited = self.started_ms + MAJORITY_WITHIN_MS <= self.shared.world.monotonic_ms;
-                Ok(match raft.get_msg_type() {
-                    MsgRequestPreVote | MsgRequestVote if self.shared.config.accepts_loss => {
-                        has_waited
-                            && group.is_some_and(|group| {
-                                !self.has_voter_ahead(group, (raft.index, raft.log_term))
-                            })
-                    }
-                    MsgRequestPreVoteResponse | MsgRequestVoteResponse if self.shared.config.accepts_loss => {
-                        has_waited && group.is_some_and(|group| !self.has_voter_ahead(group, group.last()))
-                    }
-                    MsgRequestPreVote | MsgRequestVote => {
-                        let heard = self.tails.heard.iter().copied().chain([self.shared.config.node]);
-                        has_waited || group.is_some_and(|group| group.has_majority(heard))
-                    }
-                    _ => true,
-                })
+                Ok(group.is_none_or(|group| self.admits_raft(group, raft)))
             }
             _ => Ok(true),
         }
     }
 
+    /// Whether a message of Raft cannot help to elect a node that lacks committed entries. Refusals pass, for they spread terms.
+    fn admits_raft(&self, group: &Group<T>, raft: &Message) -> bool {
+        let has_waited = self.started_ms + MAJORITY_WITHIN_MS <= self.shared.world.monotonic_ms;
+        let is_trusted = !self.shared.config.accepts_loss;
+        match raft.get_msg_type() {
+            MsgRequestPreVote | MsgRequestVote => {
+                let heard = self.tails.heard.iter().copied().chain([self.shared.config.node]);
+                let (last, last_term) = group.last();
+                let is_refused = (raft.log_term, raft.index) < (last_term, last);
+                (has_waited || is_trusted && group.has_majority(heard))
+                    && (is_refused || !self.has_voter_ahead(group, (raft.index, raft.log_term)))
+            }
+            MsgRequestPreVoteResponse | MsgRequestVoteResponse => {
+                (has_waited || is_trusted) && (raft.reject || !self.has_voter_ahead(group, group.last()))
+            }
+            _ => true,
+        }
+    }
+
     /// Whether a voter is there that has committed more than a candidate has. Raft counts on a majority to refuse such a candidate, but
-    /// a repaired node has lost the entries by which it would.
+    /// a repaired node, or an older copy of one, lacks the entries by which it would.
     fn has_voter_ahead(&self, group: &Group<T>, (last, last_term): Tail) -> bool {
         let tail = |node| self.tails.of(node).get(usize::from(group.id.0)).copied().unwrap_or_default();
         let present = self.shared.pulses.present(self.shared.world.monotonic_ms, |_| true);

@@ -115,6 +115,22 @@ fn a_repaired_node_does_not_stand_against_one_that_has_more() {
 }
 
 #[test]
+fn an_older_copy_that_nobody_has_told_so_makes_no_majority_against_one_that_has_more() {
+    let (mut cluster, [whole, copied, short]) = Cluster::of_three();
+    cluster.cuts = vec![(whole, short), (copied, short)];
+    let copy = cluster.node(copied).disk.with(|rows| rows.clone());
+    (0..20).for_each(|_| assert!(matches!(cluster.send_at(whole), Some(Reply::Sent(..)))));
+    cluster.pass(2_000);
+    // As when its connection still leads to the process on the original volume.
+    cluster.cuts = vec![(whole, copied)];
+    cluster.node(copied).disk.with(|rows| *rows = copy);
+    [copied, whole, short].into_iter().for_each(|node| cluster.restart(node));
+    cluster.deaf = Some((whole, SHARD));
+    cluster.pass(20_000);
+    assert!(!cluster.nodes.values().any(|node| node.driver.serves(SHARD)));
+}
+
+#[test]
 fn a_repaired_node_applies_no_entries_that_were_overwritten() {
     let (mut cluster, [repaired, ..]) = Cluster::of_three();
     // It leads, and its copy ends with entries that nobody else gets.
