@@ -26,14 +26,17 @@ pub const GREETINGS_MAX: usize = 64;
 pub const GREETING_WITHIN: Duration = Duration::from_secs(3);
 /// Pause between two lines of the log about refused brokers: without TLS, anybody can cause them.
 const REFUSALS_PAUSE: Duration = Duration::from_secs(5);
+/// A connection that was replaced, and still brings messages in so many different seconds, is of another process. A process sends only on
+/// its newest, and what was on its way comes at once.
+const TWIN_SECONDS: u32 = 10;
 
 /// Takes connections for ever.
 pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
     let mut greetings: Vec<(IpAddr, oneshot::Sender<()>)> = Vec::with_capacity(GREETINGS_MAX);
     let refusals = Arc::new(Refusals::default());
     let mut connections = JoinSet::new();
-    // The number of the newest connection of each broker. The end of one that was replaced says nothing of the broker.
-    let newest = Arc::new(Mutex::new(BTreeMap::<NodeId, u64>::new()));
+    // The newest connection of each broker, with its number. The end of one that was replaced says nothing of the broker.
+    let newest = Arc::new(Mutex::new(BTreeMap::<NodeId, (u64, SocketAddr)>::new()));
     for number in 0_u64.. {
         while connections.try_join_next().is_some() {}
         let Ok((stream, from)) = listener.accept().await else {
@@ -57,21 +60,49 @@ pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
             {
                 // Greetings end in any order.
                 let mut newest = newest.lock().unwrap_or_else(PoisonError::into_inner);
-                let known = newest.entry(peer).or_default();
-                *known = number.max(*known);
+                let known = newest.entry(peer).or_insert((number, from));
+                *known = (number, from).max(*known);
             }
+            let mut overlap = Overlap::default();
+            let on_messages = || {
+                let newest = newest.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied();
+                if let Some((_, other)) = newest.filter(|(newest, _)| *newest != number)
+                    && overlap.shows_twin(Instant::now())
+                {
+                    let what = "two processes seem to run as one broker, each on a copy of its volume: stop one of them";
+                    tracing::error!(peer, %from, %other, "{what}");
+                }
+            };
             let disowned = stream::if_ever(cluster.tls.as_ref().map(|tls| tls.disowned(&shown)));
             let end = tokio::select! {
-                end = receive(stream, peer, &node) => end,
+                end = receive(stream, peer, &node, on_messages) => end,
                 () = disowned => Err(invalid("its certificate is not trusted any more")),
             };
             let mut newest = newest.lock().unwrap_or_else(PoisonError::into_inner);
-            if newest.get(&peer) == Some(&number) {
+            if newest.get(&peer) == Some(&(number, from)) {
                 newest.remove(&peer);
                 tracing::debug!(peer, reason = ?end, "another broker is gone");
                 node.lost(peer);
             }
         });
+    }
+}
+
+/// In how many seconds a connection has brought messages since it was replaced.
+#[derive(Default)]
+struct Overlap {
+    seconds: u32,
+    counted: Option<Instant>,
+}
+
+impl Overlap {
+    /// Takes note of messages. True once, at [`TWIN_SECONDS`].
+    fn shows_twin(&mut self, now: Instant) -> bool {
+        if self.counted.is_some_and(|counted| now < counted + Duration::from_secs(1)) {
+            return false;
+        }
+        (self.seconds, self.counted) = (self.seconds + 1, Some(now));
+        self.seconds == TWIN_SECONDS
     }
 }
 
@@ -154,7 +185,12 @@ fn judge(cluster: &Cluster, hello: &Hello) -> Result<(), String> {
     cluster.members.meet(hello.from, &hello.card)
 }
 
-async fn receive(stream: Box<dyn Stream>, peer: NodeId, node: &NodeHandle) -> io::Result<()> {
+async fn receive(
+    stream: Box<dyn Stream>,
+    peer: NodeId,
+    node: &NodeHandle,
+    mut on_messages: impl FnMut(),
+) -> io::Result<()> {
     let mut frames = FrameReader::new(stream);
     loop {
         // What came together costs the driver one turn.
@@ -162,6 +198,23 @@ async fn receive(stream: Box<dyn Stream>, peer: NodeId, node: &NodeHandle) -> io
         while frames.has_next() {
             messages.push(frames.next().await?);
         }
+        on_messages();
         node.deliver(peer, messages).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn steady_messages_show_another_process_once_and_a_late_burst_does_not() {
+        let began = Instant::now();
+        let told_at = |step_ms: u64| {
+            let mut overlap = Overlap::default();
+            let times_ms = (0..300).map(|step| step * step_ms);
+            Vec::from_iter(times_ms.filter(|ms| overlap.shows_twin(began + Duration::from_millis(*ms))))
+        };
+        assert_eq!((told_at(100), told_at(10)), (vec![9_000], vec![]));
     }
 }
