@@ -17,7 +17,7 @@ pub(crate) mod wire;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use cmq_engine::catalogue::{CatalogueCommand, Seat};
 use tokio::net::TcpListener;
@@ -93,6 +93,9 @@ enum Source {
     Greeting,
 }
 
+/// Slots, each with an address.
+type Places = Vec<(u8, PeerAddress)>;
+
 /// Brokers that are remembered beyond those that the catalogue names.
 const MET_MAX: usize = 32;
 
@@ -103,6 +106,9 @@ pub struct Contacts {
     known: watch::Sender<BTreeMap<NodeId, (Contact, Source)>>,
     /// What `--peers` says. The catalogue may not know of a new address there before this very address is used.
     listed: Arc<[PeerAddress]>,
+    /// If at the start `--peers` gives every member a new address, the old ones are not called until they are ordered again. This may be
+    /// a copy of a cluster that still runs there, and would take the copy for its members. None: no members are known yet.
+    outdated: Arc<Mutex<Option<Places>>>,
 }
 
 impl Contacts {
@@ -111,15 +117,33 @@ impl Contacts {
         let contact = |(node, address): (NodeId, &PeerAddress)| {
             (node, (Contact { node, volume: 0, address: address.clone(), claimed: None }, Source::List))
         };
-        Self { known: watch::channel((1..).zip(peers).map(contact).collect()).0, listed: peers.into() }
+        let known = watch::channel((1..).zip(peers).map(contact).collect()).0;
+        Self { known, listed: peers.into(), outdated: Arc::default() }
     }
 
-    /// Where a node may be: up to three addresses.
+    fn listed(&self, slot: u8) -> Option<&PeerAddress> {
+        self.listed.get(usize::from(slot).checked_sub(1)?)
+    }
+
+    /// Where a node may be: one to three addresses.
     fn addresses(&self, contact: &Contact) -> Vec<PeerAddress> {
-        let listed =
-            usize::from(Seat::slot_of(contact.node)).checked_sub(1).and_then(|at| self.listed.get(at));
-        let listed = listed.filter(|listed| **listed != contact.address);
-        std::iter::once(&contact.address).chain(listed).chain(&contact.claimed).cloned().collect()
+        let place = (Seat::slot_of(contact.node), contact.address.clone());
+        let listed = self.listed(place.0).filter(|listed| **listed != contact.address);
+        let outdated = self.outdated.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_outdated = listed.is_some() && outdated.iter().flatten().any(|old| *old == place);
+        let ordered = (!is_outdated).then_some(&contact.address);
+        ordered.into_iter().chain(listed).chain(&contact.claimed).cloned().collect()
+    }
+
+    fn note_outdated(&self, seats: &[Seat]) {
+        let place = |seat: &Seat| Some((seat.member.slot, seat.member.address.parse().ok()?));
+        let places = Places::from_iter(seats.iter().filter(|seat| seat.is_wanted).filter_map(place));
+        let have_all_moved = places.iter().all(|(slot, address)| self.listed(*slot) != Some(address));
+        match &mut *self.outdated.lock().unwrap_or_else(PoisonError::into_inner) {
+            Some(outdated) => outdated.retain(|old| places.contains(old)),
+            None if places.is_empty() => {}
+            first => *first = Some(if have_all_moved { places } else { Vec::new() }),
+        }
     }
 
     /// Where a node is.
@@ -144,6 +168,7 @@ impl Contacts {
 
     /// Takes the brokers that the catalogue names, those that leave among them.
     pub fn follow(&self, seats: &[Seat]) {
+        self.note_outdated(seats);
         self.known.send_if_modified(|known| {
             let before = known.clone();
             let (wanted, leaving): (Vec<&Seat>, Vec<&Seat>) = seats.iter().partition(|seat| seat.is_wanted);

@@ -441,10 +441,44 @@ fn a_broker_is_looked_for_where_catalogue_and_flag_say() {
     let contacts = Contacts::new(&[at("new:1"), at("b:1")]);
     let addresses = |node| contacts.addresses(&contacts.known.borrow()[&node].0);
     // The second one has replaced the data of the first.
-    for seat in [0, 1].map(|life| seat(1, life, "old:1", true)) {
-        contacts.follow(std::slice::from_ref(&seat));
-        assert_eq!(addresses(seat.node()), [at("old:1"), at("new:1")]);
+    for moved in [0, 1].map(|life| seat(1, life, "old:1", true)) {
+        contacts.follow(&[moved.clone(), seat(2, 0, "b:1", true)]);
+        assert_eq!(addresses(moved.node()), [at("old:1"), at("new:1")]);
         assert_eq!(addresses(2), [at("b:1")]);
+    }
+}
+
+#[test]
+fn a_copy_of_a_cluster_at_new_addresses_does_not_call_the_original() {
+    let contacts = Contacts::new(&["new:1", "new:2", "new:3"].map(|text| text.parse().unwrap()));
+    contacts.follow(&[]);
+    let cases = [
+        (["old:1", "old:2", "old:3"], "new:1, new:2, new:3"),
+        (["new:1", "old:2", "old:3"], "new:1, new:2, new:3"),
+        (["new:1", "else:2", "old:3"], "new:1, else:2 new:2, new:3"),
+        (["new:1", "old:2", "old:3"], "new:1, old:2 new:2, new:3"),
+    ];
+    for (ordered, called) in cases {
+        contacts
+            .follow(&Vec::from_iter((1..).zip(ordered).map(|(slot, address)| seat(slot, 0, address, true))));
+        let of = |node| {
+            let addresses = contacts.addresses(&contacts.known.borrow()[&node].0);
+            Vec::from_iter(addresses.iter().map(PeerAddress::to_string)).join(" ")
+        };
+        assert_eq!([1, 2, 3].map(of).join(", "), called);
+    }
+}
+
+#[test]
+fn a_move_of_all_members_leaves_removed_ones_out_and_survives_a_wrong_order() {
+    let at = |text: &str| text.parse::<PeerAddress>().unwrap();
+    for unused in ["unused:2", "old:2"] {
+        let contacts = Contacts::new(&["new:1", unused, "new:3"].map(at));
+        let first = |node| contacts.addresses(&contacts.known.borrow()[&node].0).remove(0);
+        contacts.follow(&[seat(1, 0, "old:1", true), seat(2, 0, "old:2", false), seat(3, 0, "old:3", true)]);
+        assert_eq!(first(1), at("new:1"));
+        contacts.follow(&[seat(1, 0, "old:1", true), seat(2, 1, "old:2", true), seat(3, 0, "new:1", true)]);
+        assert_eq!((first(1), first(2 | 1 << 8)), (at("new:1"), at("old:2")));
     }
 }
 
