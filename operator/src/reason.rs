@@ -157,7 +157,7 @@ reasons! {
     BrokerStopped: "The Broker is stopped. The queue and its messages are kept."
         => "Set spec.stopped of the Broker to false, or spec.broker.stopped of the Queue that made it.",
     BrokerDeleting: "The Broker is being deleted."
-        => "Wait. If nobody creates it again, delete the Queue too.",
+        => "Wait. If the Broker says InUse, delete its Queues too, or see docs/uninstall.md#a-broker-was-deleted-by-mistake.",
     BrokerBusy: "The broker has too much to do. The operator tries again."
         => "Wait.",
     BrokerRefused: "The broker refused a call of the operator."
@@ -175,7 +175,7 @@ reasons! {
     NameClosed: "A queue of this name was deleted a moment ago, and the name cannot be used again yet."
         => "Wait.",
     DeadLetterQueueMissing: "The queue works without its dead-letter queue, which does not exist yet."
-        => "Create the Queue that spec.deadLetter.queueRef names.",
+        => "Create the Queue that spec.deadLetter.queueRef names. If it is being deleted, see docs/uninstall.md#a-queue-was-deleted-by-mistake.",
     DeadLetterOnOtherBroker: "The dead-letter queue is on another Broker."
         => "Name a dead-letter queue of the same Broker.",
     DeadLetterChain: "The dead-letter queue has a dead-letter queue itself."
