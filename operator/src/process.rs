@@ -27,6 +27,8 @@ use crate::{http, kinds};
 const STOP_TIME: Duration = Duration::from_secs(25);
 /// Wait between two looks at whether the kinds are installed.
 const KINDS_WAIT: Duration = Duration::from_secs(3);
+/// Time for one such look. The client repeats calls that are refused with 429 for minutes, without a word.
+const KINDS_TIME: Duration = Duration::from_secs(10);
 
 /// What went wrong before or while the operator worked.
 #[derive(Debug, thiserror::Error)]
@@ -186,12 +188,13 @@ async fn client(installation: &Installation, health: &Health) -> Result<(Client,
 async fn wait_for_kinds(client: &Client, stop: Stop) -> Option<()> {
     let mut told = String::new();
     loop {
-        let missing = match kinds::missing(client).await {
-            Ok(missing) if missing.is_empty() => return Some(()),
-            Ok(missing) => {
+        let missing = match timeout(KINDS_TIME, kinds::missing(client)).await {
+            Ok(Ok(missing)) if missing.is_empty() => return Some(()),
+            Ok(Ok(missing)) => {
                 format!("the cluster has no {} of cmq.dev/v1alpha1; install the CRDs", missing.join(", "))
             }
-            Err(error) => format!("cannot ask the API server for its kinds: {error}"),
+            Ok(Err(error)) => format!("cannot ask the API server for its kinds: {error}"),
+            Err(_) => "the API server is silent, or refuses calls by API Priority and Fairness".to_owned(),
         };
         if told != missing {
             tracing::warn!("waits: {missing}");
@@ -243,4 +246,25 @@ fn stop() -> std::io::Result<Stop> {
     // A signal must be taken even while nobody waits for it.
     tokio::spawn(stop.clone());
     Ok(stop)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_look_at_the_kinds_that_gets_no_answer_is_made_again() {
+        let calls = Arc::new(AtomicUsize::new(0));
+        let counted = calls.clone();
+        let silent = tower::service_fn(move |_| {
+            counted.fetch_add(1, Ordering::Relaxed);
+            future::pending::<Result<hyper::Response<kube::client::Body>, kube::Error>>()
+        });
+        let stop = sleep(KINDS_TIME + 2 * KINDS_WAIT).boxed().shared();
+        let client = Client::new(silent, "default");
+        assert_eq!(timeout(4 * KINDS_TIME, wait_for_kinds(&client, stop)).await, Ok(None));
+        assert_eq!(calls.load(Ordering::Relaxed), 2);
+    }
 }
