@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::time::Instant;
 
 use cmq_engine::message::BodyRef;
 use raft::eraftpb::MessageType;
@@ -57,6 +58,11 @@ impl Subject {
         };
         Some((message.group, subject))
     }
+
+    /// Whether it is a part of a long transfer, for which no client waits.
+    fn is_page(self) -> bool {
+        matches!(self, Self::Snapshot(..) | Self::Backup(..) | Self::Fill(..))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -69,6 +75,11 @@ struct Waiting {
     subjects: BTreeSet<(GroupId, Subject)>,
     /// The ones that are being written.
     leaving: Vec<(GroupId, Subject)>,
+    /// Since when.
+    taken: Option<Instant>,
+    /// Pages that were written, and until when they stay among the subjects: for as long again as the write took. On a slow link their end
+    /// is still on its way when they are repeated.
+    in_transit: Vec<((GroupId, Subject), Instant)>,
 }
 
 impl Waiting {
@@ -86,6 +97,12 @@ impl Waiting {
         self.bytes += bytes;
         let queue = if goes_behind { &mut self.large } else { &mut self.small };
         queue.push_back(message);
+    }
+
+    /// Lets pages be sent again that have had their time to arrive.
+    fn forget_arrived(&mut self, now: Instant) {
+        let arrived = self.in_transit.extract_if(.., |(_, until)| *until <= now);
+        arrived.for_each(|(subject, _)| _ = self.subjects.remove(&subject));
     }
 
     fn has_entries(&self, group: GroupId) -> bool {
@@ -109,8 +126,15 @@ impl Waiting {
     }
 
     /// All small messages, and a few large ones behind them. Those that were taken before have left.
-    fn take(&mut self) -> Vec<PeerMessage> {
-        self.leaving.drain(..).for_each(|subject| _ = self.subjects.remove(&subject));
+    fn take(&mut self, now: Instant) -> Vec<PeerMessage> {
+        let took = now - self.taken.replace(now).unwrap_or(now);
+        for subject in self.leaving.drain(..) {
+            if subject.1.is_page() {
+                self.in_transit.push((subject, now + took));
+            } else {
+                self.subjects.remove(&subject);
+            }
+        }
         let (mut next, mut bytes) = (Vec::from_iter(self.small.drain(..)), 0);
         while let Some(message) = self.large.pop_front_if(|_| bytes < TURN_BYTES) {
             bytes += message.body.bytes();
@@ -151,6 +175,7 @@ impl Outbox {
             let mut own = messages.extract_if(.., |(to, _)| to == node).peekable();
             if own.peek().is_some() {
                 let mut waiting = line.lock();
+                waiting.forget_arrived(Instant::now());
                 own.for_each(|(_, message)| waiting.push(message));
                 drop(waiting);
                 line.arrived.notify_one();
@@ -186,7 +211,7 @@ impl Open {
     /// Waits for messages; gives all small ones, and a few large ones behind them. To be called when those before are written.
     pub(super) async fn next(&self) -> Vec<PeerMessage> {
         loop {
-            let next = self.line.lock().take();
+            let next = self.line.lock().take(Instant::now());
             if !next.is_empty() {
                 return next;
             }
@@ -213,6 +238,7 @@ impl Drop for Open {
 #[cfg(test)]
 mod tests {
     use std::collections::HashSet;
+    use std::time::Duration;
 
     use raft::eraftpb::MessageType::{MsgAppend, MsgHeartbeat};
     use raft::eraftpb::{Entry, Message};
@@ -264,6 +290,21 @@ mod tests {
         assert_eq!(waiting.large.len(), 4 + 3, "and so does a block of a backup");
     }
 
+    #[test]
+    fn a_page_that_took_long_to_write_is_not_repeated_for_as_long_again() {
+        let (mut waiting, began) = (Waiting::default(), Instant::now());
+        let at = |seconds| began + Duration::from_secs(seconds);
+        let block = Relay { id: 1, word: Word::Block(0, vec![0; 1 << 20].into()) };
+        let page = PeerMessage { group: GroupId(1), body: PeerBody::Relay(Box::new(block)) };
+        waiting.push(page.clone());
+        assert_eq!((waiting.take(at(1)).len(), waiting.take(at(5)).len()), (1, 0));
+        for (second, repeated) in [(8, 0), (9, 1)] {
+            waiting.forget_arrived(at(second));
+            waiting.push(page.clone());
+            assert_eq!(waiting.take(at(second)).len(), repeated);
+        }
+    }
+
     fn append(index: u64, bytes: usize) -> PeerMessage {
         let entries = vec![Entry { data: vec![0; bytes].into(), ..Entry::default() }].into();
         let raft = Message { msg_type: MsgAppend, index, entries, ..Message::default() };
@@ -283,13 +324,13 @@ mod tests {
     fn what_is_being_written_is_neither_repeated_nor_passed_by_later_entries() {
         let mut waiting = Waiting::default();
         waiting.push(append(1, 1 << 20));
-        assert_eq!(waiting.take().len(), 1);
+        assert_eq!(waiting.take(Instant::now()).len(), 1);
         [append(1, 1 << 20), append(2, 1)].into_iter().for_each(|message| waiting.push(message));
         assert!(waiting.take_urgent().is_empty());
-        assert_eq!(waiting.take().len(), 1);
+        assert_eq!(waiting.take(Instant::now()).len(), 1);
         waiting.push(append(1, 1 << 20));
-        assert_eq!(waiting.take().len(), 1, "it may have been refused");
-        assert!(waiting.take().is_empty() && waiting.subjects.is_empty() && waiting.bytes == 0);
+        assert_eq!(waiting.take(Instant::now()).len(), 1, "it may have been refused");
+        assert!(waiting.take(Instant::now()).is_empty() && waiting.subjects.is_empty() && waiting.bytes == 0);
     }
 
     #[test]

@@ -162,7 +162,7 @@ impl Line {
                 }
             }
         }
-        Err(self.failure("it does not answer; retry".into()))
+        Err(self.failure("it does not answer, or the link to it is too slow; retry".into()))
     }
 
     fn failure(&self, reason: String) -> CopyError {

@@ -51,7 +51,7 @@ impl<T: Token> Group<T> {
             Transfer::AskPage(range) => self.send_page(from, range, shared),
             Transfer::Rows(rows) => return self.take_rows(rows, shared),
             Transfer::Page(page) => {
-                self.take_bodies(page, shared);
+                self.take_bodies(from, page, shared);
                 Ok(())
             }
             Transfer::Filled(since) => {

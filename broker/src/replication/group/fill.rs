@@ -21,6 +21,8 @@ use crate::storage::{ScanLimit, StoreError, Tree, Write};
 const PAGE_ROWS: usize = 4_096;
 /// Milliseconds after which a question without an answer is asked again.
 const AGAIN_MS: u64 = 500;
+/// Milliseconds after a page in which only its sender is asked for the next. On a slow link each holder that is asked would send it too.
+const SAME_HOLDER_MS: u64 = 10_000;
 /// Finished messages that are remembered at most, at about 30 bytes each. Beyond that, the holder has to catch up with them first.
 const FINISHED_MAX: usize = 262_144;
 const FIRST: BodyRef = BodyRef { index: 0, position: 0 };
@@ -34,6 +36,8 @@ pub(super) struct Fill {
     swept: Option<BodyRef>,
     /// When the last question left.
     asked_ms: Option<u64>,
+    /// Who sent the last page, and when it came.
+    sender: Option<(NodeId, u64)>,
     finished: Option<Finished>,
 }
 
@@ -110,8 +114,19 @@ impl<T: Token> Group<T> {
         if shared.world.has_room && self.take_turn_to_ask(shared) {
             let since = self.applied().0;
             self.fill.finished.get_or_insert_with(|| Finished { since, bodies: BTreeMap::new() });
-            self.tell_holder(Transfer::AskPage(Range { from, last }), shared);
+            let question = Transfer::AskPage(Range { from, last });
+            match self.last_sender(shared) {
+                Some(holder) => shared.send(holder, self.id, PeerBody::Transfer(Box::new(question))),
+                None => self.tell_holder(question, shared),
+            }
         }
+    }
+
+    /// The sender of the last page, as long as it is likely to send the next.
+    fn last_sender(&self, shared: &Shared<T>) -> Option<NodeId> {
+        let ((sender, came_ms), now_ms) = (self.fill.sender?, shared.world.monotonic_ms);
+        let is_there = shared.pulses.present(now_ms, |_| true).any(|node| node == sender);
+        (is_there && self.has_vote(sender) && now_ms < came_ms + SAME_HOLDER_MS).then_some(sender)
     }
 
     /// Tells the leader that all bodies are here, until it has made this replica a holder.
@@ -139,7 +154,7 @@ impl<T: Token> Group<T> {
         self.filled.retain(|(node, since)| roles.since(*node) == (Role::Filling, *since));
     }
 
-    pub(super) fn take_bodies(&mut self, page: Page, shared: &mut Shared<T>) {
+    pub(super) fn take_bodies(&mut self, from: NodeId, page: Page, shared: &mut Shared<T>) {
         let (Page { range, mut rows, next, deleted_to }, prefix) = (page, self.prefix());
         let is_awaited =
             self.stored_role(shared) == Some((Role::Filling, range.last, Some(Chore::Fetch(range.from))));
@@ -157,6 +172,7 @@ impl<T: Token> Group<T> {
         shared
             .writes
             .extend(rows.into_iter().map(|(body, row)| Write::Put(Tree::Log, prefix.body(body), row)));
+        self.fill.sender = Some((from, shared.world.monotonic_ms));
         let next = next.filter(|_| !faults::is_active(Fault::FilledEarly));
         if next.is_none() {
             tracing::info!(group = self.id.0, "has fetched all messages of the shard");

@@ -45,6 +45,8 @@ struct ClusterOf<T> {
     gets_only_heartbeats: Option<NodeId>,
     /// Whether all that is said about bodies gets lost.
     loses_bodies: bool,
+    /// The nodes that it was meant for.
+    lost_for: BTreeSet<NodeId>,
     replies: Vec<Reply>,
     /// Nodes that have gone on with damage.
     damaged: BTreeSet<NodeId>,
@@ -124,7 +126,7 @@ impl<T: Token + Default> ClusterOf<T> {
             for (to, PeerMessage { group, body }) in sent {
                 match (body, &mut self.pages) {
                     (PeerBody::SnapshotPage(page), Some(pages)) => pages.push(*page),
-                    (PeerBody::Transfer(_), _) if self.loses_bodies => {}
+                    (PeerBody::Transfer(_), _) if self.loses_bodies => _ = self.lost_for.insert(to),
                     _ if self.unheard == Some(node) || self.cuts.contains(&(node, to)) => {}
                     (body, _)
                         if self.gets_only_heartbeats == Some(to)

@@ -315,6 +315,24 @@ fn of_four_holders_the_vote_goes_to_one_that_has_the_bodies() {
 }
 
 #[test]
+fn a_late_page_is_asked_of_one_holder_and_of_the_others_only_after_a_while() {
+    let mut cluster = Cluster::of_five(1);
+    // So each page takes a tick.
+    cluster.sync_ms.insert(4, TICK_MS);
+    assert!(cluster.order([1, 2, 4].map(member)));
+    let has_begun = |_| {
+        cluster.pass(TICK_MS);
+        cluster.stored()[3] > 0
+    };
+    assert!((0..1_000).any(has_begun));
+    cluster.loses_bodies = true;
+    cluster.pass(8_000);
+    assert_eq!((cluster.role(4), cluster.lost_for.len()), (Role::Filling, 1));
+    cluster.pass(20_000);
+    assert_eq!(cluster.lost_for.len(), 3);
+}
+
+#[test]
 fn a_member_that_fills_up_while_it_fetches_gives_the_bodies_up() {
     let mut cluster = Cluster::of_five(1);
     cluster.loses_bodies = true;
