@@ -41,6 +41,7 @@ use super::pulse::Pulses;
 use super::reads::Reads;
 use super::shared::Shared;
 use super::sizes::Sizes;
+use super::snapshot::Moves;
 use super::tails::Tails;
 use super::upgrade::Upgrade;
 use super::waiters::Waiters;
@@ -207,6 +208,7 @@ impl<T: Token> Driver<T> {
             pulses: Pulses::of(config.node),
             fitness: Fitness::default(),
             stuck_ms: None,
+            snapshot_moves: Moves::default(),
             damage: None,
             read_bytes: Arc::default(),
             writes: Vec::new(),

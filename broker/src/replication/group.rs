@@ -485,8 +485,8 @@ impl<T: Token> Group<T> {
             PeerBody::SnapshotPage(page) => self.take_page(from, *page, shared),
             PeerBody::SnapshotAck(ack) => {
                 let now_ms = shared.world.monotonic_ms;
-                if let Some(sending) = self.sending.get_mut(&from) {
-                    sending.acknowledge(ack, now_ms);
+                if self.sending.get_mut(&from).is_some_and(|sending| sending.acknowledge(ack, now_ms)) {
+                    shared.snapshot_moves.note(from, now_ms);
                 }
                 Ok(())
             }

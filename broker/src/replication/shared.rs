@@ -19,6 +19,7 @@ use super::placement::Placement;
 use super::pulse::{DiskState, PRESENT_MS, Pulses};
 use super::reads::Reads;
 use super::sizes::Sizes;
+use super::snapshot::Moves;
 use super::upgrade::Upgrade;
 use super::waiters::{Waiter, Waiters};
 use super::{GroupId, NodeId, Output, PeerBody, PeerMessage, Reply, Token, World};
@@ -66,6 +67,7 @@ pub(crate) struct Shared<T> {
     pub(crate) fitness: Fitness,
     /// When this node last had no room for entries or a snapshot that the others go on from, monotonic milliseconds.
     pub(crate) stuck_ms: Option<u64>,
+    pub(crate) snapshot_moves: Moves,
     /// Damage that this node could go on with, and when it was met, until the driver has decided.
     pub(crate) damage: Option<(StoreError, u64)>,
     /// Bytes of entries that were read from the disk in this turn. Raft owns the logs that count them.

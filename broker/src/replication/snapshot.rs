@@ -29,7 +29,8 @@ use crate::storage::{Part, ScanLimit, Store, StoreError, Tree, Write};
 const PAGE_ROWS: usize = 4_096;
 /// Milliseconds after which a page is sent again.
 const RESEND_MS: u64 = 1_000;
-/// Milliseconds without a sign of the other side after which either gives up.
+/// Milliseconds without a sign of the other side after which either gives up. Progress of another snapshot between the two is such a sign:
+/// their pages take turns on one connection.
 pub const SILENCE_MS: u64 = 30_000;
 /// Milliseconds for which a receiver begins no snapshot after one that did not fit. They double with each further one.
 pub const PAUSE_MS_MIN: u64 = 10_000;
@@ -95,6 +96,22 @@ pub enum Receipt {
     Enough,
     /// Nothing, for it was started again meanwhile, or takes another snapshot. No page behind the first helps it.
     Nothing,
+}
+
+/// When a snapshot from or to each node last got further, monotonic milliseconds.
+#[derive(Debug, Default)]
+pub(crate) struct Moves(BTreeMap<NodeId, u64>);
+
+impl Moves {
+    pub(crate) fn note(&mut self, node: NodeId, now_ms: u64) {
+        self.0.retain(|_, moved_ms| now_ms < *moved_ms + SILENCE_MS);
+        self.0.insert(node, now_ms);
+    }
+
+    /// 0: not lately.
+    pub(crate) fn last_ms(&self, node: NodeId) -> u64 {
+        self.0.get(&node).copied().unwrap_or(0)
+    }
 }
 
 #[derive(Debug)]
@@ -176,14 +193,21 @@ impl Sending {
         }
     }
 
-    pub(crate) fn acknowledge(&mut self, ack: Ack, now_ms: u64) {
+    /// Takes note of a sign of the receiver.
+    pub(crate) fn hear(&mut self, at_ms: u64) {
+        self.heard_ms = self.heard_ms.max(at_ms);
+    }
+
+    /// Says whether one more page has arrived.
+    pub(crate) fn acknowledge(&mut self, ack: Ack, now_ms: u64) -> bool {
         // A receiver that began again by a late first page waits for pages that will not be sent again. It counts as silent.
         let oldest = self.ahead.front().map_or(self.next_number, |page| page.number);
         let is_behind = matches!(ack.receipt, Receipt::Page(number) if number.saturating_add(1) < oldest);
         if ack.id != self.id || is_behind {
-            return;
+            return false;
         }
         self.heard_ms = now_ms;
+        let waiting = self.ahead.len();
         match ack.receipt {
             Receipt::Page(number) => {
                 while let Some(page) = self.ahead.pop_front_if(|page| page.number <= number) {
@@ -197,6 +221,7 @@ impl Sending {
             Receipt::Enough => self.phase = Phase::Done,
             Receipt::Nothing => self.phase = Phase::Refused,
         }
+        self.ahead.len() < waiting
     }
 
     /// What to do next, where so many pages may wait for their acknowledgement.
@@ -333,8 +358,8 @@ impl Receiving {
     }
 
     /// Whether nothing will come of it: the log is there already, or the sender is gone.
-    pub(crate) fn is_over(&self, applied: u64, now_ms: u64) -> bool {
-        self.id.index <= applied || self.heard_ms + SILENCE_MS <= now_ms
+    pub(crate) fn is_over(&self, applied: u64, moves: &Moves, now_ms: u64) -> bool {
+        self.id.index <= applied || self.heard_ms.max(moves.last_ms(self.from)) + SILENCE_MS <= now_ms
     }
 
     /// What to say when all that was taken is durable.

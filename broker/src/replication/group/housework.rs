@@ -66,7 +66,10 @@ impl<T: Token> Group<T> {
     pub(crate) fn housework(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         self.look_after_copy(shared);
         let (applied, now_ms) = (self.applied().0, shared.world.monotonic_ms);
-        if self.receiving.as_ref().is_some_and(|receiving| receiving.is_over(applied, now_ms))
+        if self
+            .receiving
+            .as_ref()
+            .is_some_and(|receiving| receiving.is_over(applied, &shared.snapshot_moves, now_ms))
             && !self.is_installing()
         {
             self.abandon_receiving(shared);

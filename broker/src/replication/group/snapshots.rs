@@ -71,10 +71,14 @@ impl<T: Token> Group<T> {
         }
         let Some(receiving) = &mut self.receiving else { return Ok(()) };
         self.refused = None;
-        self.copied_bytes += page.bytes();
+        let before = receiving.bytes;
         let taken =
             receiving.take(page, shared.world.monotonic_ms, &shared.config.engines, &mut shared.writes);
         let last = taken.map_err(|error| unreadable(self.id, error))?;
+        if receiving.bytes > before {
+            self.copied_bytes += receiving.bytes - before;
+            shared.snapshot_moves.note(from, shared.world.monotonic_ms);
+        }
         shared.must_sync = true;
         let ack = receiving.ack();
         if shared.building_batch() <= shared.persisted_batch {
@@ -235,6 +239,7 @@ impl<T: Token> Group<T> {
                 continue;
             }
             let (now_ms, ahead_max) = (shared.world.monotonic_ms, PAGES_AHEAD.div_ceil(snapshots));
+            sending.hear(shared.snapshot_moves.last_ms(*peer));
             let status = loop {
                 match sending.step(&*shared.store, now_ms, shared.persisted_batch, ahead_max) {
                     Ok(Step::Send(mut page)) => {
@@ -245,7 +250,14 @@ impl<T: Token> Group<T> {
                         shared.send(*peer, self.id, PeerBody::SnapshotPage(page));
                     }
                     Ok(Step::Wait) => break None,
-                    Ok(Step::GiveUp) => break Some(SnapshotStatus::Failure),
+                    Ok(Step::GiveUp) => {
+                        tracing::warn!(
+                            group = self.id.0,
+                            peer,
+                            "gave up a snapshot: its receiver does not take it"
+                        );
+                        break Some(SnapshotStatus::Failure);
+                    }
                     Ok(Step::Done) => break Some(SnapshotStatus::Finish),
                     Err(error) => {
                         // It cannot go on: the page that was begun is lost.

@@ -153,6 +153,36 @@ fn a_snapshot_goes_on_after_each_broken_connection_however_long_it_takes() {
 }
 
 #[test]
+fn a_snapshot_waits_for_its_turn_as_long_as_another_one_moves() {
+    let mut cluster = Cluster::new(1, &[2; 2]);
+    assert!(cluster.order([1, 2].map(member)) && cluster.takes(creation("q")));
+    cluster.pass(5_000);
+    let away = cluster.nodes.remove(&BEHIND).unwrap();
+    cluster.fill(200, 16, 1);
+    cluster.nodes.insert(BEHIND, away);
+    cluster.pages = Some(Vec::new());
+    cluster.pass(500);
+    let [moving, waiting] = &cluster.take_pages()[..] else { panic!("each shard sends its first page") };
+    let deliver = |cluster: &mut Cluster, page: &SnapshotPage| {
+        let group = GroupId(if page.id == moving.id { 1 } else { 2 });
+        let body = PeerBody::SnapshotPage(Box::new(page.clone()));
+        cluster.settle(BEHIND, Some(Input::Peer(LEADER, PeerMessage { group, body })));
+    };
+    [moving, waiting].into_iter().for_each(|page| deliver(&mut cluster, page));
+    for _ in 0..4 {
+        cluster.pass(SILENCE_MS / 2);
+        let pages = cluster.take_pages();
+        pages.iter().filter(|page| page.id == moving.id).for_each(|page| deliver(&mut cluster, page));
+    }
+    cluster.pass(2_000);
+    while let pages @ [_, ..] = &cluster.take_pages()[..] {
+        assert!(pages.iter().all(|page| page.id == moving.id || page.id == waiting.id), "one began anew");
+        pages.iter().for_each(|page| deliver(&mut cluster, page));
+    }
+    assert_eq!(cluster.node(BEHIND).driver.counts(QUEUE).active, 3_200);
+}
+
+#[test]
 fn a_snapshot_that_did_not_fit_begins_again_after_a_pause_that_doubles() {
     let mut cluster = Cluster::with_snapshot();
     cluster.carry();
