@@ -357,9 +357,9 @@ impl Receiving {
         }
     }
 
-    /// Whether nothing will come of it: the log is there already, or the sender is gone.
-    pub(crate) fn is_over(&self, applied: u64, moves: &Moves, now_ms: u64) -> bool {
-        self.id.index <= applied || self.heard_ms.max(moves.last_ms(self.from)) + SILENCE_MS <= now_ms
+    /// Whether nothing will come of it: the log is there already, or the sender is gone. `moved_ms` is a sign of it by [`Moves`].
+    pub(crate) fn is_over(&self, applied: u64, moved_ms: u64, now_ms: u64) -> bool {
+        self.id.index <= applied || self.heard_ms.max(moved_ms) + SILENCE_MS <= now_ms
     }
 
     /// What to say when all that was taken is durable.

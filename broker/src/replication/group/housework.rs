@@ -65,13 +65,7 @@ impl<T: Token> Group<T> {
     /// Work that nobody waits for: freeing what is dead, checkpoints.
     pub(crate) fn housework(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         self.look_after_copy(shared);
-        let (applied, now_ms) = (self.applied().0, shared.world.monotonic_ms);
-        if self
-            .receiving
-            .as_ref()
-            .is_some_and(|receiving| receiving.is_over(applied, &shared.snapshot_moves, now_ms))
-            && !self.is_installing()
-        {
+        if self.receives_in_vain(shared) {
             self.abandon_receiving(shared);
         }
         // What is left is found again at the next start. Behind a slow disk, deletes would fill the next batch, and a full one

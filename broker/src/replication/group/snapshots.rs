@@ -107,6 +107,14 @@ impl<T: Token> Group<T> {
         self.raw.snap().is_some()
     }
 
+    /// Whether nothing will come of the snapshot that is being received.
+    pub(super) fn receives_in_vain(&self, shared: &Shared<T>) -> bool {
+        let Some(receiving) = self.receiving.as_ref().filter(|_| !self.is_installing()) else { return false };
+        // One that does not fit waits for no turn, and its room is needed.
+        let moved_ms = if self.refused.is_some() { 0 } else { shared.snapshot_moves.last_ms(receiving.from) };
+        receiving.is_over(self.applied().0, moved_ms, shared.world.monotonic_ms)
+    }
+
     pub(super) fn abandon_receiving(&mut self, shared: &Shared<T>) {
         let Some(receiving) = self.receiving.take() else { return };
         self.give_up(receiving.prefix, shared);
@@ -254,7 +262,7 @@ impl<T: Token> Group<T> {
                         tracing::warn!(
                             group = self.id.0,
                             peer,
-                            "gave up a snapshot: its receiver does not take it"
+                            "gave up a snapshot: its receiver is silent, has no room, or was restarted"
                         );
                         break Some(SnapshotStatus::Failure);
                     }

@@ -189,7 +189,11 @@ fn a_snapshot_that_did_not_fit_begins_again_after_a_pause_that_doubles() {
     for pause_ms in [10, 20, 40, 80, 120, 120].map(|seconds| seconds * 1_000) {
         cluster.set_free(BEHIND, Free::Reserve);
         assert!(!cluster.carry().is_empty());
-        cluster.pass(SILENCE_MS);
+        cluster.pass(SILENCE_MS / 2);
+        // Others that still move do not keep it.
+        let BenchOf { driver, world, .. } = cluster.node(BEHIND);
+        driver.shared.snapshot_moves.note(LEADER, world.monotonic_ms);
+        cluster.pass(SILENCE_MS / 2);
         cluster.take_pages();
         // What it had received is deleted.
         cluster.set_free(BEHIND, Free::AboveReserve);
