@@ -106,7 +106,7 @@ pub struct Contacts {
     known: watch::Sender<BTreeMap<NodeId, (Contact, Source)>>,
     /// What `--peers` says. The catalogue may not know of a new address there before this very address is used.
     listed: Arc<[PeerAddress]>,
-    /// If at the start `--peers` gives every member a new address, the old ones are not called until they are ordered again. This may be
+    /// If at the start `--peers` gives every member a new address, an old one is not called until an order changes it. This may be
     /// a copy of a cluster that still runs there, and would take the copy for its members. None: no members are known yet.
     outdated: Arc<Mutex<Option<Places>>>,
 }

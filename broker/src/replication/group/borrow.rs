@@ -132,16 +132,20 @@ impl<T: Token> Group<T> {
         late.into_iter().for_each(|bodies| self.tell_holder(Transfer::Ask(bodies), shared));
     }
 
-    /// Says something to any of the voters that are there. Each of them is a holder, unless this replica is behind.
-    pub(super) fn tell_holder(&self, transfer: Transfer, shared: &mut Shared<T>) {
+    fn tell_holder(&self, transfer: Transfer, shared: &mut Shared<T>) {
+        if let Some(holder) = self.any_holder(shared) {
+            shared.send(holder, self.id, PeerBody::Transfer(Box::new(transfer)));
+        }
+    }
+
+    /// One of the voters that are there. Each of them is a holder, unless this replica is behind.
+    pub(super) fn any_holder(&self, shared: &mut Shared<T>) -> Option<NodeId> {
         let present = shared.pulses.present(shared.world.monotonic_ms, |_| true);
         let mut voters =
             Vec::from_iter(present.filter(|node| self.raw.store().members.voters.contains(node)));
         // A node that has just started has heard no pulse yet, and one that is gone seems present for a while.
         voters.extend(self.leader_elsewhere().map(|(leader, _)| leader));
-        if let Some(at) = shared.random().checked_rem(voters.len() as u64) {
-            shared.send(voters[at as usize], self.id, PeerBody::Transfer(Box::new(transfer)));
-        }
+        shared.random().checked_rem(voters.len() as u64).map(|at| voters[at as usize])
     }
 
     fn take_rows(&mut self, rows: BodyRows, shared: &mut Shared<T>) -> Result<(), Fatal> {

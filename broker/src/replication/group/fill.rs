@@ -21,7 +21,7 @@ use crate::storage::{ScanLimit, StoreError, Tree, Write};
 const PAGE_ROWS: usize = 4_096;
 /// Milliseconds after which a question without an answer is asked again.
 const AGAIN_MS: u64 = 500;
-/// Milliseconds after a page in which only its sender is asked for the next. On a slow link each holder that is asked would send it too.
+/// Milliseconds for which one holder alone is asked for a page. On a slow link each holder that is asked would send it too.
 const SAME_HOLDER_MS: u64 = 10_000;
 /// Finished messages that are remembered at most, at about 30 bytes each. Beyond that, the holder has to catch up with them first.
 const FINISHED_MAX: usize = 262_144;
@@ -36,8 +36,8 @@ pub(super) struct Fill {
     swept: Option<BodyRef>,
     /// When the last question left.
     asked_ms: Option<u64>,
-    /// Who sent the last page, and when it came.
-    sender: Option<(NodeId, u64)>,
+    /// Who is asked for the next page, and since when.
+    holder: Option<(NodeId, u64)>,
     finished: Option<Finished>,
 }
 
@@ -55,6 +55,12 @@ impl Fill {
     pub(super) fn begin<T>(shared: &mut Shared<T>) -> Self {
         shared.must_sync = true;
         Self { after_batch: shared.next_batch, ..Self::default() }
+    }
+
+    /// A quick holder is asked for the next page too. After a slow one, another may do better.
+    fn note_page(&mut self, from: NodeId, now_ms: u64) {
+        let was_quick = self.holder.is_some_and(|(_, since_ms)| now_ms < since_ms + AGAIN_MS);
+        self.holder = was_quick.then_some((from, now_ms));
     }
 
     /// Takes note of a body that nobody needs from an entry on.
@@ -114,19 +120,23 @@ impl<T: Token> Group<T> {
         if shared.world.has_room && self.take_turn_to_ask(shared) {
             let since = self.applied().0;
             self.fill.finished.get_or_insert_with(|| Finished { since, bodies: BTreeMap::new() });
-            let question = Transfer::AskPage(Range { from, last });
-            match self.last_sender(shared) {
-                Some(holder) => shared.send(holder, self.id, PeerBody::Transfer(Box::new(question))),
-                None => self.tell_holder(question, shared),
+            self.fill.holder = self.holder_to_ask(shared);
+            if let Some((holder, _)) = self.fill.holder {
+                let question = Transfer::AskPage(Range { from, last });
+                shared.send(holder, self.id, PeerBody::Transfer(Box::new(question)));
             }
         }
     }
 
-    /// The sender of the last page, as long as it is likely to send the next.
-    fn last_sender(&self, shared: &Shared<T>) -> Option<NodeId> {
-        let ((sender, came_ms), now_ms) = (self.fill.sender?, shared.world.monotonic_ms);
-        let is_there = shared.pulses.present(now_ms, |_| true).any(|node| node == sender);
-        (is_there && self.has_vote(sender) && now_ms < came_ms + SAME_HOLDER_MS).then_some(sender)
+    /// The same holder as before, as long as it is likely to answer.
+    fn holder_to_ask(&self, shared: &mut Shared<T>) -> Option<(NodeId, u64)> {
+        let now_ms = shared.world.monotonic_ms;
+        let may_answer = |(holder, since_ms): &(NodeId, u64)| {
+            now_ms < since_ms + SAME_HOLDER_MS
+                && self.has_vote(*holder)
+                && shared.pulses.hearing(now_ms).any(|node| node == *holder)
+        };
+        self.fill.holder.filter(may_answer).or_else(|| Some((self.any_holder(shared)?, now_ms)))
     }
 
     /// Tells the leader that all bodies are here, until it has made this replica a holder.
@@ -172,7 +182,7 @@ impl<T: Token> Group<T> {
         shared
             .writes
             .extend(rows.into_iter().map(|(body, row)| Write::Put(Tree::Log, prefix.body(body), row)));
-        self.fill.sender = Some((from, shared.world.monotonic_ms));
+        self.fill.note_page(from, shared.world.monotonic_ms);
         let next = next.filter(|_| !faults::is_active(Fault::FilledEarly));
         if next.is_none() {
             tracing::info!(group = self.id.0, "has fetched all messages of the shard");
@@ -224,5 +234,19 @@ impl<T: Token> Group<T> {
         // Header rows lie between the bodies.
         let rows = part.rows.into_iter().filter_map(|(key, row)| Some((KeyPrefix::body_of(&key)?, row)));
         Ok((rows.collect(), next.transpose()?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_holder_does_not_keep_the_fill() {
+        let mut fill = Fill { holder: Some((2, 0)), ..Fill::default() };
+        fill.note_page(2, 100);
+        assert_eq!(fill.holder, Some((2, 100)));
+        fill.note_page(2, 100 + AGAIN_MS);
+        assert_eq!(fill.holder, None);
     }
 }

@@ -162,7 +162,18 @@ fn a_witness_fills_from_the_sound_voter_while_the_damaged_one_is_needed() {
 #[should_panic(expected = "planted")]
 fn a_damaged_voter_that_is_not_needed_ends() {
     let mut cluster = Cluster::of_five(1);
+    // One witness fills, and only the holder that it asks first stays damaged: several would need each other.
+    cluster.set_free(5, Free::Reserve);
+    cluster.pass(1_000);
     (1..=3).for_each(|node| cluster.damage(node));
     assert!(cluster.takes(CatalogueCommand::SetReplicationFactor(5)));
-    cluster.pass(30_000);
+    let is_met = |_| {
+        cluster.pass(TICK_MS);
+        !cluster.damaged.is_empty()
+    };
+    assert!((0..100).any(is_met));
+    for (node, bench) in &cluster.nodes {
+        bench.disk.is_damaged.store(cluster.damaged.contains(node), Relaxed);
+    }
+    cluster.pass(15_000);
 }
