@@ -8,6 +8,8 @@ use std::fs::File;
 use std::io;
 use std::time::{Duration, Instant};
 
+use rustix::fs::{Advice, fadvise};
+
 use super::options::COMMIT_BYTES_MAX;
 
 /// Bytes that are synced together: about a millisecond of a disk.
@@ -46,7 +48,7 @@ impl<'a> Pace<'a> {
         Self::new(|| Step::Hurry)
     }
 
-    /// Counts bytes that were written to a file. Where they end a piece, it may sync the file and pause.
+    /// Counts bytes that were appended to a file. Where they end a piece, it may sync the file and pause.
     pub(super) fn wrote(&mut self, file: &File, bytes: usize) -> io::Result<()> {
         let (began, so_far) = self.piece.take().unwrap_or_else(|| (Instant::now(), 0));
         if so_far + bytes < PIECE_BYTES {
@@ -58,11 +60,23 @@ impl<'a> Pace<'a> {
         if step != Step::Hurry || self.unsynced >= HURRIED_PIECE_BYTES {
             file.sync_data()?;
             self.unsynced = 0;
+        } else {
+            start_writing(file, so_far + bytes);
         }
         if let Step::Pause(factor) = step {
             std::thread::sleep(began.elapsed().mul_f64(factor).min(PAUSE_MAX));
         }
         Ok(())
+    }
+}
+
+/// Lets the disk begin with the last `bytes` of a file, so that it works while the next piece is made.
+///
+/// Linux starts to write the pages of which it is told that they are not needed. It drops only clean ones, so these stay in its cache. It is
+/// only advice: the next sync reports a write that failed.
+fn start_writing(file: &File, bytes: usize) {
+    if let Ok(metadata) = file.metadata() {
+        let _ = fadvise(file, metadata.len().saturating_sub(bytes as u64), None, Advice::DontNeed);
     }
 }
 
