@@ -84,6 +84,9 @@ struct Waiting {
 
 impl Waiting {
     fn push(&mut self, message: PeerMessage) {
+        if let PeerBody::SnapshotPage(page) = &message.body {
+            self.drop_other_attempts(message.group, page.id.attempt);
+        }
         let bytes = message.body.bytes();
         let has_data = has_data(&message);
         let bytes_max = OUTBOX_BYTES_MAX + if has_data { 0 } else { OUTBOX_RESERVE_BYTES };
@@ -97,6 +100,18 @@ impl Waiting {
         self.bytes += bytes;
         let queue = if goes_behind { &mut self.large } else { &mut self.small };
         queue.push_back(message);
+    }
+
+    /// Drops the pages of a group's snapshots that were given up. Behind them, the new one could wait until it is given up too.
+    fn drop_other_attempts(&mut self, group: GroupId, attempt: u64) {
+        self.large.retain(|message| match Subject::of(message) {
+            Some(subject @ (of, Subject::Snapshot(other, _))) if of == group && other != attempt => {
+                self.subjects.remove(&subject);
+                self.bytes -= message.body.bytes();
+                false
+            }
+            _ => true,
+        });
     }
 
     /// Lets pages be sent again that have had their time to arrive.
@@ -273,14 +288,29 @@ mod tests {
         assert_eq!(order(&sent).await, [2, 3, 0, 1]);
     }
 
+    fn page(group: u16, attempt: u64, number: u64) -> PeerMessage {
+        let id = SnapshotId { index: 5, term: 1, attempt };
+        let rows = vec![(Tree::Log, "key".into(), vec![0; 1 << 20].into())];
+        let page = SnapshotPage { id, number, bodies: 1, rows, last: None };
+        PeerMessage { group: GroupId(group), body: PeerBody::SnapshotPage(Box::new(page)) }
+    }
+
+    #[test]
+    fn a_snapshot_that_begins_anew_drops_its_old_pages_also_from_a_full_outbox() {
+        let mut waiting = Waiting::default();
+        waiting.push(page(2, 7, 0));
+        (0..40).for_each(|number| waiting.push(page(1, 7, number)));
+        waiting.push(page(1, 3, 0));
+        let left = Vec::from_iter(waiting.large.iter().filter_map(Subject::of));
+        assert_eq!(left, [(GroupId(2), Subject::Snapshot(7, 0)), (GroupId(1), Subject::Snapshot(3, 0))]);
+        assert_eq!((waiting.subjects.len(), waiting.bytes), (2, 2 * page(1, 3, 0).body.bytes()));
+    }
+
     #[test]
     fn a_page_waits_once_however_often_it_is_repeated() {
         let mut waiting = Waiting::default();
-        for (group, attempt, number) in [(1, 0, 0), (1, 0, 0), (1, 0, 1), (1, 1, 0), (2, 0, 0), (1, 0, 1)] {
-            let id = SnapshotId { index: 5, term: 1, attempt };
-            let rows = vec![(Tree::Log, "key".into(), vec![0; 1 << 20].into())];
-            let page = SnapshotPage { id, number, bodies: 1, rows, last: None };
-            waiting.push(PeerMessage { group: GroupId(group), body: PeerBody::SnapshotPage(Box::new(page)) });
+        for (group, number) in [(1, 0), (1, 0), (1, 1), (1, 2), (2, 0), (1, 1)] {
+            waiting.push(page(group, 0, number));
         }
         assert_eq!(waiting.large.len(), 4);
         for (id, number) in [(1, 0), (1, 0), (1, 1), (2, 0)] {
