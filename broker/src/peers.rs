@@ -8,6 +8,7 @@ mod frames;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
 mod hello;
+mod last_list;
 mod link;
 mod members;
 mod outbox;
@@ -16,6 +17,7 @@ pub(crate) mod wire;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::path::Path;
 use std::str::FromStr;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -27,6 +29,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use crate::replication::runtime::NodeHandle;
 use crate::replication::{NodeId, Request};
 use crate::tls::Tls;
+use last_list::LastList;
 
 pub use accept::{GREETING_WITHIN, GREETINGS_MAX};
 pub use frames::{PIECE_BYTES, PIECE_WITHIN, WRITTEN_WITHIN};
@@ -106,7 +109,8 @@ pub struct Contacts {
     known: watch::Sender<BTreeMap<NodeId, (Contact, Source)>>,
     /// What `--peers` says. The catalogue may not know of a new address there before this very address is used.
     listed: Arc<[PeerAddress]>,
-    /// If at the start `--peers` gives every member a new address, an old one is not called until an order changes it. This may be
+    last_list: Option<LastList>,
+    /// If at the start a new `--peers` gives every member a new address, an old one is not called until an order changes it. This may be
     /// a copy of a cluster that still runs there, and would take the copy for its members. None: no members are known yet.
     outdated: Arc<Mutex<Option<Places>>>,
 }
@@ -118,7 +122,12 @@ impl Contacts {
             (node, (Contact { node, volume: 0, address: address.clone(), claimed: None }, Source::List))
         };
         let known = watch::channel((1..).zip(peers).map(contact).collect()).0;
-        Self { known, listed: peers.into(), outdated: Arc::default() }
+        Self { known, listed: peers.into(), last_list: None, outdated: Arc::default() }
+    }
+
+    /// The same for the broker of a data directory, which remembers the list.
+    pub fn open(dir: &Path, peers: &[PeerAddress]) -> Self {
+        Self { last_list: Some(LastList::of(dir)), ..Self::new(peers) }
     }
 
     fn listed(&self, slot: u8) -> Option<&PeerAddress> {
@@ -138,12 +147,32 @@ impl Contacts {
     fn note_outdated(&self, seats: &[Seat]) {
         let place = |seat: &Seat| Some((seat.member.slot, seat.member.address.parse().ok()?));
         let places = Places::from_iter(seats.iter().filter(|seat| seat.is_wanted).filter_map(place));
-        let have_all_moved = places.iter().all(|(slot, address)| self.listed(*slot) != Some(address));
-        match &mut *self.outdated.lock().unwrap_or_else(PoisonError::into_inner) {
+        let mut outdated = self.outdated.lock().unwrap_or_else(PoisonError::into_inner);
+        match &mut *outdated {
             Some(outdated) => outdated.retain(|old| places.contains(old)),
             None if places.is_empty() => {}
-            first => *first = Some(if have_all_moved { places } else { Vec::new() }),
+            None if self.have_all_moved(&places) => {
+                tracing::warn!(
+                    "--peers gives every member a new address, so the old ones are not called: order the new ones. If the \
+                     list is wrong, correct it, or start with --join"
+                );
+                *outdated = Some(places);
+            }
+            None => *outdated = Some(Vec::new()),
         }
+        let calls_all = outdated.as_ref().is_some_and(Vec::is_empty);
+        drop(outdated);
+        // Until then the list must count as new at every start.
+        if calls_all && let Some(last_list) = &self.last_list {
+            last_list.set(&self.listed);
+        }
+    }
+
+    /// Whether `--peers` is new, and has none of these places.
+    fn have_all_moved(&self, places: &Places) -> bool {
+        !self.listed.is_empty()
+            && places.iter().all(|(slot, address)| self.listed(*slot) != Some(address))
+            && self.last_list.as_ref().is_none_or(|last| !last.is(&self.listed))
     }
 
     /// Where a node is.

@@ -470,6 +470,33 @@ fn a_copy_of_a_cluster_at_new_addresses_does_not_call_the_original() {
 }
 
 #[test]
+fn only_a_new_list_keeps_a_broker_from_the_ordered_addresses() {
+    let dir = tempfile::tempdir().unwrap();
+    // The host in `--peers`, those that the catalogue names during a run, and those that are called at its end.
+    let runs = [
+        (Some("a"), "a b", "b a"),
+        (Some("a"), "b", "b a"),
+        (Some("copy"), "b", "copy"),
+        (Some("copy"), "b", "copy"),
+        (Some("copy"), "b copy c", "c copy"),
+        (Some("copy"), "c", "c copy"),
+        (None, "c", "c"),
+        (Some("copy"), "c", "copy"),
+    ];
+    for (run, (listed, ordered, called)) in runs.into_iter().enumerate() {
+        let list =
+            listed.iter().flat_map(|host| [1, 2].map(|port| format!("{host}:{port}").parse().unwrap()));
+        let contacts = Contacts::open(dir.path(), &list.collect::<Vec<PeerAddress>>());
+        contacts.follow(&[]);
+        for host in ordered.split(' ') {
+            contacts.follow(&[1, 2].map(|slot| seat(slot, 0, &format!("{host}:{slot}"), true)));
+        }
+        let addresses = contacts.addresses(&contacts.known.borrow()[&2].0);
+        assert_eq!(Vec::from_iter(addresses.into_iter().map(|it| it.host)).join(" "), called, "run {run}");
+    }
+}
+
+#[test]
 fn a_move_of_all_members_leaves_removed_ones_out_and_survives_a_wrong_order() {
     let at = |text: &str| text.parse::<PeerAddress>().unwrap();
     for unused in ["unused:2", "old:2"] {
