@@ -171,6 +171,8 @@ impl<T: Token> Group<T> {
         let Some(finished) =
             self.fill.finished.as_mut().filter(|finished| is_awaited && finished.since <= deleted_to)
         else {
+            // A holder that is backed up deletes no further for a long time.
+            self.fill.holder.take_if(|(holder, _)| is_awaited && *holder == from);
             return;
         };
         if !faults::is_active(Fault::FinishedBodiesFetched) {

@@ -333,6 +333,28 @@ fn a_late_page_is_asked_of_one_holder_and_of_the_others_only_after_a_while() {
 }
 
 #[test]
+fn a_holder_whose_pages_are_of_no_use_does_not_keep_the_fill() {
+    let mut cluster = Cluster::of_five(1);
+    // They keep the body of the message that is finished.
+    let _backups = [1, 2, 3].map(|node| cluster.node(node).driver.begin_copy_of(SHARD, 0).unwrap());
+    cluster.finish_at(cluster.leader());
+    cluster.loses_bodies = true;
+    assert!(cluster.order([1, 2, 4].map(member)));
+    let has_asked = |_| {
+        cluster.pass(TICK_MS);
+        !cluster.lost_for.is_empty()
+    };
+    assert!((0..1_000).any(has_asked));
+    // Every other question is answered. The lost ones show who is asked.
+    for _ in 0..16 {
+        cluster.loses_bodies = !cluster.loses_bodies;
+        cluster.pass(500);
+    }
+    assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Filling, 0));
+    assert!(cluster.lost_for.len() > 1);
+}
+
+#[test]
 fn a_member_that_fills_up_while_it_fetches_gives_the_bodies_up() {
     let mut cluster = Cluster::of_five(1);
     cluster.loses_bodies = true;
