@@ -339,7 +339,8 @@ pub(crate) struct Receiving {
     next_number: u64,
     /// Pages that overtook the next one.
     early: BTreeMap<u64, Page>,
-    heard_ms: u64,
+    /// When a page was last taken, or first refused.
+    pub(crate) heard_ms: u64,
 }
 
 impl Receiving {

@@ -34,14 +34,18 @@ impl<T: Token> Group<T> {
         let is_needed = page.id.index > self.applied().0;
         let is_paused = shared.world.monotonic_ms < self.pause.until_ms && page.bodies > 0;
         if is_needed && !shared.world.has_room && (is_paused || !self.is_small(&page, shared)) {
+            let now_ms = shared.world.monotonic_ms;
             if self.refused.replace(page.id) != Some(page.id) {
+                // Its wait for room begins now, however long it has waited for its turn.
+                if let Some(receiving) = self.receiving.as_mut().filter(|it| it.id == page.id) {
+                    receiving.heard_ms = now_ms;
+                }
                 tracing::error!(
                     group = self.id.0,
                     "cannot catch up: the volume has no room for a snapshot beside the old data of the shard. Give this \
                      broker a larger volume, or an empty one while the others serve"
                 );
             }
-            let now_ms = shared.world.monotonic_ms;
             // An empty replica knows only the first voters, who may be gone.
             if self.applied().0 == 0 || self.has_majority(shared.pulses.with_disk(DiskState::HasRoom, now_ms))
             {
@@ -111,7 +115,8 @@ impl<T: Token> Group<T> {
     pub(super) fn receives_in_vain(&self, shared: &Shared<T>) -> bool {
         let Some(receiving) = self.receiving.as_ref().filter(|_| !self.is_installing()) else { return false };
         // One that does not fit waits for no turn, and its room is needed.
-        let moved_ms = if self.refused.is_some() { 0 } else { shared.snapshot_moves.last_ms(receiving.from) };
+        let lacks_room = self.refused.is_some() && !shared.world.has_room;
+        let moved_ms = if lacks_room { 0 } else { shared.snapshot_moves.last_ms(receiving.from) };
         receiving.is_over(self.applied().0, moved_ms, shared.world.monotonic_ms)
     }
 

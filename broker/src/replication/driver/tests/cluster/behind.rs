@@ -183,6 +183,28 @@ fn a_snapshot_waits_for_its_turn_as_long_as_another_one_moves() {
 }
 
 #[test]
+fn a_snapshot_that_waits_for_its_turn_outlasts_a_moment_without_room() {
+    let wait_for_turn = |cluster: &mut Cluster| {
+        for _ in 0..3 {
+            cluster.pass(SILENCE_MS / 2);
+            for (node, other) in [(LEADER, BEHIND), (BEHIND, LEADER)] {
+                let BenchOf { driver, world, .. } = cluster.node(node);
+                driver.shared.snapshot_moves.note(other, world.monotonic_ms);
+            }
+        }
+    };
+    let mut cluster = Cluster::with_snapshot();
+    let first = cluster.carry().remove(0);
+    wait_for_turn(&mut cluster);
+    cluster.set_free(BEHIND, Free::Reserve);
+    assert!(!cluster.carry().is_empty());
+    cluster.pass(1_000);
+    cluster.set_free(BEHIND, Free::AboveReserve);
+    wait_for_turn(&mut cluster);
+    cluster.finish(&first);
+}
+
+#[test]
 fn a_snapshot_that_did_not_fit_begins_again_after_a_pause_that_doubles() {
     let mut cluster = Cluster::with_snapshot();
     cluster.carry();
