@@ -198,7 +198,10 @@ async fn receive(
         while frames.has_next() {
             messages.push(frames.next().await?);
         }
-        on_messages();
+        // A connection that was replaced finishes its large frame, and new messages pass that for as long as it takes.
+        if !frames.is_within_frame() {
+            on_messages();
+        }
         node.deliver(peer, messages).await;
     }
 }
@@ -206,6 +209,22 @@ async fn receive(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::peers::frames::{FrameWriter, PIECE_BYTES};
+    use crate::replication::copy::relay::{Relay, Word};
+    use crate::replication::{GroupId, PeerBody, PeerMessage};
+
+    #[tokio::test]
+    async fn messages_that_pass_a_large_frame_are_no_sign_of_another_process() {
+        let block = |bytes: usize| {
+            let relay = Relay { id: 1, word: Word::Block(0, vec![0; bytes].into()) };
+            vec![PeerMessage { group: GroupId(1), body: PeerBody::Relay(Box::new(relay)) }]
+        };
+        let (near, far) = tokio::io::duplex(20 * PIECE_BYTES);
+        FrameWriter::new(near).send(block(16 * PIECE_BYTES), || block(1)).await.unwrap();
+        let mut signs = 0;
+        receive(Box::new(far), 2, &NodeHandle::without_driver(), || signs += 1).await.unwrap_err();
+        assert_eq!(signs, 1);
+    }
 
     #[test]
     fn steady_messages_show_another_process_once_and_a_late_burst_does_not() {

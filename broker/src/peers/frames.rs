@@ -88,6 +88,11 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         Self { stream: BufReader::with_capacity(BUFFER_BYTES, stream), begun: None }
     }
 
+    /// Whether a large frame has begun, and is not complete yet.
+    pub(super) fn is_within_frame(&self) -> bool {
+        self.begun.is_some()
+    }
+
     /// Whether the next message is here already.
     pub(super) fn has_next(&self) -> bool {
         let is_whole = |(head, rest): (&[u8], &[u8])| wire::head(head).0 <= rest.len().min(PIECE_BYTES);
