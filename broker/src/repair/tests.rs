@@ -178,11 +178,19 @@ fn bad(tree: Tree, key: Bytes) -> Write {
     Write::Put(tree, key, Bytes::from_static(b"\xffnot a row"))
 }
 
-fn arguments(dir: &Path, apply: bool, accept_loss: bool) -> RepairArgs {
+/// How far a repair may go.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum May {
+    Look,
+    Apply,
+    Lose,
+}
+
+fn arguments(dir: &Path, may: May) -> RepairArgs {
     RepairArgs {
         data_dir: dir.to_owned(),
-        apply,
-        accept_loss,
+        apply: may != May::Look,
+        accept_loss: may == May::Lose,
         delete_old: false,
         cluster_id: None,
         scratch: None,

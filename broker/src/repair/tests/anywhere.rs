@@ -249,7 +249,7 @@ fn damage_anywhere_in_the_log_costs_only_the_messages_that_it_hits() {
         let ledger = work(whole.path(), &mut random);
         let moved = Volume::open(whole.path(), &std::env::temp_dir()).unwrap().image.size(Tree::Log).0;
         assert!(moved > 0, "seed {seed}");
-        assert!(repair(&arguments(whole.path(), false, false)).unwrap(), "seed {seed}: a crash is no damage");
+        assert!(repair(&arguments(whole.path(), May::Look)).unwrap(), "seed {seed}: a crash is no damage");
         for _ in 0..DAMAGES {
             let dir = tempfile::tempdir().unwrap();
             let dir = dir.path();
@@ -257,8 +257,8 @@ fn damage_anywhere_in_the_log_costs_only_the_messages_that_it_hits() {
             let harm = harm(dir, &mut random);
             println!("seed {seed}, {}", harm.what);
             let named = lost_lines(dir).concat();
-            assert!(repair(&arguments(dir, true, true)).unwrap());
-            assert!(repair(&arguments(dir, false, false)).unwrap(), "something is still wrong");
+            assert!(repair(&arguments(dir, May::Lose)).unwrap());
+            assert!(repair(&arguments(dir, May::Look)).unwrap(), "something is still wrong");
             let found = drain_all(dir, &ledger);
             for (number, sent) in ledger.iter().enumerate() {
                 let is_named = named.contains(&format!("message {}", sent.id));

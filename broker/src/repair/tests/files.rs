@@ -7,7 +7,7 @@ fn a_restore_that_was_interrupted_is_not_called_whole() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path());
     std::fs::create_dir(crate::storage::offline::restoring(dir.path())).unwrap();
-    assert!(matches!(repair(&arguments(dir.path(), false, false)), Err(StoreError::HalfRestored(_))));
+    assert!(matches!(repair(&arguments(dir.path(), May::Look)), Err(StoreError::HalfRestored(_))));
 }
 
 #[test]
@@ -20,8 +20,8 @@ fn a_list_of_tables_that_was_written_over_gives_way_to_the_one_before() {
     current[0] += 1;
     std::fs::write(tree.join(format!("v{}", current[0])), "half of another list").unwrap();
     std::fs::write(tree.join("current"), current).unwrap();
-    assert!(!repair(&arguments(dir, true, false)).unwrap(), "nobody knows whether it lacks a table");
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(!repair(&arguments(dir, May::Apply)).unwrap(), "nobody knows whether it lacks a table");
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     let node = start(dir).unwrap();
     assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT));
     stop(node);
@@ -33,16 +33,16 @@ fn old_databases_are_deleted_on_request_and_only_beside_a_sound_one() {
     let dir = dir.path();
     fill(dir);
     std::fs::create_dir(dir.join("damaged-1-copy")).unwrap();
-    let left_after = |accept_loss, delete_old| {
-        run(&RepairArgs { delete_old, ..arguments(dir, true, accept_loss) });
+    let left_after = |may, delete_old| {
+        run(&RepairArgs { delete_old, ..arguments(dir, may) });
         old_databases(dir).count()
     };
     let damage = || edit(dir, bad(Tree::State, SHARD.row(&RowKey::Machine)));
     damage();
-    assert_eq!(left_after(true, false), 1);
+    assert_eq!(left_after(May::Lose, false), 1);
     damage();
-    assert_eq!(left_after(false, true), 1, "the loss was not accepted");
-    assert_eq!(left_after(true, true), 0);
+    assert_eq!(left_after(May::Apply, true), 1, "the loss was not accepted");
+    assert_eq!(left_after(May::Lose, true), 0);
     assert!(dir.join("damaged-1-copy").exists());
     stop(start(dir).unwrap());
 }
@@ -90,9 +90,9 @@ fn a_repair_that_stops_at_any_step_is_finished_by_the_next() {
                     assert!(said.ends_with("--apply` finishes it"), "{what}: {said}");
                 }
             }
-            assert!(repair(&arguments(dir, true, true)).unwrap(), "{what}");
+            assert!(repair(&arguments(dir, May::Lose)).unwrap(), "{what}");
             assert!(!peers::begins_anew(dir).unwrap(), "{what}: it would not use what was repaired");
-            assert!(repair(&arguments(dir, true, false)).unwrap(), "{what}: something is still wrong");
+            assert!(repair(&arguments(dir, May::Apply)).unwrap(), "{what}: something is still wrong");
             let left = ["repairing", "repaired"].map(|name| dir.join(name).exists());
             assert_eq!(left, [false; 2], "{what}");
             let node = start(dir).unwrap_or_else(|error| panic!("{what}: {error}"));
@@ -108,8 +108,8 @@ fn root_does_not_repair_the_data_of_another_user() {
     fill(dir.path());
     // Only root can give a file away, and only root is refused.
     let is_root = std::os::unix::fs::chown(dir.path().join("lock"), Some(65_532), None).is_ok();
-    assert!(repair(&arguments(dir.path(), false, false)).unwrap(), "anybody may look");
-    let said = repair(&arguments(dir.path(), true, false)).err().map(|error| error.to_string());
+    assert!(repair(&arguments(dir.path(), May::Look)).unwrap(), "anybody may look");
+    let said = repair(&arguments(dir.path(), May::Apply)).err().map(|error| error.to_string());
     assert_eq!(said.is_some_and(|said| said.contains("user 65532")), is_root);
 }
 
@@ -117,7 +117,7 @@ fn root_does_not_repair_the_data_of_another_user() {
 fn a_whole_volume_is_left_alone() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path());
-    assert!(repair(&arguments(dir.path(), true, true)).unwrap());
+    assert!(repair(&arguments(dir.path(), May::Lose)).unwrap());
     assert!(!dir.path().join("damaged-1").exists());
 }
 
@@ -128,7 +128,7 @@ fn a_missing_lock_of_the_tables_is_no_reason_for_a_backup() {
     fill(dir);
     let lock = database(dir).join("trees/lock");
     std::fs::remove_file(&lock).unwrap();
-    let error = repair(&arguments(dir, false, false)).unwrap_err();
+    let error = repair(&arguments(dir, May::Look)).unwrap_err();
     assert!(!error.is_damage() && error.to_string().contains("db/trees/lock"), "{error}");
     std::fs::write(lock, []).unwrap();
     stop(start(dir).unwrap());
@@ -147,8 +147,8 @@ fn a_damaged_first_page_is_told_and_read_past_also_without_the_side_file() {
         let (path, mut bytes) = segments(dir).find(|(_, bytes)| bytes[8] == life).unwrap();
         bytes[zeros].fill(0);
         std::fs::write(path, bytes).unwrap();
-        assert!(!repair(&arguments(dir, true, false)).unwrap(), "life {life}");
-        assert!(repair(&arguments(dir, true, true)).unwrap(), "life {life}");
+        assert!(!repair(&arguments(dir, May::Apply)).unwrap(), "life {life}");
+        assert!(repair(&arguments(dir, May::Lose)).unwrap(), "life {life}");
         let node = start(dir).unwrap();
         assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT), "life {life}");
         stop(node);

@@ -26,7 +26,7 @@ fn of_second_node(dir: &Path, voters: &[NodeId], learners: &[NodeId]) {
 fn a_member_without_the_vote_is_not_repaired() {
     let dir = tempfile::tempdir().unwrap();
     of_second_node(dir.path(), &[1], &[2]);
-    assert!(!repair(&arguments(dir.path(), true, true)).unwrap(), "it would be ahead of its leader");
+    assert!(!repair(&arguments(dir.path(), May::Lose)).unwrap(), "it would be ahead of its leader");
 }
 
 #[test]
@@ -35,8 +35,8 @@ fn a_voter_that_waits_in_vain_for_the_others_may_go_on_with_its_damage() {
     let dir = dir.path();
     of_second_node(dir, &[1, 2, 3], &[]);
     std::fs::write(dir.join("member"), "volume 2\nnode 2\nfounder 1 1\nothers\nanew 5\n").unwrap();
-    assert!(!repair(&arguments(dir, true, false)).unwrap() && peers::begins_anew(dir).unwrap());
-    assert!(repair(&arguments(dir, true, true)).unwrap() && !peers::begins_anew(dir).unwrap());
+    assert!(!repair(&arguments(dir, May::Apply)).unwrap() && peers::begins_anew(dir).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap() && !peers::begins_anew(dir).unwrap());
     assert_eq!(lost_lines(dir).len(), 1, "its log must stay as the others know it");
 }
 
@@ -53,7 +53,7 @@ fn a_member_whose_rows_of_the_others_are_lost_is_not_repaired() {
         fill(dir);
         std::fs::write(dir.join("member"), member).unwrap();
         edit_all(dir, lost_progress.iter().map(|of| bad(Tree::Meta, keys::progress(of.group))).collect());
-        assert!(!repair(&arguments(dir, true, true)).unwrap(), "{member}");
+        assert!(!repair(&arguments(dir, May::Lose)).unwrap(), "{member}");
     }
 }
 
@@ -69,7 +69,7 @@ fn a_broker_that_has_left_is_not_taken_for_the_one_that_stays() {
     edit_all(dir, [CATALOGUE, SHARD].map(|of| bad(Tree::Meta, keys::progress(of.group))).into());
     for (node, is_repaired) in [(2, false), (1, true)] {
         std::fs::write(dir.join("member"), format!("volume {node}\nnode {node}\nfounder 1 1\n")).unwrap();
-        assert_eq!(repair(&arguments(dir, true, true)).unwrap(), is_repaired);
+        assert_eq!(repair(&arguments(dir, May::Lose)).unwrap(), is_repaired);
     }
 }
 
@@ -82,7 +82,7 @@ fn only_a_person_can_tell_that_the_others_never_got_the_data() {
     for (others, is_repaired) in [("others\n", false), ("", true)] {
         std::fs::write(dir.join("member"), format!("volume 1\nnode 1\nfounder 1 1\n{others}anew 2\n"))
             .unwrap();
-        assert_eq!(repair(&arguments(dir, true, true)).unwrap(), is_repaired);
+        assert_eq!(repair(&arguments(dir, May::Lose)).unwrap(), is_repaired);
     }
     assert!(!peers::begins_anew(dir).unwrap());
 }
@@ -100,7 +100,7 @@ fn members_that_changed_after_the_checkpoint_count() {
         ..Default::default()
     };
     for (offset, change) in [(1, joint), (2, ConfChangeV2::default())] {
-        assert!(!repair(&arguments(dir, true, true)).unwrap(), "node 1 still votes");
+        assert!(!repair(&arguments(dir, May::Lose)).unwrap(), "node 1 still votes");
         for prefix in [CATALOGUE, SHARD] {
             let (index, term) = progress(dir, prefix.group).applied;
             let (index, data) = (index + offset, change.write_to_bytes().unwrap().into());
@@ -110,7 +110,7 @@ fn members_that_changed_after_the_checkpoint_count() {
             edit(dir, Write::Put(Tree::Log, prefix.header(index), header));
         }
     }
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     assert_eq!(progress(dir, SHARD.group).members, ConfState::from(([2], [1])));
 }
 
@@ -130,7 +130,7 @@ fn a_lost_row_of_progress_costs_no_vote_and_no_snapshot() {
     }
     writes.push(bad(Tree::Meta, keys::progress(SHARD.group)));
     edit_all(dir, writes);
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     assert_eq!(progress(dir, SHARD.group).members.voters, [2]);
     let node = start_as(2, dir).unwrap();
     assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT) - 1);

@@ -57,7 +57,7 @@ fn a_crash_during_a_move_leaves_no_message_twice() {
     copy(&database(later).join("trees"), &database(dir).join("trees"));
     damage(dir, b"333", Part::Head);
 
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     run(dir, |node| assert_eq!(drain(&node.handle()).len(), 5 * BATCH));
 }
 
@@ -74,8 +74,8 @@ fn damage_behind_a_move_costs_no_other_message() {
         move_oldest(dir);
         damage(dir, MARK, part);
         // Of a value it is known that nobody needs it.
-        assert_eq!(repair(&arguments(dir, true, false)).unwrap(), part == Part::Value, "{part:?}");
-        assert!(repair(&arguments(dir, true, true)).unwrap());
+        assert_eq!(repair(&arguments(dir, May::Apply)).unwrap(), part == Part::Value, "{part:?}");
+        assert!(repair(&arguments(dir, May::Lose)).unwrap());
         let all = BTreeSet::from_iter(usize::from(IN_FLIGHT)..MESSAGES + BATCH);
         run(dir, |node| assert_eq!(drain(&node.handle()), all, "{part:?}"));
     }
@@ -92,7 +92,7 @@ fn a_flipped_bit_in_a_body_costs_that_message() {
         matches!(&lost[..], [line] if line.starts_with(&format!("message {id} of queue orders"))),
         "{lost:?}"
     );
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     let others = BTreeSet::from_iter((usize::from(IN_FLIGHT)..MESSAGES).filter(|number| *number != 333));
     run(dir, |node| assert_eq!(drain(&node.handle()), others));
 }
@@ -105,7 +105,7 @@ fn a_log_that_is_cut_off_in_a_body_is_repaired() {
     let find = |(path, bytes): (PathBuf, Vec<u8>)| Some((memchr::memmem::find(&bytes, b"598")?, path, bytes));
     let (at, path, bytes) = segments(dir).find_map(find).unwrap();
     std::fs::write(path, &bytes[..at]).unwrap();
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn a_damaged_chunk_of_purged_messages_does_not_stop_the_repaired_broker() {
     edit_all(dir, writes);
     damage(dir, MARK, Part::Value);
 
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     run(dir, |node| {
         send(node, 0..BATCH);
         assert_eq!(drain(&node.handle()).len(), BATCH);
@@ -167,11 +167,11 @@ fn a_torn_last_frame_is_no_damage() {
     let durable = std::fs::read(dir.join("durable")).unwrap();
     write_mark(dir);
     damage(dir, MARK, Part::Value);
-    assert!(!repair(&arguments(dir, false, false)).unwrap(), "it is known to have been synced");
+    assert!(!repair(&arguments(dir, May::Look)).unwrap(), "it is known to have been synced");
     std::fs::write(dir.join("durable"), durable).unwrap();
-    assert!(repair(&arguments(dir, false, false)).unwrap());
+    assert!(repair(&arguments(dir, May::Look)).unwrap());
     drop(store(dir));
-    assert!(repair(&arguments(dir, false, false)).unwrap(), "the next life begins with its number");
+    assert!(repair(&arguments(dir, May::Look)).unwrap(), "the next life begins with its number");
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn messages_of_which_no_row_tells_go_to_a_new_queue() {
     edit(dir, Write::Put(Tree::State, lane, Bytes::from_static(MARK)));
     move_oldest(dir);
     damage(dir, MARK, Part::Head);
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     let [_, (name, new)] = &queues(dir)[..] else { panic!("{:?}", queues(dir)) };
     assert_eq!(*name, format!("recovered-{}", new.0));
     run(dir, |node| {
@@ -208,9 +208,9 @@ fn a_damaged_table_whose_rows_can_all_be_read_is_repaired() {
     *bytes.last_mut().unwrap() ^= 1;
     std::fs::write(path, bytes).unwrap();
 
-    assert!(!repair(&arguments(dir, false, false)).unwrap(), "it found nothing");
-    assert!(repair(&arguments(dir, true, false)).unwrap());
-    assert!(repair(&arguments(dir, false, false)).unwrap(), "something is left");
+    assert!(!repair(&arguments(dir, May::Look)).unwrap(), "it found nothing");
+    assert!(repair(&arguments(dir, May::Apply)).unwrap());
+    assert!(repair(&arguments(dir, May::Look)).unwrap(), "something is left");
     run(dir, |node| assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT)));
 }
 
@@ -256,8 +256,8 @@ fn repairs_a_block_that_nobody_needs(tree: Tree, folder: &str, on_damage: fn(&Pa
         }
     }
 
-    assert!(!repair(&arguments(dir, false, false)).unwrap(), "it found nothing in {tree:?}");
-    assert!(repair(&arguments(dir, true, false)).unwrap());
-    assert!(repair(&arguments(dir, false, false)).unwrap(), "something is left");
+    assert!(!repair(&arguments(dir, May::Look)).unwrap(), "it found nothing in {tree:?}");
+    assert!(repair(&arguments(dir, May::Apply)).unwrap());
+    assert!(repair(&arguments(dir, May::Look)).unwrap(), "something is left");
     run(dir, |node| assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT)));
 }

@@ -48,7 +48,7 @@ fn lost_row(group: KeyPrefix) -> Vec<Write> {
 async fn damage_and_repair(node: TestNode, dir: &Path, damage: Vec<Write>) -> TestNode {
     node.end().await;
     edit_all(dir, damage);
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     TestNode::start_in(dir, 1, Rules::default()).await
 }
 

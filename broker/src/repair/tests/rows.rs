@@ -77,10 +77,10 @@ fn every_damaged_row_is_named_and_what_is_left_is_saved() {
         let dir = dir.path();
         copy(whole.path(), dir);
         edit(dir, cases(&bodies).into_iter().find(|case| case.what == what).unwrap().write);
-        assert!(!repair(&arguments(dir, false, false)).unwrap(), "{what}");
-        assert!(!repair(&arguments(dir, true, false)).unwrap(), "{what}");
-        assert!(repair(&arguments(dir, true, true)).unwrap(), "{what}");
-        assert!(repair(&arguments(dir, true, false)).unwrap(), "{what}: something is still wrong");
+        assert!(!repair(&arguments(dir, May::Look)).unwrap(), "{what}");
+        assert!(!repair(&arguments(dir, May::Apply)).unwrap(), "{what}");
+        assert!(repair(&arguments(dir, May::Lose)).unwrap(), "{what}");
+        assert!(repair(&arguments(dir, May::Apply)).unwrap(), "{what}: something is still wrong");
         let node = start(dir).unwrap_or_else(|error| panic!("{what}: {error}"));
         let there = drain(&node.handle());
         let waiting = there.range(usize::from(IN_FLIGHT)..).count();
@@ -127,7 +127,7 @@ fn delayed_messages_of_a_lost_chunk_are_there_once_and_stay_delayed() {
     let chunk = RowKey::Chunk(ChunkKey { queue: EPOCH, lane: DEFAULT_LANE, number: 0 });
     edit(dir, bad(Tree::State, SHARD.row(&chunk)));
 
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     let node = start(dir).unwrap();
     let counts = ask(node.handle().query(|driver| driver.counts(QUEUE))).unwrap();
     assert_eq!((counts.active, counts.delayed), (0, MESSAGES as u64));
@@ -146,7 +146,7 @@ fn the_substitute_of_a_chunk_may_lose_its_records() {
     let chunk = RowKey::Chunk(ChunkKey { queue: EPOCH, lane: DEFAULT_LANE, number: 1 });
     for row in [chunk, RowKey::Records(EPOCH, DEFAULT_LANE, 1).in_later_epoch(EPOCHS_SKIPPED)] {
         edit(dir, bad(Tree::State, SHARD.row(&row)));
-        assert!(repair(&arguments(dir, true, true)).unwrap());
+        assert!(repair(&arguments(dir, May::Lose)).unwrap());
     }
     let node = start(dir).unwrap();
     assert_eq!(bodies_of_backup(&node.handle()).unwrap(), 2 * MESSAGES);
@@ -161,7 +161,7 @@ fn a_place_from_before_a_loss_names_no_message() {
     let dir = dir.path();
     let bodies = fill(dir);
     edit(dir, Write::Delete(Tree::Log, SHARD.body(bodies[300])));
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     let node = start(dir).unwrap();
     let deliveries = vec![DeliveryId { queue: EPOCH, lane: DEFAULT_LANE, sequence: 0, generation: 1 }];
     ask(node.handle().request(Request::Delete {
@@ -179,10 +179,10 @@ fn a_queue_that_loses_both_its_rows_gets_no_epoch_again() {
     let dir = dir.path();
     let bodies = fill(dir);
     edit(dir, Write::Delete(Tree::Log, SHARD.body(bodies[300])));
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     let of_shard = SHARD.row(&RowKey::Queue(EPOCH).in_later_epoch(EPOCHS_SKIPPED));
     edit_all(dir, [CATALOGUE.row(&RowKey::Queue(EPOCH)), of_shard].map(|key| bad(Tree::State, key)).into());
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     let volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
     assert_eq!(Vec::from_iter(volume.catalogue().queues().map(|entry| entry.epoch)), [2 * EPOCHS_SKIPPED]);
 }
@@ -201,8 +201,8 @@ fn two_messages_with_one_body_are_not_called_whole() {
         dir,
         vec![Write::Put(Tree::State, lane(other), row), Write::Put(Tree::State, chunk(other), slots)],
     );
-    assert!(!repair(&arguments(dir, false, false)).unwrap());
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(!repair(&arguments(dir, May::Look)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     let node = start(dir).unwrap();
     assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT));
     stop(node);
@@ -229,7 +229,7 @@ fn a_lost_hard_state_costs_no_entries() {
         let dir = dir.path();
         without_checkpoint(dir);
         edit(dir, bad(Tree::Meta, keys::hard_state(group)));
-        assert!(repair(&arguments(dir, true, true)).unwrap());
+        assert!(repair(&arguments(dir, May::Lose)).unwrap());
         assert_eq!(queues(dir), [("orders".to_owned(), QUEUE)]);
         let node = start(dir).unwrap();
         assert_eq!(drain(&node.handle()), BTreeSet::from_iter(usize::from(IN_FLIGHT)..BATCH));
@@ -264,7 +264,7 @@ fn a_backup_that_misses_bodies_succeeds_after_a_repair() {
     stop(node);
 
     assert_eq!(lost_lines(dir).len(), lost.len());
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     let node = start(dir).unwrap();
     assert_eq!(bodies_of_backup(&node.handle()).unwrap(), MESSAGES - lost.len());
     let waiting = (usize::from(IN_FLIGHT)..MESSAGES).filter(|number| !lost.contains(number));
@@ -287,7 +287,7 @@ fn a_backup_that_misses_a_chunk_succeeds_after_a_repair() {
     assert!(failed.starts_with("shard 1 lacks 1 of its chunks"), "{failed}");
     stop(node);
 
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     let node = start(dir).unwrap();
     assert_eq!(bodies_of_backup(&node.handle()).unwrap(), 2 * MESSAGES);
     stop(node);
@@ -301,15 +301,15 @@ fn a_lost_cluster_id_can_be_given() {
     edit(dir, bad(Tree::State, CATALOGUE.row(&RowKey::Machine)));
     let open = || Volume::open(dir, &std::env::temp_dir()).unwrap();
     let cluster_id = || open().catalogue().machine.catalogue().unwrap().cluster_id();
-    assert!(repair(&arguments(dir, true, true)).unwrap());
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
     assert_eq!(cluster_id(), 0);
-    assert!(repair(&RepairArgs { cluster_id: Some(77), ..arguments(dir, true, true) }).unwrap());
+    assert!(repair(&RepairArgs { cluster_id: Some(77), ..arguments(dir, May::Lose) }).unwrap());
     let node = start(dir).unwrap();
     assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT));
     stop(node);
     assert_eq!(cluster_id(), 77);
-    assert!(repair(&RepairArgs { cluster_id: Some(77), ..arguments(dir, false, false) }).unwrap());
-    assert!(!repair(&RepairArgs { cluster_id: Some(78), ..arguments(dir, true, true) }).unwrap());
+    assert!(repair(&RepairArgs { cluster_id: Some(77), ..arguments(dir, May::Look) }).unwrap());
+    assert!(!repair(&RepairArgs { cluster_id: Some(78), ..arguments(dir, May::Lose) }).unwrap());
 }
 
 /// It may be a dead letter, whose move no row tells any more.
