@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 use super::*;
 use crate::metrics::Metrics;
 use crate::service::Rules;
-use crate::service::types::Outgoing;
+use crate::service::types::{IfInUse, Outgoing};
 use crate::testing::{SOON, TestNode, share, shown, until};
 
 const SHARDS: u16 = 2;
@@ -191,8 +191,11 @@ async fn queues_that_disappear_follow_their_policy() {
     // Closed: no more messages in, the ones that are there come out.
     assert_eq!(broker.send("full").await, Err(ServiceError::QueueClosed("full".into())));
     broker.send("retained").await.unwrap();
-    broker.service.delete_queue("retained", false).await.unwrap();
-    assert!(matches!(broker.service.delete_queue("full", false).await, Err(ServiceError::Declared(..))));
+    broker.service.delete_queue("retained", IfInUse::Refuse).await.unwrap();
+    assert!(matches!(
+        broker.service.delete_queue("full", IfInUse::Refuse).await,
+        Err(ServiceError::Declared(..))
+    ));
     // What is in flight is not gone.
     let held = broker.service.receive("full", 1, None, None, &mut share()).await.unwrap().remove(0);
     sleep(3 * follow::PERIOD).await;
@@ -249,7 +252,7 @@ async fn refused_files_are_taken_when_the_queue_in_their_way_is_gone() {
     let broker = with_refused_files(&place).await;
     sleep(2 * follow::PERIOD).await;
     assert_eq!(broker.names(), ["a", "jobs.fifo"]);
-    broker.service.delete_queue("jobs.fifo", false).await.unwrap();
+    broker.service.delete_queue("jobs.fifo", IfInUse::Refuse).await.unwrap();
     broker.until("the change", |it| it.names().contains(&"other".to_owned())).await;
     assert_eq!(broker.metrics.files.reloads.errors.get(), 1);
     broker.end().await;
@@ -261,7 +264,7 @@ async fn refused_files_are_not_taken_once_they_have_changed_again() {
     let broker = with_refused_files(&place).await;
     let first = broker.service.queues()[0].id;
     place.write("a.yaml", &(queue("a", "") + &queue("b", "")));
-    broker.service.delete_queue("jobs.fifo", false).await.unwrap();
+    broker.service.delete_queue("jobs.fifo", IfInUse::Refuse).await.unwrap();
     broker.until("the change", |it| it.names() == ["a", "b"]).await;
     assert_eq!(broker.service.queues()[0].id, first, "it was deleted in between");
     broker.end().await;

@@ -8,7 +8,7 @@ use cmq_engine::command::StaleHandle;
 use cmq_engine::shard::Counts;
 use tokio::time::timeout;
 
-use super::types::{Outgoing, ServiceError};
+use super::types::{IfInUse, Outgoing, ServiceError};
 use super::{Feed, Rules, Service, Waits};
 use crate::testing::{SOON, TestNode, hold_driver, share};
 
@@ -178,7 +178,7 @@ async fn a_broker_that_is_behind_does_not_call_the_handle_of_a_new_queue_invalid
     let key = node.handle.query(|driver| *driver.catalogue().unwrap().handle_key());
     feed.apply(CatalogueEvent::HandleKey(key.await.unwrap()));
     learn();
-    service.delete_queue("q", false).await.unwrap();
+    service.delete_queue("q", IfInUse::Refuse).await.unwrap();
     create().await;
     service.send_all(&["a"]).await;
     let handle = service.receive("q", 1, None, None, &mut share()).await.unwrap().remove(0).receipt_handle;
@@ -188,7 +188,7 @@ async fn a_broker_that_is_behind_does_not_call_the_handle_of_a_new_queue_invalid
     assert_eq!(behind.delete("q", &handles, StaleHandle::Refuse).await, Ok(vec![Ok(())]));
 
     // Nor when it cannot find out.
-    service.delete_queue("q", false).await.unwrap();
+    service.delete_queue("q", IfInUse::Refuse).await.unwrap();
     create().await;
     service.send_all(&["b"]).await;
     let handle = service.receive("q", 1, None, None, &mut share()).await.unwrap().remove(0).receipt_handle;
@@ -207,7 +207,7 @@ async fn a_broker_that_is_behind_does_not_call_a_new_queue_empty() {
     let learn = || feed.apply(CatalogueEvent::Reloaded(service.queues()));
     let behind = Service::new(node.handle.clone(), feed.clone(), Rules::default());
     learn();
-    service.delete_queue("q", false).await.unwrap();
+    service.delete_queue("q", IfInUse::Refuse).await.unwrap();
     create().await;
     service.send_all(&["a"]).await;
     let receive = async || behind.receive("q", 1, Some(Duration::ZERO), None, &mut share()).await;
@@ -229,7 +229,7 @@ async fn a_broker_that_is_behind_knows_which_queues_exist_where_calls_create_non
     create(&service).await.unwrap();
     let created = while_behind(&node, create(&behind), learn).await;
     assert_eq!(created, Err(ServiceError::QueueExists("q".into())));
-    service.delete_queue("q", false).await.unwrap();
+    service.delete_queue("q", IfInUse::Refuse).await.unwrap();
     let created = while_behind(&node, create(&behind), learn).await;
     assert_eq!(created, Err(ServiceError::QueuesAreDeclared("q".into())));
 }

@@ -7,7 +7,7 @@ use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Lab
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::limits::LABELS_BYTES_MAX;
 
-use super::types::{NAME_BYTES_MAX, QueueDescription, QueuePage, ServiceError};
+use super::types::{IfInUse, NAME_BYTES_MAX, QueueDescription, QueuePage, ServiceError};
 use super::{Service, Waits, failure, run_to_end};
 use crate::replication::{Reply, Request};
 
@@ -67,12 +67,12 @@ impl Service {
         id.ok_or_else(|| ServiceError::internal("a queue without a number"))
     }
 
-    /// Deletes a queue with everything in it. With `unbinds`, queues that send their dead letters there go on without.
+    /// Deletes a queue with everything in it.
     ///
     /// # Errors
     /// Queue missing, in use as dead-letter queue, declared elsewhere, or the broker cannot take the call now.
-    pub async fn delete_queue(&self, name: &str, unbinds: bool) -> Result<(), ServiceError> {
-        let command = CatalogueCommand::Delete { name: name.into(), unbinds };
+    pub async fn delete_queue(&self, name: &str, if_in_use: IfInUse) -> Result<(), ServiceError> {
+        let command = CatalogueCommand::Delete { name: name.into(), unbinds: if_in_use == IfInUse::Unbind };
         self.change_and_log(command, |queue| tracing::info!(queue, "queue deleted")).await?;
         Ok(())
     }

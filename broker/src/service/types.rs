@@ -75,6 +75,15 @@ pub struct QueueDescription {
     pub counts: Counts,
 }
 
+/// What a deletion does if other queues send their dead letters to the queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IfInUse {
+    /// The queue stays.
+    Refuse,
+    /// They go on without a dead-letter queue.
+    Unbind,
+}
+
 /// A message that was handed out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReceivedMessage {

@@ -12,7 +12,7 @@ use super::dead_letter::SOURCES_MAX;
 use super::error::Error;
 use crate::replication::answers::AnswerShare;
 use crate::service::Service;
-use crate::service::types::{ReceivedMessage, ServiceError};
+use crate::service::types::{IfInUse, ReceivedMessage, ServiceError};
 
 /// Does what a call asks.
 ///
@@ -62,7 +62,7 @@ pub(super) async fn execute(
             return Err(Error::no_route());
         }
         Call::DeleteQueue { queue } => {
-            service.delete_queue(&queue, false).await?;
+            service.delete_queue(&queue, IfInUse::Refuse).await?;
             Outcome::Done
         }
         Call::SendMessage { queue, messages } => {

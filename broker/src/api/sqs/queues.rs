@@ -9,7 +9,7 @@ use super::attributes::{Changes, GivenAttributes, Texts, find_difference};
 use super::error::{Error, Kind};
 use super::tags::{self, GivenTags};
 use super::value::{Integer, is_word};
-use crate::service::types::ServiceError;
+use crate::service::types::{IfInUse, ServiceError};
 
 const NAME_CHARS_MAX: usize = 80;
 /// What the names of FIFO queues, and of no others, end with.
@@ -133,7 +133,7 @@ impl GetQueueUrl {
 impl DeleteQueue {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<(), Error> {
         let queue = context.queue(self.queue_url.as_deref()).await?;
-        Ok(context.service.delete_queue(&queue.name, true).await?)
+        Ok(context.service.delete_queue(&queue.name, IfInUse::Unbind).await?)
     }
 }
 
