@@ -115,8 +115,7 @@ mod tests {
     use crate::broker::observe::Infos;
     use crate::broker::pods::Trouble;
 
-    fn pod(ready: bool, lost: bool) -> PodView {
-        let trouble = Trouble { reason: Reason::VolumeLost, message: String::new(), hard: true };
+    fn starting_pod() -> PodView {
         PodView {
             ordinal: 0,
             name: "orders-cmq-0".into(),
@@ -127,12 +126,12 @@ mod tests {
             node: None,
             zone: None,
             leads: None,
-            runs: ready,
-            ready,
+            runs: false,
+            ready: false,
             ending: false,
             created: Timestamp::UNIX_EPOCH,
             since: Timestamp::UNIX_EPOCH,
-            trouble: lost.then_some(trouble),
+            trouble: None,
         }
     }
 
@@ -149,7 +148,10 @@ mod tests {
     #[test]
     fn an_order_holds_for_one_loss() {
         let known = |told, order, followed| Known { told, order, followed };
-        let (serves, starts, lost) = (pod(true, false), pod(false, false), pod(false, true));
+        let starts = starting_pod();
+        let serves = PodView { runs: true, ready: true, ..starting_pod() };
+        let trouble = Trouble { reason: Reason::VolumeLost, message: String::new(), hard: true };
+        let lost = PodView { trouble: Some(trouble), ..starting_pod() };
         let restart = vec![("orders-cmq-0".to_owned(), "u".to_owned())];
         for (what, known, pod, infos, id, followed, restarted) in [
             ("unknown", known(None, None, None), &starts, vec![], None, None, false),
@@ -201,7 +203,7 @@ mod tests {
         ] {
             let mut observed = Observed::default();
             for (ordinal, node) in (0..).zip(nodes) {
-                observed.pods.push(PodView { ordinal, ..pod(false, false) });
+                observed.pods.push(PodView { ordinal, ..starting_pod() });
                 observed.claims.push(ClaimView { ordinal, bound: true, ..ClaimView::default() });
                 let said = node.map(|node| MembersAnswer { node, ..MembersAnswer::default() });
                 observed.said.extend(said.map(|said| (ordinal, said)));

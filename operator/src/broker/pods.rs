@@ -364,9 +364,9 @@ mod tests {
 
     #[test]
     fn a_node_that_does_not_report_is_named() {
-        let seen = |node: &Value, ready: &str, container: bool, ending: bool| {
-            let mut pod = json!({
-                "metadata": { "name": "orders-cmq-0" },
+        let seen = |node: &Value, ready: &str, container: bool, deleted_at: Option<&str>| {
+            let pod = json!({
+                "metadata": { "name": "orders-cmq-0", "deletionTimestamp": deleted_at },
                 "spec": node,
                 "status": {
                     "conditions": [{ "type": "Ready", "status": ready }],
@@ -376,19 +376,16 @@ mod tests {
                     }],
                 },
             });
-            if ending {
-                pod["metadata"]["deletionTimestamp"] = json!("2030-01-01T00:00:00Z");
-            }
             view("orders", &serde_json::from_value(pod).unwrap()).unwrap().trouble
         };
         let node = json!({ "containers": [], "nodeName": "node-7" });
-        for ending in [false, true] {
-            let trouble = seen(&node, "False", true, ending).unwrap();
+        for deleted_at in [None, Some("2030-01-01T00:00:00Z")] {
+            let trouble = seen(&node, "False", true, deleted_at).unwrap();
             assert_eq!((trouble.reason, trouble.hard), (Reason::MemberUnreachable, false));
             assert!(trouble.message.contains("node-7"), "{}", trouble.message);
-            assert_eq!(seen(&node, "False", false, ending), None);
+            assert_eq!(seen(&node, "False", false, deleted_at), None);
         }
-        assert_eq!(seen(&node, "True", true, false), None);
+        assert_eq!(seen(&node, "True", true, None), None);
     }
 
     #[test]

@@ -30,6 +30,14 @@ pub(crate) struct Kind {
 }
 
 impl Kind {
+    const fn cluster_wide(self) -> Self {
+        Self { namespaced: false, ..self }
+    }
+
+    const fn with_status(self) -> Self {
+        Self { status: true, ..self }
+    }
+
     pub(crate) fn api_version(&self) -> String {
         if self.group.is_empty() { self.version.into() } else { format!("{}/{}", self.group, self.version) }
     }
@@ -49,43 +57,29 @@ impl fmt::Debug for Kind {
 
 /// Every kind. Custom resources that a cluster may lack can be taken away from a server (`Server::without`).
 pub(crate) static KINDS: &[Kind] = &[
-    kind("", "v1", "Namespace", "namespaces", false, true, typed::<Namespace>),
-    kind("", "v1", "Pod", "pods", true, true, typed::<Pod>),
-    kind("", "v1", "Service", "services", true, true, typed::<Service>),
-    kind("", "v1", "Secret", "secrets", true, false, typed::<Secret>),
-    kind("", "v1", "ConfigMap", "configmaps", true, false, typed::<ConfigMap>),
-    kind("", "v1", "ServiceAccount", "serviceaccounts", true, false, typed::<ServiceAccount>),
-    kind(
-        "",
-        "v1",
-        "PersistentVolumeClaim",
-        "persistentvolumeclaims",
-        true,
-        true,
-        typed::<PersistentVolumeClaim>,
-    ),
-    kind("apps", "v1", "StatefulSet", "statefulsets", true, true, typed::<StatefulSet>),
-    kind("apps", "v1", "ControllerRevision", "controllerrevisions", true, false, typed::<ControllerRevision>),
-    kind(
-        "policy",
-        "v1",
-        "PodDisruptionBudget",
-        "poddisruptionbudgets",
-        true,
-        true,
-        typed::<PodDisruptionBudget>,
-    ),
-    kind("batch", "v1", "CronJob", "cronjobs", true, true, typed::<CronJob>),
-    kind("batch", "v1", "Job", "jobs", true, true, typed::<Job>),
-    kind("networking.k8s.io", "v1", "NetworkPolicy", "networkpolicies", true, false, typed::<NetworkPolicy>),
-    kind("coordination.k8s.io", "v1", "Lease", "leases", true, false, typed::<Lease>),
-    kind("rbac.authorization.k8s.io", "v1", "RoleBinding", "rolebindings", true, false, typed::<RoleBinding>),
-    kind("events.k8s.io", "v1", "Event", "events", true, false, typed::<Event>),
-    kind("storage.k8s.io", "v1", "StorageClass", "storageclasses", false, false, typed::<StorageClass>),
-    kind("monitoring.coreos.com", "v1", "PodMonitor", "podmonitors", true, false, untyped),
-    kind("cert-manager.io", "v1", "Certificate", "certificates", true, true, untyped),
-    kind("cmq.dev", "v1alpha1", "Broker", "brokers", true, true, untyped),
-    kind("cmq.dev", "v1alpha1", "Queue", "queues", true, true, untyped),
+    kind("", "v1", "Namespace", "namespaces", typed::<Namespace>).cluster_wide().with_status(),
+    kind("", "v1", "Pod", "pods", typed::<Pod>).with_status(),
+    kind("", "v1", "Service", "services", typed::<Service>).with_status(),
+    kind("", "v1", "Secret", "secrets", typed::<Secret>),
+    kind("", "v1", "ConfigMap", "configmaps", typed::<ConfigMap>),
+    kind("", "v1", "ServiceAccount", "serviceaccounts", typed::<ServiceAccount>),
+    kind("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims", typed::<PersistentVolumeClaim>)
+        .with_status(),
+    kind("apps", "v1", "StatefulSet", "statefulsets", typed::<StatefulSet>).with_status(),
+    kind("apps", "v1", "ControllerRevision", "controllerrevisions", typed::<ControllerRevision>),
+    kind("policy", "v1", "PodDisruptionBudget", "poddisruptionbudgets", typed::<PodDisruptionBudget>)
+        .with_status(),
+    kind("batch", "v1", "CronJob", "cronjobs", typed::<CronJob>).with_status(),
+    kind("batch", "v1", "Job", "jobs", typed::<Job>).with_status(),
+    kind("networking.k8s.io", "v1", "NetworkPolicy", "networkpolicies", typed::<NetworkPolicy>),
+    kind("coordination.k8s.io", "v1", "Lease", "leases", typed::<Lease>),
+    kind("rbac.authorization.k8s.io", "v1", "RoleBinding", "rolebindings", typed::<RoleBinding>),
+    kind("events.k8s.io", "v1", "Event", "events", typed::<Event>),
+    kind("storage.k8s.io", "v1", "StorageClass", "storageclasses", typed::<StorageClass>).cluster_wide(),
+    kind("monitoring.coreos.com", "v1", "PodMonitor", "podmonitors", untyped),
+    kind("cert-manager.io", "v1", "Certificate", "certificates", untyped).with_status(),
+    kind("cmq.dev", "v1alpha1", "Broker", "brokers", untyped).with_status(),
+    kind("cmq.dev", "v1alpha1", "Queue", "queues", untyped).with_status(),
 ];
 
 /// The kind of this name; the tests' own code asks only for kinds that exist.
@@ -93,16 +87,15 @@ pub(crate) fn named(name: &str) -> &'static Kind {
     KINDS.iter().find(|kind| kind.name == name).unwrap_or_else(|| panic!("no kind {name}"))
 }
 
+/// A kind in namespaces, without `/status`.
 const fn kind(
     group: &'static str,
     version: &'static str,
     name: &'static str,
     plural: &'static str,
-    namespaced: bool,
-    status: bool,
     typed: fn(Value) -> Result<Value, String>,
 ) -> Kind {
-    Kind { group, version, name, plural, namespaced, status, typed }
+    Kind { group, version, name, plural, namespaced: true, status: false, typed }
 }
 
 fn typed<K: Serialize + DeserializeOwned>(value: Value) -> Result<Value, String> {
