@@ -13,7 +13,7 @@ use hyper::header::{CONTENT_TYPE, HeaderName};
 use hyper::{Method, Request};
 use hyper_rustls::HttpsConnector as Tls;
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::{Connect, HttpConnector};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -54,17 +54,18 @@ const FORGET_AFTER: Duration = Duration::from_secs(600);
 /// By this header the admin API knows that no web page makes the call.
 const REQUESTED_BY: HeaderName = HeaderName::from_static("x-requested-by");
 
-type HttpClient = Client<Tls<HttpConnector>, Full<Bytes>>;
+type HttpClient<C> = Client<Tls<C>, Full<Bytes>>;
 
 /// The production [`BrokerConnector`]: one pool of connections for each Broker, made anew when the identity changes.
-pub struct HttpsConnector {
-    pools: Mutex<HashMap<Key, Pool>>,
+pub struct HttpsConnector<C = HttpConnector> {
+    tcp: C,
+    pools: Mutex<HashMap<Key, Pool<C>>>,
     metrics: Arc<Metrics>,
 }
 
-struct Pool {
+struct Pool<C> {
     identity: Arc<Identity>,
-    client: HttpClient,
+    client: HttpClient<C>,
     used: Instant,
 }
 
@@ -82,7 +83,22 @@ struct Call {
 impl HttpsConnector {
     /// Counts its calls in these metrics.
     pub fn new(metrics: Arc<Metrics>) -> Self {
-        Self { pools: Mutex::default(), metrics }
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_connect_timeout(Some(CONNECT_TIME));
+        tcp.set_nodelay(true);
+        Self::over(tcp, metrics)
+    }
+}
+
+impl<C> HttpsConnector<C>
+where
+    C: Clone + Send + Sync,
+    Tls<C>: Connect + Clone + Send + Sync + 'static,
+{
+    /// Like [`HttpsConnector::new`], with `tcp` to open the connections below TLS.
+    pub fn over(tcp: C, metrics: Arc<Metrics>) -> Self {
+        Self { tcp, pools: Mutex::default(), metrics }
     }
 
     async fn call<T: DeserializeOwned>(&self, pod: &PodAddress, call: Call) -> Result<T, CallError> {
@@ -127,7 +143,7 @@ impl HttpsConnector {
         })
     }
 
-    fn client(&self, pod: &PodAddress) -> Result<HttpClient, CallError> {
+    fn client(&self, pod: &PodAddress) -> Result<HttpClient<C>, CallError> {
         let key = pod.broker_key();
         let now = Instant::now();
         let mut pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner);
@@ -137,14 +153,18 @@ impl HttpsConnector {
             pool.used = now;
             return Ok(pool.client.clone());
         }
-        let client = client(&pod.identity).map_err(|problem| unreachable(pod, &problem))?;
+        let client = client(self.tcp.clone(), &pod.identity).map_err(|problem| unreachable(pod, &problem))?;
         pools.retain(|_, pool| now.duration_since(pool.used) < FORGET_AFTER);
         pools.insert(key, Pool { identity: pod.identity.clone(), client: client.clone(), used: now });
         Ok(client)
     }
 }
 
-impl BrokerConnector for HttpsConnector {
+impl<C> BrokerConnector for HttpsConnector<C>
+where
+    C: Clone + Send + Sync,
+    Tls<C>: Connect + Clone + Send + Sync + 'static,
+{
     fn info<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<BrokerInfo, CallError>> {
         self.call(pod, read("info", "/api/v1/broker".into())).boxed()
     }
@@ -197,7 +217,10 @@ fn write(
 }
 
 /// A client that shows the identity's certificate and trusts the identity's authorities alone.
-fn client(identity: &Identity) -> Result<HttpClient, String> {
+fn client<C>(tcp: C, identity: &Identity) -> Result<HttpClient<C>, String>
+where
+    Tls<C>: Connect + Clone,
+{
     let mut trusted = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(identity.trusted_pem.as_bytes()) {
         let certificate = certificate.map_err(|error| format!("the authority's certificate: {error}"))?;
@@ -215,15 +238,11 @@ fn client(identity: &Identity) -> Result<HttpClient, String> {
         .with_root_certificates(trusted)
         .with_client_auth_cert(chain, key)
         .map_err(|error| format!("the operator's certificate: {error}"))?;
-    let mut connector = HttpConnector::new();
-    connector.enforce_http(false);
-    connector.set_connect_timeout(Some(CONNECT_TIME));
-    connector.set_nodelay(true);
     let connector = hyper_rustls::HttpsConnectorBuilder::new()
         .with_tls_config(tls)
         .https_only()
         .enable_http1()
-        .wrap_connector(connector);
+        .wrap_connector(tcp);
     Ok(Client::builder(TokioExecutor::new())
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(IDLE_TIME)
