@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_admin::{DeclaredBy, MessageCounts, QUEUES_PAGE_MAX, QueueKind, QueueRow, Realm};
-use cmq_crds::queue::{DeletionPolicy, QueueSpec};
+use cmq_crds::queue::QueueSpec;
 use cmq_operator::admin::{
     BrokerInfo, BrokerTls, CallError, DeclareAnswer, DeclareRequest, PodAddress, QueuePage,
 };
@@ -50,6 +50,8 @@ pub(crate) struct Brokers {
     pub(crate) leads: BTreeMap<String, u16>,
     /// Whether the volumes have no room for sends.
     pub(crate) are_full: bool,
+    /// Queues that a cluster takes at most, if there is a limit.
+    pub(crate) queues_max: Option<usize>,
     /// The Broker whose list of queues is slow, and has no end.
     pub(crate) endless: Option<String>,
 }
@@ -74,12 +76,21 @@ pub(crate) struct Queue {
     pub(crate) closed: bool,
     /// Name on the wire of its dead-letter queue.
     pub(crate) dead_letter: Option<String>,
+    /// When it was changed last; sends do not count.
+    pub(crate) revision: u64,
 }
 
 impl Queue {
     /// One that no object declares.
     pub(crate) fn of_a_client(messages: u64) -> Self {
-        Self { declared_by: None, spec: QueueSpec::default(), messages, closed: false, dead_letter: None }
+        Self {
+            declared_by: None,
+            spec: QueueSpec::default(),
+            messages,
+            closed: false,
+            dead_letter: None,
+            revision: 0,
+        }
     }
 }
 
@@ -199,7 +210,6 @@ impl Brokers {
         let queues = self.clusters.values_mut().filter_map(|cluster| cluster.queues.get_mut(wire_name));
         queues.for_each(|queue| queue.messages = messages);
         self.revision += 1;
-        self.close_up();
     }
 
     /// Makes a queue by an API call in every cluster.
@@ -285,12 +295,10 @@ impl Brokers {
     ) -> Result<DeclareAnswer, CallError> {
         let (_, id) = self.serving(address)?;
         let queues = &mut self.clusters.get_mut(&id).expect("it serves").queues;
-        // No call is late here, so the revision refuses none.
-        assert!(request.withdraw.iter().all(|item| item.revision.is_some()), "{request:?}");
-        let before = queues.clone();
-        let answer = declare::declare(queues, request, &mut self.lost);
+        let (before, revision, queues_max) = (queues.clone(), self.revision + 1, self.queues_max);
+        let answer = declare::Call { queues, revision, queues_max, lost: &mut self.lost }.answer(request);
         self.revision += u64::from(*queues != before);
-        Ok(DeclareAnswer { revision: Some(self.revision), ..answer })
+        Ok(answer)
     }
 
     pub(crate) fn queues(
@@ -299,31 +307,11 @@ impl Brokers {
         cursor: Option<&str>,
     ) -> Result<QueuePage, CallError> {
         let (process, id) = self.serving(address)?;
-        let (queues, is_behind) = (&self.clusters[&id].queues, self.behind.contains(&process.pod));
-        let by = |(namespace, name): (String, String)| DeclaredBy { realm: Realm::Cluster, namespace, name };
-        let row = |(name, queue): (&String, &Queue)| QueueRow {
-            name: name.clone(),
-            kind: if queue.spec.fifo.is_some() { QueueKind::Fifo } else { QueueKind::Standard },
-            declared_by: queue.declared_by.clone().map(by),
-            counts: MessageCounts {
-                ready: if is_behind { 0 } else { queue.messages },
-                ..MessageCounts::default()
-            },
-        };
-        let mut rest =
-            queues.iter().filter(|(name, _)| cursor.is_none_or(|cursor| name.as_str() > cursor)).map(row);
-        let page: Vec<QueueRow> = rest.by_ref().take(QUEUES_PAGE_MAX).collect();
-        let cursor = rest.next().and(page.last()).map(|row| row.name.clone());
-        Ok(QueuePage { queues: page, cursor })
-    }
-
-    /// Ends the queues that waited for their last message, except the dead-letter queues of others.
-    fn close_up(&mut self) {
-        for cluster in self.clusters.values_mut() {
-            let used: Vec<_> =
-                cluster.queues.values().filter_map(|queue| queue.dead_letter.clone()).collect();
-            cluster.queues.retain(|name, queue| !queue.closed || queue.messages > 0 || used.contains(name));
+        let mut page = page(&self.clusters[&id].queues, cursor);
+        if self.behind.contains(&process.pod) {
+            page.queues.iter_mut().for_each(|row| row.counts.ready = 0);
         }
+        Ok(page)
     }
 }
 
@@ -334,7 +322,18 @@ impl Process {
     }
 }
 
-/// What becomes of the messages of a queue when its object is gone.
-fn policy(queue: &Queue, wanted: Option<DeletionPolicy>) -> DeletionPolicy {
-    wanted.unwrap_or(queue.spec.deletion_policy)
+/// `GET /api/v1/queues`.
+fn page(queues: &declare::Queues, cursor: Option<&str>) -> QueuePage {
+    let by = |(namespace, name): (String, String)| DeclaredBy { realm: Realm::Cluster, namespace, name };
+    let row = |(name, queue): (&String, &Queue)| QueueRow {
+        name: name.clone(),
+        kind: if queue.spec.fifo.is_some() { QueueKind::Fifo } else { QueueKind::Standard },
+        declared_by: queue.declared_by.clone().map(by),
+        counts: MessageCounts { ready: queue.messages, ..MessageCounts::default() },
+    };
+    let mut rest =
+        queues.iter().filter(|(name, _)| cursor.is_none_or(|cursor| name.as_str() > cursor)).map(row);
+    let page: Vec<QueueRow> = rest.by_ref().take(QUEUES_PAGE_MAX).collect();
+    let cursor = rest.next().and(page.last()).map(|row| row.name.clone());
+    QueuePage { queues: page, cursor }
 }

@@ -1,130 +1,262 @@
-//! The brokers in memory against a real one: the same calls get the same answers.
+//! The brokers in memory against a real one: the same calls get the same answers, and leave the same queues.
 
-use cmq_admin::{BrokerInfo, DeclareAnswer, DeduplicationScope, QUEUES_PAGE_MAX, QueuePage, Realm};
-use cmq_broker::api::admin::testing::{BY, Broker};
-use cmq_crds::queue::{DeletionPolicy, QueueSpec};
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use cmq_admin::{DeclareAnswer, QueuePage, WaitReason};
+use cmq_broker::service::types::IfInUse;
+use cmq_broker::testing::SOON;
+use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
 use cmq_operator::admin::{DeclareRequest, DeclaredQueue, Withdrawal};
+use fastrand::Rng;
 use serde_json::{Value, json};
 
-use super::declare::{self, Queues};
+use super::declare::{Call, Queues, scope, wire_name};
+use real::Real;
 
 mod members;
+mod real;
+
+/// Random calls for each seed.
+const CALLS: usize = 300;
+/// Names of objects: few, so that they meet.
+const NAMES: [&str; 4] = ["a", "b", "c", "d"];
+
+#[tokio::test]
+async fn both_answer_random_calls_alike() {
+    let mut seen = BTreeSet::new();
+    for seed in 0..std::env::var("CMQ_TEST_SEEDS").map_or(2, |seeds| seeds.parse().unwrap()) {
+        println!("seed {seed}");
+        let (mut both, mut rng) = (Both::start().await, Rng::with_seed(seed));
+        for _ in 0..CALLS {
+            let age = if rng.u8(..6) == 0 { rng.usize(..10) } else { 0 };
+            let answer = both.call(random_request(&mut rng, &both.memory), age).await;
+            seen.extend(answer.into_iter().map(|(_, outcome)| outcome));
+            both.act_as_client(&mut rng).await;
+        }
+        both.real.broker.end().await;
+    }
+    let outcomes = "Created Updated Adopted Gone Kept NotEmpty InUse Busy NameTaken Exists Immutable \
+                    DeadLetterMissing DeadLetterChain DeadLetterType";
+    for outcome in outcomes.split(' ') {
+        assert!(seen.iter().any(|seen| seen.contains(outcome)), "no call led to {outcome}");
+    }
+}
+
+/// Random calls seldom get here.
+#[tokio::test]
+async fn both_withdraw_a_source_before_its_dead_letter_queue() {
+    let mut both = Both::start().await;
+    for policy in ["Delete", "DeleteIfEmpty"] {
+        let source = queue("source", json!({ "deletionPolicy": policy, "deadLetter": dead_letter("dead") }));
+        let queues = vec![queue("dead", json!({ "deletionPolicy": policy })), source];
+        let withdraw = queues.iter().map(withdrawal).collect();
+        both.call(DeclareRequest { queues, withdraw: Vec::new() }, 0).await;
+        both.real.broker.send("dead", &[b"body"], None).await;
+        both.memory.get_mut("dead").unwrap().messages += 1;
+        both.call(DeclareRequest { queues: Vec::new(), withdraw }, 0).await;
+    }
+    both.real.broker.end().await;
+}
+
+/// So many queues also take several pages.
+#[tokio::test]
+async fn both_limit_the_sources_of_a_dead_letter_queue() {
+    let mut both = Both::start().await;
+    let declare = |queues| DeclareRequest { queues, withdraw: Vec::new() };
+    let source =
+        |number, target| queue(&format!("source-{number}"), json!({ "deadLetter": dead_letter(target) }));
+    both.call(declare(vec![queue("dead", json!({})), queue("other", json!({}))]), 0).await;
+    both.call(declare((1..=DEAD_LETTER_SOURCES_MAX).map(|number| source(number, "dead")).collect()), 0).await;
+    assert_eq!(both.call(declare(vec![source(0, "dead")]), 0).await[0].1, "DeadLetterSources");
+    // One that leaves makes room in the same call.
+    both.call(declare(vec![source(0, "dead"), source(1, "other")]), 0).await;
+    both.real.broker.end().await;
+}
 
 /// A queue of namespace `shop`, with these fields in its spec.
-fn queue(name: &str, fields: Value) -> DeclaredQueue {
-    let mut spec = json!({ "brokerRef": { "name": "main" } });
-    spec.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
-    let spec: QueueSpec = serde_json::from_value(spec).unwrap();
+fn queue(name: &str, mut spec: Value) -> DeclaredQueue {
+    spec["brokerRef"] = json!({ "name": "main" });
+    let spec = serde_json::from_value(spec).unwrap();
     DeclaredQueue { namespace: "shop".into(), name: name.into(), adopt: false, spec }
 }
 
-fn source(name: &str, target: &str) -> DeclaredQueue {
-    queue(name, json!({ "deadLetter": { "queueRef": { "name": target }, "maxReceiveCount": 3 } }))
+fn dead_letter(target: &str) -> Value {
+    json!({ "queueRef": { "name": target }, "maxReceiveCount": 3 })
 }
 
-fn withdraw(name: &str, policy: Option<DeletionPolicy>) -> Withdrawal {
+fn withdrawal(object: &DeclaredQueue) -> Withdrawal {
     Withdrawal {
-        namespace: "shop".into(),
-        name: name.into(),
-        queue_name: None,
-        deduplication_scope: None,
-        deletion_policy: policy,
+        namespace: object.namespace.clone(),
+        name: object.name.clone(),
+        queue_name: Some(wire_name(object).into()),
+        deduplication_scope: scope(&object.spec),
+        deletion_policy: Some(object.spec.deletion_policy),
         revision: None,
     }
 }
 
-/// What the operator decides by, in one order: not the words.
-fn essence(answer: DeclareAnswer) -> Vec<String> {
-    let changed =
-        answer.changed.iter().map(|it| format!("{} is {} and was {:?}", it.name, it.queue_name, it.change));
-    let problems = answer.problems.iter().map(|it| format!("{}: {:?}", it.name, it.code));
-    let withdrawn = answer
-        .withdrawn
+fn random_object(rng: &mut Rng, name: &str, queues: &Queues) -> DeclaredQueue {
+    let other = rng.choice(NAMES).unwrap();
+    let queue_name = match rng.u8(..8) {
+        0 => Some(other.to_owned()),
+        1 => Some(other.to_uppercase()),
+        2 | 3 => Some(format!("{name}.fifo")),
+        _ => None,
+    };
+    let fifo = json!({ "deduplicationScope": rng.choice(["Queue", "MessageGroup"]) });
+    let spec = json!({
+        "queueName": queue_name,
+        "fifo": queue_name.as_ref().is_some_and(|name| name.ends_with(".fifo")).then_some(fifo),
+        "deadLetter": (other != name && rng.bool()).then(|| dead_letter(other)),
+        "deletionPolicy": rng.choice(["Retain", "Delete", "DeleteIfEmpty"]),
+        "visibilityTimeoutSeconds": rng.u8(30..32),
+        "bindingSecretName": rng.bool().then_some("binding"),
+    });
+    let namespace = if rng.u8(..12) == 0 { "other" } else { "shop" };
+    let mut object = DeclaredQueue { namespace: namespace.into(), adopt: rng.bool(), ..queue(name, spec) };
+    // Mostly it is the object that declared a queue, and not a new one of its name.
+    let by = Some((namespace.into(), name.into()));
+    if let Some(has) = queues.values().find(|queue| queue.declared_by == by).filter(|_| rng.u8(..4) > 0) {
+        (object.spec.queue_name, object.spec.fifo) = (has.spec.queue_name.clone(), has.spec.fifo.clone());
+    }
+    object
+}
+
+/// A call as the operator makes them: each object is valid, and in it once.
+fn random_request(rng: &mut Rng, queues: &Queues) -> DeclareRequest {
+    let (mut request, mut names) = (DeclareRequest::default(), NAMES);
+    rng.shuffle(&mut names);
+    let withdrawn_percent = rng.choice([0, 0, 30, 90]).unwrap();
+    for name in &names[rng.usize(..NAMES.len())..] {
+        let object = random_object(rng, name, queues);
+        if rng.u8(..100) < withdrawn_percent {
+            request.withdraw.push(withdrawal(&object));
+        } else {
+            request.queues.push(object);
+        }
+    }
+    // Of a chain of dead-letter queues within one call, a broker may refuse either link.
+    let target = |it: &DeclaredQueue| it.spec.dead_letter.as_ref().map(|rule| rule.queue_ref.name.clone());
+    let targets: Vec<_> = request.queues.iter().filter_map(target).collect();
+    request.queues.retain(|it| target(it).is_none() || !targets.contains(&it.name));
+    request
+}
+
+/// The same queues twice.
+struct Both {
+    real: Real,
+    memory: Queues,
+    /// What the real broker and the one in memory told after each call. Each counts in its own way.
+    revisions: Vec<[Option<u64>; 2]>,
+}
+
+impl Both {
+    async fn start() -> Self {
+        Self { real: Real::start().await, memory: Queues::new(), revisions: vec![[Some(0); 2]] }
+    }
+
+    /// Makes a call at both, and compares. Its withdrawals come `age` calls late.
+    async fn call(&mut self, request: DeclareRequest, age: usize) -> Vec<(String, String)> {
+        let told = self.revisions[self.revisions.len().saturating_sub(age + 1)];
+        let [to_real, to_memory] = told.map(|revision| {
+            let mut request = request.clone();
+            request.withdraw.iter_mut().for_each(|item| item.revision = revision);
+            request
+        });
+        let revision = self.revisions.len() as u64;
+        let call = Call { queues: &mut self.memory, revision, queues_max: None, lost: &mut Vec::new() };
+        let (memory, real) = (call.answer(&to_memory), self.ask_real(to_real).await);
+        println!("call {revision}: {:?}", essence(&real));
+        assert_eq!(essence(&memory), essence(&real), "in memory, and in fact: {}", json!(to_memory));
+        self.revisions.push([real.revision, memory.revision]);
+        self.compare_queues().await;
+        essence(&real)
+    }
+
+    async fn ask_real(&self, request: DeclareRequest) -> DeclareAnswer {
+        let Real { client, pod, .. } = &self.real;
+        let mut answer = client.declare(pod, &request).await.unwrap();
+        // While its disk stalls, a broker does not know yet that an empty queue may go.
+        let started = Instant::now();
+        for it in &mut answer.withdrawn {
+            while (it.reason, it.messages) == (Some(WaitReason::NotEmpty), 0) && started.elapsed() < SOON {
+                let item = request.withdraw.iter().find(|item| item.name == it.name).unwrap();
+                let withdraw = vec![Withdrawal { revision: None, ..item.clone() }];
+                let again = DeclareRequest { queues: Vec::new(), withdraw };
+                *it = client.declare(pod, &again).await.unwrap().withdrawn.remove(0);
+            }
+        }
+        answer
+    }
+
+    async fn compare_queues(&self) {
+        let Real { broker, client, pod } = &self.real;
+        let rows = |page: QueuePage| {
+            let rows = page.queues.into_iter().map(|it| (it.name, it.kind, it.declared_by, it.counts.ready));
+            (Vec::from_iter(rows), page.cursor.is_some())
+        };
+        let mut cursors: [Option<String>; 2] = [None, None];
+        loop {
+            let real = client.queues(pod, cursors[0].as_deref()).await.unwrap();
+            let memory = super::page(&self.memory, cursors[1].as_deref());
+            cursors = [real.cursor.clone(), memory.cursor.clone()];
+            assert_eq!(rows(memory), rows(real), "in memory, and in fact");
+            if cursors[0].is_none() {
+                break;
+            }
+        }
+        // What the list does not show, and scenarios look at.
+        let entries = broker.service.queues();
+        for entry in &entries {
+            let target =
+                entry.attributes.dead_letter.and_then(|to| entries.iter().find(|it| it.id == to.queue));
+            let (memory, real) =
+                (&self.memory[&*entry.name], (entry.attributes.closed, target.map(|it| &*it.name)));
+            assert_eq!(
+                (memory.closed, memory.dead_letter.as_deref()),
+                real,
+                "{} in memory, and in fact",
+                entry.name
+            );
+        }
+    }
+
+    /// May send to a queue, empty it, or delete it.
+    async fn act_as_client(&mut self, rng: &mut Rng) {
+        let Some((name, queue)) = rng.choice(&mut self.memory) else { return };
+        let (name, broker) = (name.clone(), &self.real.broker);
+        if queue.declared_by.is_none() && rng.bool() {
+            if broker.service.delete_queue(&name, IfInUse::Refuse).await.is_ok() {
+                self.memory.remove(&name);
+            }
+        } else if queue.messages > 0 && rng.bool() {
+            broker.service.purge_queue(&name).await.unwrap();
+            (queue.messages, queue.revision) = (0, self.revisions.len() as u64);
+            let started = Instant::now();
+            while broker.service.describe_queue(&name).await.unwrap().counts.active > 0 {
+                assert!(started.elapsed() < SOON, "{name} is not purged");
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+        } else if queue.spec.fifo.is_none() && !queue.closed {
+            broker.send(&name, &[b"body"], None).await;
+            queue.messages += 1;
+        }
+    }
+}
+
+/// Each object with what the operator decides by, in one order: not the words.
+fn essence(answer: &DeclareAnswer) -> Vec<(String, String)> {
+    let changed = answer
+        .changed
         .iter()
-        .map(|it| format!("{}: {:?} {} {:?}", it.name, it.state, it.messages, it.reason));
-    let mut all: Vec<String> = changed.chain(problems).chain(withdrawn).collect();
+        .map(|it| (&it.namespace, &it.name, format!("{:?} {}", it.change, it.queue_name)));
+    let problems = answer.problems.iter().map(|it| (&it.namespace, &it.name, format!("{:?}", it.code)));
+    let withdrawn = answer.withdrawn.iter().map(|it| {
+        (&it.namespace, &it.name, format!("{:?}", (it.state, &it.queue_name, it.messages, it.reason)))
+    });
+    let all = changed.chain(problems).chain(withdrawn);
+    let mut all = Vec::from_iter(all.map(|(namespace, name, what)| (format!("{namespace}/{name}"), what)));
     all.sort();
     all
-}
-
-#[tokio::test]
-async fn both_answer_alike() {
-    let real = Broker::start(1, false).await;
-    let mut memory = Queues::new();
-    let policy = |name: &str, policy: &str| queue(name, json!({ "deletionPolicy": policy }));
-    let declare_all = |queues: Vec<DeclaredQueue>| DeclareRequest { queues, withdraw: Vec::new() };
-    let withdraw_all = |withdraw: Vec<Withdrawal>| DeclareRequest { queues: Vec::new(), withdraw };
-    let steps = [
-        declare_all(vec![
-            source("orders", "dead"),
-            queue("dead", json!({})),
-            queue("named", json!({ "queueName": "Other" })),
-        ]),
-        // Again, and changed.
-        declare_all(vec![source("orders", "dead"), queue("dead", json!({ "delaySeconds": 1 }))]),
-        declare_all(vec![
-            queue("thief", json!({ "queueName": "orders" })),
-            source("lost", "nowhere"),
-            source("chain", "orders"),
-            queue("first.fifo", json!({ "fifo": {} })),
-        ]),
-        declare_all(vec![source("type", "first.fifo")]),
-        declare_all((0..5).map(|number| source(&format!("source-{number}"), "dead")).collect()),
-        withdraw_all(vec![
-            withdraw("dead", None),
-            withdraw("named", Some(DeletionPolicy::Retain)),
-            withdraw("never", None),
-        ]),
-        // What stays belongs to nobody, until somebody adopts it.
-        declare_all(vec![queue("named", json!({ "queueName": "Other" }))]),
-        declare_all(vec![DeclaredQueue { adopt: true, ..queue("named", json!({ "queueName": "Other" })) }]),
-        // Another object of the same name.
-        declare_all(vec![queue("named", json!({ "queueName": "Third" }))]),
-        withdraw_all(vec![Withdrawal {
-            queue_name: Some("Third".into()),
-            ..withdraw("named", Some(DeletionPolicy::Delete))
-        }]),
-        withdraw_all(vec![Withdrawal {
-            queue_name: Some("first.fifo".into()),
-            deduplication_scope: Some(DeduplicationScope::MessageGroup),
-            ..withdraw("first.fifo", Some(DeletionPolicy::Delete))
-        }]),
-        declare_all(vec![
-            policy("full", "DeleteIfEmpty"),
-            policy("empty", "DeleteIfEmpty"),
-            policy("gone", "Delete"),
-        ]),
-    ];
-    for request in steps {
-        check(&real, &mut memory, &request).await;
-    }
-    for name in ["full", "gone"] {
-        real.send(name, &[b"1", b"2"], None).await;
-        memory.get_mut(name).unwrap().messages = 2;
-    }
-    check(
-        &real,
-        &mut memory,
-        &withdraw_all(["full", "empty", "gone"].map(|name| withdraw(name, None)).into()),
-    )
-    .await;
-    // A queue on its way out is taken back.
-    check(&real, &mut memory, &declare_all(vec![policy("full", "DeleteIfEmpty")])).await;
-
-    let page: QueuePage =
-        serde_json::from_value(real.get(&format!("queues?limit={QUEUES_PAGE_MAX}")).await).unwrap();
-    let full = page.queues.iter().find(|queue| queue.name == "full").unwrap();
-    let by = full.declared_by.as_ref().unwrap();
-    assert_eq!((by.realm, &*by.namespace, &*by.name, full.counts.ready), (Realm::Cluster, "shop", "full", 2));
-    let info: BrokerInfo = serde_json::from_value(real.get("broker").await).unwrap();
-    assert_eq!((info.queues, info.ready, info.cluster_id.len()), (page.queues.len() as u64, true, 32));
-    real.end().await;
-}
-
-async fn check(real: &Broker, memory: &mut Queues, request: &DeclareRequest) {
-    let body = serde_json::to_string(request).unwrap();
-    let (status, answer) = real.ask_with("POST", "/api/v1/declare", BY, &body).await;
-    assert_eq!(status, 200, "{answer}");
-    let answer: DeclareAnswer = serde_json::from_value(answer).unwrap();
-    assert_eq!(essence(declare::declare(memory, request, &mut Vec::new())), essence(answer), "{body}");
 }

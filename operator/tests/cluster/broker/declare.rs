@@ -1,158 +1,256 @@
-//! `POST /api/v1/declare` on one volume.
+//! `POST /api/v1/declare` on the queues of one cluster, for objects that an API server has admitted.
 
 use std::collections::BTreeMap;
 
+use cmq_admin::DeduplicationScope;
 use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
-use cmq_crds::queue::DeletionPolicy;
+use cmq_crds::queue::{DeletionPolicy, QueueSpec};
 use cmq_operator::admin::{
     Change, ChangedQueue, DeclareAnswer, DeclareRequest, DeclaredQueue, Problem, ProblemCode, WaitReason,
     Withdrawal, Withdrawn, WithdrawnState,
 };
 
-use super::{Queue, policy};
+use super::Queue;
 
 pub(super) type Queues = BTreeMap<String, Queue>;
 
-/// Declares and withdraws; what goes with messages in it without being told to is added to `lost`.
-pub(super) fn declare(
-    queues: &mut Queues,
-    request: &DeclareRequest,
-    lost: &mut Vec<String>,
-) -> DeclareAnswer {
-    let mut answer = DeclareAnswer::default();
-    for item in &request.withdraw {
-        answer.withdrawn.push(withdraw(queues, item, lost));
+/// What one call works on.
+pub(super) struct Call<'a> {
+    pub(super) queues: &'a mut Queues,
+    /// Given to the queues that change; higher than any before.
+    pub(super) revision: u64,
+    pub(super) queues_max: Option<usize>,
+    /// Gets what goes with messages in it without being told to.
+    pub(super) lost: &'a mut Vec<String>,
+}
+
+impl Call<'_> {
+    /// Like a broker, it plans by what it finds at the start, and withdraws dead-letter queues last.
+    pub(super) fn answer(mut self, request: &DeclareRequest) -> DeclareAnswer {
+        let (before, mut answer) = (self.queues.clone(), DeclareAnswer::default());
+        let (late, early): (Vec<_>, Vec<_>) = request.withdraw.iter().partition(|item| {
+            queue_of(&before, &item.namespace, &item.name).is_some_and(|name| sources(&before, name) > 0)
+        });
+        early.into_iter().for_each(|item| self.withdraw(item, &mut answer));
+        self.declare(&before, &request.queues, &mut answer);
+        late.into_iter().for_each(|item| self.withdraw(item, &mut answer));
+        self.settle(&mut answer.withdrawn);
+        answer.revision = Some(self.queues.values().map(|queue| queue.revision).max().unwrap_or(0));
+        answer
     }
-    // Those without a dead-letter queue first, so that the others find theirs.
-    let (first, second): (Vec<_>, Vec<_>) =
-        request.queues.iter().partition(|item| item.spec.dead_letter.is_none());
-    for item in first.into_iter().chain(second) {
-        let queue_name = wire_name(item);
-        let (namespace, name) = (item.namespace.clone(), item.name.clone());
-        match put(queues, item, &queue_name) {
-            Ok(Some(change)) => answer.changed.push(ChangedQueue { namespace, name, queue_name, change }),
-            Ok(None) => {}
-            Err(code) => {
-                let message = format!("{queue_name} cannot be declared: {code:?}");
-                let queue_name = Some(queue_name);
-                answer.problems.push(Problem { namespace, name, queue_name, code, message, allowed: None });
+
+    fn declare(&mut self, before: &Queues, items: &[DeclaredQueue], answer: &mut DeclareAnswer) {
+        let mut taken = Vec::new();
+        for item in items {
+            match refusal(before, &taken, item) {
+                Some(code) => answer.problems.push(problem(&item.namespace, &item.name, code)),
+                None => taken.push(item),
+            }
+        }
+        let is_in_the_way = |had: &str| {
+            sources(before, had) >= DEAD_LETTER_SOURCES_MAX
+                || taken.iter().any(|old| wire_name(old) == had && old.spec.dead_letter.is_some())
+        };
+        let mut steps = Vec::new();
+        for &item in &taken {
+            let Some(object) = item.spec.dead_letter.as_ref().map(|rule| &rule.queue_ref.name) else {
+                steps.push((item, None));
+                continue;
+            };
+            let wanted = taken.iter().find(|it| it.namespace == item.namespace && it.name == *object);
+            let Some(target) =
+                wanted.map(|it| wire_name(it)).or_else(|| queue_of(before, &item.namespace, object))
+            else {
+                answer.problems.push(problem(&item.namespace, &item.name, ProblemCode::DeadLetterMissing));
+                continue;
+            };
+            let had = before.get(wire_name(item)).and_then(|queue| queue.dead_letter.as_deref());
+            if had.is_some_and(|had| had != target && is_in_the_way(had)) {
+                steps.push((item, None));
+            }
+            steps.push((item, Some(target)));
+        }
+        // Those without a dead-letter queue first, so that the others find theirs.
+        steps.sort_by_key(|(_, target)| target.is_some());
+        let mut failed = Vec::new();
+        for (item, target) in steps {
+            let lacks_target = target.is_some_and(|target| failed.contains(&target));
+            let result =
+                if lacks_target { Err(ProblemCode::DeadLetterMissing) } else { self.put(item, target) };
+            let (namespace, name, queue_name) = (item.namespace.clone(), item.name.clone(), wire_name(item));
+            match result {
+                Ok(Some(change)) if answer.changed.iter().all(|it| it.queue_name != queue_name) => {
+                    answer.changed.push(ChangedQueue {
+                        namespace,
+                        name,
+                        queue_name: queue_name.into(),
+                        change,
+                    });
+                }
+                Err(code) if !failed.contains(&queue_name) => {
+                    failed.push(queue_name);
+                    answer.problems.push(problem(&namespace, &name, code));
+                }
+                _ => {}
             }
         }
     }
-    answer
+
+    fn put(&mut self, item: &DeclaredQueue, target: Option<&str>) -> Result<Option<Change>, ProblemCode> {
+        let found = self.queues.get(wire_name(item));
+        let change = match found {
+            None if self.queues_max.is_some_and(|max| self.queues.len() >= max) => {
+                return Err(ProblemCode::TooManyQueues);
+            }
+            None => Some(Change::Created),
+            Some(found) if scope(&found.spec) != scope(&item.spec) => return Err(ProblemCode::Immutable),
+            Some(found) if found.declared_by.is_none() => Some(Change::Adopted),
+            Some(found) if found.closed || found.dead_letter.as_deref() != target => Some(Change::Updated),
+            Some(found) => (attributes(&found.spec) != attributes(&item.spec)).then_some(Change::Updated),
+        };
+        if let Some(target) = target
+            && found.is_none_or(|found| found.dead_letter.as_deref() != Some(target))
+        {
+            check_target(self.queues, item, target)?;
+        }
+        let wanted = Queue {
+            declared_by: Some((item.namespace.clone(), item.name.clone())),
+            spec: QueueSpec { dead_letter: target.and(item.spec.dead_letter.clone()), ..item.spec.clone() },
+            messages: found.map_or(0, |found| found.messages),
+            closed: false,
+            dead_letter: target.map(Into::into),
+            revision: found.filter(|_| change.is_none()).map_or(self.revision, |found| found.revision),
+        };
+        self.queues.insert(wire_name(item).into(), wanted);
+        Ok(change)
+    }
+
+    fn withdraw(&mut self, item: &Withdrawal, answer: &mut DeclareAnswer) {
+        let (namespace, name) = (item.namespace.clone(), item.name.clone());
+        let queue_name = queue_of(self.queues, &namespace, &name).map(str::to_owned);
+        match queue_name.as_ref().map_or(Ok(WithdrawnState::Gone), |queue| self.apply_policy(item, queue)) {
+            Ok(state) => answer.withdrawn.push(Withdrawn {
+                namespace,
+                name,
+                queue_name,
+                state,
+                messages: 0,
+                reason: None,
+            }),
+            Err(code) => answer.problems.push(problem(&namespace, &name, code)),
+        }
+    }
+
+    fn apply_policy(&mut self, item: &Withdrawal, name: &str) -> Result<WithdrawnState, ProblemCode> {
+        let is_used = sources(self.queues, name) > 0;
+        let queue = self.queues.get_mut(name).expect("it was found");
+        if queue.revision > item.revision.expect("the operator names a revision") {
+            return Err(ProblemCode::Busy);
+        }
+        let differs = |wanted: &String| wanted != name || item.deduplication_scope != scope(&queue.spec);
+        let policy = match item.queue_name.as_ref().is_some_and(differs) {
+            true => DeletionPolicy::Retain,
+            false => item.deletion_policy.expect("the operator names a policy"),
+        };
+        Ok(match policy {
+            DeletionPolicy::Retain => {
+                (queue.declared_by, queue.closed, queue.revision) = (None, false, self.revision);
+                WithdrawnState::Kept
+            }
+            DeletionPolicy::Delete if !is_used => {
+                // The policy that the object had is the user's word; a call that names another is the operator's alone.
+                if queue.messages > 0 && queue.spec.deletion_policy != DeletionPolicy::Delete {
+                    self.lost.push(format!("queue {name} with {} messages", queue.messages));
+                }
+                self.queues.remove(name);
+                WithdrawnState::Gone
+            }
+            DeletionPolicy::DeleteIfEmpty if !queue.closed => {
+                (queue.closed, queue.revision) = (true, self.revision);
+                WithdrawnState::Waiting
+            }
+            _ => WithdrawnState::Waiting,
+        })
+    }
+
+    /// Says what queues wait for, and deletes those that need not. A closed queue goes in no other way.
+    fn settle(&mut self, withdrawn: &mut [Withdrawn]) {
+        let mut drained = Vec::new();
+        for it in withdrawn.iter_mut().filter(|it| it.state == WithdrawnState::Waiting) {
+            let name = it.queue_name.clone().expect("only a queue waits");
+            it.messages = self.queues[&name].messages;
+            if sources(self.queues, &name) > 0 {
+                it.reason = Some(WaitReason::InUse);
+            } else if it.messages > 0 {
+                it.reason = Some(WaitReason::NotEmpty);
+            } else {
+                it.state = WithdrawnState::Gone;
+                drained.push(name);
+            }
+        }
+        self.queues.retain(|name, _| !drained.contains(name));
+    }
 }
 
-fn wire_name(item: &DeclaredQueue) -> String {
-    item.spec.queue_name.clone().unwrap_or_else(|| item.name.clone())
+/// Why an object cannot have the name that it wants. `taken` are those before it in the call that can.
+fn refusal(queues: &Queues, taken: &[&DeclaredQueue], item: &DeclaredQueue) -> Option<ProblemCode> {
+    let wanted = wire_name(item);
+    if let Some(has) = queue_of(queues, &item.namespace, &item.name) {
+        return (has != wanted || scope(&queues[has].spec) != scope(&item.spec))
+            .then_some(ProblemCode::Immutable);
+    }
+    if taken.iter().any(|other| wire_name(other).eq_ignore_ascii_case(wanted)) {
+        return Some(ProblemCode::NameTaken);
+    }
+    let (name, found) = queues.iter().find(|(name, _)| name.eq_ignore_ascii_case(wanted))?;
+    match found.declared_by {
+        Some(_) => Some(ProblemCode::NameTaken),
+        None => (!item.adopt || name != wanted).then_some(ProblemCode::Exists),
+    }
 }
 
-fn put(queues: &mut Queues, item: &DeclaredQueue, wire_name: &str) -> Result<Option<Change>, ProblemCode> {
-    let declared_by = (item.namespace.clone(), item.name.clone());
-    if queues
-        .iter()
-        .any(|(name, queue)| name != wire_name && queue.declared_by.as_ref() == Some(&declared_by))
-    {
-        return Err(ProblemCode::Immutable);
-    }
-    let dead_letter = item.spec.dead_letter.as_ref().map(|dead_letter| &dead_letter.queue_ref.name);
-    let dead_letter = dead_letter.map(|target| target_of(queues, item, wire_name, target)).transpose()?;
-    let wanted = Queue {
-        declared_by: Some(declared_by.clone()),
-        spec: item.spec.clone(),
-        messages: 0,
-        closed: false,
-        dead_letter,
-    };
-    let Some(found) = queues.get_mut(wire_name) else {
-        queues.insert(wire_name.into(), wanted);
-        return Ok(Some(Change::Created));
-    };
-    let change = match &found.declared_by {
-        Some(by) if *by != declared_by => return Err(ProblemCode::NameTaken),
-        Some(_) => Change::Updated,
-        None if !item.adopt => return Err(ProblemCode::Exists),
-        None => Change::Adopted,
-    };
-    if found.declared_by.is_some() && found.spec.fifo.is_some() != item.spec.fifo.is_some() {
-        return Err(ProblemCode::Immutable);
-    }
-    let wanted = Queue { messages: found.messages, ..wanted };
-    if *found == wanted {
-        return Ok(None);
-    }
-    *found = wanted;
-    Ok(Some(change))
-}
-
-/// The name on the wire of a dead-letter queue, found among the declared ones.
-fn target_of(
-    queues: &Queues,
-    item: &DeclaredQueue,
-    source: &str,
-    target: &str,
-) -> Result<String, ProblemCode> {
-    let is_target =
-        |queue: &Queue| queue.declared_by.as_ref().is_some_and(|by| by.0 == item.namespace && by.1 == target);
-    let (name, found) = queues.iter().find(|(_, q)| is_target(q)).ok_or(ProblemCode::DeadLetterMissing)?;
-    if found.closed && queues.get(source).is_none_or(|source| source.dead_letter.as_ref() != Some(name)) {
-        return Err(ProblemCode::DeadLetterMissing);
-    }
-    if found.dead_letter.is_some() || queues.values().any(|q| q.dead_letter.as_deref() == Some(source)) {
+/// Whether a queue may become the dead-letter queue of an object.
+fn check_target(queues: &Queues, item: &DeclaredQueue, target: &str) -> Result<(), ProblemCode> {
+    let found = queues.get(target).filter(|found| !found.closed).ok_or(ProblemCode::DeadLetterMissing)?;
+    if found.dead_letter.is_some() || sources(queues, wire_name(item)) > 0 {
         return Err(ProblemCode::DeadLetterChain);
     }
     if found.spec.fifo.is_some() != item.spec.fifo.is_some() {
         return Err(ProblemCode::DeadLetterType);
     }
-    let sources = queues.iter().filter(|(other, q)| *other != source && q.dead_letter.as_ref() == Some(name));
-    if sources.count() >= DEAD_LETTER_SOURCES_MAX {
+    if sources(queues, target) >= DEAD_LETTER_SOURCES_MAX {
         return Err(ProblemCode::DeadLetterSources);
     }
-    Ok(name.clone())
+    Ok(())
 }
 
-fn withdraw(queues: &mut Queues, item: &Withdrawal, lost: &mut Vec<String>) -> Withdrawn {
-    let by = Some((item.namespace.clone(), item.name.clone()));
-    let found = queues
-        .iter()
-        .find(|(_, queue)| queue.declared_by == by)
-        .map(|(name, queue)| (name.clone(), queue.clone()));
-    let Some((queue_name, queue)) = found else {
-        return answer(item, None, WithdrawnState::Gone, 0, None);
-    };
-    let messages = queue.messages;
-    let used = queues.values().any(|other| other.dead_letter.as_ref() == Some(&queue_name));
-    let policy = policy(&queue, item.deletion_policy);
-    let entry = queues.get_mut(&queue_name).expect("it was found");
-    let scope = queue.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope);
-    let differs = |wanted: &String| *wanted != queue_name || item.deduplication_scope != scope;
-    if policy == DeletionPolicy::Retain || item.queue_name.as_ref().is_some_and(differs) {
-        entry.declared_by = None;
-        return answer(item, Some(queue_name), WithdrawnState::Kept, messages, None);
-    }
-    let waits_for = match policy {
-        _ if used => Some(WaitReason::InUse),
-        DeletionPolicy::DeleteIfEmpty if messages > 0 => Some(WaitReason::NotEmpty),
-        _ => None,
-    };
-    if waits_for.is_some() {
-        entry.closed = true;
-        return answer(item, Some(queue_name), WithdrawnState::Waiting, messages, waits_for);
-    }
-    // The policy that the object had is the user's word; a call that names another is the operator's alone.
-    if messages > 0 && queue.spec.deletion_policy != DeletionPolicy::Delete {
-        lost.push(format!("queue {queue_name} with {messages} messages"));
-    }
-    queues.remove(&queue_name);
-    answer(item, Some(queue_name), WithdrawnState::Gone, 0, None)
+/// The name on the wire of the queue that an object declares.
+fn queue_of<'a>(queues: &'a Queues, namespace: &str, name: &str) -> Option<&'a str> {
+    let is_its =
+        |queue: &Queue| queue.declared_by.as_ref().is_some_and(|by| by.1 == name && by.0 == namespace);
+    queues.iter().find(|(_, queue)| is_its(queue)).map(|(name, _)| name.as_str())
 }
 
-fn answer(
-    item: &Withdrawal,
-    queue_name: Option<String>,
-    state: WithdrawnState,
-    messages: u64,
-    reason: Option<WaitReason>,
-) -> Withdrawn {
-    let (namespace, name) = (item.namespace.clone(), item.name.clone());
-    Withdrawn { namespace, name, queue_name, state, messages, reason }
+fn sources(queues: &Queues, target: &str) -> usize {
+    queues.values().filter(|queue| queue.dead_letter.as_deref() == Some(target)).count()
+}
+
+pub(super) fn wire_name(item: &DeclaredQueue) -> &str {
+    item.spec.queue_name.as_ref().unwrap_or(&item.name)
+}
+
+pub(super) fn scope(spec: &QueueSpec) -> Option<DeduplicationScope> {
+    spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope)
+}
+
+/// A spec without names, and without what only the operator reads.
+fn attributes(spec: &QueueSpec) -> QueueSpec {
+    let mut spec = spec.clone();
+    spec.dead_letter.iter_mut().for_each(|rule| rule.queue_ref.name.clear());
+    QueueSpec { broker_ref: None, broker: None, queue_name: None, binding_secret_name: None, ..spec }
+}
+
+fn problem(namespace: &str, name: &str, code: ProblemCode) -> Problem {
+    let message = format!("{name} is refused: {code:?}");
+    Problem { namespace: namespace.into(), name: name.into(), queue_name: None, code, message, allowed: None }
 }
