@@ -117,6 +117,19 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[orders, super::orders_are_placed, remember_pods]),
     Scenario::new(
+        "a queue waits for room on a full broker",
+        &[
+            |world| queue(world, "mails", json!({ "brokerRef": { "name": "bus" } })),
+            |world| {
+                assert_eq!(condition(world, "Queue", "mails", "Ready"), "False TooManyQueues");
+                ready(world, "Queue", &["work", "dead"]);
+                delete(world, "Queue", "work");
+            },
+        ],
+        |world| ready(world, "Queue", &["mails"]),
+    )
+    .after(&[shared, |world| world.brokers().queues_max = Some(2)]),
+    Scenario::new(
         "adopt a queue that a call made",
         &[
             |world| queue(world, "found", json!({ "brokerRef": { "name": "bus" } })),
