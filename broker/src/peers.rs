@@ -8,7 +8,6 @@ mod frames;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
 mod hello;
-mod last_list;
 mod link;
 mod members;
 mod outbox;
@@ -17,7 +16,6 @@ pub(crate) mod wire;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
 use std::str::FromStr;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -29,7 +27,6 @@ use tokio::task::{AbortHandle, JoinSet};
 use crate::replication::runtime::NodeHandle;
 use crate::replication::{NodeId, Request};
 use crate::tls::Tls;
-use last_list::LastList;
 
 pub use accept::{GREETING_WITHIN, GREETINGS_MAX};
 pub use frames::{PIECE_BYTES, PIECE_WITHIN, WRITTEN_WITHIN};
@@ -61,7 +58,7 @@ impl FromStr for PeerAddress {
         let parts = text.trim().rsplit_once(':');
         let parts = parts.and_then(|(host, port)| Some((host, port.parse().ok().filter(|port| *port > 0)?)));
         match parts.map(|(host, port)| (host.trim_matches(['[', ']']), port)) {
-            Some((host, port)) if !host.is_empty() => Ok(Self { host: host.to_owned(), port }),
+            Some((host, port)) if !host.is_empty() && !host.contains(char::is_whitespace) => Ok(Self { host: host.to_owned(), port }),
             _ => Err("allowed: host names or IP addresses, each with a port, such as 127.0.0.1:9325,127.0.0.1:9425".into()),
         }
     }
@@ -109,7 +106,8 @@ pub struct Contacts {
     known: watch::Sender<BTreeMap<NodeId, (Contact, Source)>>,
     /// What `--peers` says. The catalogue may not know of a new address there before this very address is used.
     listed: Arc<[PeerAddress]>,
-    last_list: Option<LastList>,
+    /// Remembers the list of an earlier start: one that differs from the catalogue may be newer than it, or older.
+    members: Option<Members>,
     /// If at the start a new `--peers` gives every member a new address, an old one is not called until an order changes it. This may be
     /// a copy of a cluster that still runs there, and would take the copy for its members. None: no members are known yet.
     outdated: Arc<Mutex<Option<Places>>>,
@@ -122,12 +120,12 @@ impl Contacts {
             (node, (Contact { node, volume: 0, address: address.clone(), claimed: None }, Source::List))
         };
         let known = watch::channel((1..).zip(peers).map(contact).collect()).0;
-        Self { known, listed: peers.into(), last_list: None, outdated: Arc::default() }
+        Self { known, listed: peers.into(), members: None, outdated: Arc::default() }
     }
 
-    /// The same for the broker of a data directory, which remembers the list.
-    pub fn open(dir: &Path, peers: &[PeerAddress]) -> Self {
-        Self { last_list: Some(LastList::of(dir)), ..Self::new(peers) }
+    /// The same for a broker whose volume remembers the list.
+    pub fn open(members: Members, peers: &[PeerAddress]) -> Self {
+        Self { members: Some(members), ..Self::new(peers) }
     }
 
     fn listed(&self, slot: u8) -> Option<&PeerAddress> {
@@ -163,8 +161,11 @@ impl Contacts {
         let calls_all = outdated.as_ref().is_some_and(Vec::is_empty);
         drop(outdated);
         // Until then the list must count as new at every start.
-        if calls_all && let Some(last_list) = &self.last_list {
-            last_list.set(&self.listed);
+        if calls_all
+            && let Some(members) = &self.members
+            && let Err(error) = members.note_peers(&self.listed)
+        {
+            tracing::error!(%error, "cannot note the list of --peers");
         }
     }
 
@@ -172,7 +173,7 @@ impl Contacts {
     fn have_all_moved(&self, places: &Places) -> bool {
         !self.listed.is_empty()
             && places.iter().all(|(slot, address)| self.listed(*slot) != Some(address))
-            && self.last_list.as_ref().is_none_or(|last| !last.is(&self.listed))
+            && self.members.as_ref().is_none_or(|members| !members.has_noted(&self.listed))
     }
 
     /// Where a node is.

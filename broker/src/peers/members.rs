@@ -16,6 +16,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use cmq_engine::catalogue::Seat;
 use tokio::sync::watch;
 
+use super::PeerAddress;
 use super::hello::Card;
 use crate::replication::NodeId;
 use crate::storage::StoreError;
@@ -30,7 +31,7 @@ pub enum MembersError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The file holds something else.
-    #[error("{}: expected what cmq-broker writes there: lines that begin with volume, node, founder, others, trusted and anew", .0.display())]
+    #[error("{}: expected what cmq-broker writes there: lines that begin with volume, node, founder, peer, others, trusted and anew", .0.display())]
     Damaged(PathBuf),
     /// The volume has data, and is of no cluster.
     #[error(
@@ -136,7 +137,7 @@ impl Members {
             return Err(MembersError::OtherPlace { dir: dir.to_owned(), slot, place });
         }
         let replaces = memory.anew.map(|_| memory.volume);
-        let memory = memory.anew.map_or(memory, |volume| Memory::new(volume, None));
+        let memory = memory.anew.map(|volume| memory.renewed(volume, None)).unwrap_or(memory);
         let (volume, identity) = (memory.volume, &memory.identity);
         if !DiskStore::is_in(dir) {
             if identity.is_some() {
@@ -199,6 +200,18 @@ impl Members {
         self.remember(&mut state, memory)
     }
 
+    /// Whether this list is the one that was last given to [`Self::note_peers`], perhaps before a restart.
+    pub(super) fn has_noted(&self, peers: &[PeerAddress]) -> bool {
+        self.lock().memory.peers == peers
+    }
+
+    /// Takes note of `--peers`. The broker must belong to a cluster.
+    pub(super) fn note_peers(&self, peers: &[PeerAddress]) -> Result<(), StoreError> {
+        let mut state = self.lock();
+        let memory = Memory { peers: peers.to_vec(), ..state.memory.clone() };
+        self.remember(&mut state, memory)
+    }
+
     /// Whether this volume is to take the place of one whose data cannot be trusted.
     pub(super) fn replaces(&self, volume: u128) -> bool {
         self.replaces == Some(volume) && self.is_lost()
@@ -241,7 +254,7 @@ impl Members {
             // A group that takes this broker in without the others may need it yet.
             DiskStore::set_aside(&self.dir, guard)?;
         }
-        self.remember(state, Memory::new(self.volume, Some(identity.clone())))?;
+        self.remember(state, state.memory.renewed(self.volume, Some(identity.clone())))?;
         tracing::info!(
             node = identity.node,
             founders = identity.founders.len(),

@@ -336,7 +336,7 @@ fn addresses_are_names_or_numbers_with_a_port() {
     assert!("a-0.a.svc:1".parse::<PeerAddress>().unwrap().is_on("a-0", 1));
     assert!("a-0.a.svc:1".parse::<PeerAddress>().unwrap().is_on("a-0.a.svc", 1));
     assert!(!"a-0.a.svc:1".parse::<PeerAddress>().unwrap().is_on("a-0", 2));
-    for wrong in ["", "127.0.0.1", ":9325", "host:0", "host:port"] {
+    for wrong in ["", "127.0.0.1", ":9325", "host:0", "host:port", "a:1\nb:2"] {
         assert!(wrong.parse::<PeerAddress>().unwrap_err().contains("such as 127.0.0.1:9325"), "{wrong}");
     }
 }
@@ -486,7 +486,8 @@ fn only_a_new_list_keeps_a_broker_from_the_ordered_addresses() {
     for (run, (listed, ordered, called)) in runs.into_iter().enumerate() {
         let list =
             listed.iter().flat_map(|host| [1, 2].map(|port| format!("{host}:{port}").parse().unwrap()));
-        let contacts = Contacts::open(dir.path(), &list.collect::<Vec<PeerAddress>>());
+        let members = Members::open(dir.path(), None, 1).unwrap();
+        let contacts = Contacts::open(members, &list.collect::<Vec<PeerAddress>>());
         contacts.follow(&[]);
         for host in ordered.split(' ') {
             contacts.follow(&[1, 2].map(|slot| seat(slot, 0, &format!("{host}:{slot}"), true)));

@@ -84,7 +84,7 @@ impl Meeting {
         };
         let members =
             Members::open(dir, place.map(|place| (place, list.len())), u128::from_be_bytes(random()?))?;
-        let (outbox, contacts) = (Outbox::default(), Contacts::open(dir, &config.peers));
+        let (outbox, contacts) = (Outbox::default(), Contacts::open(members.clone(), &config.peers));
         let (node, running) = watch::channel(None);
         let place = place.map(|place| (place, list.join(",")));
         let cluster = Cluster::new(place, members.clone(), contacts.clone(), tls, running);

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use cmq_engine::catalogue::MEMBERS_MAX;
 
 use super::{Founder, Identity, MembersError};
+use crate::peers::PeerAddress;
 use crate::storage::{StoreError, write_whole};
 
 const FILE: &str = "member";
@@ -22,12 +23,19 @@ pub(super) struct Memory {
     pub(super) anew: Option<u128>,
     /// Whether a person lets the broker go on with this data, whatever it lacks, until it has caught up.
     pub(super) accepts_loss: bool,
+    /// The last `--peers` with which the broker called all addresses of its catalogue.
+    pub(super) peers: Vec<PeerAddress>,
 }
 
 impl Memory {
     /// That of a volume whose data is trusted, and that knows of no others yet.
     pub(super) fn new(volume: u128, identity: Option<Identity>) -> Self {
-        Self { volume, identity, has_others: false, anew: None, accepts_loss: false }
+        Self { volume, identity, has_others: false, anew: None, accepts_loss: false, peers: Vec::new() }
+    }
+
+    /// The same for a broker that gets other data in the same place.
+    pub(super) fn renewed(&self, volume: u128, identity: Option<Identity>) -> Self {
+        Self { peers: self.peers.clone(), ..Self::new(volume, identity) }
     }
 
     pub(super) fn path(dir: &Path) -> PathBuf {
@@ -54,6 +62,7 @@ impl Memory {
             text += &format!("node {node}\n");
             founders.iter().for_each(|(node, volume)| text += &format!("founder {node} {volume:032x}\n"));
         }
+        self.peers.iter().for_each(|address| text += &format!("peer {address}\n"));
         if self.has_others {
             text += "others\n";
         }
@@ -83,12 +92,16 @@ impl Memory {
                 Some(Identity { node, founders })
             }
         };
+        let mut peers = Vec::new();
+        while let Some(line) = lines.next_if(|line| line.starts_with("peer ")) {
+            peers.push(line.strip_prefix("peer ")?.parse().ok()?);
+        }
         let has_others = lines.next_if_eq(&"others").is_some();
         let accepts_loss = lines.next_if_eq(&"trusted").is_some();
         let anew = match lines.next() {
             None => None,
             Some(line) => Some(number(line.strip_prefix("anew ")?)?),
         };
-        lines.next().is_none().then_some(Self { volume, identity, has_others, anew, accepts_loss })
+        lines.next().is_none().then_some(Self { volume, identity, has_others, anew, accepts_loss, peers })
     }
 }
