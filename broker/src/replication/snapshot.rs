@@ -339,8 +339,7 @@ pub(crate) struct Receiving {
     next_number: u64,
     /// Pages that overtook the next one.
     early: BTreeMap<u64, Page>,
-    /// When a page was last taken, or first refused.
-    pub(crate) heard_ms: u64,
+    heard_ms: u64,
 }
 
 impl Receiving {
@@ -358,9 +357,14 @@ impl Receiving {
         }
     }
 
-    /// Whether nothing will come of it: the log is there already, or the sender is gone. `moved_ms` is a sign of it by [`Moves`].
-    pub(crate) fn is_over(&self, applied: u64, moved_ms: u64, now_ms: u64) -> bool {
-        self.id.index <= applied || self.heard_ms.max(moved_ms) + SILENCE_MS <= now_ms
+    /// Takes a sign by [`Moves`] that the sender was there.
+    pub(crate) fn hear(&mut self, moved_ms: u64) {
+        self.heard_ms = self.heard_ms.max(moved_ms);
+    }
+
+    /// Whether nothing will come of it: the log is there already, or the sender is gone.
+    pub(crate) fn is_over(&self, applied: u64, now_ms: u64) -> bool {
+        self.id.index <= applied || self.heard_ms + SILENCE_MS <= now_ms
     }
 
     /// What to say when all that was taken is durable.

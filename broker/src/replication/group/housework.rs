@@ -65,9 +65,7 @@ impl<T: Token> Group<T> {
     /// Work that nobody waits for: freeing what is dead, checkpoints.
     pub(crate) fn housework(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         self.look_after_copy(shared);
-        if self.receives_in_vain(shared) {
-            self.abandon_receiving(shared);
-        }
+        self.look_after_receiving(shared);
         // What is left is found again at the next start. Behind a slow disk, deletes would fill the next batch, and a full one
         // silences all groups.
         if !shared.is_stopping && !shared.is_writing() {

@@ -36,10 +36,6 @@ impl<T: Token> Group<T> {
         if is_needed && !shared.world.has_room && (is_paused || !self.is_small(&page, shared)) {
             let now_ms = shared.world.monotonic_ms;
             if self.refused.replace(page.id) != Some(page.id) {
-                // Its wait for room begins now, however long it has waited for its turn.
-                if let Some(receiving) = self.receiving.as_mut().filter(|it| it.id == page.id) {
-                    receiving.heard_ms = now_ms;
-                }
                 tracing::error!(
                     group = self.id.0,
                     "cannot catch up: the volume has no room for a snapshot beside the old data of the shard. Give this \
@@ -111,13 +107,17 @@ impl<T: Token> Group<T> {
         self.raw.snap().is_some()
     }
 
-    /// Whether nothing will come of the snapshot that is being received.
-    pub(super) fn receives_in_vain(&self, shared: &Shared<T>) -> bool {
-        let Some(receiving) = self.receiving.as_ref().filter(|_| !self.is_installing()) else { return false };
+    /// Gives up the snapshot that is being received, if nothing will come of it.
+    pub(super) fn look_after_receiving(&mut self, shared: &Shared<T>) {
+        let (is_installing, applied) = (self.is_installing(), self.applied().0);
+        let Some(receiving) = self.receiving.as_mut().filter(|_| !is_installing) else { return };
         // One that does not fit waits for no turn, and its room is needed.
-        let lacks_room = self.refused.is_some() && !shared.world.has_room;
-        let moved_ms = if lacks_room { 0 } else { shared.snapshot_moves.last_ms(receiving.from) };
-        receiving.is_over(self.applied().0, moved_ms, shared.world.monotonic_ms)
+        if self.refused.is_none() || shared.world.has_room {
+            receiving.hear(shared.snapshot_moves.last_ms(receiving.from));
+        }
+        if receiving.is_over(applied, shared.world.monotonic_ms) {
+            self.abandon_receiving(shared);
+        }
     }
 
     pub(super) fn abandon_receiving(&mut self, shared: &Shared<T>) {

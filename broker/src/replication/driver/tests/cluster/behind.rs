@@ -201,6 +201,9 @@ fn a_snapshot_that_waits_for_its_turn_outlasts_a_moment_without_room() {
     cluster.pass(1_000);
     cluster.set_free(BEHIND, Free::AboveReserve);
     wait_for_turn(&mut cluster);
+    cluster.set_free(BEHIND, Free::Reserve);
+    cluster.pass(1_000);
+    cluster.set_free(BEHIND, Free::AboveReserve);
     cluster.finish(&first);
 }
 
