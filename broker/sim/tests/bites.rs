@@ -21,6 +21,7 @@ fn seeds(found_by: &str, name: &str) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "takes minutes: `.ci/run simulations` runs it"]
 fn every_bug_is_found() {
     let found_by = fs::read_to_string(FOUND_BY).unwrap();
     let faults = Mutex::new(Fault::ALL.iter());

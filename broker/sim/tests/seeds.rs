@@ -19,6 +19,7 @@ fn is_full(report: &Report) -> bool {
 }
 
 #[test]
+#[ignore = "takes minutes: `.ci/run simulations` runs it"]
 fn no_seed_finds_anything() {
     let campaign = run_all(0..SEEDS, threads(), None, |report| {
         assert!(report.finding.is_some() || is_full(report), "seed {} did too little", report.seed);

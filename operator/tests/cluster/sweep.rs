@@ -50,6 +50,7 @@ const SAMPLE: usize = 6;
 const RUNS: usize = 2;
 
 #[test]
+#[ignore = "takes minutes: `.ci/run simulations` runs it"]
 fn every_scenario_survives_every_fault_at_every_write() {
     crate::log();
     let (recorded, mut findings) = sort(on_all_cores(&chosen(), record));
