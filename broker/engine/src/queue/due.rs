@@ -115,7 +115,10 @@ impl Queue {
         };
         if !stays {
             self.finish(id, sequence, context);
-            return self.put_behind(id, role, record.slot, context);
+            // A message keeps its group or priority, and the time to live of what a rewind brought back hangs on its lane. But
+            // that lane goes first, which one that fails often must not.
+            let is_plain = if role == Role::Live { matches!(id, DEFAULT_LANE | DELAYED_LANE) } else { parks };
+            return self.put_behind(id, if is_plain { AGAIN_LANE } else { id }, record.slot, context);
         }
         let has_record = lane.give_back(sequence, parks);
         if let Some(due_ms) = self.timer_ms(&record, role) {
@@ -140,11 +143,8 @@ impl Queue {
         record.generation >= RECEIVES_IN_FRONT && !self.is_fifo() && !has_rule
     }
 
-    /// Puts a message of a standard queue, which was taken out of its lane, behind those that wait again.
-    fn put_behind(&mut self, from: LaneId, role: Role, slot: Slot, context: &mut Context<'_>) {
-        // A message keeps its group or priority, and the age of what a rewind brought back hangs on its lane.
-        let is_plain = role == Role::Live && matches!(from, DEFAULT_LANE | DELAYED_LANE);
-        let id = if is_plain { AGAIN_LANE } else { from };
+    /// Puts a message of a standard queue, which was taken out of the lane `from`, at the end of the lane `id`.
+    fn put_behind(&mut self, from: LaneId, id: LaneId, slot: Slot, context: &mut Context<'_>) {
         if id == AGAIN_LANE && self.moves_by_age() && !context.is_crowded {
             self.append_returned(id, slot, context);
         } else {

@@ -340,3 +340,19 @@ fn parked_messages_take_no_places_from_those_that_failed_once() {
     assert_eq!(places.iter().filter(|lane| **lane == DEFAULT_LANE).count(), RETURNED_MAX + 2);
     world.finish();
 }
+
+#[test]
+fn more_failing_messages_of_a_rewind_than_can_be_parked_let_others_pass() {
+    let mut world = World::new();
+    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.send(PLAIN, plain(RETURNED_MAX as u64 + 16));
+    let all = world.drain(PLAIN, 16);
+    world.delete(&all, StaleHandle::Refuse);
+    world.run(&Op::Rewind { slot: PLAIN, back_ms: 10_000 });
+    world.send(PLAIN, plain(1));
+    for _ in 0..250 {
+        world.run(&Op::Receive { slot: PLAIN, max: 16, max_bytes: u32::MAX, visibility_ms: Some(0) });
+    }
+    world.quiesce();
+    assert!(world.walk_at_rest(PLAIN).iter().all(|view| view.slot.receive_count > 0));
+}
