@@ -330,7 +330,7 @@ impl Shard {
 
     fn takes_redriven(&self, from: QueueId, to: QueueId) -> bool {
         let is_from_fifo = self.queues.get(&from).is_some_and(Queue::is_fifo);
-        self.queues.get(&to).is_some_and(|queue| queue.takes_redriven(is_from_fifo))
+        from != to && self.queues.get(&to).is_some_and(|queue| queue.takes_redriven(is_from_fifo))
     }
 
     /// Takes messages that queues gave up into their dead-letter queues. Limits of the target do not hold here: a

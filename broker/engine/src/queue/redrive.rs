@@ -237,10 +237,9 @@ impl Queue {
     ) {
         let group = self.lanes.get(&id).and_then(|lane| lane.group.clone());
         let (source, priority) = (self.epoch.queue, priority_of(id));
-        match self.redrive_target(&slot, target) {
-            Some(target) => context.moves.push(Move { source, target, group, priority, slot, cause }),
-            None => self.keep_dead_letter(group.as_deref(), priority, slot, context),
-        }
+        // One without a target must not pass those before it that their target refuses.
+        let target = self.redrive_target(&slot, target).unwrap_or(source);
+        context.moves.push(Move { source, target, group, priority, slot, cause });
     }
 
     /// Where a message may go: to `target`, or to the queue that gave it up. In a FIFO queue only the latter: a message

@@ -525,3 +525,19 @@ fn a_slow_redrive_ends_soon_after_its_target() {
     assert_eq!((progress.is_running, progress.kept), (false, 10));
     world.finish();
 }
+
+#[test]
+fn a_fifo_group_that_stays_for_different_reasons_keeps_its_order() {
+    let (mut world, dead) = (World::new(), dead_letter_slot(FIFO).expect("a place with one"));
+    world.put_with_dead_letters(FIFO, DeadLetterRule::MaxReceiveCount(1));
+    world.send(FIFO, in_group("a", 1));
+    world.run(&Op::Receive { slot: FIFO, max: 1, max_bytes: u32::MAX, visibility_ms: Some(0) });
+    assert!(world.drain(FIFO, 16).is_empty());
+    // The source of the first is gone, and the second never had one.
+    world.send(dead, in_group("a", 1));
+    world.run(&Op::Remove { slot: FIFO });
+    world.run(&Op::Redrive { slot: dead, to: None, rate: None });
+    world.quiesce();
+    let stayed = world.drain(dead, 16);
+    assert!(stayed[0].body < stayed[1].body);
+}
