@@ -201,7 +201,7 @@ pub enum CatalogueRefusal {
     RedriveTargetMissing,
     /// Where one of the two queues is FIFO, messages only go back to the queue that gave them up.
     RedriveKind,
-    /// The queue is FIFO and has a dead-letter queue, so it is none itself.
+    /// No target is named, and the queue has a dead-letter queue, so it is none itself.
     RedriveOfSource,
     /// A slot is named twice, or is none.
     MembersWrong,

@@ -45,7 +45,7 @@ impl Catalogue {
     ) -> Applied {
         let old = self.find(name)?;
         let target = match target {
-            None if old.attributes.kind != QueueKind::Standard && old.attributes.dead_letter.is_some() => {
+            None if old.attributes.dead_letter.is_some() => {
                 return Err(CatalogueRefusal::RedriveOfSource);
             }
             None => None,

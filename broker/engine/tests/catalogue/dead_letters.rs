@@ -29,6 +29,16 @@ fn rows_of_different_times_make_no_circle() {
 }
 
 #[test]
+fn a_queue_that_has_a_dead_letter_queue_is_only_redriven_to_a_target() {
+    let mut catalogue = Catalogue::default();
+    for put in [create("dead"), Put { dead_letters: Some("dead"), ..create("source") }, create("other")] {
+        catalogue.apply(&put.into(), 0).0.unwrap();
+    }
+    assert_eq!(catalogue.apply(&redrive("source", None, 0), 0).0, Err(CatalogueRefusal::RedriveOfSource));
+    assert_eq!(catalogue.apply(&redrive("source", Some("other"), 0), 0).0, queue(1));
+}
+
+#[test]
 fn a_redrive_between_fifo_queues_only_goes_back() {
     let mut catalogue = Catalogue::default();
     let fifo = |name| Put { kind: FIFO, ..create(name) };
