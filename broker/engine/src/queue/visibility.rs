@@ -27,15 +27,14 @@ impl Queue {
         let Some(record) = lane.records.get(&sequence).copied() else { return VisibilityChange::Missing };
         let role = lane.role;
         let is_latest = message.generation == record.generation && message.generation > 0;
+        let has_place = self.may_lease(lane) && self.leased < self.attributes.max_in_flight;
         let since_ms = match record.state {
             State::Finished => return VisibilityChange::Missing,
             State::Leased { since_ms, until_ms } if is_latest && until_ms > context.stamp_ms => since_ms,
-            // Nobody else has it: its receiver may hide it once more, unless others took its place in the group.
+            // Nobody else has it: its receiver may hide it once more, unless others took its place.
             State::Leased { .. } if is_latest && stale == StaleHandle::Accept => context.stamp_ms,
             State::Waiting { .. } | State::Returned { .. }
-                if is_latest
-                    && stale == StaleHandle::Accept
-                    && (visibility_ms == 0 || self.may_lease(lane)) =>
+                if is_latest && stale == StaleHandle::Accept && (visibility_ms == 0 || has_place) =>
             {
                 context.stamp_ms
             }

@@ -560,3 +560,15 @@ fn a_follower_that_comes_too_late_counts_for_the_advice() {
     assert_eq!(world.counts(PLAIN).late_work_s, Some(45));
     world.finish();
 }
+
+#[test]
+fn a_late_receiver_cannot_hide_its_message_beyond_the_limit_in_flight() {
+    let mut world = World::new();
+    world.put(6, |attributes| (attributes.retry_backoff, attributes.max_in_flight) = (retry_backoff(6), 1));
+    world.send(6, plain(2));
+    let first = world.receive(6, 1).0[0].id;
+    world.now_ms += 30_000;
+    assert_eq!(world.take(6, 1), [1]);
+    let late = Command::ChangeVisibility { deliveries: vec![(first, 5_000)], stale: StaleHandle::Accept };
+    assert_eq!(world.apply(late).0, Outcome::VisibilityChanged(vec![VisibilityChange::NotInFlight]));
+}

@@ -73,7 +73,9 @@ impl Model {
             };
             let (was_crowded, reach_ms) = (queue.was_crowded, 43_200_000);
             let line = &queue.messages[at].line;
-            let may_be_full = queue.is_full(line, |other| matches!(other.state, State::Leased(_)));
+            let is_out = |other: &Message| matches!(other.state, State::Leased(_));
+            let may_be_full =
+                queue.is_full(line, is_out) || queue.count(is_out) >= queue.attributes.max_in_flight.into();
             let message = &mut queue.messages[at];
             let is_live = message.is_leased(now);
             if message.delivery != Some(*id) || !is_live && stale == StaleHandle::Refuse {
@@ -87,7 +89,7 @@ impl Model {
             if was_crowded && !is_live && *verdict == VisibilityChange::Missing {
                 continue;
             }
-            // Others of its group took its place.
+            // Others took its place.
             if may_be_full && *visibility_ms > 0 && !is_live && *verdict == VisibilityChange::NotInFlight {
                 continue;
             }
