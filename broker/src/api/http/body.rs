@@ -6,6 +6,7 @@ use std::task::Poll;
 
 use bytes::Bytes;
 use http_body_util::BodyExt;
+use hyper::Version;
 use hyper::body::Body;
 use hyper::header::EXPECT;
 use hyper::http::request::Parts;
@@ -55,7 +56,7 @@ where
         return Err(Error::TooLarge(max));
     }
     let result = {
-        let mut collected = pin!(collect(body, max, announced, caller));
+        let mut collected = pin!(collect(body, head.version, max, announced, caller));
         // Most bodies are there already; those need no timer.
         match poll_fn(|cx| Poll::Ready(collected.as_mut().poll(cx))).await {
             Poll::Ready(result) => result,
@@ -71,6 +72,7 @@ where
 
 async fn collect<B>(
     body: &mut B,
+    version: Version,
     max: usize,
     announced: Option<usize>,
     caller: &Caller,
@@ -82,7 +84,13 @@ where
     let mut taken = caller.begin_body();
     let mut joined = Vec::new();
     let bytes = loop {
-        let Some(frame) = body.frame().await else { break joined.into() };
+        let Some(frame) = body.frame().await else {
+            // hyper reports a stream that was reset with NO_ERROR like one that has ended.
+            if version == Version::HTTP_2 && !body.is_end_stream() {
+                return Err(Error::Broken);
+            }
+            break joined.into();
+        };
         let Ok(data) = frame.map_err(|_| Error::Broken)?.into_data() else { continue };
         let so_far = joined.len() + data.len();
         if so_far > max {

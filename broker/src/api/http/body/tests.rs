@@ -7,7 +7,9 @@ use std::task::Context;
 use std::time::Duration;
 
 use hyper::body::{Frame, SizeHint};
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use prometheus::IntCounter;
+use tokio::io::AsyncWriteExt;
 
 use super::super::callers::{Callers, Entered, Resource};
 use super::super::limits::BODY_BYTES_MAX;
@@ -181,4 +183,40 @@ async fn draining_ends() {
     let mut endless = Pieces::new(None, [Some(large), piece("x"), piece("y")]);
     drain(&mut endless).await;
     assert_eq!(endless.pieces.len(), 1);
+}
+
+/// What is read of a body that comes in these frames of HTTP/2, each its type, flags and payload.
+async fn read_http2(frames: &[(u8, u8, &[u8])]) -> Result<Bytes, Error> {
+    let encode = |stream: u8, &(kind, flags, payload): &(u8, u8, &[u8])| {
+        [&[0, 0, payload.len() as u8, kind, flags, 0, 0, 0, stream], payload].concat()
+    };
+    let (mut client, server) = tokio::io::duplex(4_096);
+    let (pass_on, mut requests) = tokio::sync::mpsc::unbounded_channel();
+    let service = hyper::service::service_fn(move |request| {
+        pass_on.send(request).unwrap();
+        std::future::pending::<Result<hyper::Response<String>, Infallible>>()
+    });
+    let builder = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
+    tokio::spawn(builder.serve_connection(TokioIo::new(server), service));
+    // Empty settings, and the head `POST http /`.
+    let start = [
+        b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".into(),
+        encode(0, &(4, 0, b"")),
+        encode(1, &(1, 4, b"\x83\x86\x84")),
+    ];
+    client.write_all(&start.concat()).await.unwrap();
+    let (head, mut body) = requests.recv().await.unwrap().into_parts();
+    for frame in frames {
+        client.write_all(&encode(1, frame)).await.unwrap();
+    }
+    super::read(&head, &mut body, 100, soon(), entered(100).caller()).await.map(|(bytes, _)| bytes)
+}
+
+#[tokio::test]
+async fn a_stream_that_is_reset_without_an_error_has_no_whole_body() {
+    let (data, last) = ((0, 0, &b"ab"[..]), (0, 1, &b"cd"[..]));
+    let (trailers, reset) = ((1, 5, &b"\0\x01a\x01b"[..]), (3, 0, &[0; 4][..]));
+    assert_eq!(read_http2(&[data, last]).await, Ok("abcd".into()));
+    assert_eq!(read_http2(&[data, trailers]).await, Ok("ab".into()));
+    assert_eq!(read_http2(&[data, reset]).await, Err(Error::Broken));
 }
