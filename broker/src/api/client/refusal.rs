@@ -47,7 +47,8 @@ impl Refusal<'_> {
             Self::Internal => cmq::Error::INTERNAL,
             Self::Foreign(foreign) => cmq::Error::foreign_page(&foreign),
             Self::Body(body::Error::Busy) => cmq::Error::retry(&body::Error::Busy),
-            Self::Body(_) => cmq::Error::unreadable("body"),
+            Self::Body(body::Error::TooLarge(_)) => cmq::Error::unreadable("body"),
+            Self::Body(error) => cmq::Error::unreadable("body").because(&error),
             Self::Method(method) => cmq::Error::method(method.as_str()),
         }
     }

@@ -317,7 +317,10 @@ async fn a_body_that_does_not_come_is_answered_in_its_time() {
     tokio::time::resume();
     let mut answer = String::new();
     timeout(SOON, slow.read_to_string(&mut answer)).await.unwrap().unwrap();
-    assert_eq!(object(&answer)["message"], "(10420)cannot parse body, or request size is more than 1MB");
+    assert_eq!(
+        object(&answer)["message"],
+        "(10420)cannot parse body, or request size is more than 1MB: the body did not come within 60 s"
+    );
 }
 
 #[tokio::test]
