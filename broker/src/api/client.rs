@@ -291,7 +291,7 @@ impl Port {
     ) -> Result<(Bytes, Option<Taken>), Refusal<'static>> {
         // Where calls are signed, a page of another site cannot make any.
         let refusal = if self.0.access.is_open()
-            && let Err(foreign) = pages::check(head, caller.peer())
+            && let Err(foreign) = pages::check_call(head, caller.peer())
         {
             Refusal::Foreign(foreign)
         } else {

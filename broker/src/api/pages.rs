@@ -5,7 +5,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use hyper::header::{HOST, HeaderName, ORIGIN, REFERER};
+use hyper::Method;
+use hyper::header::{HOST, HeaderName, ORIGIN, REFERER, USER_AGENT};
 use hyper::http::request::Parts;
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
@@ -58,6 +59,18 @@ pub(super) fn check(head: &Parts, peer: IpAddr) -> Result<(), Foreign> {
     check_page(head)?;
     let is_from_here = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
     if is_from_here.contains(&peer.to_canonical()) { check_host(head) } else { Ok(()) }
+}
+
+/// [`check`] for a port on which a GET changes things. A page can keep its name out of a GET, and browsers send `Sec-Fetch-Site` only
+/// by HTTPS and to the usual names of this machine. But a page cannot change the user agent for another site.
+pub(super) fn check_call(head: &Parts, peer: IpAddr) -> Result<(), Foreign> {
+    // All browsers have this word. `Mozilla` is in the agents of some SDKs and of PowerShell too.
+    let agent = head.headers.get(USER_AGENT).filter(|_| head.method == Method::GET);
+    let is_browser = agent.is_some_and(|agent| memchr::memmem::find(agent.as_bytes(), b"Gecko").is_some());
+    if is_browser && ![ORIGIN, REFERER, SEC_FETCH_SITE].iter().any(|name| head.headers.contains_key(name)) {
+        return Err(Foreign::Page("an unnamed site".to_owned()));
+    }
+    check(head, peer)
 }
 
 /// The host as the caller named it, with its port; empty where he named none.
@@ -150,6 +163,15 @@ mod tests {
         ] {
             assert!(check_page(&head(&[host, refused])).is_err(), "{refused:?}");
         }
+    }
+
+    #[test]
+    fn only_browsers_must_say_who_sent_them() {
+        let is_taken = |headers: &[_]| check_call(&head(headers), [10, 0, 0, 7].into()).is_ok();
+        let chrome = ("user-agent", "Mozilla/5.0 AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0");
+        assert!(!is_taken(&[chrome]));
+        assert!(is_taken(&[chrome, ("sec-fetch-site", "none")]));
+        assert!(is_taken(&[("user-agent", "Mozilla/5.0 (Windows NT 10.0; en-US) PowerShell/7.5.0")]));
     }
 
     #[test]

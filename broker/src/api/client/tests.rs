@@ -290,6 +290,10 @@ async fn pages_of_other_sites_may_not_call() {
     for (headers, foreign) in [
         ("host: localhost\r\norigin: http://evil.example\r\n", "requests of pages of http://evil.example"),
         ("host: localhost\r\nsec-fetch-site: cross-site\r\n", "requests of pages of another site"),
+        (
+            "host: 0.0.0.0:9324\r\nuser-agent: Mozilla/5.0 Gecko/20100101 Firefox/140.0\r\n",
+            "requests of pages of an unnamed site",
+        ),
         ("host: evil.example:9324\r\n", "the host evil.example:9324 is not"),
     ] {
         let request = format!(
