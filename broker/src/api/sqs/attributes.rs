@@ -40,6 +40,9 @@ impl GivenAttributes {
 pub(super) const VALUE_BYTES_MAX: usize = 8_192;
 pub(super) const POLICY: &str = "Policy";
 const ALLOW_POLICY: &str = "RedriveAllowPolicy";
+const KMS_KEY: &str = "KmsMasterKeyId";
+const KMS_REUSE: &str = "KmsDataKeyReusePeriodSeconds";
+const KMS_REUSE_DEFAULT: &str = "300";
 const SSE: &str = "SqsManagedSseEnabled";
 const THROUGHPUT: &str = "FifoThroughputLimit";
 /// Every attribute that a queue can have.
@@ -53,8 +56,8 @@ const NAMES: [&str; 22] = [
     "DelaySeconds",
     "FifoQueue",
     THROUGHPUT,
-    "KmsDataKeyReusePeriodSeconds",
-    "KmsMasterKeyId",
+    KMS_REUSE,
+    KMS_KEY,
     "LastModifiedTimestamp",
     "MaximumMessageSize",
     "MessageRetentionPeriod",
@@ -159,6 +162,9 @@ fn shown(queue: &QueueDescription, names: &Names) -> BTreeMap<&'static str, Stri
         (&queue.dead_letter_queue, attributes.dead_letter.map(|policy| policy.rule))
     {
         shown.insert("RedrivePolicy", RedrivePolicy::write(&names.arn(queue), count));
+    }
+    if queue.labels.get(KMS_KEY).is_some() {
+        shown.insert(KMS_REUSE, KMS_REUSE_DEFAULT.to_owned());
     }
     let stored = |name: &&'static str| Some((*name, queue.labels.get(name)?.to_owned()));
     shown.extend(NAMES.iter().filter_map(stored));

@@ -12,10 +12,12 @@ use serde_json::Value;
 use super::super::Context;
 use super::super::error::{Error, Kind};
 use super::super::redrive::{AllowPolicy, RedrivePolicy};
-use super::{ALLOW_POLICY, SSE, THROUGHPUT, Texts, VALUE_BYTES_MAX, unknown_attribute};
+use super::{
+    ALLOW_POLICY, KMS_KEY, KMS_REUSE, KMS_REUSE_DEFAULT, SSE, THROUGHPUT, Texts, VALUE_BYTES_MAX,
+    unknown_attribute,
+};
 use crate::service::types::{QueueDescription, ServiceError};
 
-const KMS_KEY: &str = "KmsMasterKeyId";
 /// A FIFO queue as it is where nothing else is said.
 const FIFO: QueueKind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
 
@@ -209,8 +211,8 @@ impl Changes {
                 self.keep(name, value, "");
             }
             KMS_KEY => self.keep(name, value, ""),
-            "KmsDataKeyReusePeriodSeconds" => {
-                self.keep(name, &number(name, value, 60..=86_400)?.to_string(), "300");
+            KMS_REUSE => {
+                self.keep(name, &number(name, value, 60..=86_400)?.to_string(), KMS_REUSE_DEFAULT);
             }
             SSE => self.keep(name, if boolean(name, value)? { "true" } else { "false" }, "false"),
             _ => return Err(unknown_attribute(name)),

@@ -48,7 +48,7 @@ async fn attributes_come_back_as_they_were_set() {
         ("SqsManagedSseEnabled", "False", json!("false")),
         ("KmsMasterKeyId", "alias/aws/sqs", json!("alias/aws/sqs")),
         ("KmsDataKeyReusePeriodSeconds", "60", json!("60")),
-        ("KmsDataKeyReusePeriodSeconds", "300", Value::Null),
+        ("KmsDataKeyReusePeriodSeconds", "300", json!("300")),
     ] {
         queue.call("SetQueueAttributes", json!({"Attributes": {name: value}})).await;
         assert_eq!(queue.attribute(name).await, shown, "{name}");
