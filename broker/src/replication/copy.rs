@@ -22,7 +22,7 @@ use super::driver::Driver;
 use super::group::hold::{Captured, Progress};
 use super::keys::{KeyPrefix, after};
 use super::runtime::{NodeHandle, QueryError, Token};
-use super::{GroupId, NodeId, Reply, Request};
+use super::{GroupId, NodeId, Reply, Request, body};
 use crate::storage::disk::DiskStore;
 use crate::storage::{Part, ScanLimit, Store, StoreError, Tree};
 use relay::Borrowed;
@@ -308,12 +308,7 @@ impl OwnCopy {
                         }
                         None => Phase::Done,
                     };
-                    let bodies = rows.into_iter().filter(|(key, _)| place(key).1 > 0);
-                    let body = |(key, row): (Bytes, Bytes)| match row.is_empty() {
-                        true => Err(CopyError::NotWhole),
-                        false => Ok((Tree::Log, stripped(&key), row)),
-                    };
-                    let page: Vec<Row> = bodies.map(body).collect::<Result<_, _>>()?;
+                    let page = self.checked_bodies(rows)?;
                     self.bodies = self.bodies.saturating_sub(page.len() as u64);
                     page
                 }
@@ -323,6 +318,21 @@ impl OwnCopy {
                 return Ok(Some(rows));
             }
         }
+    }
+
+    /// The bodies among rows of the log. A damaged one must fail the backup, or it would replace older ones that are sound.
+    fn checked_bodies(&self, rows: Vec<(Bytes, Bytes)>) -> Result<Vec<Row>, CopyError> {
+        let mut bodies = Vec::new();
+        for (key, row) in rows {
+            let Some(at) = KeyPrefix::body_of(&key) else { continue };
+            if row.is_empty() {
+                return Err(CopyError::NotWhole);
+            }
+            body::check(&row, &|| self.prefix.body_name(at))
+                .inspect_err(|error| self.node.store().note_failure(error))?;
+            bodies.push((Tree::Log, stripped(&key), row));
+        }
+        Ok(bodies)
     }
 
     async fn scan(&self, tree: Tree, from: Bytes, to: Bytes) -> Result<Part, CopyError> {

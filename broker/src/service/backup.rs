@@ -123,8 +123,8 @@ mod tests {
         bodies
     }
 
-    #[tokio::test]
-    async fn a_body_that_is_missing_fails_the_backup() {
+    /// Why a backup fails after the row of a body was changed or deleted.
+    async fn failure_after(change: fn(Vec<u8>) -> Option<Vec<u8>>) -> String {
         let dir = tempfile::tempdir().unwrap();
         let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
         node.service.create_queue("q", QueueAttributes::default(), Default::default(), None).await.unwrap();
@@ -135,17 +135,31 @@ mod tests {
                 DiskStore::open(&Options::new(dir.path(), MemoryBudget::split(64 << 20).unwrap())).unwrap();
             let rows =
                 store.scan(Tree::Log, &[0, 1], &[0, 2], ScanLimit { rows: 100, bytes: 1 << 20 }).unwrap();
-            let (key, _) = rows.into_iter().find(|(key, _)| KeyPrefix::body_of(key).is_some()).unwrap();
+            let (key, row) = rows.into_iter().find(|(key, _)| KeyPrefix::body_of(key).is_some()).unwrap();
             let committer = Committer::start(store.clone(), Box::new(drop)).unwrap();
-            committer.submit(Batch {
-                number: store.last_batch() + 1,
-                writes: vec![Write::Delete(Tree::Log, key)],
-            });
+            let mut writes = vec![Write::Delete(Tree::Log, key.clone())];
+            writes.extend(change(row.into()).map(|row| Write::Put(Tree::Log, key, row.into())));
+            committer.submit(Batch { number: store.last_batch() + 1, writes });
         }
         let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
         let (to, _blocks) = tokio::sync::mpsc::channel(100);
-        let error = node.service.begin_backup().await.unwrap().make(&to).await.unwrap_err().to_string();
+        node.service.begin_backup().await.unwrap().make(&to).await.unwrap_err().to_string()
+    }
+
+    #[tokio::test]
+    async fn a_body_that_is_missing_fails_the_backup() {
+        let error = failure_after(|_| None).await;
         assert!(error.starts_with("shard 1 lacks the bodies of 1 of its messages"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_body_that_was_damaged_before_it_reached_the_disk_fails_the_backup() {
+        let error = failure_after(|mut row| {
+            *row.last_mut()? ^= 1;
+            Some(row)
+        })
+        .await;
+        assert!(error.contains("checksum mismatch in a message body"), "{error}");
     }
 
     #[tokio::test]
