@@ -73,7 +73,15 @@ impl DiskStore {
 
     /// Moves everything that was written so far.
     pub(super) fn move_all(&self) -> Result<(), StoreError> {
+        if self.is_nearly_full() {
+            // The new life then takes an emptied file, and not the room that the moves need.
+            self.move_ended_lives()?;
+        }
         self.begin_new_life()?;
+        self.move_ended_lives()
+    }
+
+    fn move_ended_lives(&self) -> Result<(), StoreError> {
         let written = self.recent().written_life();
         while self.recent().oldest_life() < written {
             self.move_oldest(&mut Pace::at_once())?;

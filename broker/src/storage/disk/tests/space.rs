@@ -42,3 +42,15 @@ fn space_comes_back_while_the_process_runs() {
     let left = driven.scan(Tree::Log, &key(0), &key(rows), ScanLimit { rows: 1000, bytes: 1 << 20 }).unwrap();
     assert_eq!(left.len(), 100);
 }
+
+#[test]
+fn moving_all_on_a_nearly_full_volume_needs_no_further_file_of_the_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = DiskStore::open(&options(dir.path())).unwrap();
+    store.commit(&[Batch { number: 1, writes: vec![put(1, 10)] }]).unwrap();
+    store.begin_new_life().unwrap();
+    // A third file cannot be made.
+    std::fs::create_dir(log_dir(dir.path()).join("00000002.log")).unwrap();
+    store.space().note(24 << 20);
+    store.move_all().unwrap();
+}
