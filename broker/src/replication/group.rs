@@ -103,7 +103,7 @@ struct Lead {
     growth_index: u64,
     /// Calls of other nodes that came.
     seen: SeenCalls,
-    /// Those of them that know a newer catalogue than this node.
+    /// Those of them that know a newer catalogue than this node, and when they came, in monotonic milliseconds.
     early: Vec<(NodeId, PeerCall, u64)>,
 }
 

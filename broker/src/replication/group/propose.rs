@@ -70,7 +70,7 @@ impl<T: Token> Group<T> {
             Some(Rejection::Busy) => {
                 shared.answer(caller, Reply::Busy("too many requests of this queue wait for the disk"));
             }
-            None => self.push(caller, work, shared),
+            None => self.push(caller, work, shared.world.monotonic_ms, shared),
         }
     }
 
@@ -94,17 +94,17 @@ impl<T: Token> Group<T> {
             return;
         }
         if call.revision > shared.catalogue_revision && self.id != GroupId::CATALOGUE {
-            self.lead.early.push((from, call, shared.patience_ms()));
+            self.lead.early.push((from, call, shared.world.monotonic_ms));
             return;
         }
-        self.admit_call(from, call, shared);
+        self.admit_call(from, call, shared.world.monotonic_ms, shared);
     }
 
-    fn admit_call(&mut self, from: NodeId, call: PeerCall, shared: &mut Shared<T>) {
+    fn admit_call(&mut self, from: NodeId, call: PeerCall, came_ms: u64, shared: &mut Shared<T>) {
         let PeerCall { term, number, work, .. } = call;
         match self.refusal(&work, shared) {
             Some(rejection) => shared.send(from, self.id, PeerBody::Rejected { term, number, rejection }),
-            None => self.push(Caller::Elsewhere(CallId { node: from, number }), work, shared),
+            None => self.push(Caller::Elsewhere(CallId { node: from, number }), work, came_ms, shared),
         }
     }
 
@@ -113,12 +113,12 @@ impl<T: Token> Group<T> {
         self.drop_late_calls(shared.world.monotonic_ms);
         let known = shared.catalogue_revision;
         let ready = self.lead.early.extract_if(.., |(_, call, _)| call.revision <= known).collect::<Vec<_>>();
-        ready.into_iter().for_each(|(from, call, _)| self.admit_call(from, call, shared));
+        ready.into_iter().for_each(|(from, call, came_ms)| self.admit_call(from, call, came_ms, shared));
     }
 
     /// Drops those of them whose callers have given up.
     fn drop_late_calls(&mut self, now_ms: u64) {
-        self.lead.early.retain(|(.., until_ms)| now_ms < *until_ms);
+        self.lead.early.retain(|(.., came_ms)| now_ms < came_ms + CALL_WITHIN_MS);
     }
 
     fn refusal(&self, work: &Work, shared: &Shared<T>) -> Option<Rejection> {
@@ -134,7 +134,7 @@ impl<T: Token> Group<T> {
         (is_send(work) && !self.has_room(shared)).then_some(Rejection::DiskFull)
     }
 
-    fn push(&mut self, caller: Caller<T>, work: Work, shared: &Shared<T>) {
+    fn push(&mut self, caller: Caller<T>, work: Work, came_ms: u64, shared: &Shared<T>) {
         let wait_ms = match caller {
             Caller::Elsewhere(_) if work.is_receive() => Some(RECEIVE_WAIT_MS),
             Caller::Elsewhere(_) if is_send(&work) => Some(SEND_WAIT_MS),
@@ -153,7 +153,7 @@ impl<T: Token> Group<T> {
                     _ => 0,
                 };
                 let mut operation = Operation::new(caller, command, bodies, message_bytes);
-                operation.until_ms = wait_ms.map(|wait_ms| shared.world.monotonic_ms + wait_ms);
+                operation.until_ms = wait_ms.map(|wait_ms| came_ms + wait_ms);
                 self.pending.push(operation);
             }
         }

@@ -329,6 +329,26 @@ fn a_call_waits_until_the_leader_has_the_catalogue_that_it_rests_on() {
 }
 
 #[test]
+fn a_receive_that_waited_for_the_catalogue_too_long_hides_nothing() {
+    let (mut cluster, [leader, follower, _]) = Cluster::of_three();
+    cluster.send(SHARD);
+    cluster.deaf = Some((leader, GroupId::CATALOGUE));
+    cluster.pass(5_000);
+    cluster.ask_at(follower, Request::Catalogue(creation("new")));
+    // Only a repetition of the call arrives.
+    cluster.calls = Some(Vec::new());
+    let receive = Receive { queue: QueueId(0), max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+    assert_eq!(cluster.ask_at(follower, Request::Receive { ticket: 0, receive }), None);
+    cluster.pass(1_500);
+    cluster.calls = None;
+    cluster.pass(2_000);
+    assert!(matches!(cluster.replies[..], [Reply::Unknown | Reply::Busy(_)]), "{:?}", cluster.replies);
+    cluster.deaf = None;
+    cluster.pass(1_000);
+    assert_eq!(cluster.node(leader).driver.counts(QueueId(0)).in_flight, 0);
+}
+
+#[test]
 fn a_shard_that_is_far_behind_the_catalogue_refuses_no_queue() {
     const QUEUES: u32 = 5_000;
     let mut bench = Bench::new(1);
