@@ -265,6 +265,22 @@ impl Queue {
         })
     }
 
+    /// See [`crate::shard::Shard::rank_after`].
+    pub(crate) fn rank_after(&self, mut taken: u64) -> u8 {
+        if self.is_fifo() {
+            return 0;
+        }
+        let lowest = rank_of(DEFAULT_LANE);
+        for (rank, _, id) in self.ready.iter().take_while(|(rank, ..)| *rank < lowest) {
+            let lane = &self.lanes[id];
+            match taken.checked_sub(lane.tail - lane.fresh + (lane.returned() + lane.parked()) as u64) {
+                Some(left) => taken = left,
+                None => return *rank,
+            }
+        }
+        lowest
+    }
+
     /// How many messages receives can get now, or a few more: what its group holds back does not count.
     pub(crate) fn available(&self) -> u64 {
         let active = (self.stored - self.in_flight - self.delayed).min(self.room());

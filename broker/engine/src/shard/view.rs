@@ -117,6 +117,11 @@ impl Shard {
         self.queues.get(&queue)?.next(stamp_ms)
     }
 
+    /// The [`Next::rank`] that is left when receives have taken so many messages, about: delayed ones may count as ready.
+    pub fn rank_after(&self, queue: QueueId, taken: u64) -> Option<u8> {
+        self.queues.get(&queue).map(|queue| queue.rank_after(taken))
+    }
+
     /// How many messages receives can get now, or a few more; fewer than are ready where message groups hold some back.
     pub fn available(&self, queue: QueueId) -> u64 {
         self.queues.get(&queue).map_or(0, Queue::available)

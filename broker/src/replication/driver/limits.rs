@@ -64,6 +64,12 @@ impl<T: Token> Driver<T> {
         claimed.map_or(available.max(1), |claimed| available.saturating_sub(*claimed))
     }
 
+    /// How urgent the first message of a shard is that no receive is about to take. None: no receive is on its way.
+    pub(super) fn unclaimed_rank(&self, queue: QueueId, at: usize) -> Option<u8> {
+        let group = &self.groups[at];
+        group.machine.shard()?.rank_after(queue, *self.shared.claims.get(&(queue, group.id))?)
+    }
+
     /// For a receive of up to `wanted` messages from a shard: how many it may ask for, and how many it is likely to take.
     pub(super) fn claim(&self, queue: QueueId, at: usize, wanted: u16) -> (u16, u64) {
         let (group, room) = (&self.groups[at], self.headroom(queue));

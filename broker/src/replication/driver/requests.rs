@@ -301,7 +301,7 @@ impl<T: Token> Driver<T> {
             let candidate = Candidate {
                 holds_back: self.groups[at].holds_back_receives(&self.shared),
                 is_claimed: self.unclaimed(queue, at) == 0,
-                rank: next.rank,
+                rank: self.unclaimed_rank(queue, at).unwrap_or(next.rank),
                 order: sent_ms,
                 at,
             };

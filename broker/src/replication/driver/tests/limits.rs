@@ -134,3 +134,28 @@ fn a_send_goes_by_the_retention_that_was_set_a_moment_ago() {
     let replies = bench.settle(vec![Input::Request(0, send(120_000, None)), persisted]);
     assert!(matches!(&replies[..], [Reply::Sent(..)]), "{replies:?}");
 }
+
+/// Asks the same several times in one turn, and gives all messages that come.
+fn receive_at_once(bench: &mut Bench, times: u64, receive: Receive) -> Vec<Received> {
+    let inputs = (1..=times).map(|ticket| Input::Request(0, Request::Receive { ticket, receive }));
+    let messages = |reply| match reply {
+        Reply::Received(messages) => messages,
+        other => panic!("{other:?}"),
+    };
+    bench.settle(inputs.collect()).into_iter().flat_map(messages).collect()
+}
+
+#[test]
+fn receives_of_one_turn_take_the_urgent_messages_of_all_shards() {
+    let mut bench = with_queue(QueueAttributes::default());
+    // The size tells the priority.
+    for (count, priority) in [(5, 0), (1, 5), (2, 9)] {
+        let message = NewMessage { priority, bytes: 1 + u32::from(priority), ..MESSAGE };
+        (0..3).for_each(|_| bench.send_like(QUEUE, count, message.clone()));
+    }
+    let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+    let received = receive_at_once(&mut bench, 8, receive);
+    let mut priorities = Vec::from_iter(received.iter().map(|it| it.delivery.bytes - 1));
+    priorities.sort_unstable();
+    assert_eq!(priorities, [5, 5, 9, 9, 9, 9, 9, 9]);
+}
