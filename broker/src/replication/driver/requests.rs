@@ -294,7 +294,8 @@ impl<T: Token> Driver<T> {
                 continue;
             };
             if followed == Some(group.id) {
-                return Some(at).filter(|_| self.has_leases_left(queue));
+                // The first try has claimed the room for both.
+                return Some(at);
             }
             let sent_ms = next.sent_ms.saturating_add(if is_led { 0 } else { LEAD_OF_LOCAL_MS });
             let chance = self.shared.random() >> if is_led { LEAD_OF_LOCAL_BITS } else { 0 };

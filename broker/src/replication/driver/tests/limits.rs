@@ -159,3 +159,12 @@ fn receives_of_one_turn_take_the_urgent_messages_of_all_shards() {
     priorities.sort_unstable();
     assert_eq!(priorities, [5, 5, 9, 9, 9, 9, 9, 9]);
 }
+
+#[test]
+fn a_repeat_is_not_kept_out_by_the_claim_of_its_first_try() {
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 1, ..QueueAttributes::default() });
+    bench.ask(send(0, Some(GroupId(1))));
+    let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: Some(7) };
+    assert_eq!(receive_at_once(&mut bench, 2, receive).len(), 2);
+}
