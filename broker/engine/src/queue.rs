@@ -281,15 +281,15 @@ impl Queue {
         lowest
     }
 
-    /// How many messages receives can get now, or a few more: what its group holds back does not count.
-    pub(crate) fn available(&self) -> u64 {
+    /// See [`crate::shard::Shard::available`].
+    pub(crate) fn available(&self, receives: u64) -> u64 {
         let active = (self.stored - self.in_flight - self.delayed).min(self.room());
-        let of_group = match self.attributes.group_max_in_flight {
-            _ if self.is_fifo() => 1,
-            Some(limit) if !self.has_ready_without_group() => u64::from(limit),
-            _ => return active,
-        };
-        active.min(of_group.saturating_mul(self.ready.len() as u64))
+        let lanes = self.ready.len() as u64;
+        match self.attributes.group_max_in_flight {
+            _ if self.is_fifo() && lanes <= receives => 0,
+            Some(limit) if !self.has_ready_without_group() => active.min(lanes.saturating_mul(limit.into())),
+            _ => active,
+        }
     }
 
     /// Whether a standard queue has messages ready that have no group. Their lanes are the first and the last ones, and those that a

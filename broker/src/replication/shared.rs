@@ -46,6 +46,14 @@ pub(crate) struct Refresh<T> {
     pub(crate) otherwise: Reply,
 }
 
+/// The receives of a queue that are on their way through the log of a shard.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Claims {
+    pub(crate) receives: u64,
+    /// How many they are likely to take.
+    pub(crate) messages: u64,
+}
+
 /// A change that the catalogue did, and that is answered when the shards have it too: a delete, purge, rewind or redrive.
 #[derive(Debug)]
 pub(crate) struct WaitingChange<T> {
@@ -82,8 +90,7 @@ pub(crate) struct Shared<T> {
     /// Queues in which something may have become ready.
     pub(crate) woken: BTreeSet<QueueId>,
     pub(super) waiters: Waiters<T>,
-    /// Messages of a queue that receives on their way through the log of a shard will take.
-    pub(super) claims: BTreeMap<(QueueId, GroupId), u64>,
+    pub(super) claims: BTreeMap<(QueueId, GroupId), Claims>,
     /// The attempt ids of these receives, each with its shard.
     pub(super) attempts: BTreeMap<(QueueId, u128), GroupId>,
     /// Receives that were stopped by a bound and go on at once.
@@ -268,8 +275,9 @@ impl<T> Shared<T> {
             && let Some(claimed) = self.claims.get_mut(&(waiter.queue, shard))
             && !faults::is_active(Fault::ClaimKept)
         {
-            *claimed -= messages;
-            if *claimed == 0 {
+            claimed.receives -= 1;
+            claimed.messages -= messages;
+            if claimed.receives == 0 {
                 self.claims.remove(&(waiter.queue, shard));
             }
         }

@@ -123,8 +123,10 @@ impl Shard {
     }
 
     /// How many messages receives can get now, or a few more; fewer than are ready where message groups hold some back.
-    pub fn available(&self, queue: QueueId) -> u64 {
-        self.queues.get(&queue).map_or(0, Queue::available)
+    ///
+    /// Of a FIFO queue all that wait count, as long as a group is left after `receives` receives have locked one each.
+    pub fn available(&self, queue: QueueId, receives: u64) -> u64 {
+        self.queues.get(&queue).map_or(0, |queue| queue.available(receives))
     }
 
     /// Until when a receive with this attempt id gets the messages of an earlier one, as things are at `stamp_ms`; None: it

@@ -53,34 +53,27 @@ impl<T: Token> Driver<T> {
     /// Messages of a queue that receives on their way will take.
     fn claimed(&self, queue: QueueId) -> u64 {
         let claims = self.shared.claims.range((queue, GroupId(0))..=(queue, GroupId(u16::MAX)));
-        claims.map(|(_, messages)| messages).sum()
+        claims.map(|(_, claimed)| claimed.messages).sum()
     }
 
     /// Messages of a shard that no receive is about to take. The first receive is worth a try in any case: it may end what is due.
     pub(super) fn unclaimed(&self, queue: QueueId, at: usize) -> u64 {
         let group = &self.groups[at];
-        let available = group.machine.shard().map_or(0, |shard| shard.available(queue));
-        let claimed = self.shared.claims.get(&(queue, group.id));
-        claimed.map_or(available.max(1), |claimed| available.saturating_sub(*claimed))
+        let claimed = self.shared.claims.get(&(queue, group.id)).copied().unwrap_or_default();
+        let available = group.machine.shard().map_or(0, |shard| shard.available(queue, claimed.receives));
+        available.saturating_sub(claimed.messages).max(u64::from(claimed.receives == 0))
     }
 
     /// How urgent the first message of a shard is that no receive is about to take. None: no receive is on its way.
     pub(super) fn unclaimed_rank(&self, queue: QueueId, at: usize) -> Option<u8> {
         let group = &self.groups[at];
-        group.machine.shard()?.rank_after(queue, *self.shared.claims.get(&(queue, group.id))?)
+        group.machine.shard()?.rank_after(queue, self.shared.claims.get(&(queue, group.id))?.messages)
     }
 
     /// For a receive of up to `wanted` messages from a shard: how many it may ask for, and how many it is likely to take.
     pub(super) fn claim(&self, queue: QueueId, at: usize, wanted: u16) -> (u16, u64) {
-        let (group, room) = (&self.groups[at], self.headroom(queue));
-        let max = self.leases_left(queue, room.as_ref()).clamp(1, wanted.into());
-        // Of a FIFO queue, one message of each group counts as available, and a receive may get those behind it too.
-        let is_fifo = room.is_some_and(|room| room.is_fifo);
-        let counts = group.machine.shard().filter(|_| is_fifo).and_then(|shard| shard.counts(queue));
-        let claimed = self.shared.claims.get(&(queue, group.id)).copied().unwrap_or(0);
-        let left =
-            counts.map_or_else(|| self.unclaimed(queue, at), |counts| counts.active.saturating_sub(claimed));
-        (max as u16, left.clamp(1, max))
+        let max = self.leases_left(queue, self.headroom(queue).as_ref()).clamp(1, wanted.into());
+        (max as u16, self.unclaimed(queue, at).clamp(1, max))
     }
 
     /// How many messages the next receive may ask for.
@@ -96,7 +89,7 @@ impl<T: Token> Driver<T> {
     /// Whether a standard queue holds messages back because as many are out as may be.
     pub(super) fn is_at_flight_limit(&self, queue: QueueId) -> bool {
         let claimed = self.claimed(queue);
-        let available = self.shard_machines().map(|shard| shard.available(queue)).sum::<u64>();
+        let available = self.shard_machines().map(|shard| shard.available(queue, 0)).sum::<u64>();
         let is_reached = |room: Headroom| !room.is_fifo && room.leases <= claimed && available > claimed;
         self.headroom(queue).is_some_and(is_reached)
             || self.shard_machines().any(|shard| shard.is_at_flight_limit(queue))

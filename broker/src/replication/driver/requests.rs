@@ -485,7 +485,9 @@ impl<T: Token> Driver<T> {
         };
         let group = &mut self.groups[at];
         waiter.claim = Some((group.id, claim));
-        *self.shared.claims.entry((queue, group.id)).or_default() += claim;
+        let claimed = self.shared.claims.entry((queue, group.id)).or_default();
+        claimed.receives += 1;
+        claimed.messages += claim;
         self.shared.attempts.extend(waiter.attempt.map(|attempt| ((queue, attempt), group.id)));
         let message_bytes = self.shared.sizes.of(queue);
         let max_bytes = waiter.needs_bytes.max(receive_bytes(waiter.max, message_bytes));

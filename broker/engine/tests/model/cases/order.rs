@@ -128,7 +128,7 @@ fn a_group_has_only_so_many_in_flight() {
     world.send(6, in_group("busy", 4));
     world.send(6, delayed(in_group("busy", 3), 1_000));
     world.send(6, in_group("quiet", 1));
-    let available = |world: &World| world.replica.shard.available(world.queue(6));
+    let available = |world: &World| world.replica.shard.available(world.queue(6), 0);
     assert_eq!(available(&world), 4, "two of each group at most");
     let busy = |found: &[Delivery]| found.iter().filter(|one| one.id.lane.0 == 2).count();
     let first = world.receive(6, 10).0;

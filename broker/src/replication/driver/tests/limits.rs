@@ -168,3 +168,17 @@ fn a_repeat_is_not_kept_out_by_the_claim_of_its_first_try() {
     let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: Some(7) };
     assert_eq!(receive_at_once(&mut bench, 2, receive).len(), 2);
 }
+
+#[test]
+fn long_polls_take_the_groups_of_a_fifo_queue_with_one_commit() {
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    let mut bench = with_queue(QueueAttributes { kind, ..QueueAttributes::default() });
+    for group in 0..10 {
+        let messages = vec![NewMessage { group: Some(group.to_string().into()), ..MESSAGE }; 16];
+        let bodies = vec![Bytes::from_static(b"x"); 16];
+        bench.ask(Request::Send { queue: QUEUE, messages, bodies, home: Some(GroupId(1)) });
+    }
+    let (batch, _) = bench.turn((1..=10).map(|ticket| receive(ticket, 10_000)).collect()).batch.unwrap();
+    let persisted = bench.write(batch);
+    assert_eq!(bench.turn(vec![persisted]).replies.len(), 10);
+}
