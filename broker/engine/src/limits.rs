@@ -64,7 +64,7 @@ pub const REWINDS_MAX: usize = 16;
 /// Redrives of a queue that are remembered, with the latest one: as many as SQS lists.
 pub const REDRIVES_MAX: usize = 10;
 /// Parts of the rewind time over which the deleted messages of a queue are spread: a rewind looks at the messages of one
-/// part at most that it does not bring back.
+/// segment at most that it does not bring back. A segment that began with few messages may span several parts.
 pub const KEPT_SPANS: u64 = 32;
 /// Lanes of deleted messages that a queue keeps at most; about 3 KiB of memory each.
 pub const KEPT_SEGMENTS_MAX: usize = 64;
