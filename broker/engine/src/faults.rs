@@ -1,9 +1,23 @@
 //! Bugs put in on purpose, so that tests can prove that the simulator finds them. Without the feature `test-faults` every
 //! question here is a constant `false`.
 
-/// A bug that a test can switch on for its thread.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fault {
+/// Makes the type and its list together, so that no bug is left out of the search.
+macro_rules! faults {
+    ($($(#[$doc:meta])* $name:ident,)*) => {
+        /// A bug that a test can switch on for its thread.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Fault {
+            $($(#[$doc])* $name,)*
+        }
+
+        impl Fault {
+            /// All of them.
+            pub const ALL: &[Self] = &[$(Self::$name,)*];
+        }
+    };
+}
+
+faults! {
     /// Clients are answered before the entry is on disk.
     AnswerBeforeSync,
     /// An entry is applied a second time after a restart.
@@ -142,81 +156,6 @@ pub enum Fault {
     EngineRaisedEarly,
     /// A checkpoint leaves out which engine version rules.
     EngineForgotten,
-}
-
-impl Fault {
-    /// All of them.
-    pub const ALL: &[Self] = &[
-        Self::AnswerBeforeSync,
-        Self::ApplyTwice,
-        Self::StaleLease,
-        Self::VoteAfterLostDisk,
-        Self::TailIgnored,
-        Self::KeptRowsAfterTruncation,
-        Self::ReadUncommittedBody,
-        Self::DeadLetterLate,
-        Self::GroupUnlocked,
-        Self::GroupUnlimited,
-        Self::PriorityIgnored,
-        Self::ShortDeduplication,
-        Self::ScopeAlwaysQueue,
-        Self::ScopeAlwaysGroup,
-        Self::BackoffIgnored,
-        Self::CheckpointWithoutRecords,
-        Self::BodyDeletedEarly,
-        Self::VoteBeforeSync,
-        Self::LeadBeforeSync,
-        Self::ShortSnapshot,
-        Self::KeptBodies,
-        Self::ForgottenWaiter,
-        Self::LeaseEndsEarly,
-        Self::LostDeadLetter,
-        Self::SourceForgotten,
-        Self::RewindMoved,
-        Self::RewindForgets,
-        Self::RewindAgain,
-        Self::PurgeLeaves,
-        Self::RemovedComesBack,
-        Self::ReturnedHides,
-        Self::RedriveLoses,
-        Self::RedrivesForgotten,
-        Self::VisibilityKept,
-        Self::FollowsStale,
-        Self::FollowerForgotten,
-        Self::AttemptForgotten,
-        Self::ClosedTakes,
-        Self::ClosingUnfenced,
-        Self::RetainDeletes,
-        Self::EmptyUnconfirmed,
-        Self::NewShardsUnasked,
-        Self::NewShardsOfFounders,
-        Self::CallOfOtherTerm,
-        Self::CallUnnamed,
-        Self::CallRepeatedEarly,
-        Self::NumberUsedAgain,
-        Self::OutgoingVotersForgotten,
-        Self::SnapshotWithOldMembers,
-        Self::PromotedEarly,
-        Self::JointForEver,
-        Self::CommitWrittenLate,
-        Self::FoundedTwice,
-        Self::ShardUnasked,
-        Self::LeadUnconfirmed,
-        Self::RoundAskedOnce,
-        Self::ClaimKept,
-        Self::NameUnconfirmed,
-        Self::PurgeAnsweredEarly,
-        Self::CatalogueInParts,
-        Self::HungLeaderStays,
-        Self::WitnessVotes,
-        Self::StrippedTooLong,
-        Self::FilledEarly,
-        Self::FinishedBodiesFetched,
-        Self::LogCutShort,
-        Self::OneWordStops,
-        Self::EngineRaisedEarly,
-        Self::EngineForgotten,
-    ];
 }
 
 #[cfg(feature = "test-faults")]
