@@ -41,7 +41,7 @@ use super::pulse::Pulses;
 use super::reads::Reads;
 use super::shared::Shared;
 use super::sizes::Sizes;
-use super::snapshot::Moves;
+use super::snapshot::Activity;
 use super::tails::Tails;
 use super::upgrade::Upgrade;
 use super::waiters::Waiters;
@@ -208,7 +208,7 @@ impl<T: Token> Driver<T> {
             pulses: Pulses::of(config.node),
             fitness: Fitness::default(),
             stuck_ms: None,
-            snapshot_moves: Moves::default(),
+            snapshot_activity: Activity::default(),
             damage: None,
             read_bytes: Arc::default(),
             writes: Vec::new(),

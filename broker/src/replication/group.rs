@@ -486,7 +486,7 @@ impl<T: Token> Group<T> {
             PeerBody::SnapshotAck(ack) => {
                 let now_ms = shared.world.monotonic_ms;
                 if self.sending.get_mut(&from).is_some_and(|sending| sending.acknowledge(ack, now_ms)) {
-                    shared.snapshot_moves.note(from, now_ms);
+                    shared.snapshot_activity.note(from, now_ms);
                 }
                 Ok(())
             }

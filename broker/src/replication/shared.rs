@@ -19,7 +19,7 @@ use super::placement::Placement;
 use super::pulse::{DiskState, PRESENT_MS, Pulses};
 use super::reads::Reads;
 use super::sizes::Sizes;
-use super::snapshot::Moves;
+use super::snapshot::Activity;
 use super::upgrade::Upgrade;
 use super::waiters::{Waiter, Waiters};
 use super::{GroupId, NodeId, Output, PeerBody, PeerMessage, Reply, Token, World};
@@ -75,7 +75,7 @@ pub(crate) struct Shared<T> {
     pub(crate) fitness: Fitness,
     /// When this node last had no room for entries or a snapshot that the others go on from, monotonic milliseconds.
     pub(crate) stuck_ms: Option<u64>,
-    pub(crate) snapshot_moves: Moves,
+    pub(crate) snapshot_activity: Activity,
     /// Damage that this node could go on with, and when it was met, until the driver has decided.
     pub(crate) damage: Option<(StoreError, u64)>,
     /// Bytes of entries that were read from the disk in this turn. Raft owns the logs that count them.
@@ -237,7 +237,7 @@ impl<T> Shared<T> {
             Caller::Client(_) => self.returned.push(call),
             Caller::Receive(waiter) => {
                 self.release_claim(&waiter);
-                self.wait_on(waiter, true);
+                self.retry(waiter);
             }
         }
     }
@@ -283,16 +283,18 @@ impl<T> Shared<T> {
         }
     }
 
+    /// A receive was stopped by a bound, and goes on at once. It keeps its memory, for which it may have waited long.
+    pub(crate) fn retry(&mut self, mut waiter: Waiter<T>) {
+        waiter.claim = None;
+        self.retries.push(waiter);
+    }
+
     /// A receive found nothing: it waits on at its old place, or its time is over.
-    pub(crate) fn wait_on(&mut self, mut waiter: Waiter<T>, is_partial: bool)
+    pub(crate) fn wait_on(&mut self, mut waiter: Waiter<T>)
     where
         T: Token,
     {
         waiter.claim = None;
-        if is_partial {
-            // It keeps its memory, for which it may have waited long.
-            return self.retries.push(waiter);
-        }
         waiter.token.release();
         if waiter.deadline_ms <= self.world.monotonic_ms || self.is_stopping {
             self.answer_empty(waiter);

@@ -100,9 +100,9 @@ pub enum Receipt {
 
 /// When a snapshot from or to each node last got further, monotonic milliseconds.
 #[derive(Debug, Default)]
-pub(crate) struct Moves(BTreeMap<NodeId, u64>);
+pub(crate) struct Activity(BTreeMap<NodeId, u64>);
 
-impl Moves {
+impl Activity {
     pub(crate) fn note(&mut self, node: NodeId, now_ms: u64) {
         self.0.retain(|_, moved_ms| now_ms < *moved_ms + SILENCE_MS);
         self.0.insert(node, now_ms);
@@ -357,7 +357,7 @@ impl Receiving {
         }
     }
 
-    /// Takes a sign by [`Moves`] that the sender was there.
+    /// Takes a sign by [`Activity`] that the sender was there.
     pub(crate) fn hear(&mut self, moved_ms: u64) {
         self.heard_ms = self.heard_ms.max(moved_ms);
     }

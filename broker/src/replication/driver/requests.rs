@@ -529,7 +529,7 @@ impl<T: Token> Driver<T> {
         for waiter in std::mem::take(&mut self.shared.retries) {
             match self.choose_for(&waiter) {
                 Some(at) => self.forward(waiter, at),
-                None => self.shared.wait_on(waiter, false),
+                None => self.shared.wait_on(waiter),
             }
         }
         if std::mem::take(&mut self.shared.leadership_changed) {

@@ -298,7 +298,11 @@ impl<T: Token> Group<T> {
                     if !has_more && waiter.deadline_ms <= shared.world.monotonic_ms {
                         waiter.misses.push(self.id);
                     }
-                    shared.wait_on(waiter, has_more);
+                    if has_more {
+                        shared.retry(waiter)
+                    } else {
+                        shared.wait_on(waiter)
+                    }
                     return Ok(());
                 }
                 deliveries
@@ -355,7 +359,7 @@ impl<T: Token> Group<T> {
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
         if rows.iter().all(Bytes::is_empty) {
-            shared.wait_on(waiter, true);
+            shared.retry(waiter);
             return Ok(());
         }
         if rows.iter().any(Bytes::is_empty) {

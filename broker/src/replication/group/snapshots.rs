@@ -77,7 +77,7 @@ impl<T: Token> Group<T> {
         let last = taken.map_err(|error| unreadable(self.id, error))?;
         if receiving.bytes > before {
             self.copied_bytes += receiving.bytes - before;
-            shared.snapshot_moves.note(from, shared.world.monotonic_ms);
+            shared.snapshot_activity.note(from, shared.world.monotonic_ms);
         }
         shared.must_sync = true;
         let ack = receiving.ack();
@@ -113,7 +113,7 @@ impl<T: Token> Group<T> {
         let Some(receiving) = self.receiving.as_mut().filter(|_| !is_installing) else { return };
         // One that does not fit waits for no turn, and its room is needed.
         if self.refused.is_none() || shared.world.has_room {
-            receiving.hear(shared.snapshot_moves.last_ms(receiving.from));
+            receiving.hear(shared.snapshot_activity.last_ms(receiving.from));
         }
         if receiving.is_over(applied, shared.world.monotonic_ms) {
             self.abandon_receiving(shared);
@@ -252,7 +252,7 @@ impl<T: Token> Group<T> {
                 continue;
             }
             let (now_ms, ahead_max) = (shared.world.monotonic_ms, PAGES_AHEAD.div_ceil(snapshots));
-            sending.hear(shared.snapshot_moves.last_ms(*peer));
+            sending.hear(shared.snapshot_activity.last_ms(*peer));
             let status = loop {
                 match sending.step(&*shared.store, now_ms, shared.persisted_batch, ahead_max) {
                     Ok(Step::Send(mut page)) => {

@@ -189,7 +189,7 @@ fn a_snapshot_that_waits_for_its_turn_outlasts_a_moment_without_room() {
             cluster.pass(SILENCE_MS / 2);
             for (node, other) in [(LEADER, BEHIND), (BEHIND, LEADER)] {
                 let BenchOf { driver, world, .. } = cluster.node(node);
-                driver.shared.snapshot_moves.note(other, world.monotonic_ms);
+                driver.shared.snapshot_activity.note(other, world.monotonic_ms);
             }
         }
     };
@@ -217,7 +217,7 @@ fn a_snapshot_that_did_not_fit_begins_again_after_a_pause_that_doubles() {
         cluster.pass(SILENCE_MS / 2);
         // Others that still move do not keep it.
         let BenchOf { driver, world, .. } = cluster.node(BEHIND);
-        driver.shared.snapshot_moves.note(LEADER, world.monotonic_ms);
+        driver.shared.snapshot_activity.note(LEADER, world.monotonic_ms);
         cluster.pass(SILENCE_MS / 2);
         cluster.take_pages();
         // What it had received is deleted.
