@@ -18,6 +18,7 @@ use crate::backup::BackupArgs;
 use crate::inspect::InspectArgs;
 use crate::peers::PeerAddress;
 use crate::repair::RepairArgs;
+use crate::replication::driver::FAREWELL_MS;
 use crate::replication::upgrade::UPGRADE_WAIT_HOURS;
 use crate::restore::RestoreArgs;
 use crate::service::{Rates, Rules, Waits};
@@ -183,6 +184,9 @@ pub struct Config {
     /// Format of the log.
     #[arg(long, env = "CMQ_LOG_FORMAT", value_enum, default_value = "text")]
     pub log_format: LogFormat,
+    /// Milliseconds for which a broker that has left its cluster still serves. No flag sets it: tests shorten it.
+    #[arg(skip = FAREWELL_MS)]
+    pub farewell_ms: u64,
 }
 
 /// A flag's value.

@@ -55,6 +55,8 @@ pub const TICK_MS: u64 = 50;
 const TICKS_MAX: u64 = 3;
 /// Milliseconds after which rows that nobody waits for are written.
 const FLUSH_MS: u64 = 1_000;
+/// The usual `farewell_ms` of a node.
+pub(crate) const FAREWELL_MS: u64 = 30_000;
 /// Bytes of entries that one batch for the disk may have, about.
 pub(super) const BATCH_BYTES: usize = 64 << 20;
 /// Bytes of log that the shards of a node keep for members that are behind.
@@ -149,7 +151,7 @@ impl Config {
             snapshot_page_bytes: 1 << 20,
             // A node whose disk hangs again and again gets few back.
             calm_ms: 60_000,
-            farewell_ms: 30_000,
+            farewell_ms: FAREWELL_MS,
             engines: ENGINE_VERSIONS,
             upgrade_wait_ms: super::upgrade::UPGRADE_WAIT_HOURS * 3_600_000,
             is_clock_manual: false,

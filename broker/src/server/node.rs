@@ -186,6 +186,7 @@ fn open(
         members: peers.as_ref().map_or_else(|| alone.members.clone(), Peers::members),
         cluster_id: config.cluster_id,
         upgrade_wait_ms: config.upgrade_wait * 3_600_000,
+        farewell_ms: config.farewell_ms,
         accepts_loss: peers.as_ref().is_some_and(|peers| peers.meeting.members.accepts_loss()),
         seed: u64::from_be_bytes(random()?),
         body_bytes: budget.head_cache as usize,

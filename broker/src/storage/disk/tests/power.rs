@@ -38,7 +38,7 @@ fn try_files(dir: &Path) -> std::io::Result<Files> {
                 let mut bytes = std::fs::read(&path)?;
                 if path.extension().is_some_and(|extension| extension == "jnl") {
                     // fjall allocates it ahead, and we write nothing into it.
-                    assert!(bytes.iter().all(|byte| *byte == 0), "fjall's journal is in use");
+                    assert!(bytes == vec![0; bytes.len()], "fjall's journal is in use");
                     bytes.clear();
                 }
                 found.insert(name, bytes);

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use clap::Parser;
 use cmq_admin::{BrokerInfo, Member, MembersAnswer, MembersRequest};
 use cmq_broker::api::admin::testing::BY;
-use cmq_broker::config::Cli;
+use cmq_broker::config::{Cli, Config};
 use cmq_harness::process::Ports;
 use cmq_operator::admin::CallError;
 use serde_json::{Value, json};
@@ -21,14 +21,14 @@ use crate::broker::{Brokers, Process, Volume};
 
 /// The arguments of a broker, a line each; set for the processes that are only that.
 const ARGUMENTS: &str = "CMQ_CONTRACT_BROKER";
-/// Everything that is ordered is done by then, on a busy machine too. A broker that leaves has 30 seconds to end.
+/// Everything that is ordered is done by then, on a busy machine too.
 const SOON: Duration = Duration::from_secs(180);
 
 #[test]
 #[ignore = "a broker of the test below"]
 fn only_a_broker() {
     let Ok(arguments) = env::var(ARGUMENTS) else { return };
-    cmq_broker::server::run(Cli::parse_from(arguments.lines()).serve);
+    cmq_broker::server::run(Config { farewell_ms: 3_000, ..Cli::parse_from(arguments.lines()).serve });
 }
 
 /// A broker in a process of its own.
