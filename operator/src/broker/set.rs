@@ -103,10 +103,12 @@ pub(super) async fn ensure(
     keep_restarted_at(&mut template, set);
     // What a person asked for in vain is not tried again because the operator changed: it would fail, and stop the upgrade of all
     // other Brokers. Template and spec each keep the refusal while the other one changes.
-    if let Some(Rollback { template: refused, spec: Some(spec), .. }) = &mut view.memory.refused
-        && (*refused == wanted || *spec == asked(model, &template))
-    {
-        (*refused, *spec) = (wanted.clone(), asked(model, &template));
+    if let Some(Rollback { template: refused, spec: Some(spec), .. }) = &mut view.memory.refused {
+        if *refused == wanted || *refused == image(&template) {
+            *spec = asked(model, &template);
+        } else if *spec == asked(model, &template) {
+            refused.clone_from(&wanted);
+        }
     }
     let memory = view.memory.clone();
     // An image that nobody could pull is not tried again because something else changed.
@@ -352,7 +354,7 @@ impl Roller<'_> {
         (memory.template, memory.attempt) = (None, None);
         let has_new_default =
             model.spec.image.is_none() && broker_image(&self.template) != broker_image(&good);
-        let is_spec_to_blame = !(is_bad_image || memory.upgrade || has_new_default);
+        let is_spec_to_blame = !(memory.upgrade || has_new_default);
         let spec = is_spec_to_blame.then(|| asked(model, &self.template));
         let restart_at = note(&self.template, RESTART_AT).cloned();
         memory.refused = Some(Rollback { template: refused, why: why.to_owned(), spec, restart_at });

@@ -288,6 +288,23 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[single]),
     Scenario::new(
+        "an init container that nobody could pull is not tried again by an upgrade",
+        &[|world| world.upgrade("registry.test/cmq-broker:2")],
+        |world| {
+            assert_eq!(stuck(world), ["a"]);
+            assert!(same_pod(world, "a-cmq-0") && !same_pod(world, "b-cmq-0") && !same_pod(world, "c-cmq-0"));
+        },
+    )
+    .after(&[
+        single,
+        |world| {
+            let containers = json!([{ "name": "prepare", "image": "registry.test/tools:bad" }]);
+            set(world, "Broker", "a", "/spec/podTemplate/spec/initContainers", containers);
+        },
+        remember_pods,
+        |world| set(world, "Broker", "a", "/spec/memory", json!("256Mi")),
+    ]),
+    Scenario::new(
         "an order to restart that was taken back is taken away",
         &[
             |world| set(world, "Broker", SINGLE[0], "/spec/placement", json!({ "priorityClassName": "missing" })),
