@@ -126,6 +126,11 @@ impl Attempt {
 }
 
 impl Memory {
+    /// Whether the template of this hash was taken back.
+    pub(super) fn refuses(&self, template: &str) -> bool {
+        self.refused.as_ref().is_some_and(|refused| refused.template == template)
+    }
+
     /// The annotations.
     pub(super) fn annotations(&self) -> BTreeMap<String, String> {
         let refused = self.refused.as_ref();
@@ -219,8 +224,7 @@ pub(super) fn step(
     if set.current.is_empty() && !pods.is_empty() {
         return Step::Wait;
     }
-    let refused = set.memory.refused.as_ref().is_some_and(|refused| refused.template == wanted);
-    if set.memory.template.as_deref() != Some(wanted) && !refused {
+    if set.memory.template.as_deref() != Some(wanted) && !set.memory.refuses(wanted) {
         return Step::Begin;
     }
     if !set.observed {

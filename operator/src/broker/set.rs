@@ -75,7 +75,7 @@ pub(super) async fn ensure(
         // Checked before: only a change of the operator itself could bring it here.
         kube::Error::Service(message.into())
     })?;
-    let wanted = digest(&template);
+    let mut wanted = digest(&template);
     let Some(set) = &observed.set else {
         if !may_start && observed.pods.is_empty() {
             return Ok(Done::waiting());
@@ -100,7 +100,6 @@ pub(super) async fn ensure(
         context.metrics.resize("done");
         return Ok(Done::waiting());
     }
-    keep_restarted_at(&mut template, set);
     // What a person asked for in vain is not tried again because the operator changed: it would fail, and stop the upgrade of all
     // other Brokers. Template and spec each keep the refusal while the other one changes.
     if let Some(Rollback { template: refused, spec: Some(spec), .. }) = &mut view.memory.refused {
@@ -116,6 +115,13 @@ pub(super) async fn ensure(
     {
         refused.template.clone_from(&wanted);
     }
+    // Without pods, a template at once becomes the one to go back to. So the image of a new version waits for pods that try it.
+    if pods == 0 && model.spec.image.is_none() && model.restore.is_none() && !view.memory.refuses(&wanted) {
+        let current = revision(context, model.namespace, &view.current).await?;
+        keep_broker_image(&mut template, &current.unwrap_or_else(|| live(set)));
+        wanted = digest(&template);
+    }
+    keep_restarted_at(&mut template, set);
     let mut staying: Vec<_> = observed.pods.iter().filter(|pod| pod.ordinal < pods).cloned().collect();
     // Of pods that are equally broken, the roll takes the first.
     staying.sort_by_key(|pod| observed.loses_volume(pod.ordinal));
@@ -545,6 +551,14 @@ pub(super) fn restores(set: &StatefulSet) -> bool {
 pub(super) fn restart_at(set: &StatefulSet) -> Option<&str> {
     let refused = set.annotations().get(roll::REFUSED_RESTART);
     refused.or(note(&set.spec.as_ref()?.template, RESTART_AT)).map(String::as_str)
+}
+
+fn keep_broker_image(template: &mut PodTemplateSpec, of: &PodTemplateSpec) {
+    let mut containers = template.spec.iter_mut().flat_map(|spec| &mut spec.containers);
+    let broker = containers.find(|container| container.name == names::CONTAINER);
+    if let Some((broker, kept)) = broker.zip(broker_image(of)) {
+        broker.image = Some(kept.clone());
+    }
 }
 
 fn keep_restarted_at(template: &mut PodTemplateSpec, set: &StatefulSet) {

@@ -111,6 +111,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[three]),
     Scenario::new(
+        "a stopped Broker tries an upgrade when it starts",
+        &[
+            |world| world.upgrade("registry.test/cmq-broker:bad"),
+            |world| set(world, "Broker", "bus", "/spec/stopped", json!(false)),
+        ],
+        is_taken_back,
+    )
+    .after(&[three, |world| set(world, "Broker", "bus", "/spec/stopped", json!(true))]),
+    Scenario::new(
         "the order to restart is taken away",
         &[|world| annotate(world, "Broker", "bus", "cmq.dev/restart-at", json!(null))],
         |world| {

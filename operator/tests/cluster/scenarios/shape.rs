@@ -274,16 +274,20 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[single, remember_pods]),
     Scenario::new(
-        "a change that was taken back is not tried again by an upgrade",
+        "a change that was taken back is not tried again by an upgrade or a stop",
         &[
             |world| set(world, "Broker", SINGLE[0], "/spec/placement", json!({ "priorityClassName": "missing" })),
             |world| set(world, "Broker", SINGLE[0], "/spec/shards", json!(2)),
             remember_pods,
             |world| world.upgrade("registry.test/cmq-broker:2"),
+            |world| {
+                assert!(same_pod(world, "a-cmq-0") && !same_pod(world, "b-cmq-0") && !same_pod(world, "c-cmq-0"));
+                set(world, "Broker", SINGLE[0], "/spec/stopped", json!(true));
+            },
+            |world| set(world, "Broker", SINGLE[0], "/spec/stopped", json!(false)),
         ],
         |world| {
             assert_eq!(condition(world, "Broker", SINGLE[0], "Ready"), "True RolloutStuck");
-            assert!(same_pod(world, "a-cmq-0") && !same_pod(world, "b-cmq-0") && !same_pod(world, "c-cmq-0"));
         },
     )
     .after(&[single]),
