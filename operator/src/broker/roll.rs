@@ -38,6 +38,8 @@ pub(super) const REFUSED_RESTART: &str = "cmq.dev/refused-restart";
 const ATTEMPT: &str = "cmq.dev/attempt";
 /// On the StatefulSet: generation of the Broker that it was last made to fit.
 const GENERATION: &str = "cmq.dev/broker-generation";
+/// On the StatefulSet: hash of what that generation asked of the pods.
+const POD_INPUTS: &str = "cmq.dev/pod-inputs-hash";
 /// On the StatefulSet: its pods change because the operator did, and do not serve yet.
 pub(super) const UPGRADE: &str = "cmq.dev/upgrade";
 
@@ -65,6 +67,8 @@ pub(super) struct Memory {
     pub(super) refused: Option<Rollback>,
     /// Generation of the Broker that the StatefulSet was last made to fit.
     pub(super) generation: Option<String>,
+    /// Hash of what that generation asked of the pods.
+    pub(super) pod_inputs: Option<String>,
     /// Whether pods change because the operator did.
     pub(super) upgrade: bool,
     /// The pod that tries the new revision.
@@ -141,6 +145,7 @@ impl Memory {
             (REFUSED_SPEC, refused.and_then(|refused| refused.spec.clone())),
             (REFUSED_RESTART, refused.and_then(|refused| refused.restart_at.clone())),
             (GENERATION, self.generation.clone()),
+            (POD_INPUTS, self.pod_inputs.clone()),
             (UPGRADE, self.upgrade.then(|| "true".to_owned())),
             (ATTEMPT, self.attempt.as_ref().map(|Attempt { removed, pod }| format!("{removed} {pod}"))),
         ];
@@ -175,6 +180,7 @@ impl SetView {
                     restart_at: note(REFUSED_RESTART),
                 }),
                 generation: note(GENERATION),
+                pod_inputs: note(POD_INPUTS),
                 upgrade: note(UPGRADE).is_some(),
                 attempt: note(ATTEMPT).as_deref().and_then(Attempt::parse),
             },

@@ -258,10 +258,16 @@ impl Roller<'_> {
         (0..self.pods).any(|ordinal| self.serves(ordinal))
     }
 
+    /// Whether a person changed what the spec asks of the pods. The hash alone may also change with the version of the operator.
+    fn spec_changes_pods(&self) -> bool {
+        let memory = &self.view.memory;
+        memory.generation != generation(self.broker) && memory.pod_inputs != Some(pod_inputs(self.model))
+    }
+
     /// Whether a change would come from a new version of the operator alone, and so has to wait for its turn.
     fn is_upgrade(&self) -> bool {
         // Whoever asked for a restore asked for its end too.
-        let is_asked = self.view.memory.generation != generation(self.broker)
+        let is_asked = self.spec_changes_pods()
             || note(&live(self.set), RESTART_AT) != note(&self.template, RESTART_AT)
             || restores(self.set);
         // One that does not serve has nothing to lose, and must not hold up the others.
@@ -303,11 +309,12 @@ impl Roller<'_> {
         match step {
             Step::Begin => {
                 // An upgrade that is tried again on order still holds up the other Brokers.
-                let is_retry = memory.upgrade && memory.generation == generation(broker) && self.any_serves();
+                let is_retry = memory.upgrade && !self.spec_changes_pods() && self.any_serves();
                 *memory = Memory {
                     template: Some(self.wanted.clone()),
                     upgrade: self.is_upgrade() || is_retry,
                     generation: generation(broker),
+                    pod_inputs: Some(pod_inputs(model)),
                     ..Memory::default()
                 };
                 form.template = self.template.clone();
@@ -331,6 +338,7 @@ impl Roller<'_> {
             Step::GoBack(trouble) => self.go_back(trouble, &mut form, memory).await?,
             Step::Settled if waits.is_none() && memory.refused.is_none() => {
                 (memory.generation, memory.upgrade) = (generation(broker), false);
+                memory.pod_inputs = Some(pod_inputs(model));
                 if was_rolling(broker) {
                     context.metrics.rollout("done");
                 }
@@ -374,6 +382,11 @@ impl Roller<'_> {
 /// The generation of a Broker, as the StatefulSet remembers it.
 fn generation(broker: &Broker) -> Option<String> {
     broker.metadata.generation.map(|generation| generation.to_string())
+}
+
+/// Hash of what the spec asks of the pods.
+fn pod_inputs(model: &Model<'_>) -> String {
+    digest(&pod::inputs(model))
 }
 
 /// Takes the turn to change the pods as a new version of the operator wants them; else says that this Broker has to wait.
@@ -493,10 +506,10 @@ async fn create(
         None => None,
     };
     // Pods that are there keep their revision; whatever else is wanted rolls afterwards.
-    let generation = generation(broker);
+    let (generation, pod_inputs) = (generation(broker), Some(pod_inputs(model)));
     let (template, memory) = match around {
         Some(found) => (found, Memory::default()),
-        None => (template, Memory { template: Some(wanted), generation, ..Memory::default() }),
+        None => (template, Memory { template: Some(wanted), generation, pod_inputs, ..Memory::default() }),
     };
     // Whoever runs may have the only copy, also if nobody says so now.
     let running = observed.pods.last().map_or(0, |pod| pod.ordinal + 1);

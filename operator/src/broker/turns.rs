@@ -1,5 +1,5 @@
 //! Which Broker may take what a new version of the operator changes: one after the other, and none after one whose pods did not
-//! serve with it. Changes of a spec wait for nobody.
+//! serve with it. What a spec changes of the pods waits for nobody.
 
 use std::collections::BTreeSet;
 

@@ -89,6 +89,13 @@ pub fn template(model: &Model<'_>) -> Result<PodTemplateSpec, String> {
     Ok(PodTemplateSpec { metadata: Some(metadata(model)), spec: Some(spec) })
 }
 
+/// All that [`template`] takes from the spec, except for a restore. A change of anything else asks for no new pods.
+pub fn inputs(model: &Model<'_>) -> Value {
+    let spec = model.spec;
+    let image = (&spec.image, spec.image_pull_policy, &spec.image_pull_secrets);
+    json!([image, spec.resources, spec.placement, spec.pod_template, config::settings(model), secrets(model)])
+}
+
 fn object(spec: &PodSpec) -> Map<String, Value> {
     match serde_json::to_value(spec) {
         Ok(Value::Object(map)) => map,

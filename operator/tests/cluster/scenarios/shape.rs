@@ -323,15 +323,20 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[single]),
     Scenario::new(
-        "an upgrade that fails is tried again on order",
+        "an upgrade that fails is tried again on order, and not for more shards",
         &[
             |world| world.upgrade("registry.test/cmq-broker:bad"),
             |world| pause_others(world, false),
+            |world| SINGLE[..2].iter().for_each(|name| set(world, "Broker", name, "/spec/shards", json!(2))),
             |world| annotate(world, "Broker", SINGLE[0], "cmq.dev/restart-at", json!("now")),
+            |world| {
+                assert_eq!(stuck(world), ["a"]);
+                assert!(same_pod(world, "b-cmq-0") && same_pod(world, "c-cmq-0"));
+                set(world, "Broker", "c", "/spec/memory", json!("256Mi"));
+            },
         ],
         |world| {
-            assert_eq!(stuck(world), ["a"]);
-            assert!(same_pod(world, "b-cmq-0") && same_pod(world, "c-cmq-0"));
+            assert_eq!(stuck(world), ["a", "c"], "a change of the pods waits for nobody");
         },
     )
     .after(&[single, remember_pods, |world| pause_others(world, true)]),
