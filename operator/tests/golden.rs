@@ -55,7 +55,8 @@ fn children(broker: &Broker) -> String {
     ];
     texts.extend(all.network_policy.iter().map(yaml));
     texts.extend(all.pod_monitor.iter().map(yaml));
-    let cron_job = broker.spec.backup.as_ref().map(|backup| build::backup::cron_job(&model, backup).unwrap());
+    let cron_job =
+        broker.spec.backup.as_ref().map(|backup| build::backup::cron_job(&model, backup, None).unwrap());
     texts.extend(cron_job.iter().map(yaml));
     texts.extend(all.certificates.iter().map(yaml));
     texts.push(yaml(&stateful_set::stateful_set(&model, form)));

@@ -241,9 +241,7 @@ async fn extras(
     outcome: &mut Outcome<'_>,
 ) {
     let note = |error: Error| error.sort().unwrap_or_else(|error| Refusal::of_failure(&error));
-    let spec = &served.image_in(model.spec);
-    let of_backups = Model { spec, cluster_id: model.cluster_id.clone(), replaced_volume: None, ..*model };
-    match backup::ensure(context, broker, &of_backups).await {
+    match backup::ensure(context, broker, model, served.pod.as_ref()).await {
         Ok(schedule) => outcome.schedule = Some(schedule),
         Err(error) => outcome.notes.push(note(error.into())),
     }

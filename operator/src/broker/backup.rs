@@ -4,7 +4,7 @@ use cmq_crds::broker::backup::{Backup, Place};
 use cmq_crds::broker::{Broker, BrokerSpec};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodSpec, Secret};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use kube::api::ListParams;
@@ -25,7 +25,12 @@ const STARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 pub(super) type Schedule = Result<(), Refusal>;
 
 /// Applies or removes the CronJob. What is wrong with it holds up nothing else.
-pub(super) async fn ensure(context: &Context, broker: &Broker, model: &Model<'_>) -> kube::Result<Schedule> {
+pub(super) async fn ensure(
+    context: &Context,
+    broker: &Broker,
+    model: &Model<'_>,
+    served: Option<&PodSpec>,
+) -> kube::Result<Schedule> {
     let client = &context.client;
     let secrets = context.api::<Secret>(model.namespace);
     let certificate = names::backup_tls_secret(model.name);
@@ -41,7 +46,7 @@ pub(super) async fn ensure(context: &Context, broker: &Broker, model: &Model<'_>
     }
     // A Job that cannot start would hold up those of a corrected spec.
     let backup = Backup { suspend: backup.suspend || missing.is_some(), ..backup.clone() };
-    let refused = match cron_job(model, &backup) {
+    let refused = match cron_job(model, &backup, served) {
         Ok(wanted) => apply::child(client, broker, wanted).await.err().map(|error| Error::from(error).sort()),
         Err(problem) => Some(Ok(Refusal::new(Reason::Invalid, problem))),
     };

@@ -1,12 +1,12 @@
 //! The last revision with which all pods served. It is not what the spec says while a change waits, rolls, or was taken back.
 
-use cmq_crds::broker::{Broker, BrokerSpec};
-use cmq_crds::reference::{SecretKeyRef, SecretRef};
+use cmq_crds::broker::Broker;
+use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{Container, PodSpec, SecretVolumeSource};
+use k8s_openapi::api::core::v1::{PodSpec, SecretVolumeSource};
 use kube::ResourceExt;
 
-use super::build::pod::{ACCESS_VOLUME, CLIENT_TLS_VOLUME};
+use super::build::pod::{ACCESS_VOLUME, CLIENT_TLS_VOLUME, broker_of};
 use super::observe::Observed;
 use super::roll::SetView;
 use super::set;
@@ -17,7 +17,8 @@ use crate::names;
 /// What access keys and backups need to know of it.
 #[derive(Default)]
 pub(super) struct Served {
-    pod: Option<PodSpec>,
+    /// The spec of its pods.
+    pub(super) pod: Option<PodSpec>,
     /// Whether pods take any call, though the spec names access keys.
     pub(super) is_open: bool,
 }
@@ -35,19 +36,6 @@ impl Served {
         }
         // Pods are created in this revision. A StatefulSet without pods moves it on as soon as its controller sees a new template.
         is_stopped && (self.is_open || self.pod.as_ref().is_some_and(is_open))
-    }
-
-    /// A spec with the image of this revision, and with what lets a node pull it.
-    pub(super) fn image_in(&self, spec: &BrokerSpec) -> BrokerSpec {
-        let mut spec = spec.clone();
-        if let Some(broker) = self.pod.as_ref().and_then(container) {
-            spec.image.clone_from(&broker.image);
-            let policy = broker.image_pull_policy.as_deref();
-            spec.image_pull_policy = policy.and_then(|policy| serde_json::from_value(policy.into()).ok());
-            let secrets = self.pod.iter().flat_map(|pod| pod.image_pull_secrets.iter().flatten());
-            spec.image_pull_secrets = secrets.map(|secret| SecretRef { name: secret.name.clone() }).collect();
-        }
-        spec
     }
 }
 
@@ -112,12 +100,8 @@ pub(crate) async fn former_secrets(context: &Context, broker: &Broker) -> kube::
 }
 
 fn is_open(pod: &PodSpec) -> bool {
-    let mut variables = container(pod).into_iter().flat_map(|broker| broker.env.iter().flatten());
+    let mut variables = broker_of(pod).into_iter().flat_map(|broker| broker.env.iter().flatten());
     !variables.any(|variable| variable.name == "CMQ_ACCESS_KEYS")
-}
-
-fn container(pod: &PodSpec) -> Option<&Container> {
-    pod.containers.iter().find(|container| container.name == names::CONTAINER)
 }
 
 #[cfg(test)]

@@ -29,11 +29,12 @@ const RETRIES: i32 = 5;
 /// Seconds that a Job may take, for it holds up the next: twice what a broker gives to a backup.
 const JOB_SECONDS_MAX: i64 = 2 * 3_600;
 
-/// The CronJob of a Broker. It starts nothing while there is nothing to back up.
+/// The CronJob of a Broker. It starts nothing while there is nothing to back up. Jobs follow the pods that last `served`, if any
+/// did: the spec may ask for what cannot run.
 ///
 /// # Errors
 /// With what is wrong in the overrides of the pods.
-pub fn cron_job(model: &Model<'_>, backup: &Backup) -> Result<CronJob, String> {
+pub fn cron_job(model: &Model<'_>, backup: &Backup, served: Option<&PodSpec>) -> Result<CronJob, String> {
     let labels = Some(labels::of_backups(model.name));
     // Each further pod would store one more backup, and delete none.
     let not_pruned = PodFailurePolicyRule {
@@ -49,7 +50,7 @@ pub fn cron_job(model: &Model<'_>, backup: &Backup) -> Result<CronJob, String> {
         active_deadline_seconds: Some(JOB_SECONDS_MAX),
         backoff_limit: Some(RETRIES),
         pod_failure_policy: Some(PodFailurePolicy { rules: vec![not_pruned] }),
-        template: template(model, backup)?,
+        template: template(model, backup, served)?,
         ..JobSpec::default()
     };
     Ok(CronJob {
@@ -70,9 +71,10 @@ pub fn cron_job(model: &Model<'_>, backup: &Backup) -> Result<CronJob, String> {
 }
 
 /// Its pod has what lets those of the brokers run in this cluster, and none of their Secrets.
-fn template(model: &Model<'_>, backup: &Backup) -> Result<PodTemplateSpec, String> {
+fn template(model: &Model<'_>, backup: &Backup, served: Option<&PodSpec>) -> Result<PodTemplateSpec, String> {
     let PodTemplateSpec { metadata, spec } = pod::template(model)?;
-    let (mut metadata, brokers) = (metadata.unwrap_or_default(), spec.unwrap_or_default());
+    let (mut metadata, brokers) =
+        (metadata.unwrap_or_default(), served.cloned().or(spec).unwrap_or_default());
     metadata.labels.get_or_insert_default().extend(labels::of_backups(model.name));
     let Reach { folder, variables, volume, mount } = reach(&backup.place, BACKUP);
     let tls_dir = format!("{CONFIG_DIR}/{TLS_VOLUME}");
@@ -91,8 +93,11 @@ fn template(model: &Model<'_>, backup: &Backup) -> Result<PodTemplateSpec, Strin
                 .into(),
         )
     };
+    let Container { image, image_pull_policy, .. } = pod::broker_of(&brokers).cloned().unwrap_or_default();
     let container = Container {
         name: BACKUP.into(),
+        image,
+        image_pull_policy,
         args: Some(args),
         env: Some(variables).filter(|variables| !variables.is_empty()),
         resources: Some(ResourceRequirements {

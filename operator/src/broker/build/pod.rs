@@ -177,6 +177,11 @@ fn spec(model: &Model<'_>) -> PodSpec {
     }
 }
 
+/// The container of a pod in which the broker runs.
+pub fn broker_of(pod: &PodSpec) -> Option<&Container> {
+    pod.containers.iter().find(|container| container.name == CONTAINER)
+}
+
 /// Whether the pods of a template begin with a backup.
 pub fn restores(template: &PodTemplateSpec) -> bool {
     let before = template.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten());

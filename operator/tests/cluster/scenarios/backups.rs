@@ -35,10 +35,16 @@ fn job(world: &World, name: &str, status: Value) {
     ended.expect("it is there");
 }
 
-/// The image of the next Job.
-fn image(world: &World) -> Value {
+/// The spec of the next Job's pod.
+fn next_pod(world: &World) -> Value {
     let job = &get(world, "CronJob", "orders-cmq")["spec"]["jobTemplate"];
-    job["spec"]["template"]["spec"]["containers"][0]["image"].clone()
+    job["spec"]["template"]["spec"].clone()
+}
+
+fn runs_with(world: &World, image: &str, nodes: Value) {
+    let pod = next_pod(world);
+    assert_eq!(pod["containers"][0]["image"], image);
+    assert_eq!(pod["nodeSelector"], nodes);
 }
 
 /// Both objects serve, and show this reason where users look first.
@@ -100,17 +106,18 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[orders, credentials, to_s3]),
     Scenario::new(
-        "backups are made with the image that serves",
+        "backups are made with the image and on the nodes that serve",
         &[
             |world| {
-                set(world, "Queue", "orders", "/spec/broker/image", json!("registry.test/cmq-broker:bad"))
+                set(world, "Queue", "orders", "/spec/broker/image", json!("registry.test/cmq-broker:bad"));
+                set(world, "Queue", "orders", "/spec/broker/placement/nodeSelector", json!({ "pool": "b" }));
             },
             |world| {
-                assert_eq!(image(world), crate::operator::IMAGE);
+                runs_with(world, crate::operator::IMAGE, Value::Null);
                 set(world, "Queue", "orders", "/spec/broker/image", json!("registry.test/cmq-broker:2"));
             },
         ],
-        |world| assert_eq!(image(world), "registry.test/cmq-broker:2"),
+        |world| runs_with(world, "registry.test/cmq-broker:2", json!({ "pool": "b" })),
     )
     .after(&[orders, credentials, to_s3]),
 ];
