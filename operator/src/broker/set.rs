@@ -61,7 +61,7 @@ impl Done {
     }
 }
 
-/// Takes the next step for so many pods. Those beyond are about to go. No pod changes unless it `may_start`.
+/// Takes the next step for so many pods. Those beyond are about to go. No pod takes the wanted template unless it `may_start`.
 pub(super) async fn ensure(
     context: &Context,
     broker: &Broker,
@@ -204,7 +204,8 @@ impl Roller<'_> {
             step = self.next(&SetView { memory, ..self.view.clone() });
         }
         let ends_pods = matches!(step, Step::Begin | Step::Open | Step::Evict(_));
-        let pods_stay = self.spares_no_pod(waits.as_ref()) || !may_start;
+        let pods_stay =
+            self.spares_no_pod(waits.as_ref()) || !(may_start || self.takes_back_stuck_pod(&step));
         // The size first: two changes of the StatefulSet at once could not be told apart when one goes wrong.
         if (matches!(growth, Growth::Claims(_)) && step == Step::Begin) || (pods_stay && ends_pods) {
             step = Step::Wait;
@@ -272,6 +273,12 @@ impl Roller<'_> {
             || restores(self.set);
         // One that does not serve has nothing to lose, and must not hold up the others.
         !is_asked && self.any_serves()
+    }
+
+    /// Whether a step ends a pod that does not run with a refused template. The next one does not need what only that template lacks.
+    fn takes_back_stuck_pod(&self, step: &Step) -> bool {
+        let is_back = self.view.memory.refused.is_some() && self.view.current == self.view.update;
+        is_back && self.staying.iter().any(|pod| *step == Step::Evict(pod.ordinal) && !pod.runs)
     }
 
     /// Whether no pod may end now, for the sake of the data. `waits` is what the wanted template waits for.

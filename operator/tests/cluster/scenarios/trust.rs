@@ -183,6 +183,26 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[shared, remember_pods]),
     Scenario::new(
+        "a certificate goes while the only pod restarts for it",
+        &[|world| {
+            give_certificate(world);
+            let world = world.clone();
+            tokio::spawn(async move {
+                let mut changes = world.server.changes();
+                while get(&world, "Pod", "bus-cmq-0")["metadata"]["deletionTimestamp"].is_null() {
+                    changes.changed().await.unwrap();
+                }
+                super::delete(&world, "Secret", "public");
+            });
+        }],
+        |world| {
+            assert!(!same_pod(world, "bus-cmq-0"));
+            assert_eq!(get(world, "StatefulSet", "bus-cmq")["status"]["readyReplicas"], 1);
+            assert_eq!(get(world, "Broker", "bus")["status"]["address"], "http://bus-cmq.shop.svc:9324");
+        },
+    )
+    .after(&[|world| super::broker(world, "bus", json!({})), remember_pods]),
+    Scenario::new(
         "access keys for three pods never come",
         &[ask_for_keys, |world| {
             is_closed(world);
