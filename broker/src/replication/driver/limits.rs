@@ -72,8 +72,15 @@ impl<T: Token> Driver<T> {
 
     /// For a receive of up to `wanted` messages from a shard: how many it may ask for, and how many it is likely to take.
     pub(super) fn claim(&self, queue: QueueId, at: usize, wanted: u16) -> (u16, u64) {
-        let max = self.leases_left(queue, self.headroom(queue).as_ref()).clamp(1, wanted.into());
-        (max as u16, self.unclaimed(queue, at).clamp(1, max))
+        let (group, room) = (&self.groups[at], self.headroom(queue));
+        let max = self.leases_left(queue, room.as_ref()).clamp(1, wanted.into());
+        // A FIFO group that is locked now may be free when the receive is done.
+        let is_fifo = room.is_some_and(|room| room.is_fifo);
+        let counts = group.machine.shard().filter(|_| is_fifo).and_then(|shard| shard.counts(queue));
+        let claimed = self.shared.claims.get(&(queue, group.id)).map_or(0, |claimed| claimed.messages);
+        let left =
+            counts.map_or_else(|| self.unclaimed(queue, at), |counts| counts.active.saturating_sub(claimed));
+        (max as u16, left.clamp(1, max))
     }
 
     /// How many messages the next receive may ask for.

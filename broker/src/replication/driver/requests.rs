@@ -267,6 +267,11 @@ impl<T: Token> Driver<T> {
         latest.map(|(_, at)| at)
     }
 
+    /// The shard to which a receive with the same attempt id is on its way.
+    fn first_try(&self, waiter: &Waiter<T>) -> Option<GroupId> {
+        self.shared.attempts.get(&(waiter.queue, waiter.attempt?)).copied()
+    }
+
     /// The shard from which a receive gets its messages, if there are any.
     fn choose_for(&mut self, waiter: &Waiter<T>) -> Option<usize> {
         let repeating = self.shard_of_attempt(waiter).filter(|at| !waiter.gives_up_on(self.groups[*at].id));
@@ -280,8 +285,7 @@ impl<T: Token> Driver<T> {
     fn choose_for_receive(&mut self, waiter: &Waiter<T>) -> Option<usize> {
         let (queue, mut oldest, mut any, mut takes_turns) = (waiter.queue, None, None, false);
         let first = |so_far: Option<Candidate>, other| Some(so_far.map_or(other, |best| best.min(other)));
-        let followed =
-            waiter.attempt.and_then(|attempt| self.shared.attempts.get(&(queue, attempt)).copied());
+        let followed = self.first_try(waiter);
         for at in 1..self.groups.len() {
             let group = &mut self.groups[at];
             let is_led = group.is_serving();
@@ -334,6 +338,7 @@ impl<T: Token> Driver<T> {
         let is_first = self.shared.waiters.of(waiter.queue) == 0;
         let waits = waiter.deadline_ms > self.shared.world.monotonic_ms;
         match self.choose_for_receive(&waiter) {
+            Some(at) if self.first_try(&waiter) == Some(self.groups[at].id) => self.enter(waiter, at),
             Some(at) if !waits || is_first && self.unclaimed(waiter.queue, at) > 0 => self.enter(waiter, at),
             _ if waits => self.shared.park(waiter),
             _ => self.shared.answer_empty(waiter),

@@ -135,9 +135,10 @@ fn a_send_goes_by_the_retention_that_was_set_a_moment_ago() {
     assert!(matches!(&replies[..], [Reply::Sent(..)]), "{replies:?}");
 }
 
-/// Asks the same several times in one turn, and gives all messages that come.
-fn receive_at_once(bench: &mut Bench, times: u64, receive: Receive) -> Vec<Received> {
-    let inputs = (1..=times).map(|ticket| Input::Request(0, Request::Receive { ticket, receive }));
+/// Makes several receives in one turn, and gives all messages that come.
+fn receive_at_once(bench: &mut Bench, receives: &[Receive]) -> Vec<Received> {
+    let inputs =
+        (1..).zip(receives).map(|(ticket, &receive)| Input::Request(0, Request::Receive { ticket, receive }));
     let messages = |reply| match reply {
         Reply::Received(messages) => messages,
         other => panic!("{other:?}"),
@@ -154,7 +155,7 @@ fn receives_of_one_turn_take_the_urgent_messages_of_all_shards() {
         (0..3).for_each(|_| bench.send_like(QUEUE, count, message.clone()));
     }
     let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
-    let received = receive_at_once(&mut bench, 8, receive);
+    let received = receive_at_once(&mut bench, &[receive; 8]);
     let mut priorities = Vec::from_iter(received.iter().map(|it| it.delivery.bytes - 1));
     priorities.sort_unstable();
     assert_eq!(priorities, [5, 5, 9, 9, 9, 9, 9, 9]);
@@ -163,10 +164,18 @@ fn receives_of_one_turn_take_the_urgent_messages_of_all_shards() {
 #[test]
 fn a_repeat_is_not_kept_out_by_the_claim_of_its_first_try() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
-    let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 1, ..QueueAttributes::default() });
-    bench.ask(send(0, Some(GroupId(1))));
-    let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: Some(7) };
-    assert_eq!(receive_at_once(&mut bench, 2, receive).len(), 2);
+    for wait_ms in [0, 10_000] {
+        let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 1, ..QueueAttributes::default() });
+        bench.ask(send(0, Some(GroupId(1))));
+        let receives = [7, 8, 7].map(|attempt| Receive {
+            queue: QUEUE,
+            max: 1,
+            wait_ms,
+            visibility_ms: None,
+            attempt: Some(attempt),
+        });
+        assert_eq!(receive_at_once(&mut bench, &receives).len(), 2, "{wait_ms}");
+    }
 }
 
 #[test]
@@ -181,4 +190,18 @@ fn long_polls_take_the_groups_of_a_fifo_queue_with_one_commit() {
     let (batch, _) = bench.turn((1..=10).map(|ticket| receive(ticket, 10_000)).collect()).batch.unwrap();
     let persisted = bench.write(batch);
     assert_eq!(bench.turn(vec![persisted]).replies.len(), 10);
+}
+
+#[test]
+fn receives_claim_the_fifo_groups_whose_leases_have_just_ended() {
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 10, ..QueueAttributes::default() });
+    for shard in 1..=2 {
+        (0..20).for_each(|_| _ = bench.ask(send(0, Some(GroupId(shard)))));
+        bench.receive(QUEUE);
+    }
+    bench.world.monotonic_ms += 60_000;
+    bench.world.wall_ms += 60_000;
+    bench.settle((1..=2).map(|ticket| receive(ticket, 10_000)).collect());
+    assert_eq!(bench.driver.counts(QUEUE).in_flight, 10);
 }
