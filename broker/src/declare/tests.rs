@@ -416,3 +416,20 @@ async fn a_queue_of_another_kind_waits_until_the_closed_one_is_gone() {
     broker.until("the new queue", |it| it.queues() == ["f.fifo by Queue default/f (manifests)"]).await;
     broker.end().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_closed_queue_does_not_pass_to_another_namespace() {
+    let place = Place::new();
+    place.write("a.yaml", &queue("q", ""));
+    let broker = place.start().await;
+    broker.send("q").await.unwrap();
+    place.write("a.yaml", "# none");
+    broker.until("closing", |it| it.metrics.closing.get() == 1).await;
+    broker.end().await;
+    place.write("a.yaml", &queue("q", "").replace("{name: q}", "{name: q, namespace: b}"));
+    let broker = place.start().await;
+    assert_eq!(broker.queues(), ["q! by Queue default/q (manifests)"]);
+    broker.receive_and_delete("q").await;
+    broker.until("the new queue", |it| it.queues() == ["q by Queue b/q (manifests)"]).await;
+    broker.end().await;
+}

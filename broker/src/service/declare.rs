@@ -46,7 +46,7 @@ pub enum Takeover {
     Nothing,
     /// One that nobody declares, made by a call.
     Undeclared,
-    /// One that nobody declares, or that another owner of the realm does.
+    /// One that nobody declares, or that another owner of the realm does. A closed one only from the same namespace.
     Realm,
 }
 

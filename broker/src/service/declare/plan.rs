@@ -74,6 +74,12 @@ impl<'a> Present<'a> {
         };
         match &entry.owner {
             Some(owner) if owner.object == queue.owner.object => None,
+            // Another team's consumers are draining it.
+            Some(owner)
+                if entry.attributes.closed && owner.object.namespace != queue.owner.object.namespace =>
+            {
+                declared(entry, owner)
+            }
             Some(owner) if owner.object.realm == realm && queue.takeover == Takeover::Realm => None,
             Some(owner) => declared(entry, owner),
             None if queue.takeover == Takeover::Nothing => exists(entry),
