@@ -3,8 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use cmq_engine::catalogue::Member;
-use cmq_engine::catalogue::Seat;
+use cmq_engine::catalogue::{Member, Seat};
 use proptest::prelude::*;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

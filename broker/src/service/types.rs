@@ -212,7 +212,7 @@ pub enum ServiceError {
     #[error("queue {0} cannot take the messages: from or to a FIFO queue, they only go to their source")]
     RedriveKind(String),
     /// Its messages would only change their order.
-    #[error("queue {0} has a dead-letter queue: redrive that one")]
+    #[error("queue {0} has a dead-letter queue: redrive that one, or name a target if it is not FIFO")]
     RedriveOfSource(String),
     /// A list of members names a slot twice, or one that there cannot be.
     #[error("each member needs a slot of its own, 1 to {MEMBERS_MAX}")]

@@ -1,7 +1,8 @@
 //! Which members are to store the messages of which shard.
 //!
 //! The plan is a part of the state, and each change of the members, the shards or the replication factor mends it with the fewest
-//! moves. So a newcomer takes shards from the others, and they, whose disks may be full, take none from each other.
+//! moves. So a newcomer takes shards from the others, and they, whose disks may be full, take none from each other, except where
+//! zones get in the way.
 
 use std::cmp::Reverse;
 
