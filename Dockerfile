@@ -15,8 +15,14 @@ COPY . .
 ENV CARGO_INCREMENTAL=0
 
 FROM source AS build-broker
+# true: with profile-guided optimization. The broker is faster, and its build takes about three times as long.
+ARG PGO=false
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target,id=target-broker \
-    cargo build --locked --release -p cmq-broker && install -D target/release/cmq-broker /out/cmq-broker
+    if [ "$PGO" = true ]; then \
+        rustup component add llvm-tools && broker/build-pgo && install -D target/pgo/cmq-broker /out/cmq-broker; \
+    else \
+        cargo build --locked --release -p cmq-broker && install -D target/release/cmq-broker /out/cmq-broker; \
+    fi
 
 FROM source AS build-operator
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target,id=target-operator \

@@ -99,7 +99,7 @@ pub async fn measure(bench: &Bench, node: Option<SocketAddr>) -> Result<Section>
         }
     }
     for server in std::iter::once(alone).chain(together) {
-        server.kill();
+        server.stop().await?;
     }
     Ok(section)
 }

@@ -44,7 +44,7 @@ pub async fn measure(bench: &Bench) -> Result<Section> {
         create_queue(&broker, kind.name()).await?;
         add(&mut section, name, json_ratio_min, &rounds(bench, kind, &broker).await?);
     }
-    broker.kill();
+    broker.stop().await?;
     Ok(section)
 }
 
