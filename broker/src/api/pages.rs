@@ -27,6 +27,17 @@ pub(super) enum Foreign {
     Host(String),
 }
 
+impl Foreign {
+    /// The refusal, and what a client can do about it.
+    pub(super) fn with_advice(&self) -> String {
+        let advice = match self {
+            Self::Page(_) => "use an SDK or curl".to_owned(),
+            Self::Host(_) => format!("call {LOCAL_HOSTS}"),
+        };
+        format!("{self}; {advice}, or let the broker ask for signatures (--access-keys)")
+    }
+}
+
 /// Refuses what a page of another origin makes a browser send. Clients send none of the headers that say so.
 pub(super) fn check_page(head: &Parts) -> Result<(), Foreign> {
     let text = |name: HeaderName| head.headers.get(name).map(|value| value.to_str().unwrap_or_default());

@@ -31,9 +31,11 @@ impl Refusal<'_> {
             Protocol::Cmq => Answer::Cmq(cmq::refuse(id, &self.into_cmq()), StatusCode::OK),
             Protocol::Unclear => {
                 let status = match self {
-                    Self::Busy(_) | Self::Body(body::Error::Busy) => StatusCode::SERVICE_UNAVAILABLE,
+                    Self::Foreign(_) | Self::Body(body::Error::TooLarge(_)) | Self::Method(_) => {
+                        StatusCode::BAD_REQUEST
+                    }
+                    Self::Busy(_) | Self::Body(_) => StatusCode::SERVICE_UNAVAILABLE,
                     Self::Internal => StatusCode::INTERNAL_SERVER_ERROR,
-                    Self::Foreign(_) | Self::Body(_) | Self::Method(_) => StatusCode::BAD_REQUEST,
                 };
                 Answer::Cmq(cmq::refuse(id, &self.into_cmq()), status)
             }

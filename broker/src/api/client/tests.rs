@@ -292,7 +292,7 @@ async fn pages_of_other_sites_may_not_call() {
         ("host: localhost\r\nsec-fetch-site: cross-site\r\n", "requests of pages of another site"),
         (
             "host: 0.0.0.0:9324\r\nuser-agent: Mozilla/5.0 Gecko/20100101 Firefox/140.0\r\n",
-            "requests of pages of an unnamed site",
+            "requests of pages of an unnamed site are not taken; use an SDK or curl",
         ),
         ("host: evil.example:9324\r\n", "the host evil.example:9324 is not"),
     ] {
@@ -306,6 +306,14 @@ async fn pages_of_other_sites_may_not_call() {
         assert_eq!(answer["message"], "(10390)lacked of required parameter SecretId");
     }
     assert_eq!(open.post("Action=ListQueue").await["totalCount"], 0);
+}
+
+#[tokio::test]
+async fn a_body_that_broke_off_may_be_sent_again_whatever_its_protocol() {
+    let broker = Broker::open().await;
+    let broken = b"POST / HTTP/1.1\r\nhost: h\r\ntransfer-encoding: chunked\r\n\r\n7\r\nAction=\r\nx\r\n";
+    let answer = broker.raw(broken).await;
+    assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("the body broke off"), "{answer}");
 }
 
 #[tokio::test]

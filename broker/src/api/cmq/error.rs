@@ -12,7 +12,7 @@ use std::ops::RangeInclusive;
 use cmq_engine::attributes::{DELAY_SECONDS, MAX_TIME_TO_LIVE_SECONDS};
 
 use crate::access::Repeated;
-use crate::api::pages::{Foreign, LOCAL_HOSTS};
+use crate::api::pages::Foreign;
 use crate::service::types::{BATCH_MESSAGES_MAX, ServiceError};
 
 #[cfg(test)]
@@ -174,9 +174,7 @@ impl Error {
 
     /// A call without a signature that may have been sent by a page of another site.
     pub(in crate::api) fn foreign_page(foreign: &Foreign) -> Self {
-        Self::AUTHENTICATION_FAILED.because(&format_args!(
-            "{foreign}; call {LOCAL_HOSTS}, or let the broker ask for signatures (--access-keys)"
-        ))
+        Self::AUTHENTICATION_FAILED.because(&foreign.with_advice())
     }
 
     /// A bound of the broker is reached.

@@ -9,7 +9,7 @@ use hyper::{Method, StatusCode};
 use super::signature::Refused;
 use crate::access::Repeated;
 use crate::api::http::body;
-use crate::api::pages::{Foreign, LOCAL_HOSTS};
+use crate::api::pages::Foreign;
 use crate::service::types::ServiceError;
 
 /// Characters of a caller's value that an error repeats at most.
@@ -217,9 +217,7 @@ impl Error {
 
     /// A call without a signature that may have been sent by a page of another site.
     pub(in crate::api) fn foreign_page(foreign: &Foreign) -> Self {
-        let text =
-            format!("{foreign}; call {LOCAL_HOSTS}, or let the broker ask for signatures (--access-keys)");
-        Self::new(Kind::InvalidSecurity, text)
+        Self::new(Kind::InvalidSecurity, foreign.with_advice())
     }
 }
 
