@@ -16,7 +16,7 @@ use crate::replication::{GroupId, NodeId, PeerBody, PeerMessage};
 pub const OUTBOX_BYTES_MAX: usize = 32 << 20;
 /// Bytes on top of that for messages without data, such as heartbeats and votes.
 pub const OUTBOX_RESERVE_BYTES: usize = 1 << 20;
-/// Bytes of large messages after which the small ones have their turn again.
+/// Bytes of sends, or of large messages, after which the small ones have their turn again.
 const TURN_BYTES: usize = 64 << 10;
 /// Bytes up to which a message goes before the larger ones: a heartbeat that waits behind entries costs an election.
 const SMALL_BYTES: usize = 4 << 10;
@@ -68,10 +68,12 @@ impl Subject {
 #[derive(Debug, Default)]
 struct Waiting {
     small: VecDeque<PeerMessage>,
+    /// Small calls with bodies. Clients decide how many there are, so all other small messages pass them.
+    sends: VecDeque<PeerMessage>,
     /// Also small appends behind large ones of their group: a follower refuses entries that come too early.
     large: VecDeque<PeerMessage>,
     bytes: usize,
-    /// Those of the large messages that wait, or are being written.
+    /// Those of the sends and large messages that wait, or are being written.
     subjects: BTreeSet<(GroupId, Subject)>,
     /// The ones that are being written.
     leaving: Vec<(GroupId, Subject)>,
@@ -84,22 +86,39 @@ struct Waiting {
 
 impl Waiting {
     fn push(&mut self, message: PeerMessage) {
-        if let PeerBody::SnapshotPage(page) = &message.body {
-            self.drop_other_attempts(message.group, page.id.attempt);
+        match &message.body {
+            PeerBody::SnapshotPage(page) => self.drop_other_attempts(message.group, page.id.attempt),
+            PeerBody::Call(call) => self.drop_settled(call.settled),
+            _ => {}
         }
         let bytes = message.body.bytes();
         let has_data = has_data(&message);
         let bytes_max = OUTBOX_BYTES_MAX + if has_data { 0 } else { OUTBOX_RESERVE_BYTES };
         let goes_behind =
             has_data && bytes > SMALL_BYTES || is_append(&message) && self.has_entries(message.group);
+        let is_send = matches!(&message.body, PeerBody::Call(call) if call.work.body_bytes() > 0);
         if self.bytes + bytes > bytes_max
-            || goes_behind && Subject::of(&message).is_some_and(|subject| !self.subjects.insert(subject))
+            || (goes_behind || is_send)
+                && Subject::of(&message).is_some_and(|subject| !self.subjects.insert(subject))
         {
             return;
         }
         self.bytes += bytes;
-        let queue = if goes_behind { &mut self.large } else { &mut self.small };
-        queue.push_back(message);
+        match (goes_behind, is_send) {
+            (true, _) => self.large.push_back(message),
+            (false, true) => self.sends.push_back(message),
+            (false, false) => self.small.push_back(message),
+        }
+    }
+
+    /// Drops the oldest sends if their numbers are below `settled`. Their clients have had an answer, and may have sent them again.
+    fn drop_settled(&mut self, settled: u64) {
+        while let Some(subject @ (_, Subject::Call(_, number))) = self.sends.front().and_then(Subject::of)
+            && let Some(send) = self.sends.pop_front_if(|_| number < settled)
+        {
+            self.subjects.remove(&subject);
+            self.bytes -= send.body.bytes();
+        }
     }
 
     /// Drops the pages of a group's snapshots that were given up. Behind them, the new one could wait until it is given up too.
@@ -125,7 +144,7 @@ impl Waiting {
         self.subjects.range((group, first)..=(group, last)).next().is_some()
     }
 
-    /// The small messages that may pass a piece of a large one. Those with data get about as many bytes as it, or it would starve.
+    /// The small messages that may pass a piece of a large one. Sends and others with data get one turn each, or it would starve.
     fn take_urgent(&mut self) -> Vec<PeerMessage> {
         let (mut urgent, mut data_bytes) = (Vec::new(), 0);
         for message in std::mem::take(&mut self.small) {
@@ -137,10 +156,13 @@ impl Waiting {
             self.bytes -= message.body.bytes();
             urgent.push(message);
         }
+        let sends = take_turn(&mut self.sends);
+        self.note_leaving(&sends);
+        urgent.extend(sends);
         urgent
     }
 
-    /// All small messages, and a few large ones behind them. Those that were taken before have left.
+    /// All small messages, then a few sends and large ones. Those that were taken before have left.
     fn take(&mut self, now: Instant) -> Vec<PeerMessage> {
         let took = now - self.taken.replace(now).unwrap_or(now);
         for subject in self.leaving.drain(..) {
@@ -150,15 +172,29 @@ impl Waiting {
                 self.subjects.remove(&subject);
             }
         }
-        let (mut next, mut bytes) = (Vec::from_iter(self.small.drain(..)), 0);
-        while let Some(message) = self.large.pop_front_if(|_| bytes < TURN_BYTES) {
-            bytes += message.body.bytes();
-            self.leaving.extend(Subject::of(&message));
-            next.push(message);
-        }
+        let mut next = Vec::from_iter(self.small.drain(..));
         self.bytes -= next.iter().map(|message| message.body.bytes()).sum::<usize>();
+        for turn in [take_turn(&mut self.sends), take_turn(&mut self.large)] {
+            self.note_leaving(&turn);
+            next.extend(turn);
+        }
         next
     }
+
+    fn note_leaving(&mut self, messages: &[PeerMessage]) {
+        self.bytes -= messages.iter().map(|message| message.body.bytes()).sum::<usize>();
+        self.leaving.extend(messages.iter().filter_map(Subject::of));
+    }
+}
+
+/// The first messages of a queue, until they have [`TURN_BYTES`].
+fn take_turn(queue: &mut VecDeque<PeerMessage>) -> Vec<PeerMessage> {
+    let (mut turn, mut bytes) = (Vec::new(), 0);
+    while let Some(message) = queue.pop_front_if(|_| bytes < TURN_BYTES) {
+        bytes += message.body.bytes();
+        turn.push(message);
+    }
+    turn
 }
 
 #[derive(Debug, Default)]
@@ -223,7 +259,7 @@ pub(super) struct Open {
 }
 
 impl Open {
-    /// Waits for messages; gives all small ones, and a few large ones behind them. To be called when those before are written.
+    /// Waits for messages; gives all small ones, then a few sends and large ones. To be called when those before are written.
     pub(super) async fn next(&self) -> Vec<PeerMessage> {
         loop {
             let next = self.line.lock().take(Instant::now());
@@ -260,7 +296,7 @@ mod tests {
 
     use super::*;
     use crate::peers::fuzzing::messages;
-    use crate::replication::{SnapshotId, SnapshotPage};
+    use crate::replication::{SnapshotId, SnapshotPage, Work};
     use crate::storage::Tree;
 
     /// The places of messages, each of a group, a type and so many bytes, in the order in which they leave.
@@ -375,5 +411,49 @@ mod tests {
     async fn a_full_outbox_takes_heartbeats() {
         let sent = [(1, MsgAppend, OUTBOX_BYTES_MAX - 200), (1, MsgAppend, 0), (1, MsgHeartbeat, 0)];
         assert_eq!(order(&sent).await, [2, 0]);
+    }
+
+    fn small_send(number: u64, settled: u64) -> PeerMessage {
+        let send = messages().into_iter().find_map(|body| {
+            let PeerBody::Call(mut call) = body else { return None };
+            let Work::Shard(_, bodies) = &mut call.work else { return None };
+            *bodies = vec![vec![0; 1_500].into(); 2];
+            (call.number, call.settled) = (number, settled);
+            Some(PeerBody::Call(call))
+        });
+        PeerMessage { group: GroupId(1), body: send.unwrap() }
+    }
+
+    #[test]
+    fn a_heartbeat_does_not_wait_for_many_small_sends() {
+        let mut waiting = Waiting::default();
+        (0..1_000).for_each(|number| waiting.push(small_send(number, 0)));
+        let heartbeat = Message { msg_type: MsgHeartbeat, ..Message::default() };
+        waiting.push(PeerMessage { group: GroupId(2), body: PeerBody::Raft(Box::new(heartbeat)) });
+        let taken = waiting.take(Instant::now());
+        assert!(taken.iter().any(|message| !has_data(message)));
+        // Nothing passes between small frames.
+        let bytes: usize = taken.iter().map(|message| message.body.bytes()).sum();
+        assert!(bytes <= 3 * TURN_BYTES, "{bytes}");
+    }
+
+    #[test]
+    fn a_small_send_waits_once_however_often_it_is_repeated() {
+        let mut waiting = Waiting::default();
+        (0..3).for_each(|_| waiting.push(small_send(7, 0)));
+        assert_eq!(waiting.bytes, small_send(7, 0).body.bytes());
+    }
+
+    #[test]
+    fn small_sends_pass_a_page_unless_their_clients_have_had_an_answer() {
+        let mut waiting = Waiting::default();
+        waiting.push(page(1, 0, 0));
+        waiting.take(Instant::now());
+        [small_send(1, 1), small_send(2, 1), small_send(3, 2)]
+            .into_iter()
+            .for_each(|send| waiting.push(send));
+        let passing = Vec::from_iter(waiting.take_urgent().iter().filter_map(Subject::of));
+        assert!(matches!(passing[..], [(_, Subject::Call(_, 2)), (_, Subject::Call(_, 3))]), "{passing:?}");
+        assert_eq!((waiting.take(Instant::now()).len(), waiting.bytes, waiting.subjects.len()), (0, 0, 1));
     }
 }
