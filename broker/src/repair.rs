@@ -102,6 +102,8 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     if args.apply {
         swap::clear(dir)?;
     }
+    // The search for losses adds damage that a start does not meet.
+    let would_start = findings::of(&volume).is_empty();
     let mut losses = losses::find(&mut volume, wall_clock::now_ms())?;
     losses.saved.extend(args.cluster_id.and_then(|id| give_cluster_id(&mut volume, id)));
     let plan = plan(&volume, &losses);
@@ -119,8 +121,8 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
     let node = peers::node_of(dir).map_err(unreadable)?.unwrap_or(1);
     let others = peers::others(dir).map_err(unreadable)?;
     if !decides_alone(&volume, node, others) {
-        // The others may lack a majority without it, and then could never replace its data. With findings it would not start.
-        if findings::of(&volume).is_empty() && peers::begins_anew(dir).map_err(unreadable)? {
+        // The others may lack a majority without it, and then could never replace its data.
+        if would_start && peers::begins_anew(dir).map_err(unreadable)? {
             say("other brokers vote: this one is not repaired, and the damage stays");
             return trust_again(args);
         }

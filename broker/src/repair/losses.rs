@@ -11,7 +11,7 @@ use cmq_engine::shard::Shard;
 
 use crate::inspect::volume::Volume;
 use crate::replication::offline::{GroupImage, QUEUE_IDS_SKIPPED};
-use crate::storage::offline::Image;
+use crate::storage::offline::{Image, Mend};
 use crate::storage::options::KEY_BYTES_MAX;
 use crate::storage::{StoreError, Tree};
 
@@ -37,7 +37,11 @@ pub(super) struct Losses {
 
 /// Looks at every message, takes the lost ones out of the state machines, and puts those back that have lost only their place.
 pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreError> {
-    let Volume { node, image, groups, .. } = volume;
+    let Volume { node, image, groups, survey, .. } = volume;
+    // The time of queues never goes back, so it may be ahead of the clock.
+    let now_ms = groups.iter().map(GroupImage::stamp_ms).fold(now_ms, u64::max);
+    let may_lack_table =
+        survey.damaged_trees.iter().any(|tree| matches!(tree.mend, Some(Mend::OlderList(_))));
     let (first, shards) = groups.split_first_mut().expect("a volume has a catalogue");
     let catalogue = first.machine.catalogue_mut().expect("the first group is the catalogue");
     let mut search =
@@ -53,7 +57,7 @@ pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreErro
     for (at, group) in (1..).zip(shards) {
         group.look_for_chunks(image);
         let is_held = group.is_held_by(*node);
-        let is_damaged = image.has_gaps() || !group.damage_found.is_empty();
+        let is_damaged = image.has_gaps() || may_lack_table || !group.damage_found.is_empty();
         if is_held && (is_damaged || search.finds_repeated_bodies(group)) {
             group.give_up(&BTreeMap::new());
             group.follow(image, search.catalogue);

@@ -118,6 +118,11 @@ impl KeyPrefix {
         key.freeze()
     }
 
+    /// The incarnation in a key.
+    pub fn incarnation_of(key: &[u8]) -> Option<u32> {
+        Some(u32::from_be_bytes(*key.get(2..)?.first_chunk()?))
+    }
+
     /// What a key means behind its prefix.
     pub fn strip(key: &[u8]) -> &[u8] {
         &key[6.min(key.len())..]

@@ -356,14 +356,18 @@ fn read_meta<R>(
 /// The newest copy of a group that has a state. Each snapshot makes another.
 fn newest_incarnation(image: &Image, group: GroupId) -> u32 {
     let end = KeyPrefix { group: GroupId(group.0 + 1), incarnation: 0 }.first();
-    let mut newest = KeyPrefix { group, incarnation: 0 };
-    let has_later = |prefix: KeyPrefix| {
-        image.scan(Tree::State, &prefix.end(), &end, BEYOND).is_ok_and(|rows| !rows.is_empty())
+    let later = KeyPrefix { group, incarnation: 1 }.first();
+    let newest_in = |tree| {
+        let mut last = None;
+        let gaps = image.salvage(tree, &later, &end, |key, _| last = Some(key));
+        let last = gaps.iter().filter_map(Gap::row).chain(&last).max();
+        (last.and_then(|key| KeyPrefix::incarnation_of(key)), gaps.is_empty())
     };
-    while has_later(newest) {
-        newest.incarnation += 1;
+    match newest_in(Tree::State) {
+        // A small state fits into one damaged block.
+        (None, false) => newest_in(Tree::Log).0.unwrap_or(0),
+        (newest, _) => newest.unwrap_or(0),
     }
-    newest.incarnation
 }
 
 fn read_chunk(

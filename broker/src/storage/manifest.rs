@@ -20,6 +20,8 @@ use super::tables::TABLES_DIR;
 const TREES: [&str; 4] = ["0", "1", "2", "3"];
 /// The kind of checksum, which ends the file `current`.
 const CHECKSUM_XXH3: u8 = 0;
+/// Wrong bits up to which a checksum itself counts as damaged. A damaged manifest changes about 64, and so few less than once in 10^18.
+const FLIPPED_BITS_MAX: u32 = 16;
 
 /// Checks those that are there; all of them must be when `is_complete`, that is when batches were stored.
 pub(super) fn check(db_dir: &Path, is_complete: bool) -> Result<(), StoreError> {
@@ -106,8 +108,13 @@ fn check_tree(dir: &Path, is_complete: bool) -> io::Result<Option<TreeDamage>> {
     let Some(bytes) = if_there(std::fs::read(dir.join(&name)))? else {
         return take_newest(format!("the manifest {name} that the file \"current\" names is missing"));
     };
-    if xxh3_128(&bytes) == checksum {
-        return Ok(None);
+    match (xxh3_128(&bytes) ^ checksum).count_ones() {
+        0 => return Ok(None),
+        1..=FLIPPED_BITS_MAX => {
+            let what = "the checksum in the file \"current\" is damaged";
+            return found(what.to_owned(), Some(Mend::NewestList(number)));
+        }
+        _ => {}
     }
     // Either of the two files may be the damaged one. After a failed sync, fjall's next change takes the same number, and writes over the
     // manifest that `current` names. The log then has all that the one before lacks. But a power cut can bring that one back too, when

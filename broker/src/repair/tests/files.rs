@@ -154,3 +154,21 @@ fn a_damaged_first_page_is_told_and_read_past_also_without_the_side_file() {
         stop(node);
     }
 }
+
+#[test]
+fn a_flipped_bit_in_current_is_no_reason_for_a_backup() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    let path = database(dir).join("trees/keyspaces/1/current");
+    let mut current = std::fs::read(&path).unwrap();
+    if let Some(before) = u64::from_le_bytes(*current.first_chunk().unwrap()).checked_sub(1) {
+        _ = std::fs::remove_file(path.with_file_name(format!("v{before}")));
+    }
+    current[10] ^= 1;
+    std::fs::write(path, current).unwrap();
+    assert!(repair(&arguments(dir, May::Apply)).unwrap());
+    let node = start(dir).unwrap();
+    assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT));
+    stop(node);
+}

@@ -136,3 +136,16 @@ fn a_lost_row_of_progress_costs_no_vote_and_no_snapshot() {
     assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT) - 1);
     stop(node);
 }
+
+#[test]
+fn a_voter_that_waits_in_vain_may_go_on_with_a_damaged_chunk() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    of_second_node(dir, &[1, 2, 3], &[]);
+    let chunk = cmq_engine::chunk::ChunkKey { queue: EPOCH, lane: DEFAULT_LANE, number: 0 };
+    edit(dir, bad(Tree::State, SHARD.row(&RowKey::Chunk(chunk))));
+    std::fs::write(dir.join("member"), "volume 2\nnode 2\nfounder 1 1\nothers\nanew 5\n").unwrap();
+    let shown = findings::of(&Volume::open(dir, &std::env::temp_dir()).unwrap());
+    assert!(shown.is_empty(), "inspect shows {shown:?}");
+    assert!(repair(&arguments(dir, May::Lose)).unwrap() && !peers::begins_anew(dir).unwrap());
+}

@@ -261,3 +261,68 @@ fn repairs_a_block_that_nobody_needs(tree: Tree, folder: &str, on_damage: fn(&Pa
     assert!(repair(&arguments(dir, May::Look)).unwrap(), "something is left");
     run(dir, |node| assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT)));
 }
+
+#[test]
+fn a_damaged_checkpoint_after_a_snapshot_costs_no_message() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    // As after a snapshot.
+    let (next, mut writes) = (KeyPrefix { incarnation: 1, ..SHARD }, Vec::new());
+    for tree in [Tree::Log, Tree::State] {
+        let all = crate::storage::ScanLimit { rows: usize::MAX, bytes: usize::MAX };
+        for (key, row) in store(dir).scan(tree, &SHARD.first(), &SHARD.end(), all).unwrap() {
+            writes.push(Write::Put(tree, [&next.first(), KeyPrefix::strip(&key)].concat().into(), row));
+            writes.push(Write::Delete(tree, key));
+        }
+    }
+    edit_all(dir, writes);
+    // A checkpoint writes both rows in one batch.
+    let rows = [(Tree::State, next.row(&RowKey::Machine)), (Tree::Meta, keys::progress(SHARD.group))];
+    edit_all(dir, rows.map(|(tree, key)| Write::Put(tree, key, Bytes::from_static(MARK))).into());
+    (0..2).for_each(|_| damage(dir, MARK, Part::Value));
+
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
+    run(dir, |node| assert_eq!(bodies_of_backup(&node.handle()).unwrap(), MESSAGES));
+}
+
+#[test]
+fn an_older_list_that_lacks_a_table_of_the_state_costs_no_body() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    let tree = database(dir).join("trees/keyspaces/2");
+    let list = |back: u64| {
+        let current = std::fs::read(tree.join("current")).unwrap();
+        tree.join(format!("v{}", u64::from_le_bytes(*current.first_chunk().unwrap()) - back))
+    };
+    let older = std::fs::read(list(0)).unwrap();
+    move_oldest(dir);
+    std::fs::write(list(1), older).unwrap();
+    std::fs::write(list(0), "half of another list").unwrap();
+
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
+    let (volume, mut kept) = (Volume::open(dir, &std::env::temp_dir()).unwrap(), 0);
+    volume.shards()[0].survey(&volume.image, |_| kept += 1);
+    assert_eq!(kept, MESSAGES);
+}
+
+#[test]
+fn saved_messages_stay_although_the_time_of_the_queues_is_ahead() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    drop(store(dir));
+    let lane = SHARD.row(&RowKey::Lane(EPOCH, DEFAULT_LANE));
+    edit(dir, Write::Put(Tree::State, lane, Bytes::from_static(MARK)));
+    move_oldest(dir);
+    damage(dir, MARK, Part::Head);
+    // The stamps are 16 days ahead of the clock of the repair.
+    let mut volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
+    let losses = losses::find(&mut volume, wall_clock::now_ms() - 16 * 86_400_000).unwrap();
+    rebuild::write(&mut volume, &losses, true, &swap::fresh(dir)).unwrap();
+    swap::exchange(dir).unwrap();
+    drop(volume);
+    let [_, (_, new)] = queues(dir)[..] else { panic!("{:?}", queues(dir)) };
+    run(dir, |node| assert_eq!(drain_queue(&node.handle(), new), BTreeSet::from_iter(512..MESSAGES)));
+}
