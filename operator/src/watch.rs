@@ -155,7 +155,7 @@ where
 {
     let guarded = api::<Guarded<K>>(client, part);
     let (part, mut listed) = (part.map(str::to_owned), false);
-    let store = writer.as_reader();
+    let (store, listing) = (writer.as_reader(), writer.as_reader());
     let known = move |meta: &ObjectMeta| {
         let key = ObjectRef::new(meta.name.as_deref()?).within(meta.namespace.as_deref()?);
         store.get(&key).map(Arc::unwrap_or_clone)
@@ -180,7 +180,15 @@ where
                 seen(event);
             }
         })
-        .applied_objects()
+        .flat_map(move |event| {
+            stream::iter(match event {
+                Ok(Event::Apply(object)) => vec![Ok(object)],
+                // The view shows a list only when it is complete, and a controller drops what the view lacks.
+                Ok(Event::InitDone) => listing.state().into_iter().map(Arc::unwrap_or_clone).map(Ok).collect(),
+                Ok(Event::Init | Event::InitApply(_) | Event::Delete(_)) => Vec::new(),
+                Err(error) => vec![Err(error)],
+            })
+        })
         .predicate_filter(
             predicates::generation
                 .combine(predicates::finalizers)

@@ -34,6 +34,8 @@ use crate::{labels, names};
 
 /// What `kubectl rollout restart` writes into a template. It is kept: losing it would restart the pods once more.
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+/// Begins the hash of images, to tell it from that of a template.
+const IMAGES: &str = "images-";
 /// Bytes of what a pod said that are remembered.
 const WORDS_MAX: usize = 400;
 
@@ -89,8 +91,10 @@ pub(super) async fn ensure(
     }
     let sets = context.api::<StatefulSet>(model.namespace);
     let mut view = SetView::of(set);
-    // A new one knows nothing of a roll. So it waits for the end of that, unless a pod waits for a new volume.
-    if *growth == Growth::Recreate && (view.is_at_rest() || !observed.have_volumes(pods)) {
+    // A new one knows nothing of a roll, and learns from the pods which revision served. So it waits for both, unless a pod waits
+    // for a new volume.
+    let forgets_nothing = view.is_at_rest() && !observed.pods.is_empty();
+    if *growth == Growth::Recreate && (forgets_nothing || !observed.have_volumes(pods)) {
         tracing::info!(
             namespace = model.namespace,
             broker = model.name,
@@ -106,7 +110,7 @@ pub(super) async fn ensure(
         if *refused == wanted || *refused == image(&template) {
             *spec = asked(model, &template);
         } else if *spec == asked(model, &template) {
-            refused.clone_from(&wanted);
+            *refused = if refused.starts_with(IMAGES) { image(&template) } else { wanted.clone() };
         }
     }
     let memory = view.memory.clone();
@@ -127,9 +131,21 @@ pub(super) async fn ensure(
     staying.sort_by_key(|pod| observed.loses_volume(pod.ordinal));
     time_held_back(context, model, &view.update, &mut staying);
     let absence = absence(context, model, &staying, pods);
-    let roller =
-        Roller { context, broker, model, observed, set, view, pods, staying, absence, template, wanted };
-    roller.advance(memory, growth, may_start).await
+    let roller = Roller {
+        context,
+        broker,
+        model,
+        observed,
+        set,
+        view,
+        pods,
+        staying,
+        absence,
+        template,
+        wanted,
+        may_start,
+    };
+    roller.advance(memory, growth).await
 }
 
 /// In pods of a revision, gives a sidecar or a readiness gate its time from when the broker became ready, which may have waited long
@@ -179,11 +195,13 @@ struct Roller<'a> {
     template: PodTemplateSpec,
     /// Its hash.
     wanted: String,
+    /// Whether all is there that its pods need.
+    may_start: bool,
 }
 
 impl Roller<'_> {
     /// Chooses the step, carries it out, and applies the StatefulSet. `memory` is what its annotations say now.
-    async fn advance(&self, mut memory: Memory, growth: &Growth, may_start: bool) -> Result<Done, Error> {
+    async fn advance(&self, mut memory: Memory, growth: &Growth) -> Result<Done, Error> {
         let (context, model) = (self.context, self.model);
         let mut step = self.next(&self.view);
         let is_upgrade = self.is_upgrade();
@@ -199,13 +217,17 @@ impl Roller<'_> {
             turn = Some(turns);
         }
         if waits.is_some() {
-            // The pods are kept as they are.
-            let memory = Memory { template: Some(self.wanted.clone()), ..memory.clone() };
-            step = self.next(&SetView { memory, ..self.view.clone() });
+            step = self.next_without_change();
+        } else if step == Step::Begin && !self.may_start {
+            // The change before this one may still have to be taken back.
+            let back = self.next_without_change();
+            if matches!(back, Step::GoBack(_)) || self.takes_back_stuck_pod(&back) {
+                step = back;
+            }
         }
         let ends_pods = matches!(step, Step::Begin | Step::Open | Step::Evict(_));
         let pods_stay =
-            self.spares_no_pod(waits.as_ref()) || !(may_start || self.takes_back_stuck_pod(&step));
+            self.spares_no_pod(waits.as_ref()) || !(self.may_start || self.takes_back_stuck_pod(&step));
         // The size first: two changes of the StatefulSet at once could not be told apart when one goes wrong.
         if (matches!(growth, Growth::Claims(_)) && step == Step::Begin) || (pods_stay && ends_pods) {
             step = Step::Wait;
@@ -249,6 +271,12 @@ impl Roller<'_> {
         let given_up = self.absence.as_ref().filter(|absence| absence.time > patience);
         let given_up = given_up.map(|absence| absence.message.as_str());
         roll::step(view, &self.staying, self.pods, &self.wanted, given_up, self.context.clock.now())
+    }
+
+    /// The step that keeps the template as it is.
+    fn next_without_change(&self) -> Step {
+        let memory = Memory { template: Some(self.wanted.clone()), ..self.view.memory.clone() };
+        self.next(&SetView { memory, ..self.view.clone() })
     }
 
     fn serves(&self, ordinal: i32) -> bool {
@@ -368,21 +396,32 @@ impl Roller<'_> {
             form.open = true;
             return Ok(());
         };
-        let why = &trouble.message[..trouble.message.floor_char_boundary(WORDS_MAX)];
-        // Images that served are not to blame: refusing them would refuse every later change.
-        let is_bad_image = trouble.reason == Reason::ImagePullFailed && !pulls_as(&self.template, &good);
-        let refused = if is_bad_image { image(&self.template) } else { self.wanted.clone() };
+        memory.refused = Some(self.rollback(trouble, &good));
         (memory.template, memory.attempt) = (None, None);
-        let has_new_default =
-            model.spec.image.is_none() && broker_image(&self.template) != broker_image(&good);
-        let is_spec_to_blame = !(memory.upgrade || has_new_default);
-        let spec = is_spec_to_blame.then(|| asked(model, &self.template));
-        let restart_at = note(&self.template, RESTART_AT).cloned();
-        memory.refused = Some(Rollback { template: refused, why: why.to_owned(), spec, restart_at });
         form.template = good;
         context.absences.forget(&model.key());
         context.metrics.rollout("stuck");
         Ok(())
+    }
+
+    /// What is not to be tried again, now that the pods go back to the `good` template.
+    fn rollback(&self, trouble: &Trouble, good: &PodTemplateSpec) -> Rollback {
+        let (model, memory) = (self.model, &self.view.memory);
+        let why = trouble.message[..trouble.message.floor_char_boundary(WORDS_MAX)].to_owned();
+        // No pod has tried a template that still waits.
+        if let Some(tried) = memory.template.clone().filter(|tried| !self.may_start && *tried != self.wanted)
+        {
+            let restart_at = note(&live(self.set), RESTART_AT).cloned();
+            return Rollback { template: tried, why, spec: None, restart_at };
+        }
+        // Images that served are not to blame: refusing them would refuse every later change.
+        let is_bad_image = trouble.reason == Reason::ImagePullFailed && !pulls_as(&self.template, good);
+        let template = if is_bad_image { image(&self.template) } else { self.wanted.clone() };
+        let has_new_default =
+            model.spec.image.is_none() && broker_image(&self.template) != broker_image(good);
+        let is_spec_to_blame = !(memory.upgrade || has_new_default);
+        let spec = is_spec_to_blame.then(|| asked(model, &self.template));
+        Rollback { template, why, spec, restart_at: note(&self.template, RESTART_AT).cloned() }
     }
 }
 
@@ -458,9 +497,9 @@ fn note<'a>(template: &'a PodTemplateSpec, key: &str) -> Option<&'a String> {
     template.metadata.as_ref()?.annotations.as_ref()?.get(key)
 }
 
-/// Hash of what a person asks for: the spec, and the last order to restart.
+/// Hash of what a person asks of the pods: by the spec, and by the last order to restart.
 fn asked(model: &Model<'_>, template: &PodTemplateSpec) -> String {
-    digest(&(model.spec, note(template, RESTART_AT)))
+    digest(&(pod::inputs(model), &model.spec.restore, note(template, RESTART_AT)))
 }
 
 fn broker_image(template: &PodTemplateSpec) -> Option<&String> {
@@ -471,7 +510,7 @@ fn broker_image(template: &PodTemplateSpec) -> Option<&String> {
 fn image(template: &PodTemplateSpec) -> String {
     let images: Vec<_> =
         containers(template).map(|container| (&container.image, &container.image_pull_policy)).collect();
-    digest(&(images, pull_secrets(template), note(template, RESTART_AT)))
+    format!("{IMAGES}{}", digest(&(images, pull_secrets(template), note(template, RESTART_AT))))
 }
 
 /// Whether a template pulls only what a stored one does, and in the same way. The API server fills in the policy of a stored one.

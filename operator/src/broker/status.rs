@@ -284,6 +284,8 @@ fn growing_volume(spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<String> {
 /// What becomes of volumes that are not as the spec asks.
 fn changing_volumes(spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<String> {
     match outcome.growth.as_ref()? {
+        // Only the StatefulSet is left, which waits for the pods.
+        Growth::Recreate if spec.stopped => None,
         Growth::Claims(_) | Growth::Recreate => Some(format!("volumes change to {}", spec.storage.size)),
         // Until all pods serve, what keeps them from it says more.
         Growth::Replace(claim) if outcome.pods.iter().all(|pod| pod.ready) => {

@@ -132,4 +132,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| annotate(world, "Broker", "bus", "cmq.dev/restart-at", json!("now")),
         remember_pods,
     ]),
+    Scenario::new(
+        "a stopped Broker keeps its image when its volumes grow",
+        &[
+            |world| world.upgrade("registry.test/cmq-broker:bad"),
+            |world| set(world, "Broker", "bus", "/spec/storage/size", json!("20Gi")),
+            |world| set(world, "Broker", "bus", "/spec/stopped", json!(false)),
+        ],
+        is_taken_back,
+    )
+    .after(&[three, |world| set(world, "Broker", "bus", "/spec/stopped", json!(true))]),
 ];
