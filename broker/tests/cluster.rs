@@ -119,7 +119,7 @@ async fn end_leader_under_load() {
 async fn a_frozen_broker_drops_a_purge_whose_client_has_given_up() {
     let dir = tempfile::tempdir().unwrap();
     let mut brokers = start(dir.path()).await;
-    let (_, frozen) = take_leader(&mut brokers).await;
+    let (ports, frozen) = take_leader(&mut brokers).await;
     let mut client = Client::new(brokers[0].1.client);
     // One of them could be dropped by luck.
     let queues = Vec::from_iter((0..20).map(|number| format!("queue-{number}")));
@@ -127,6 +127,8 @@ async fn a_frozen_broker_drops_a_purge_whose_client_has_given_up() {
         must(&mut client, "CreateQueue", queue, &[]).await;
     }
     frozen.pause(true).unwrap();
+    // The signal takes a moment, in which the broker would see a client that is still there.
+    while tokio::time::timeout(Duration::from_millis(500), ports.is_ready()).await.is_ok() {}
     for queue in &queues {
         let form = format!("Action=ClearQueue&queueName={queue}");
         let request =
