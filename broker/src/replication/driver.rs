@@ -288,7 +288,7 @@ impl<T: Token> Driver<T> {
         for input in inputs {
             match input {
                 Input::Request(token, request) => self.request(token, request),
-                Input::Left(queue, ticket) => self.shared.waiters.leave(queue, ticket),
+                Input::Left(queue, ticket) => _ = self.shared.waiters.remove(queue, ticket),
                 Input::Peer(from, message) => {
                     if !self.admit(from, &message)? {
                         continue;

@@ -49,11 +49,13 @@ impl<T> Waiter<T> {
 pub(crate) struct Waiters<T> {
     queues: BTreeMap<QueueId, BTreeMap<u64, Waiter<T>>>,
     deadlines: BTreeSet<(u64, u64, QueueId)>,
+    /// Queue, attempt id and ticket of those that have such an id.
+    attempts: BTreeSet<(QueueId, u128, u64)>,
 }
 
 impl<T> Default for Waiters<T> {
     fn default() -> Self {
-        Self { queues: BTreeMap::new(), deadlines: BTreeSet::new() }
+        Self { queues: BTreeMap::new(), deadlines: BTreeSet::new(), attempts: BTreeSet::new() }
     }
 }
 
@@ -77,6 +79,7 @@ impl<T> Waiters<T> {
             return Err(waiter);
         }
         self.deadlines.insert((waiter.deadline_ms, waiter.ticket, waiter.queue));
+        self.attempts.extend(waiter.attempt.map(|attempt| (waiter.queue, attempt, waiter.ticket)));
         self.queues.entry(waiter.queue).or_default().insert(waiter.ticket, waiter);
         Ok(())
     }
@@ -91,16 +94,20 @@ impl<T> Waiters<T> {
     /// One whose time is over.
     pub(crate) fn pop_due(&mut self, now_ms: u64) -> Option<Waiter<T>> {
         let (_, ticket, queue) = self.deadlines.first().copied().filter(|(due_ms, ..)| *due_ms <= now_ms)?;
+        self.remove(queue, ticket)
+    }
+
+    /// The first one with this attempt id.
+    pub(crate) fn pop_attempt(&mut self, queue: QueueId, attempt: u128) -> Option<Waiter<T>> {
+        let (.., ticket) = *self.attempts.range((queue, attempt, 0)..=(queue, attempt, u64::MAX)).next()?;
+        self.remove(queue, ticket)
+    }
+
+    /// Takes one out, if it waits here.
+    pub(crate) fn remove(&mut self, queue: QueueId, ticket: u64) -> Option<Waiter<T>> {
         let waiter = self.queues.get_mut(&queue)?.remove(&ticket)?;
         self.forget(&waiter);
         Some(waiter)
-    }
-
-    /// Gives up the place of one who left, if it waits here.
-    pub(crate) fn leave(&mut self, queue: QueueId, ticket: u64) {
-        if let Some(waiter) = self.queues.get_mut(&queue).and_then(|waiters| waiters.remove(&ticket)) {
-            self.forget(&waiter);
-        }
     }
 
     /// Queues for which somebody waits.
@@ -110,6 +117,9 @@ impl<T> Waiters<T> {
 
     fn forget(&mut self, waiter: &Waiter<T>) {
         self.deadlines.remove(&(waiter.deadline_ms, waiter.ticket, waiter.queue));
+        if let Some(attempt) = waiter.attempt {
+            self.attempts.remove(&(waiter.queue, attempt, waiter.ticket));
+        }
         if self.of(waiter.queue) == 0 {
             self.queues.remove(&waiter.queue);
         }
@@ -121,8 +131,7 @@ impl<T> Waiters<T> {
 
     /// Takes all of them, for the end.
     pub(crate) fn drain(&mut self) -> Vec<Waiter<T>> {
-        self.deadlines.clear();
-        std::mem::take(&mut self.queues).into_values().flat_map(BTreeMap::into_values).collect()
+        std::mem::take(self).queues.into_values().flat_map(BTreeMap::into_values).collect()
     }
 }
 

@@ -317,6 +317,12 @@ impl<T: Token> Group<T> {
             | Outcome::VisibilityChanged(_)
             | Outcome::Handled(_) => Vec::new(),
         };
+        // Its client may have lost the connection and asked again. That call must not wait behind others, for which there is nothing.
+        if let Some(repeat) =
+            waiter.attempt.and_then(|attempt| shared.waiters.pop_attempt(waiter.queue, attempt))
+        {
+            shared.retry(repeat);
+        }
         let bytes: usize = deliveries.iter().map(|delivery| delivery.bytes as usize).sum();
         shared.sizes.saw(waiter.queue, bytes / deliveries.len().max(1));
         if !self.is_holder() {

@@ -205,3 +205,13 @@ fn receives_claim_the_fifo_groups_whose_leases_have_just_ended() {
     bench.settle((1..=2).map(|ticket| receive(ticket, 10_000)).collect());
     assert_eq!(bench.driver.counts(QUEUE).in_flight, 10);
 }
+
+#[test]
+fn a_repeat_that_waits_is_answered_with_its_first_try() {
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    let mut bench = with_queue(QueueAttributes { kind, ..QueueAttributes::default() });
+    let poll = |id| Receive { queue: QUEUE, max: 1, wait_ms: 20_000, visibility_ms: None, attempt: Some(id) };
+    assert!(receive_at_once(&mut bench, &[7, 8, 7].map(poll)).is_empty());
+    let replies = bench.settle(vec![Input::Request(0, send(0, Some(GroupId(1))))]);
+    assert!(matches!(&replies[..], [Reply::Sent(..), Reply::Received(_), Reply::Received(_)]), "{replies:?}");
+}
