@@ -456,3 +456,38 @@ fn bytes_of_a_receive() {
         assert!(deliveries.iter().all(|delivery| delivery.receive_count == 1));
     }
 }
+
+#[test]
+fn a_rewound_message_that_always_fails_lets_others_pass_on_a_crowded_shard() {
+    const REWOUND: QueueId = QueueId(3);
+    const OTHER: QueueId = QueueId(4);
+    let put = |revision, queue, visibility_timeout_seconds, rewinds| {
+        let attributes = QueueAttributes {
+            visibility_timeout_seconds,
+            rewind_seconds: 60,
+            max_in_flight: u32::MAX,
+            ..QueueAttributes::default()
+        };
+        let changes = vec![Change::Put { queue, epoch: 0, attributes, rewinds, redrive: None }];
+        Command::Catalogue { revision, is_complete: false, changes }
+    };
+    let mut bench = Bench::new();
+    bench.apply(&put(2, OTHER, 30, Vec::new()));
+    bench.apply(&put(3, REWOUND, 1, Vec::new()));
+    for queue in [STANDARD, OTHER] {
+        (0..OUT_MAX / BATCH).for_each(|_| _ = bench.send(queue, vec![PLAIN; BATCH]));
+        while bench.receive(queue, 500) > 0 {}
+    }
+    assert!(bench.shard.sizes().records >= RECORDS_CROWDED);
+    bench.send(REWOUND, vec![PLAIN; 2]);
+    bench.receive(REWOUND, 1);
+    let live = bench.deliveries[0].lane;
+    bench.apply(&Command::Delete { deliveries: bench.deliveries.clone(), stale: StaleHandle::Refuse });
+    bench.apply(&put(4, REWOUND, 1, vec![cmq_engine::catalogue::Rewind { number: 1, start_ms: 0 }]));
+    let has_passed = (0..10).any(|_| {
+        bench.now_ms += 1_000;
+        assert_eq!(bench.receive(REWOUND, 1), 1);
+        bench.deliveries[0].lane == live
+    });
+    assert!(has_passed);
+}

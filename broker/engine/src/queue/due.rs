@@ -117,7 +117,11 @@ impl Queue {
             self.finish(id, sequence, context);
             // A message keeps its group or priority, and the time to live of what a rewind brought back hangs on its lane. But
             // that lane goes first, which one that fails often must not.
-            let is_plain = if role == Role::Live { matches!(id, DEFAULT_LANE | DELAYED_LANE) } else { parks };
+            let is_plain = match role {
+                Role::Live => matches!(id, DEFAULT_LANE | DELAYED_LANE),
+                // Generations begin anew each time that a message is put behind. Receives count since the rewind.
+                _ => self.parks(&Record { generation: record.slot.receive_count, ..record }),
+            };
             return self.put_behind(id, if is_plain { AGAIN_LANE } else { id }, record.slot, context);
         }
         let has_record = lane.give_back(sequence, parks);
