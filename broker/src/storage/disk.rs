@@ -290,7 +290,12 @@ impl DiskStore {
         let mut file = entered(self.inner.side_file.lock());
         let mut durable = file.durable();
         change(&mut durable);
-        if durable == file.durable() { Ok(()) } else { file.store(durable) }
+        let old = file.durable();
+        if durable.start != old.start {
+            // Into both slots: each must be enough when the files before the start are gone.
+            file.store(durable)?;
+        }
+        if durable == old { Ok(()) } else { file.store(durable) }
     }
 
     /// Rows that the index may hold.

@@ -18,7 +18,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use super::StoreError;
-use super::files::{io_error, sync_and_uncache, write_whole};
+use super::files::{io_error, read_error, sync_and_uncache, write_whole};
 use super::options::skips_commit_sync;
 use crate::checksum;
 
@@ -165,16 +165,22 @@ fn read_note(file: &File) -> Option<u64> {
 }
 
 fn read_newest(file: &File, path: &Path) -> Result<(u64, Durable, Writer), StoreError> {
+    let mut failure = StoreError::Damaged {
+        place: path.display().to_string(),
+        detail: "neither of its slots is whole, so nobody knows what had been synced".to_owned(),
+    };
     let slots = [0, SLOT_SPACING].map(|at| {
         let mut slot = [0; SLOT_BYTES];
-        file.read_exact_at(&mut slot, at).ok()?;
+        if let Err(error) = file.read_exact_at(&mut slot, at) {
+            if error.kind() != io::ErrorKind::UnexpectedEof {
+                failure = read_error("read the file of what is durable", path, &error);
+            }
+            return None;
+        }
         decode(&slot)
     });
     let newest = slots.into_iter().flatten().max_by_key(|(round, ..)| *round);
-    let (round, durable, writer) = newest.ok_or_else(|| StoreError::Damaged {
-        place: path.display().to_string(),
-        detail: "neither of its slots is whole, so nobody knows what had been synced".to_owned(),
-    })?;
+    let (round, durable, writer) = newest.ok_or(failure)?;
     if writer.oldest_reader > FORMAT {
         let (format, written_by) = (writer.format, writer.version);
         return Err(StoreError::TooNew { format, known: FORMAT, written_by });
@@ -300,5 +306,20 @@ mod tests {
         let error = open(2, 2).unwrap_err();
         assert!(error.contains("9.8.7 in an older format"), "{error}");
         assert_eq!(open(FORMAT + 1, FORMAT), Ok(durable(1)), "a newer writer that says we may read it");
+    }
+
+    /// A member gives up damaged data, so a disk that is away for a moment must not look like that.
+    #[test]
+    fn slots_that_the_system_refuses_to_read_are_no_damage() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("durable");
+        SideFile::create(&path, durable(5)).unwrap();
+        // Each read fails: EBADF stands in for EIO.
+        let file = File::options().write(true).open(&path).unwrap();
+        let error = read_newest(&file, &path).unwrap_err();
+        assert!(!error.is_damage(), "{error}");
+
+        file.set_len(10).unwrap();
+        assert!(SideFile::open(&path).unwrap_err().is_damage(), "a file that is cut off is damaged");
     }
 }

@@ -116,6 +116,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
     let tables = Tables::open(&tables_dir(dir), options.memory.block_cache)?;
     let log_dir = log_dir(dir);
     std::fs::create_dir_all(&log_dir).map_err(|error| io_error("make the log", &log_dir, &error))?;
+    sync_dir(&log_dir)?;
     sync_dir(&database(dir))?;
     sync_dir(dir)?;
 

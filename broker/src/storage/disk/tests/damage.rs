@@ -318,3 +318,24 @@ fn no_flipped_bit_in_a_table_changes_a_row() {
     println!("{refused} refused, {failed_reads} failed reads, {harmless} harmless");
     assert!(refused > 0 && failed_reads > 0);
 }
+
+#[test]
+fn either_slot_is_enough_after_the_files_of_moved_lives_are_gone() {
+    for slot_at in [0, 4096] {
+        let dir = tempfile::tempdir().unwrap();
+        let options = Options { segment_bytes: 1 << 20, ..options(dir.path()) };
+        let store = DiskStore::open(&options).unwrap();
+        store.commit(&[Batch { number: 1, writes: vec![put(1, 10)] }]).unwrap();
+        store.move_all().unwrap();
+        // As the next move does on a nearly full volume.
+        store.files().delete_free().unwrap();
+        drop(store);
+
+        let path = dir.path().join("durable");
+        let mut bytes = std::fs::read(&path).unwrap();
+        bytes[slot_at + 20] ^= 1;
+        std::fs::write(&path, bytes).unwrap();
+        let store = DiskStore::open(&options).unwrap_or_else(|error| panic!("slot at {slot_at}: {error}"));
+        assert!(store.get(Tree::Log, &key(1)).unwrap().is_some());
+    }
+}
