@@ -234,7 +234,12 @@ impl Catalogue {
             CatalogueCommand::SetReplicationFactor(factor) => self.set_replication_factor(*factor),
             CatalogueCommand::Grow(growth) => self.grow(growth),
             CatalogueCommand::Put { .. } => self.put(command),
-            CatalogueCommand::Patch { name, patch, labels, sources_max } => {
+            CatalogueCommand::Patch { name, patch, labels, sources_max, revision } => {
+                if let Some(revision) = revision
+                    && self.find(name)?.revision != *revision
+                {
+                    return Err(CatalogueRefusal::Changed);
+                }
                 self.patch(name, patch, labels, *sources_max)
             }
             CatalogueCommand::Delete { name, unbinds } => self.delete(name, *unbinds),

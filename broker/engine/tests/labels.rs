@@ -36,6 +36,7 @@ fn patch(name: &str, delay_seconds: Option<u32>, changes: Changes<'_>) -> Catalo
         patch: AttributesPatch { delay_seconds, ..AttributesPatch::default() },
         labels: changes.iter().map(change).collect(),
         sources_max: 1,
+        revision: None,
     }
 }
 

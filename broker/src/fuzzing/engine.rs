@@ -294,6 +294,7 @@ pub(crate) fn catalogue_commands() -> Vec<CatalogueCommand> {
                 ..AttributesPatch::default()
             },
             sources_max: 6,
+            revision: Some(7),
             labels: vec![("tag:team".into(), None), ("tag:stage".into(), Some("test".into()))],
         },
         CatalogueCommand::Purge { name: "orders".into(), wait_ms: 30_000 },

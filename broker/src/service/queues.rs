@@ -49,6 +49,11 @@ impl Service {
         id.ok_or_else(|| ServiceError::internal("a queue without a number"))
     }
 
+    /// Whether there is a queue whose name differs from this one only in upper and lower case.
+    pub fn has_other_case(&self, name: &str) -> bool {
+        self.directory.has_folded(name) && self.directory.find(name).is_none()
+    }
+
     /// Changes single attributes and labels of a queue, all in one step or none; what is not named stays, also what
     /// somebody else changes at the same time. A label without a text is removed.
     ///
@@ -61,8 +66,26 @@ impl Service {
         patch: AttributesPatch,
         labels: Vec<LabelChange>,
     ) -> Result<QueueId, ServiceError> {
-        let command =
-            CatalogueCommand::Patch { name: name.into(), patch, labels, sources_max: self.sources_max };
+        self.patch(name, patch, labels, None).await
+    }
+
+    /// Changes a label whose new text was made from the queue as it was `read`.
+    ///
+    /// # Errors
+    /// As [`Service::change_queue`], or the queue has changed since.
+    pub async fn rewrite_label(&self, read: &QueueEntry, label: LabelChange) -> Result<(), ServiceError> {
+        self.patch(&read.name, AttributesPatch::default(), vec![label], Some(read.revision)).await.map(drop)
+    }
+
+    async fn patch(
+        &self,
+        name: &str,
+        patch: AttributesPatch,
+        labels: Vec<LabelChange>,
+        revision: Option<u64>,
+    ) -> Result<QueueId, ServiceError> {
+        let sources_max = self.sources_max;
+        let command = CatalogueCommand::Patch { name: name.into(), patch, labels, sources_max, revision };
         let id = self.change_and_log(command, |queue| tracing::info!(queue, "queue changed")).await?;
         id.ok_or_else(|| ServiceError::internal("a queue without a number"))
     }

@@ -79,6 +79,8 @@ pub enum CatalogueCommand {
         labels: Vec<LabelChange>,
         /// As in [`CatalogueCommand::Put`].
         sources_max: u16,
+        /// The revision that the queue must have, 1 or more; None: any.
+        revision: Option<u64>,
     },
     /// Deletes a queue that nobody declares, and everything in it.
     Delete {
@@ -295,9 +297,10 @@ impl CatalogueCommand {
                 labels.encode(out);
                 attributes.encode(out);
             }
-            Self::Patch { name, patch, labels, sources_max } => {
+            Self::Patch { name, patch, labels, sources_max, revision } => {
                 patch.encode(out.u8(6).blob(name.as_bytes()).int(u64::from(*sources_max)));
                 labels::encode_changes(labels, out);
+                out.int(revision.unwrap_or(0));
             }
             Self::Delete { name, unbinds } => _ = out.u8(3).blob(name.as_bytes()).flag(*unbinds),
             Self::Purge { name, wait_ms } => _ = out.u8(4).blob(name.as_bytes()).int(*wait_ms),
@@ -384,6 +387,7 @@ impl CatalogueCommand {
                 sources_max: from.int16()?,
                 patch: AttributesPatch::decode(from)?,
                 labels: labels::decode_changes(from)?,
+                revision: Some(from.int()?).filter(|revision| *revision > 0),
             },
             _ => return Err(from.error()),
         })

@@ -130,6 +130,7 @@ fn patch(name: &str, patch: AttributesPatch) -> CatalogueCommand {
         patch,
         labels: Vec::new(),
         sources_max: DEAD_LETTER_SOURCES_MAX,
+        revision: None,
     }
 }
 

@@ -79,6 +79,7 @@ fn command() -> impl Strategy<Value = CatalogueCommand> {
                 patch,
                 labels: vec![(target.into(), label)],
                 sources_max: 2,
+                revision: None,
             }
         },
     );

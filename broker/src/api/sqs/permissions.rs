@@ -104,7 +104,8 @@ impl RemovePermission {
         let mut policy: Value = serde_json::from_str(set).unwrap_or_default();
         let has_more = !left.is_empty();
         policy["Statement"] = left.into();
-        change(context, &queue, (POLICY.into(), has_more.then(|| policy.to_string().into()))).await
+        let label = (POLICY.into(), has_more.then(|| policy.to_string().into()));
+        Ok(context.service.rewrite_label(&queue, label).await?)
     }
 }
 

@@ -102,6 +102,9 @@ impl CreateQueue {
             Ok(_) => {}
             Err(ServiceError::QueueExists(_)) => {
                 let queue = match context.service.describe_queue(&name).await {
+                    Err(ServiceError::QueueMissing(_)) if !context.service.has_other_case(&name) => {
+                        return Err(ServiceError::QueueChanged(name).into());
+                    }
                     Err(ServiceError::QueueMissing(_)) => {
                         let text = "A queue exists whose name differs only in upper and lower case.";
                         return Err(Error::new(Kind::QueueNameExists, text));

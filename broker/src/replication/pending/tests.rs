@@ -205,6 +205,7 @@ fn large_labels_of_queues_make_small_entries() {
         name: "orders".into(),
         patch: Default::default(),
         sources_max: 1,
+        revision: None,
         labels: vec![("a".into(), Some("x".repeat(bytes - 2).into()))],
     };
     while pending.has_room_for_change() {

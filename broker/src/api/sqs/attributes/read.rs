@@ -151,7 +151,10 @@ impl Changes {
             queue => queue?,
         };
         let policy = queue.labels.get(ALLOW_POLICY).map(AllowPolicy::read).transpose()?;
-        if policy.is_none_or(|policy| policy.allows(source)) {
+        // A policy decides about new sources only.
+        if policy.is_none_or(|policy| policy.allows(source))
+            || context.service.find_latest(source).await.is_ok_and(|source| source.is_source_of(queue.id))
+        {
             return Ok(());
         }
         let reason = format!("the RedriveAllowPolicy of {name} does not allow it.");

@@ -155,3 +155,57 @@ async fn a_deletion_ends_long_polls_whatever_else_is_deleted() {
     assert!(refusals.iter().all(|refusal| refusal.starts_with("AWS.SimpleQueueService.NonExistentQueue")));
     assert!(started.elapsed() < Duration::from_secs(15), "{:?}", started.elapsed());
 }
+
+#[tokio::test]
+async fn the_removal_of_a_permission_undoes_no_other_change() {
+    let broker = Broker::open().await;
+    let queue = Queue::create(&broker, "q", json!({})).await;
+    let (old, new) = (r#"{"Statement":[{"Sid":"a"},{"Sid":"b"}]}"#, r#"{"Statement":[{"Sid":"new"}]}"#);
+    let set = |policy: &str| queue.call("SetQueueAttributes", json!({"Attributes": {"Policy": policy}}));
+    let remove = |label: &str| queue.ask("RemovePermission", json!({"Label": label}));
+    for _ in 0..20 {
+        set(old).await;
+        _ = join(set(new), remove("b")).await;
+        assert_eq!(queue.attribute("Policy").await, new, "in either order");
+        set(old).await;
+        if let (Ok(_), Ok(_)) = join(remove("a"), remove("b")).await {
+            assert_eq!(queue.attribute("Policy").await, Value::Null);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_source_can_be_created_again_after_new_sources_were_denied() {
+    let broker = Broker::open().await;
+    let dead = Queue::create(&broker, "dead", json!({})).await;
+    let redrive = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": 3}).to_string();
+    let queue = Queue::create(&broker, "q", json!({"RedrivePolicy": redrive})).await;
+    let deny = json!({"RedriveAllowPolicy": r#"{"redrivePermission":"denyAll"}"#});
+    dead.call("SetQueueAttributes", json!({"Attributes": deny})).await;
+    assert_eq!(queue.attribute("RedrivePolicy").await, redrive);
+    Queue::create(&broker, "q", json!({"RedrivePolicy": redrive})).await;
+}
+
+#[tokio::test]
+async fn a_creation_beside_a_deletion_is_no_clash_of_names() {
+    let broker = Broker::open().await;
+    for _ in 0..40 {
+        let queue = Queue::create(&broker, "q", json!({})).await;
+        let create = broker.sqs("CreateQueue", json!({"QueueName": "q"}));
+        if let (Err(error), _) = join(create, queue.call("DeleteQueue", json!({}))).await {
+            assert!(error.starts_with("ServiceUnavailable"), "{error}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn tags_that_were_taken_can_be_set_again() {
+    let broker = Broker::open().await;
+    let tags = |of: &str| json!({"Tags": Value::from_iter((0..30).map(|n| (format!("{of}{n}"), "")))});
+    for round in 0..20 {
+        let queue = Queue::create(&broker, &format!("q{round}"), json!({})).await;
+        if let (Ok(_), _) = join(queue.ask("TagQueue", tags("a")), queue.ask("TagQueue", tags("b"))).await {
+            queue.call("TagQueue", json!({"Tags": {"a0": "other"}})).await;
+        }
+    }
+}
