@@ -26,7 +26,11 @@ pub(super) fn connections(descriptors: u64) -> Result<usize, Failure> {
         return Err(Failure::Descriptors(descriptors));
     }
     if connections < CONNECTIONS_MAX {
-        tracing::warn!(descriptors, connections, "the limit of open files bounds the connections of clients");
+        tracing::warn!(
+            descriptors,
+            connections,
+            "open files limit the connections of clients; for more, raise `ulimit -n`"
+        );
     }
     Ok(connections)
 }

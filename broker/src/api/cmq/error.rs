@@ -213,7 +213,7 @@ impl From<ServiceError> for Error {
             | R::NoMajorityStays
             | R::RewindFifo(_) => Self::REFUSED.because(&refusal),
             R::OutOfScope(_) => Self::AUTHENTICATION_FAILED.because(&refusal),
-            R::RewindOff(_) => Self::REWIND_OFF,
+            R::RewindOff(_) => Self::REWIND_OFF.because(&"its rewindSeconds is 0"),
             R::RewindTime { .. } => Self::REWIND_TIME.because(&refusal),
             R::PurgedTooSoon(..) => Self::retry(&refusal),
             R::MessageTooLarge { limit, .. } => {

@@ -187,7 +187,9 @@ impl<R: Read> BlockReader<R> {
     /// When it is damaged, missing, or of a newer format, or cannot be read.
     pub fn next_block(&mut self) -> Result<Block, StoreError> {
         if self.blocks == 0 && *self.take(MAGIC.len())? != *MAGIC {
-            return Err(self.error("it does not begin like one"));
+            return Err(
+                self.error("it does not begin like one; if it is compressed or encrypted, unpack it first")
+            );
         }
         let head = self.take(HEAD_BYTES)?;
         let (length, checksum) = head.split_first_chunk::<4>().expect("it is longer");

@@ -61,7 +61,7 @@ fn refusals_have_the_codes_of_the_protocol() {
             "4000 (10350)parameter maxTimeToLive value or length is out of range: 300 to 43200, and less than \
              msgRetentionSeconds, is allowed",
         ),
-        (R::RewindOff(name()), "6050 (10670)your queue cannot be rewinded"),
+        (R::RewindOff(name()), "6050 (10670)your queue cannot be rewinded: its rewindSeconds is 0"),
         (
             R::RewindTime { earliest: 7 },
             "4000 (10680)invalid rewind time, you can get the vaild range of that via GetQueueAttributes: the start \
