@@ -348,7 +348,8 @@ impl GroupLog {
 
     /// Notes for a checkpoint how long the log has become, which should have `bytes_max` at most.
     pub(crate) fn measure(&mut self, bytes_max: u64) {
-        self.progress.spans.add(self.applied.0, std::mem::take(&mut self.unmeasured) as u64, bytes_max);
+        let bytes = std::mem::take(&mut self.unmeasured) as u64;
+        self.progress.spans.add(self.progress.applied.0, self.applied.0, bytes, bytes_max);
     }
 
     /// Truncates the log for a checkpoint at the applied entry: the entries up to `floor` lose their

@@ -11,11 +11,16 @@ const SPANS: u64 = 32;
 pub(crate) struct Spans(Vec<(u64, u64)>);
 
 impl Spans {
-    /// The entries up to `last` have added so many bytes to a log that should have `bytes_max` at most.
-    pub(super) fn add(&mut self, last: u64, bytes: u64, bytes_max: u64) {
+    /// The entries behind `after`, up to `last`, have added so many bytes to a log that should have `bytes_max` at most.
+    pub(super) fn add(&mut self, after: u64, last: u64, bytes: u64, bytes_max: u64) {
         let full = bytes_max.max(self.bytes_after(0)) / SPANS;
-        let open = self.0.pop_if(|(_, bytes)| *bytes < full);
-        self.0.push((last, bytes + open.map_or(0, |(_, bytes)| bytes)));
+        // A backup holds up checkpoints. As one span, all entries of that time would have to go together, also the newest. Their sizes
+        // are taken to be equal.
+        let parts = (bytes / full.max(1)).min(last - after).clamp(1, SPANS);
+        for part in 1..=parts {
+            let open = self.0.pop_if(|(_, bytes)| *bytes < full).map_or(0, |(_, bytes)| bytes);
+            self.0.push((after + (last - after) * part / parts, open + bytes.div_ceil(parts)));
+        }
     }
 
     /// The entries up to this one are gone.

@@ -613,3 +613,19 @@ fn a_receive_goes_to_another_shard_than_one_that_would_hold_it_back() {
     let reply = cluster.ask_at(BEHIND, Request::Receive { ticket: 1, receive });
     assert!(matches!(&reply, Some(Reply::Received(all)) if all[0].shard == GroupId(2)), "{reply:?}");
 }
+
+#[test]
+fn the_checkpoint_after_a_long_backup_keeps_the_newest_entries() {
+    let mut cluster = Cluster::with_one_behind();
+    let deaf = cluster.deaf.take();
+    let copies = cluster.node(LEADER).driver.begin_copy(&[]).unwrap();
+    cluster.fill(100, 16, 1);
+    assert!(cluster.log_bytes() > LOG_BYTES);
+    cluster.deaf = deaf;
+    cluster.fill(1, 1, 1);
+    drop(copies);
+    cluster.pass(2_500);
+    cluster.deaf = None;
+    cluster.fill(1, 1, 1);
+    cluster.assert_level();
+}
