@@ -92,6 +92,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
             hears: Slots(0),
             lags: true,
             may_end: false,
+            is_damaged: false,
         }),
         PeerBody::Pulse(Pulse {
             engine: 2,
@@ -103,6 +104,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
             hears: Slots(0b11_1111_1110),
             lags: false,
             may_end: true,
+            is_damaged: true,
         }),
         call(Work::Shard(send, vec![b"ab".to_vec().into(), b"cd".to_vec().into()])),
         call(Work::Catalogue(crate::fuzzing::catalogue_commands().remove(0))),

@@ -104,6 +104,7 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
             hears,
             lags,
             may_end,
+            is_damaged,
         }) => {
             out.u8(7).int(group).int(u64::from(engine)).int(wall_ms).u8(match disk {
                 DiskState::HasRoom => 0,
@@ -111,7 +112,7 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
                 DiskState::Stuck => 2,
             });
             out.int(sync_ms).int(stall_ms).u8(u8::from(is_clock_off)).int(hears.0.into());
-            out.u8(u8::from(lags)).u8(u8::from(may_end));
+            out.u8(u8::from(lags)).u8(u8::from(may_end)).u8(u8::from(is_damaged));
         }
     }
     out.int(bodies.len() as u64);
@@ -285,6 +286,7 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
             hears: Slots(from.int16()?),
             lags: from.flag()?,
             may_end: from.flag()?,
+            is_damaged: from.flag()?,
         }),
         8 => PeerBody::Report(Box::new(Report::decode(&mut from)?)),
         9 => PeerBody::Transfer(Box::new(get_transfer(frame, &mut from)?)),

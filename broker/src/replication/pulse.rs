@@ -37,12 +37,17 @@ pub struct Pulse {
     pub lags: bool,
     /// Whether it stops, or has met damage and may give up its data.
     pub may_end: bool,
+    /// Whether it has met damage since it started. As a leader it could not fill others.
+    pub is_damaged: bool,
 }
 
 impl Pulse {
     /// Whether nothing speaks against its sender as a leader.
     pub(super) fn is_fit(&self) -> bool {
-        self.disk == DiskState::HasRoom && self.sync_ms <= SLOW_SYNC_MS && !self.is_clock_off
+        self.disk == DiskState::HasRoom
+            && self.sync_ms <= SLOW_SYNC_MS
+            && !self.is_clock_off
+            && !self.is_damaged
     }
 }
 
@@ -109,6 +114,11 @@ impl Pulses {
         is_due
     }
 
+    /// Makes the next pulse due at once.
+    pub(super) fn hasten(&mut self) {
+        self.said = None;
+    }
+
     pub(super) fn hear(&mut self, member: NodeId, pulse: Pulse, now_ms: u64) {
         let before = self.heard.insert(member, (pulse, now_ms));
         if pulse.hears.has(self.own) {
@@ -172,10 +182,13 @@ impl Pulses {
         Slots(heard.0 & !deaf.0).with(node)
     }
 
-    /// The other members that were heard after some time, and said that they hear this node, and stay.
+    /// The other members that were heard after some time, and said that they hear this node, stay, and can keep up.
     pub(super) fn reliable_after(&self, time_ms: u64) -> impl Iterator<Item = NodeId> {
         let heard = self.heard.iter().filter(move |(_, (pulse, heard_ms))| {
-            pulse.hears.has(self.own) && !pulse.may_end && *heard_ms > time_ms
+            pulse.hears.has(self.own)
+                && !pulse.may_end
+                && pulse.disk != DiskState::Stuck
+                && *heard_ms > time_ms
         });
         heard.map(|(member, _)| *member)
     }
@@ -253,6 +266,7 @@ mod tests {
                         hears: Slots::default(),
                         lags: false,
                         may_end: false,
+                        is_damaged: false,
                     },
                     0,
                 );

@@ -4,6 +4,7 @@ use raft::eraftpb::MessageType;
 
 use super::Driver;
 use crate::replication::fitness::SLOW_SYNC_MS;
+use crate::replication::group::Group;
 use crate::replication::offline::shards_row;
 use crate::replication::pulse::Pulse;
 use crate::replication::{GroupId, NodeId, PeerBody, Token};
@@ -65,6 +66,7 @@ impl<T: Token> Driver<T> {
             // Who hears nobody does not know how far behind it is, and is no better place for clients.
             lags: pulses.lags || pulses.present(now_ms, |_| true).next().is_none(),
             may_end: self.shared.is_stopping || self.shared.damage.is_some(),
+            is_damaged: self.groups.iter().any(Group::is_damaged),
         }
     }
 

@@ -1,4 +1,5 @@
-//! Damage in rows that this replica can go on without: bodies that another holder has too, and what it reads for another replica.
+//! Damage in rows that this replica can go on without: bodies that another holder has too, what it reads for another replica, and what
+//! it reads only to delete it.
 //!
 //! A replica that is filled often replaces one that has just failed, and to fill it reads rows that nobody has read for long. If the
 //! sender gave up its data too, no majority would be left to take either of them in. So the driver decides (`driver/damage.rs`).
@@ -16,6 +17,8 @@ impl<T: Token> Group<T> {
                 if !self.has_met_damage(shared) {
                     self.damaged_until_ms = shared.world.monotonic_ms + DAMAGE_PAUSE_MS;
                     self.leaves_lead = true;
+                    // Or the heir could hand the lead back.
+                    shared.pulses.hasten();
                     shared.damage.get_or_insert((error.clone(), shared.world.monotonic_ms));
                     shared.out.damage = Some(error);
                 }
@@ -25,7 +28,12 @@ impl<T: Token> Group<T> {
         }
     }
 
-    /// Whether damage was met a moment ago. The replica then sends no snapshots or pages, and lets another one lead, which can.
+    /// Whether damage was met since the start.
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.damaged_until_ms > 0
+    }
+
+    /// Whether damage was met a moment ago. The replica then scans no rows, to send or to delete them, and lets another one lead.
     pub(super) fn has_met_damage(&self, shared: &Shared<T>) -> bool {
         shared.world.monotonic_ms < self.damaged_until_ms
     }

@@ -85,7 +85,7 @@ impl<T: Token> Group<T> {
 
     /// Whether there are bodies to delete.
     pub(crate) fn has_to_sweep(&self, shared: &Shared<T>) -> bool {
-        matches!(self.stored_role(shared), Some((_, _, Some(Chore::Sweep))))
+        matches!(self.stored_role(shared), Some((_, _, Some(Chore::Sweep)))) && !self.has_met_damage(shared)
     }
 
     /// Whether there are bodies to fetch.
@@ -96,7 +96,11 @@ impl<T: Token> Group<T> {
     /// Deletes some of the bodies that came before the role.
     pub(crate) fn sweep(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let Some((role, last, Some(Chore::Sweep))) = self.stored_role(shared) else { return Ok(()) };
-        let (rows, next) = self.read_page(Range { from: self.fill.swept.unwrap_or(FIRST), last }, shared)?;
+        let (rows, next) =
+            match self.read_page(Range { from: self.fill.swept.unwrap_or(FIRST), last }, shared) {
+                Ok(page) => page,
+                Err(failure) => return self.outlast(failure, shared),
+            };
         let prefix = self.prefix();
         shared.writes.extend(rows.into_iter().map(|(body, _)| Write::Delete(Tree::Log, prefix.body(body))));
         self.fill.swept = next;

@@ -49,7 +49,10 @@ impl<T: Token> Group<T> {
         heirs.retain(|node| self.is_level(*node, level));
         if !shared.fitness.hangs() && !shared.placement.wanted().is_empty() {
             let staying = self.staying_voters(shared);
-            heirs.retain(|node| staying.contains(node));
+            // Better a voter that leaves than one that cannot fill the newcomers.
+            if !self.leaves_lead || heirs.iter().any(|node| staying.contains(node)) {
+                heirs.retain(|node| staying.contains(node));
+            }
         }
         self.offer(heirs, again_ms, shared);
     }

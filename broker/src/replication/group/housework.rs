@@ -45,11 +45,8 @@ impl<T: Token> Group<T> {
                 wake_ms = Some(wake_ms.map_or(at_ms, |wake_ms| wake_ms.min(at_ms)));
             }
         }
-        // What waits for a batch goes on when the disk says that it is durable.
-        let persisted = shared.persisted_batch;
-        let may_clean = self.remains.front().is_some_and(|remains| remains.after_batch <= persisted);
         let may_free = self.may_free() && self.machine.shard().is_some_and(|shard| shard.has_remains());
-        if (may_clean
+        if (self.may_clean(shared)
             || may_free
             || self.may_delete_spent()
             || !self.released.is_empty()
@@ -69,7 +66,8 @@ impl<T: Token> Group<T> {
         // What is left is found again at the next start. Behind a slow disk, deletes would fill the next batch, and a full one
         // silences all groups.
         if !shared.is_stopping && !shared.is_writing() {
-            self.clean(shared)?;
+            self.clean(shared).or_else(|failure| self.outlast(failure, shared))?;
+            self.free(shared)?;
             self.delete_spent(shared);
         }
         let is_due = self.dirty.since_ms.is_some_and(|since_ms| {
@@ -99,9 +97,18 @@ impl<T: Token> Group<T> {
         self.can_read_pages() && self.hold.is_none()
     }
 
+    /// What waits for a batch goes on when the disk says that it is durable.
+    fn may_clean(&self, shared: &Shared<T>) -> bool {
+        let is_due =
+            self.remains.front().is_some_and(|remains| remains.after_batch <= shared.persisted_batch);
+        is_due && !self.has_met_damage(shared)
+    }
+
+    /// Deletes some rows of other incarnations.
     fn clean(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        let persisted = shared.persisted_batch;
-        if let Some(remains) = self.remains.front_mut().filter(|remains| remains.after_batch <= persisted) {
+        if self.may_clean(shared)
+            && let Some(remains) = self.remains.front_mut()
+        {
             let tree = remains.tree;
             let Part { rows, last } =
                 shared.store.scan_part(tree, &remains.from, &remains.end, CLEAN_ROWS)?;
@@ -116,6 +123,11 @@ impl<T: Token> Group<T> {
                 shared.put(Tree::Meta, keys::progress(self.id), log.progress.encode());
             }
         }
+        Ok(())
+    }
+
+    /// Deletes some messages of queues that were deleted or purged.
+    fn free(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let prefix = self.prefix();
         // By rows, not by steps: clients can leave a thousand empty queues behind with each entry.
         let mut rows_left = if self.may_free() { shared.config.freed_rows } else { 0 };

@@ -488,6 +488,7 @@ fn nobody_sends_clients_away_when_all_lag() {
         hears: [BEHIND].into_iter().collect(),
         lags: true,
         may_end: false,
+        is_damaged: false,
         stall_ms: 0,
     };
     let message = PeerMessage { group: GroupId::CATALOGUE, body: PeerBody::Pulse(pulse) };

@@ -177,3 +177,77 @@ fn a_damaged_voter_that_is_not_needed_ends() {
     }
     cluster.pass(15_000);
 }
+
+#[test]
+fn a_damaged_voter_does_not_count_on_one_that_has_no_room_to_catch_up() {
+    let (mut cluster, [leader, full, damaged]) = Cluster::with_backlog();
+    // It misses more than the log keeps, and has no room for a snapshot.
+    cluster.set_free(full, Free::LastReserve);
+    let away = cluster.nodes.remove(&full).unwrap();
+    cluster.pass(5_000);
+    for _ in 0..50 {
+        assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+        cluster.pass(250);
+    }
+    let world = cluster.node(leader).world;
+    cluster.nodes.insert(full, BenchOf { world, ..away });
+    cluster.set_free(full, Free::LastReserve);
+    cluster.pass(5_000);
+    assert_eq!(cluster.node(full).driver.shared.disk(), crate::replication::pulse::DiskState::Stuck);
+
+    cluster.meet_damage(damaged);
+    cluster.pass(20_000);
+    assert!(matches!(cluster.ask_at(leader, RECEIVE), Some(Reply::Received(_))));
+}
+
+#[test]
+fn a_voter_that_is_needed_outlasts_damage_in_the_rows_that_a_snapshot_replaced() {
+    let (mut cluster, [leader, behind, failed]) = Cluster::with_backlog();
+    let away = cluster.nodes.remove(&behind).unwrap();
+    cluster.pass(5_000);
+    for _ in 0..100 {
+        assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+        cluster.pass(250);
+    }
+    let world = cluster.node(leader).world;
+    cluster.nodes.remove(&failed);
+    cluster.nodes.insert(behind, BenchOf { world, ..away });
+    // Nothing reads a body there, except to delete the old incarnation.
+    cluster.damage(behind);
+    cluster.pass(30_000);
+    assert_eq!(cluster.node(behind).driver.groups[1].prefix().incarnation, 1);
+    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+}
+
+#[test]
+fn a_sound_voter_that_is_less_fit_does_not_hand_the_lead_back_to_a_damaged_one() {
+    let (mut cluster, [leader, failed, sound]) = Cluster::with_backlog();
+    cluster.node(sound).world.wall_ms += 2_000;
+    cluster.pass(8_000);
+    assert_eq!(cluster.leader(), leader);
+    cluster.damage(leader);
+    let term = |cluster: &mut Cluster| cluster.node(leader).driver.figures().groups[1].term;
+    let first = term(&mut cluster);
+    let new = cluster.replace(failed);
+    // So the snapshot takes more than a tick.
+    cluster.sync_ms.insert(new, 2 * TICK_MS);
+    cluster.pass(30_000);
+    assert_eq!(cluster.stored(), [MESSAGES; 3]);
+    assert!(term(&mut cluster) - first <= 2, "to the sound voter, and then to the new one");
+}
+
+#[test]
+fn a_damaged_leader_lets_a_voter_that_leaves_send_the_snapshots() {
+    let mut cluster = Cluster::new(3, &[1; 5]);
+    assert!(cluster.takes(creation("q")));
+    (0..MESSAGES).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+    cluster.pass(5_000);
+    let leader = cluster.leader();
+    cluster.damage(leader);
+    assert!(cluster.order([leader as u8, 4, 5].map(member)));
+    let is_copied = (0..120).any(|_| {
+        cluster.pass(1_000);
+        cluster.stored()[3..] == [MESSAGES; 2]
+    });
+    assert!(is_copied, "two sound voters run: {:?}", cluster.stored());
+}
