@@ -299,6 +299,7 @@ impl Config {
             waits: self.waits(),
             rates: self.rates(),
             creates_queues: self.api_queues == ApiQueues::Allow,
+            has_manifests: self.manifests.is_some(),
         }
     }
 

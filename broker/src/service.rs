@@ -77,12 +77,14 @@ pub struct Rules {
     pub rates: Rates,
     /// Whether calls may create queues.
     pub creates_queues: bool,
+    /// Whether the broker follows files that declare queues. If not, the queues that files once declared can be adopted.
+    pub has_manifests: bool,
 }
 
 impl Default for Rules {
     /// Everything is allowed, at once and as often as one likes.
     fn default() -> Self {
-        Self { waits: Waits::default(), rates: Rates::default(), creates_queues: true }
+        Self { waits: Waits::default(), rates: Rates::default(), creates_queues: true, has_manifests: true }
     }
 }
 

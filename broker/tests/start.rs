@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use cmq_harness::blocking::Broker;
 use cmq_harness::process::Program;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 fn program(arguments: &[&str]) -> Program {
     Program::new(env!("CARGO_BIN_EXE_cmq-broker")).with(arguments)
@@ -336,4 +336,27 @@ fn only_a_broker_that_runs_alone_takes_manifests() {
     let place = tempfile::tempdir().unwrap();
     let said = refused(place.path(), &["--manifests", "missing.yaml", "--join"]);
     assert!(said.contains("--manifests is for a broker that runs alone"), "{said}");
+}
+
+#[test]
+fn a_queue_of_files_can_be_adopted_once_the_broker_reads_none() {
+    let place = tempfile::tempdir().unwrap();
+    let (dir, manifest) = (place.path().join("data"), place.path().join("queue.yaml"));
+    let queue = "{apiVersion: cmq.dev/v1alpha1, kind: Queue, metadata: {name: orders}, spec: {broker: {}}}";
+    std::fs::write(&manifest, queue).unwrap();
+    let declare = |broker: &Broker, adopt: bool, word: &str| {
+        let queue =
+            json!({ "namespace": "shop", "name": "orders", "adopt": adopt, "spec": { "broker": {} } });
+        let (_, answer) = broker.post("/api/v1/declare", &json!({ "queues": [queue] }).to_string());
+        assert!(answer.contains(&format!("{word:?}")), "{answer}");
+    };
+    let broker = Broker::start(&program(&["--manifests", manifest.to_str().unwrap()]), &dir);
+    assert_eq!(broker.call("Action=SendMessage&queueName=orders&msgBody=a")["code"], 0);
+    declare(&broker, true, "name_taken");
+    drop(broker);
+
+    let broker = Broker::start(&program(&[]), &dir);
+    declare(&broker, false, "exists");
+    declare(&broker, true, "adopted");
+    assert_eq!(broker.call("Action=ReceiveMessage&queueName=orders")["msgBody"], "a");
 }

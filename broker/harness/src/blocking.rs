@@ -49,9 +49,15 @@ impl Broker {
     /// Makes a call of the admin API that changes something and has no body: its status and text.
     #[must_use]
     pub fn order(&self, path: &str) -> (u16, String) {
+        self.post(path, "")
+    }
+
+    /// The same with a body.
+    #[must_use]
+    pub fn post(&self, path: &str, body: &str) -> (u16, String) {
         let admin = self.server.admin.as_ref().expect("a broker has an admin port");
-        let head = "Host: localhost\r\nX-Requested-By: test\r\nContent-Length: 0";
-        self.exchange(admin, format!("POST {path} HTTP/1.1\r\n{head}\r\n\r\n").as_bytes())
+        let head = format!("Host: localhost\r\nX-Requested-By: test\r\nContent-Length: {}", body.len());
+        self.exchange(admin, format!("POST {path} HTTP/1.1\r\n{head}\r\n\r\n{body}").as_bytes())
     }
 
     /// The status with which it ended, if it did.

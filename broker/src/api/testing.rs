@@ -52,7 +52,7 @@ impl Default for Bounds {
 
 impl Setup {
     fn rules(&self, rates: Rates) -> Rules {
-        Rules { waits: self.waits, rates, creates_queues: true }
+        Rules { waits: self.waits, rates, ..Rules::default() }
     }
 }
 

@@ -126,7 +126,16 @@ impl Service {
     /// Calls of one realm must come one after the other: each goes by what it found when it began.
     pub async fn declare(&self, realm: Realm, wanted: &[WantedQueue], leaving: Leaving<'_>) -> Declared {
         let mut declared = Declared::default();
-        let steps = plan::steps(realm, &self.queues(), wanted, leaving);
+        let mut present = self.queues();
+        if !self.inner.rules.has_manifests {
+            // A member of a cluster can never read those files again, so nobody could change these queues.
+            for entry in &mut present {
+                if entry.owner.as_ref().is_some_and(|owner| owner.object.realm == Realm::Manifests) {
+                    Arc::make_mut(entry).owner = None;
+                }
+            }
+        }
+        let steps = plan::steps(realm, &present, wanted, leaving);
         declared.problems.extend(steps.refused);
         let mut failed: HashMap<Box<str>, ServiceError> = HashMap::new();
         let mut asked: HashMap<ObjectRef, Asked> = HashMap::new();
