@@ -12,7 +12,7 @@ use kube::ResourceExt;
 
 use super::advance::restart_pods;
 use super::model::Model;
-use super::observe::Observed;
+use super::observe::{Observed, damaged};
 use super::pods::PodView;
 use super::refusal::Refusal;
 use super::volumes::{ClaimView, REPLACING_PODS};
@@ -53,6 +53,8 @@ pub(super) struct Seen<'a> {
     views: &'a [PodView],
     /// Its claims, in the order of ordinals.
     claims: &'a [ClaimView],
+    /// The first pod that has damaged data.
+    damaged: Option<i32>,
     /// What each pod that runs says of the cluster.
     said: &'a BTreeMap<i32, MembersAnswer>,
 }
@@ -124,6 +126,7 @@ impl<'a> Seen<'a> {
             pods: set.and_then(|set| set.replicas).unwrap_or(0),
             views: &observed.pods,
             claims: &observed.claims,
+            damaged: damaged(&observed.infos).min(),
             said: &observed.said,
         }
     }
@@ -299,9 +302,15 @@ fn split(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan>
     Some(Plan { pods: seen.all_pods(), step: Step::Blocked(Refusal::waiting(Reason::VolumeLost, message)) })
 }
 
-/// Keeps all members where the few that are to stay would lose the data with a claim that is being deleted.
+/// Keeps all members where the few that are to stay would lose data: with a claim that is being deleted, or by damage.
 fn hold(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan> {
-    let ending = seen.claims.iter().find(|claim| claim.ending && claim.ordinal < seen.replicas)?;
+    let ending = seen.claims.iter().find(|claim| claim.ending && claim.ordinal < seen.replicas);
+    let (reason, trouble) = match (ending, seen.damaged.filter(|ordinal| *ordinal < seen.replicas)) {
+        (Some(ending), _) => (Reason::VolumeDeleted, format!("{} is being deleted", ending.name)),
+        (None, damaged) => {
+            (Reason::DataDamaged, format!("{} has damaged data", names::claim(seen.name, damaged?)))
+        }
+    };
     // The claims of those that have yet to be told to leave may be deleted too.
     let staying = cluster.members.iter().filter(|seat| seat.wanted).map(|seat| i32::from(seat.slot));
     let replicas = staying.fold(seen.pods_with_claims(), i32::max);
@@ -310,11 +319,8 @@ fn hold(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan> 
     }
     let mut plan = change(&Seen { replicas, ..*seen }, speaker, cluster);
     if plan.step == Step::Settled {
-        let message = format!(
-            "{} is being deleted, so no pod leaves: scale to 3 pods until it is replaced",
-            ending.name
-        );
-        plan.step = Step::Blocked(Refusal::waiting(Reason::VolumeDeleted, message));
+        let message = format!("{trouble}, so no pod leaves: scale to 3 pods until it is replaced");
+        plan.step = Step::Blocked(Refusal::waiting(reason, message));
     }
     Some(plan)
 }

@@ -89,6 +89,7 @@ fn seen<'a>(
 ) -> Seen<'a> {
     Seen {
         views: &[],
+        damaged: None,
         name: "orders",
         namespace: "shop",
         replicas,

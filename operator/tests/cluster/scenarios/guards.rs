@@ -80,4 +80,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| all_stay(world, "BrokerUnreachable"),
     )
     .after(&[three, remember_pods]),
+    Scenario::new(
+        "scale down to a pod that has damaged data",
+        &[|world| set(world, "Broker", "bus", "/spec/replicas", json!(1))],
+        |world| all_stay(world, "DataDamaged"),
+    )
+    .after(&[three, |world| _ = world.brokers().damaged.insert("bus-cmq-0".into()), remember_pods]),
 ];
