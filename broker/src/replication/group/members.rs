@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::catalogue::CatalogueCommand;
+use cmq_engine::catalogue::Seat;
 use cmq_engine::faults::{self, Fault};
 use raft::Progress;
 use raft::eraftpb::{
@@ -46,7 +47,7 @@ fn wanted_voters(
             let (is_new, is_behind) = (!voters.contains(node), !is_level(*node));
             let taken = chosen.iter().filter_map(|voter| zones.get(voter));
             let neighbours = taken.filter(|zone| zones.get(node) == Some(*zone)).count();
-            (is_new && is_behind, neighbours, is_new, is_behind)
+            (is_new && is_behind, neighbours, is_new, is_behind, Seat::slot_of(*node))
         });
         chosen.extend(best);
     }
@@ -424,5 +425,12 @@ mod tests {
             assert!(voters.iter().eq(next), "{names}: {voters:?}");
             assert_eq!(wanted_voters(&wanted, &voters, &zones, |node| node != behind && node != 1), voters);
         }
+    }
+
+    #[test]
+    fn of_two_that_stay_the_first_slot_votes_also_with_a_new_volume() {
+        let first: NodeId = 1 | 1 << 8;
+        let (wanted, voters) = (BTreeSet::from([first, 2]), BTreeSet::from([first, 2, 3]));
+        assert_eq!(wanted_voters(&wanted, &voters, &BTreeMap::new(), |_| true), BTreeSet::from([first]));
     }
 }

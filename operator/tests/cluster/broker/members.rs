@@ -58,8 +58,10 @@ impl Cluster {
             3 | 4 => 3,
             _ => 5,
         };
-        let others = wanted.difference(&self.voters);
-        wanted.intersection(&self.voters).chain(others).take(votes).copied().collect()
+        let mut wanted = Vec::from_iter(wanted);
+        // The lowest byte of a node is its slot.
+        wanted.sort_by_key(|node| (!self.voters.contains(node), *node as u8));
+        wanted.into_iter().take(votes).collect()
     }
 
     /// Wants these members and no others, as the catalogue does; false: it refuses.
