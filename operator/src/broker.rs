@@ -318,9 +318,15 @@ fn wait_max(outcome: &Outcome<'_>) -> Option<Duration> {
 
 /// When a Broker would be looked at again if its pods answer.
 fn next(broker: &Broker, outcome: &Outcome<'_>) -> Duration {
+    let has_volumes = match outcome.growth {
+        Some(volumes::Growth::Settled | volumes::Growth::Refused(_)) => true,
+        // That waits for pods.
+        Some(volumes::Growth::Recreate) => broker.spec.stopped,
+        _ => false,
+    };
     let settled = matches!(outcome.members, Some(members::Step::Settled))
         && matches!(outcome.roll, Some(roll::Step::Settled))
-        && matches!(outcome.growth, Some(volumes::Growth::Settled | volumes::Growth::Refused(_)))
+        && has_volumes
         && !outcome.certificates.rotating
         && outcome.certificates.pending.is_none()
         && outcome.infos.iter().all(|(_, info)| info.is_ok());

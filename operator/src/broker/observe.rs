@@ -14,7 +14,7 @@ use super::build::config::CLUSTER_ID;
 use super::pods::{self, PodView, Trouble};
 use super::volumes::{self, ClaimView};
 use crate::admin::{BrokerInfo, CallError, LoadedCertificate, MemberStatus, MembersAnswer, PodAddress};
-use crate::apply::{owned, owner_reference};
+use crate::apply::{ApplyError, owned, owner_reference};
 use crate::context::Context;
 use crate::labels::REPLACE_VOLUME;
 use crate::pki::IdentityError;
@@ -56,7 +56,10 @@ impl Observed {
     /// What pods are told about their cluster, by the ConfigMap: its id, and the last order that was followed. A ConfigMap that
     /// somebody deleted gets the id back that was seen last.
     pub(super) fn told<'a>(&'a self, broker: &'a Broker) -> (Option<&'a str>, Option<&'a str>) {
-        let Some(map) = &self.config_map else {
+        let is_of_former = |map: &ConfigMap| {
+            matches!(owned(&map.metadata, "", &owner_reference(broker)), Err(ApplyError::Leaving { .. }))
+        };
+        let Some(map) = self.config_map.as_ref().filter(|map| !is_of_former(map)) else {
             let id = broker.status.as_ref().and_then(|status| status.cluster_id.as_deref());
             return (id, None);
         };

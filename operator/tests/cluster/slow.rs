@@ -165,3 +165,22 @@ fn a_failed_change_is_taken_back_while_the_next_waits_for_a_secret() {
         },
     );
 }
+
+#[test]
+fn a_stopped_broker_whose_volumes_grew_is_seldom_looked_at() {
+    after(three, async |world, _, operator| {
+        set(world, "Broker", "bus", "/spec/stopped", json!(true));
+        sleep(10 * MINUTE).await;
+        set(world, "Broker", "bus", "/spec/storage/size", json!("20Gi"));
+        sleep(10 * MINUTE).await;
+        let looks = || -> u64 {
+            let all = operator.metrics.registry().gather();
+            let text = prometheus::TextEncoder::new().encode_to_string(&all).unwrap();
+            let lines = text.lines().filter(|line| line.contains(r#"reconcile_total{kind="broker""#));
+            lines.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+        };
+        let before = looks();
+        sleep(30 * MINUTE).await;
+        assert!((1..20).contains(&(looks() - before)), "{}", looks() - before);
+    });
+}

@@ -41,3 +41,19 @@ fn the_factor_says_how_many_volumes_may_go() {
         assert_eq!(five(factor, ending).irreplaceable().is_some(), is_at_risk, "{ending} of {factor}");
     }
 }
+
+#[test]
+fn the_config_map_of_a_former_broker_tells_no_cluster() {
+    let with_uid = |uid: &str| {
+        let mut broker = Broker::new("bus", Default::default());
+        broker.metadata.uid = Some(uid.into());
+        broker
+    };
+    let (old, new) = (with_uid("old"), with_uid("new"));
+    let mut map = ConfigMap { data: Some([(CLUSTER_ID.into(), "1".into())].into()), ..ConfigMap::default() };
+    map.metadata.uid = Some("map".into());
+    map.metadata.owner_references = Some(vec![owner_reference(&old)]);
+    let observed = Observed { config_map: Some(map), ..Observed::default() };
+    assert_eq!(observed.told(&old).0, Some("1"));
+    assert_eq!(observed.told(&new).0, None);
+}

@@ -437,36 +437,36 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[shared, remember_pods]),
-Scenario::new(
-    "a change that was taken back holds up no upgrade that comes with more shards",
-    &[|world| annotate(world, "Broker", "a", "cmq.dev/paused", json!(null)), |world| pause_others(world, false)],
-    |world| assert!(same_pod(world, "a-cmq-0") && !same_pod(world, "b-cmq-0") && !same_pod(world, "c-cmq-0")),
-)
-.after(&[
-    single,
-    |world| set(world, "Broker", "a", "/spec/placement", json!({ "priorityClassName": "missing" })),
-    remember_pods,
-    |world| SINGLE.iter().for_each(|name| annotate(world, "Broker", name, "cmq.dev/paused", json!("true"))),
-    |world| set(world, "Broker", "a", "/spec/shards", json!(2)),
-    |world| world.upgrade("registry.test/cmq-broker:2"),
-]),
-Scenario::new(
-    "an init container that nobody could pull stays refused after an upgrade",
-    &[
-        |world| set(world, "Broker", "a", "/spec/memory", json!("256Mi")),
-        |world| world.upgrade("registry.test/cmq-broker:3"),
-        |world| pause_others(world, false),
-    ],
-    |world| assert!(same_pod(world, "a-cmq-0") && !same_pod(world, "b-cmq-0") && !same_pod(world, "c-cmq-0")),
-)
-.after(&[
-    single,
-    |world| {
-        let containers = json!([{ "name": "prepare", "image": "registry.test/tools:bad" }]);
-        set(world, "Broker", "a", "/spec/podTemplate/spec/initContainers", containers);
-    },
-    |world| world.upgrade("registry.test/cmq-broker:2"),
-    remember_pods,
-    |world| pause_others(world, true),
-]),
+    Scenario::new(
+        "a change that was taken back holds up no upgrade that comes with more shards",
+        &[|world| annotate(world, "Broker", "a", "cmq.dev/paused", json!(null)), |world| pause_others(world, false)],
+        |world| assert!(same_pod(world, "a-cmq-0") && !same_pod(world, "b-cmq-0") && !same_pod(world, "c-cmq-0")),
+    )
+    .after(&[
+        single,
+        |world| set(world, "Broker", "a", "/spec/placement", json!({ "priorityClassName": "missing" })),
+        remember_pods,
+        |world| SINGLE.iter().for_each(|name| annotate(world, "Broker", name, "cmq.dev/paused", json!("true"))),
+        |world| set(world, "Broker", "a", "/spec/shards", json!(2)),
+        |world| world.upgrade("registry.test/cmq-broker:2"),
+    ]),
+    Scenario::new(
+        "an init container that nobody could pull stays refused after an upgrade",
+        &[
+            |world| set(world, "Broker", "a", "/spec/memory", json!("256Mi")),
+            |world| world.upgrade("registry.test/cmq-broker:3"),
+            |world| pause_others(world, false),
+        ],
+        |world| assert!(same_pod(world, "a-cmq-0") && !same_pod(world, "b-cmq-0") && !same_pod(world, "c-cmq-0")),
+    )
+    .after(&[
+        single,
+        |world| {
+            let containers = json!([{ "name": "prepare", "image": "registry.test/tools:bad" }]);
+            set(world, "Broker", "a", "/spec/podTemplate/spec/initContainers", containers);
+        },
+        |world| world.upgrade("registry.test/cmq-broker:2"),
+        remember_pods,
+        |world| pause_others(world, true),
+    ]),
 ];
