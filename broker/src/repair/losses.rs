@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::attributes::{MAX_MESSAGE_BYTES, QueueAttributes, QueueId, RETENTION_SECONDS};
-use cmq_engine::browse::{MessageState, Seen};
+use cmq_engine::browse::{MessageState, MessageView, Seen};
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::chunk::ChunkKey;
 use cmq_engine::message::{BodyRef, LaneId, QueueEpoch};
 use cmq_engine::shard::Shard;
 
 use crate::inspect::volume::Volume;
-use crate::replication::offline::{GroupImage, QUEUE_IDS_SKIPPED};
-use crate::storage::offline::{Image, Mend};
+use crate::replication::offline::{GroupImage, QUEUE_IDS_SKIPPED, manual_clock_ms};
+use crate::storage::offline::Image;
 use crate::storage::options::KEY_BYTES_MAX;
 use crate::storage::{StoreError, Tree};
 
@@ -37,11 +37,10 @@ pub(super) struct Losses {
 
 /// Looks at every message, takes the lost ones out of the state machines, and puts those back that have lost only their place.
 pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreError> {
-    let Volume { node, image, groups, survey, .. } = volume;
+    let Volume { node, image, groups, .. } = volume;
     // The time of queues never goes back, so it may be ahead of the clock.
-    let now_ms = groups.iter().map(GroupImage::stamp_ms).fold(now_ms, u64::max);
-    let may_lack_table =
-        survey.damaged_trees.iter().any(|tree| matches!(tree.mend, Some(Mend::OlderList(_))));
+    let now_ms =
+        groups.iter().map(GroupImage::stamp_ms).fold(manual_clock_ms(image).unwrap_or(now_ms), u64::max);
     let (first, shards) = groups.split_first_mut().expect("a volume has a catalogue");
     let catalogue = first.machine.catalogue_mut().expect("the first group is the catalogue");
     let mut search =
@@ -57,10 +56,13 @@ pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreErro
     for (at, group) in (1..).zip(shards) {
         group.look_for_chunks(image);
         let is_held = group.is_held_by(*node);
-        let is_damaged = image.has_gaps() || may_lack_table || !group.damage_found.is_empty();
+        let is_damaged = image.may_lack_rows() || !group.damage_found.is_empty();
         if is_held && (is_damaged || search.finds_repeated_bodies(group)) {
             group.give_up(&BTreeMap::new());
             group.follow(image, search.catalogue);
+            if image.may_lack_rows() {
+                search.give_up_overdue(group, now_ms);
+            }
             let known = Known::of(group, image);
             search.take_out_lost(at, group, Some(&known));
             search.put_back_strays(group, &known, now_ms)?;
@@ -163,6 +165,26 @@ impl Search<'_> {
         count > 0
     }
 
+    /// Whether a queue is there, and would not let a message expire at once.
+    fn keeps(&self, queue: QueueId, sent_ms: u64, now_ms: u64) -> bool {
+        let attributes = self.catalogue.attributes_of(queue);
+        attributes.is_some_and(|of| now_ms < sent_ms + 1_000 * u64::from(of.retention_seconds))
+    }
+
+    /// Takes messages from places where they would expire at once. A lost row may have said that they moved, or are kept longer.
+    fn give_up_overdue(&self, group: &mut GroupImage, now_ms: u64) {
+        let mut overdue: BTreeMap<(QueueId, LaneId), BTreeSet<u64>> = BTreeMap::new();
+        group.survey(self.image, |seen| {
+            if let Seen::Message(MessageView { id, slot, state, .. }) = seen
+                && state != MessageState::Deleted
+                && !self.keeps(id.queue.queue, slot.sent_ms, now_ms)
+            {
+                overdue.entry((id.queue.queue, id.lane)).or_default().insert(id.sequence);
+            }
+        });
+        group.give_up(&overdue);
+    }
+
     /// `known` is given where rows of the state may be older than the bodies, or than each other.
     fn take_out_lost(&mut self, at: usize, group: &mut GroupImage, known: Option<&Known>) {
         let image = self.image;
@@ -232,11 +254,7 @@ impl Search<'_> {
                 self.keep_queue(QueueEpoch { queue, epoch: stray.epoch }, &roomy);
             }
             // If that queue is deleted, or would let it expire at once, the message may have left it before.
-            let keeps = |queue: &QueueId| {
-                let retention_s =
-                    self.catalogue.attributes_of(*queue).map(|of| u64::from(of.retention_seconds));
-                retention_s.is_some_and(|seconds| now_ms < stray.slot.sent_ms + 1_000 * seconds)
-            };
+            let keeps = |queue: &QueueId| self.keeps(*queue, stray.slot.sent_ms, now_ms);
             let queue = stray.queue.filter(keeps).unwrap_or_else(|| {
                 stray.slot.sent_ms = now_ms;
                 self.shelter(&roomy)

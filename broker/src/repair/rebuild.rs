@@ -6,7 +6,7 @@ use cmq_engine::attributes::QueueId;
 
 use super::losses::Losses;
 use crate::inspect::volume::Volume;
-use crate::replication::offline::{clock_row, shards_row};
+use crate::replication::offline::{clock_row_at, manual_clock_ms, shards_row};
 use crate::storage::StoreError;
 use crate::storage::offline::FreshVolume;
 
@@ -28,7 +28,7 @@ pub(super) fn write(
     let Volume { image, groups, .. } = volume;
     let shards = groups.len() - 1;
     writer.put(shards_row(shards as u16))?;
-    clock_row(image).into_iter().try_for_each(|row| writer.put(row))?;
+    manual_clock_ms(image).map(clock_row_at).into_iter().try_for_each(|row| writer.put(row))?;
     for (at, group) in groups.iter_mut().enumerate() {
         let substitutes = losses.chunks.iter().filter(|(of, _)| *of == at).map(|(_, key)| *key);
         let substitutes: Vec<_> = substitutes.collect();

@@ -31,7 +31,7 @@ use super::{GroupId, body};
 use crate::storage::offline::{Gap, Image};
 use crate::storage::{ScanLimit, Store, StoreError, Tree};
 
-pub use anew::{EPOCHS_SKIPPED, QUEUE_IDS_SKIPPED, clock_row, clock_row_at, shards_row};
+pub use anew::{EPOCHS_SKIPPED, QUEUE_IDS_SKIPPED, clock_row_at, manual_clock_ms, shards_row};
 pub use show::EntryRead;
 
 /// Rows that are looked at for an entry behind the end of the log.
@@ -80,7 +80,7 @@ pub struct GroupImage {
 pub fn shards(image: &Image) -> (u16, Option<Damage>) {
     let row = image.get(Tree::Meta, keys::SHARDS);
     let stored = row.iter().flatten().find_map(|row| row[..].try_into().ok()).map(u16::from_be_bytes);
-    if let Some(stored) = stored.filter(|_| !image.has_gaps()) {
+    if let Some(stored) = stored.filter(|_| !image.may_lack_rows()) {
         return (stored, None);
     }
     let has_rows = |group: &u16| {
@@ -117,7 +117,7 @@ impl GroupImage {
         });
         let is_new = progress.is_none() && damage_found.is_empty();
         let progress = progress.unwrap_or_else(|| Progress {
-            incarnation: if is_new && !image.has_gaps() { 0 } else { newest_incarnation(image, id) },
+            incarnation: if is_new && !image.may_lack_rows() { 0 } else { newest_incarnation(image, id) },
             ..Progress::default()
         });
         let (hard_state, hard_state_damage) = match read_meta(image, &keys::hard_state(id), decode_hard_state)

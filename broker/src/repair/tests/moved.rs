@@ -262,12 +262,8 @@ fn repairs_a_block_that_nobody_needs(tree: Tree, folder: &str, on_damage: fn(&Pa
     run(dir, |node| assert_eq!(drain(&node.handle()).len(), MESSAGES - usize::from(IN_FLIGHT)));
 }
 
-#[test]
-fn a_damaged_checkpoint_after_a_snapshot_costs_no_message() {
-    let dir = tempfile::tempdir().unwrap();
-    let dir = dir.path();
-    fill(dir);
-    // As after a snapshot.
+/// Moves the rows of the shard to its next incarnation.
+fn as_after_snapshot(dir: &Path) -> KeyPrefix {
     let (next, mut writes) = (KeyPrefix { incarnation: 1, ..SHARD }, Vec::new());
     for tree in [Tree::Log, Tree::State] {
         let all = crate::storage::ScanLimit { rows: usize::MAX, bytes: usize::MAX };
@@ -277,6 +273,15 @@ fn a_damaged_checkpoint_after_a_snapshot_costs_no_message() {
         }
     }
     edit_all(dir, writes);
+    next
+}
+
+#[test]
+fn a_damaged_checkpoint_after_a_snapshot_costs_no_message() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    let next = as_after_snapshot(dir);
     // A checkpoint writes both rows in one batch.
     let rows = [(Tree::State, next.row(&RowKey::Machine)), (Tree::Meta, keys::progress(SHARD.group))];
     edit_all(dir, rows.map(|(tree, key)| Write::Put(tree, key, Bytes::from_static(MARK))).into());
@@ -325,4 +330,147 @@ fn saved_messages_stay_although_the_time_of_the_queues_is_ahead() {
     drop(volume);
     let [_, (_, new)] = queues(dir)[..] else { panic!("{:?}", queues(dir)) };
     run(dir, |node| assert_eq!(drain_queue(&node.handle(), new), BTreeSet::from_iter(512..MESSAGES)));
+}
+
+fn run_by_manual_clock(dir: &Path, work: impl FnOnce(&Node)) {
+    let config = driver::Config { is_clock_manual: true, ..driver::Config::standalone(1, (7, [7; 32])) };
+    let node = start_with(config, store(dir)).unwrap();
+    work(&node);
+    stop(node);
+}
+
+/// Repairs a gap that has left this old row of the state. Answers how many messages all queues have then.
+fn messages_after_gap(dir: &Path, key: Bytes, old: Bytes) -> usize {
+    edit(dir, Write::Put(Tree::State, key, old));
+    write_mark(dir);
+    damage(dir, MARK, Part::Head);
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
+    let (queues, mut count) = (queues(dir), 0);
+    run_by_manual_clock(dir, |node| {
+        count = queues.iter().map(|(_, id)| drain_queue(&node.handle(), *id).len()).sum();
+    });
+    count
+}
+
+#[test]
+fn an_old_retention_in_the_catalogue_lets_no_message_expire() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let short = QueueAttributes { retention_seconds: 60, ..QueueAttributes::default() };
+    run_by_manual_clock(dir, |node| create_queue_with(node, short));
+    let key = CATALOGUE.row(&RowKey::Queue(EPOCH));
+    let old = store(dir).get(Tree::State, &key).unwrap().unwrap();
+    run_by_manual_clock(dir, |node| {
+        put_queue(node, PutMode::Declare, QueueAttributes::default());
+        send(node, 0..BATCH);
+        ask(node.handle().advance(3_600_000)).unwrap();
+        send(node, BATCH..2 * BATCH);
+    });
+    assert_eq!(messages_after_gap(dir, key, old), 2 * BATCH);
+}
+
+#[test]
+fn an_old_lane_of_their_source_lets_no_dead_letters_expire() {
+    use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule};
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let declare = |node: &Node, name: &str, attributes, target: Option<&str>| {
+        let put = CatalogueCommand::Put {
+            name: name.into(),
+            mode: PutMode::Declare,
+            attributes,
+            labels: Default::default(),
+            dead_letter_queue: target.map(Into::into),
+            sources_max: 1,
+            owner: None,
+            recreate_wait_ms: 0,
+        };
+        let reply = ask(node.handle().request(Request::Catalogue(put)));
+        assert!(matches!(reply, Reply::Catalogue(Ok(_))), "{reply:?}");
+    };
+    run_by_manual_clock(dir, |node| {
+        create_queue(node);
+        declare(node, "dead", QueueAttributes::default(), None);
+        let rule = DeadLetterRule::MaxTimeToLiveSeconds(300);
+        let dead_letter = Some(DeadLetterPolicy { queue: QueueId(1), rule });
+        let short = QueueAttributes { retention_seconds: 600, dead_letter, ..QueueAttributes::default() };
+        declare(node, "orders", short, Some("dead"));
+        send(node, 0..BATCH);
+    });
+    let key = SHARD.row(&RowKey::Lane(EPOCH, DEFAULT_LANE));
+    let old = store(dir).get(Tree::State, &key).unwrap().unwrap();
+    run_by_manual_clock(dir, |node| {
+        ask(node.handle().advance(301_000)).unwrap();
+        ask(node.handle().advance(3_600_000)).unwrap();
+        // Leaves a stamp of this time.
+        declare(node, "other", QueueAttributes::default(), None);
+    });
+    assert_eq!(messages_after_gap(dir, key, old), BATCH);
+}
+
+/// Repairs by an older list of the meta tree. `undo` stands for the table that it lacks. Answers how many messages are kept.
+fn kept_with_older_meta(dir: &Path, undo: Write) -> usize {
+    move_oldest(dir);
+    edit(dir, undo);
+    let tree = database(dir).join("trees/keyspaces/3");
+    let number = u64::from_le_bytes(*std::fs::read(tree.join("current")).unwrap().first_chunk().unwrap());
+    let list = |back: u64| tree.join(format!("v{}", number - back));
+    std::fs::copy(list(0), list(1)).unwrap();
+    std::fs::write(list(0), "half of another list").unwrap();
+    assert!(repair(&arguments(dir, May::Lose)).unwrap());
+    let (volume, mut kept) = (Volume::open(dir, &std::env::temp_dir()).unwrap(), 0);
+    volume.shards().iter().for_each(|shard| shard.survey(&volume.image, |_| kept += 1));
+    kept
+}
+
+#[test]
+fn an_older_list_that_lacks_a_growth_costs_no_shard() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let node = start_with(driver::Config::standalone(2, (7, [7; 32])), store(dir)).unwrap();
+    create_queue(&node);
+    let message = NewMessage {
+        bytes: 1,
+        delay_ms: None,
+        group: None,
+        deduplication: None,
+        has_head: false,
+        priority: 0,
+    };
+    let send = Request::Send {
+        queue: QUEUE,
+        messages: vec![message],
+        bodies: vec!["1".into()],
+        home: Some(GroupId(2)),
+    };
+    assert!(matches!(ask(node.handle().request(send)), Reply::Sent(..)));
+    stop(node);
+    assert_eq!(kept_with_older_meta(dir, crate::replication::offline::shards_row(1)), 1);
+}
+
+#[test]
+fn an_older_list_that_lacks_the_progress_costs_no_snapshot() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    as_after_snapshot(dir);
+    assert_eq!(kept_with_older_meta(dir, Write::Delete(Tree::Meta, keys::progress(SHARD.group))), MESSAGES);
+}
+
+#[test]
+fn a_repair_does_not_turn_a_manual_clock() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    run_by_manual_clock(dir, |node| {
+        create_queue(node);
+        send(node, 0..BATCH);
+        receive(&node.handle(), QUEUE, IN_FLIGHT);
+    });
+    edit(dir, bad(Tree::State, SHARD.row(&RowKey::Records(EPOCH, DEFAULT_LANE, 0))));
+    let mut volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
+    let losses = losses::find(&mut volume, wall_clock::now_ms() + 5 * 86_400_000).unwrap();
+    rebuild::write(&mut volume, &losses, true, &swap::fresh(dir)).unwrap();
+    swap::exchange(dir).unwrap();
+    drop(volume);
+    run_by_manual_clock(dir, |node| assert_eq!(drain(&node.handle()).len(), BATCH));
 }

@@ -33,13 +33,13 @@ pub fn shards_row(shards: u16) -> Write {
     Write::Put(Tree::Meta, Bytes::from_static(keys::SHARDS), row)
 }
 
-/// The row that says what a clock shows that is turned, where the volume has one.
-pub fn clock_row(image: &Image) -> Option<Write> {
+/// The Unix milliseconds of a clock that is turned, where the volume has one.
+pub fn manual_clock_ms(image: &Image) -> Option<u64> {
     let row = image.get(Tree::Meta, keys::CLOCK).ok()??;
-    Some(Write::Put(Tree::Meta, Bytes::from_static(keys::CLOCK), row))
+    row[..].try_into().ok().map(u64::from_be_bytes)
 }
 
-/// The same for a clock that shows so many Unix milliseconds.
+/// The row of such a clock that shows so many Unix milliseconds.
 pub fn clock_row_at(shown_ms: u64) -> Write {
     let row = Bytes::copy_from_slice(&shown_ms.to_be_bytes());
     Write::Put(Tree::Meta, Bytes::from_static(keys::CLOCK), row)

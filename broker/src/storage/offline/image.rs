@@ -16,7 +16,7 @@ use super::super::log::salvage::Remains;
 use super::super::recent::{Found, Recent};
 use super::super::tables::{TABLES_DIR, Tables};
 use super::super::{ScanLimit, Store, StoreError, Tree, manifest};
-use super::Survey;
+use super::{Mend, Survey};
 
 /// Bytes of block cache while a volume is read.
 const CACHE_BYTES: u64 = 64 << 20;
@@ -49,6 +49,7 @@ pub struct Image {
     recent: Recent,
     log: Arc<Remains>,
     has_gaps: bool,
+    has_older_list: bool,
     /// The first read that failed for another reason than damage.
     refusal: OnceLock<StoreError>,
     origin: PathBuf,
@@ -83,12 +84,28 @@ impl Image {
         log.read(|segment, rows| recent.apply(segment.life(), &rows))?;
         let has_gaps =
             survey.log_batch < survey.synced() || survey.log_damage.iter().any(|damage| damage.is_gap);
-        Ok(Self { tables, recent, log, has_gaps, refusal: OnceLock::new(), origin: from, copy })
+        let has_older_list =
+            survey.damaged_trees.iter().any(|tree| matches!(tree.mend, Some(Mend::OlderList(_))));
+        Ok(Self {
+            tables,
+            recent,
+            log,
+            has_gaps,
+            has_older_list,
+            refusal: OnceLock::new(),
+            origin: from,
+            copy,
+        })
     }
 
     /// Whether writes are missing without a trace. The rows are then not those of one moment: any may be old, or missing.
     pub fn has_gaps(&self) -> bool {
         self.has_gaps
+    }
+
+    /// Whether it has gaps, or perhaps lacks a table.
+    pub fn may_lack_rows(&self) -> bool {
+        self.has_gaps || self.has_older_list
     }
 
     /// Whether all that could not be read so far is damaged. Callers go on past such rows, and must ask this before they drop them.
