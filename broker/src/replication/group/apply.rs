@@ -226,7 +226,15 @@ impl<T: Token> Group<T> {
         if !keys.is_empty() {
             self.pages.load(&keys, prefix, &*shared.store, shared.page_bytes(), pages)?;
         }
-        Ok(shard.apply(command, first, pages))
+        let (outcome, effects) = shard.apply(command, first, pages);
+        // Its client may have lost the connection, and asked again here. That call must not wait behind others, for which there is nothing.
+        if let Command::Receive { queue, attempt: Some(attempt), .. } = command
+            && matches!(&outcome, Outcome::Received { deliveries, .. } if !deliveries.is_empty())
+            && let Some(repeat) = shared.waiters.pop_attempt(*queue, *attempt)
+        {
+            shared.retry(repeat);
+        }
+        Ok((outcome, effects))
     }
 
     /// Writes what comes of a command of the entry `index`, or of housework at that entry.
@@ -317,12 +325,6 @@ impl<T: Token> Group<T> {
             | Outcome::VisibilityChanged(_)
             | Outcome::Handled(_) => Vec::new(),
         };
-        // Its client may have lost the connection and asked again. That call must not wait behind others, for which there is nothing.
-        if let Some(repeat) =
-            waiter.attempt.and_then(|attempt| shared.waiters.pop_attempt(waiter.queue, attempt))
-        {
-            shared.retry(repeat);
-        }
         let bytes: usize = deliveries.iter().map(|delivery| delivery.bytes as usize).sum();
         shared.sizes.saw(waiter.queue, bytes / deliveries.len().max(1));
         if !self.is_holder() {

@@ -630,3 +630,30 @@ fn the_checkpoint_after_a_long_backup_keeps_the_newest_entries() {
     cluster.fill(1, 1, 1);
     cluster.assert_level();
 }
+
+#[test]
+fn a_repeat_that_waits_at_another_broker_is_answered_with_its_first_try() {
+    use cmq_engine::attributes::{DeduplicationScope, QueueKind};
+    let (mut cluster, mut fifo) = (Cluster::new(3, &[1; 3]), creation("q"));
+    let CatalogueCommand::Put { attributes, .. } = &mut fifo else { panic!() };
+    attributes.kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    assert!(cluster.takes(fifo));
+    cluster.pass(2_500);
+    let leader = cluster.leader();
+    let other = leader % 3 + 1;
+    for (ticket, node, id) in [(1, leader, 7), (2, other, 8), (3, other, 7)] {
+        let receive =
+            Receive { queue: QUEUE, max: 1, wait_ms: 20_000, visibility_ms: None, attempt: Some(id) };
+        assert_eq!(cluster.ask_at(node, Request::Receive { ticket, receive }), None);
+        cluster.pass(200);
+    }
+    // So it applies the send and the first try in one turn.
+    cluster.deaf = Some((other, SHARD));
+    let (messages, bodies) = (vec![MESSAGE], vec![Bytes::from_static(b"x")]);
+    let send = Request::Send { queue: QUEUE, messages, bodies, home: Some(SHARD) };
+    cluster.settle(leader, Some(Input::Request(Default::default(), send)));
+    cluster.deaf = None;
+    cluster.pass(3_000);
+    let replies = &cluster.replies;
+    assert!(matches!(&replies[..], [Reply::Sent(..), Reply::Received(_), Reply::Received(_)]), "{replies:?}");
+}
