@@ -16,10 +16,13 @@ impl Spans {
         let full = bytes_max.max(self.bytes_after(0)) / SPANS;
         // A backup holds up checkpoints. As one span, all entries of that time would have to go together, also the newest. Their sizes
         // are taken to be equal.
-        let parts = (bytes / full.max(1)).min(last - after).clamp(1, SPANS);
-        for part in 1..=parts {
+        let parts = (bytes / full.max(1)).min(last - after).max(1);
+        let mut added = 0;
+        for part in parts.saturating_sub(SPANS).max(1)..=parts {
+            let share = |whole: u64| (u128::from(whole) * u128::from(part) / u128::from(parts)) as u64;
             let open = self.0.pop_if(|(_, bytes)| *bytes < full).map_or(0, |(_, bytes)| bytes);
-            self.0.push((after + (last - after) * part / parts, open + bytes.div_ceil(parts)));
+            self.0.push((after + share(last - after), open + share(bytes) - added));
+            added = share(bytes);
         }
     }
 
@@ -49,5 +52,17 @@ impl Spans {
 
     pub(super) fn decode(from: &mut Reader<'_>, count_max: usize) -> Result<Self, DecodeError> {
         from.list(count_max, |from| Ok((from.int()?, from.int()?))).map(Self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_newest_entries_stay_however_long_a_backup_took() {
+        let mut spans = Spans::default();
+        spans.add(0, 100_000, 33 << 20, 1 << 20);
+        assert_eq!((spans.floor(1 << 20), spans.bytes_after(0)), (96_969, 33 << 20));
     }
 }
