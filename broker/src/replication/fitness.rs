@@ -82,17 +82,13 @@ impl Fitness {
         stalls_ms.into_iter().nth_back(1).unwrap_or(0)
     }
 
-    /// Whether the sender of a pulse should lead instead of this node. A disk that works counts most, then sound data, room,
-    /// speed, and the clock.
+    /// Whether the sender of a pulse should lead instead of this node. A disk that works counts most, then room, speed, and the clock.
     pub(super) fn gives_way_to(&self, other: &Pulse, disk: DiskState) -> bool {
         if other.disk == DiskState::Stuck {
             return false;
         }
         if self.hangs() {
             return self.hangs_longer_than(other);
-        }
-        if other.is_damaged {
-            return false;
         }
         if other.disk != disk {
             let would_hand_back = other.sync_ms >= DISK_HANGS_MS && self.sync_ms() < other.sync_ms / FASTER;

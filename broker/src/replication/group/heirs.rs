@@ -47,10 +47,16 @@ impl<T: Token> Group<T> {
         let others = || shared.pulses.present(now_ms, |_| true);
         let mut heirs = if self.leaves_lead { Vec::from_iter(others()) } else { fitter.to_vec() };
         heirs.retain(|node| self.is_level(*node, level));
+        let is_sound = |node: &NodeId| !shared.pulses.says(*node, now_ms, |pulse| pulse.is_damaged);
+        // A damaged heir could not fill the one that is behind, and would hand the lead back.
+        let is_filling = || others().any(|node| !self.is_level(node, level.max(1)));
+        if !self.leaves_lead && !shared.fitness.hangs() && is_filling() {
+            heirs.retain(is_sound);
+        }
         if !shared.fitness.hangs() && !shared.placement.wanted().is_empty() {
             let staying = self.staying_voters(shared);
             // Better a voter that leaves than one that cannot fill the newcomers.
-            if !self.leaves_lead || heirs.iter().any(|node| staying.contains(node)) {
+            if !self.leaves_lead || heirs.iter().any(|node| staying.contains(node) && is_sound(node)) {
                 heirs.retain(|node| staying.contains(node));
             }
         }

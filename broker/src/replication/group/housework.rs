@@ -66,7 +66,12 @@ impl<T: Token> Group<T> {
         // What is left is found again at the next start. Behind a slow disk, deletes would fill the next batch, and a full one
         // silences all groups.
         if !shared.is_stopping && !shared.is_writing() {
-            self.clean(shared).or_else(|failure| self.outlast(failure, shared))?;
+            if let Err(failure) = self.clean(shared) {
+                // No snapshot comes while there are remains. Those of older incarnations are not in its way, and stay on this volume.
+                let first = self.prefix().first();
+                self.remains.pop_front_if(|remains| remains.end <= first);
+                self.outlast(failure, shared)?;
+            }
             self.free(shared)?;
             self.delete_spent(shared);
         }

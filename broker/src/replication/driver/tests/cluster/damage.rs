@@ -201,39 +201,25 @@ fn a_damaged_voter_does_not_count_on_one_that_has_no_room_to_catch_up() {
 }
 
 #[test]
-fn a_voter_that_is_needed_outlasts_damage_in_the_rows_that_a_snapshot_replaced() {
-    let (mut cluster, [leader, behind, failed]) = Cluster::with_backlog();
-    let away = cluster.nodes.remove(&behind).unwrap();
-    cluster.pass(5_000);
-    for _ in 0..100 {
-        assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
-        cluster.pass(250);
-    }
-    let world = cluster.node(leader).world;
-    cluster.nodes.remove(&failed);
-    cluster.nodes.insert(behind, BenchOf { world, ..away });
-    // Nothing reads a body there, except to delete the old incarnation.
-    cluster.damage(behind);
-    cluster.pass(30_000);
-    assert_eq!(cluster.node(behind).driver.groups[1].prefix().incarnation, 1);
-    assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
-}
-
-#[test]
 fn a_sound_voter_that_is_less_fit_does_not_hand_the_lead_back_to_a_damaged_one() {
-    let (mut cluster, [leader, failed, sound]) = Cluster::with_backlog();
-    cluster.node(sound).world.wall_ms += 2_000;
-    cluster.pass(8_000);
-    assert_eq!(cluster.leader(), leader);
-    cluster.damage(leader);
-    let term = |cluster: &mut Cluster| cluster.node(leader).driver.figures().groups[1].term;
-    let first = term(&mut cluster);
-    let new = cluster.replace(failed);
-    // So the snapshot takes more than a tick.
-    cluster.sync_ms.insert(new, 2 * TICK_MS);
-    cluster.pass(30_000);
-    assert_eq!(cluster.stored(), [MESSAGES; 3]);
-    assert!(term(&mut cluster) - first <= 2, "to the sound voter, and then to the new one");
+    for is_full in [false, true] {
+        let (mut cluster, [leader, failed, sound]) = Cluster::with_backlog();
+        match is_full {
+            true => cluster.set_free(sound, Free::Reserve),
+            false => cluster.node(sound).world.wall_ms += 2_000,
+        }
+        cluster.pass(8_000);
+        assert_eq!(cluster.leader(), leader);
+        cluster.damage(leader);
+        let term = |cluster: &mut Cluster| cluster.node(leader).driver.figures().groups[1].term;
+        let first = term(&mut cluster);
+        let new = cluster.replace(failed);
+        // So the snapshot takes more than a tick.
+        cluster.sync_ms.insert(new, 2 * TICK_MS);
+        cluster.pass(30_000);
+        assert_eq!(cluster.stored(), [MESSAGES; 3]);
+        assert!(term(&mut cluster) - first <= 2, "to the sound voter, and then to a fitter one");
+    }
 }
 
 #[test]
@@ -250,4 +236,60 @@ fn a_damaged_leader_lets_a_voter_that_leaves_send_the_snapshots() {
         cluster.stored()[3..] == [MESSAGES; 2]
     });
     assert!(is_copied, "two sound voters run: {:?}", cluster.stored());
+}
+
+#[test]
+fn a_full_leader_gives_way_to_voters_that_once_met_damage() {
+    let (mut cluster, [leader, first, second]) = Cluster::with_backlog();
+    for (damaged, other) in [(first, second), (second, first)] {
+        let away = cluster.nodes.remove(&other).unwrap();
+        cluster.pass(5_000);
+        cluster.meet_damage(damaged);
+        let world = cluster.node(leader).world;
+        cluster.nodes.insert(other, BenchOf { world, ..away });
+        cluster.pass(15_000);
+    }
+    assert_eq!(cluster.leader(), leader);
+    cluster.set_free(leader, Free::Reserve);
+    cluster.pass(10_000);
+    assert!(matches!(cluster.send_at(first), Some(Reply::Sent(..))), "two of three have room");
+}
+
+#[test]
+fn two_damaged_voters_let_the_one_that_leaves_send_the_snapshot() {
+    let mut cluster = Cluster::new(3, &[1; 4]);
+    assert!(cluster.takes(creation("q")));
+    (0..MESSAGES).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+    cluster.pass(5_000);
+    let leader = cluster.leader();
+    let other = leader % 3 + 1;
+    cluster.damage(leader);
+    cluster.damage(other);
+    assert!(cluster.order([leader as u8, other as u8, 4].map(member)));
+    let is_copied = (0..120).any(|_| {
+        cluster.pass(1_000);
+        cluster.stored()[3] == MESSAGES
+    });
+    assert!(is_copied, "a sound voter runs: {:?}", cluster.stored());
+}
+
+#[test]
+fn damage_in_replaced_rows_ends_no_needed_voter_and_holds_up_no_snapshot() {
+    let (mut cluster, [leader, behind, failed]) = Cluster::with_backlog();
+    for incarnation in 1..=2 {
+        let away = cluster.nodes.remove(&behind).unwrap();
+        cluster.pass(5_000);
+        for _ in 0..100 {
+            assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+            cluster.pass(250);
+        }
+        let (world, third) = (cluster.node(leader).world, cluster.nodes.remove(&failed).unwrap());
+        cluster.nodes.insert(behind, BenchOf { world, ..away });
+        cluster.damage(behind);
+        cluster.pass(30_000);
+        assert_eq!(cluster.node(behind).driver.groups[1].prefix().incarnation, incarnation);
+        assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
+        let world = cluster.node(leader).world;
+        cluster.nodes.insert(failed, BenchOf { world, ..third });
+    }
 }
