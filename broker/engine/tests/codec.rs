@@ -199,7 +199,7 @@ fn catalogue_command() -> impl Strategy<Value = CatalogueCommand> {
         }),
         (text(), patch(), changes).prop_map(|(name, patch, labels)| CatalogueCommand::Patch {
             sources_max: 300,
-            revision: Some(7),
+            revision: labels.len().checked_sub(1).map(|some| some as u64),
             name,
             patch,
             labels

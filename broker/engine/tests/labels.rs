@@ -125,3 +125,14 @@ fn all_queues_have_so_many_bytes_of_them() {
     catalogue.apply(&CatalogueCommand::Delete { name: "more".into(), unbinds: false }, 0).0.unwrap();
     catalogue.apply(&more, 0).0.unwrap();
 }
+
+#[test]
+fn a_change_that_names_a_revision_is_refused_at_another() {
+    let mut catalogue = Catalogue::default();
+    assert_eq!(catalogue.apply(&put("q", PutMode::Create, Labels::default()), 1).0, DONE);
+    let mut change = patch("q", None, &[("a", Some("1"))]);
+    let CatalogueCommand::Patch { revision, .. } = &mut change else { panic!() };
+    *revision = catalogue.queues().next().map(|queue| queue.revision);
+    assert_eq!(catalogue.apply(&change, 2).0, DONE);
+    assert_eq!(catalogue.apply(&change, 3).0, Err(CatalogueRefusal::Changed));
+}

@@ -10,7 +10,7 @@ use super::members::Founder;
 use crate::checksum;
 use crate::replication::NodeId;
 
-const PROTOCOL: u8 = 10;
+const PROTOCOL: u8 = 11;
 const MAGIC: &[u8] = b"cmq-peer";
 /// Bytes of a greeting or of its answer at most.
 const BYTES_MAX: usize = 4 << 10;

@@ -79,7 +79,7 @@ pub enum CatalogueCommand {
         labels: Vec<LabelChange>,
         /// As in [`CatalogueCommand::Put`].
         sources_max: u16,
-        /// The revision that the queue must have, 1 or more; None: any.
+        /// The revision that the queue must have; None: any.
         revision: Option<u64>,
     },
     /// Deletes a queue that nobody declares, and everything in it.
@@ -298,9 +298,12 @@ impl CatalogueCommand {
                 attributes.encode(out);
             }
             Self::Patch { name, patch, labels, sources_max, revision } => {
-                patch.encode(out.u8(6).blob(name.as_bytes()).int(u64::from(*sources_max)));
+                match revision {
+                    None => out.u8(6),
+                    Some(revision) => out.u8(18).int(*revision),
+                };
+                patch.encode(out.blob(name.as_bytes()).int(u64::from(*sources_max)));
                 labels::encode_changes(labels, out);
-                out.int(revision.unwrap_or(0));
             }
             Self::Delete { name, unbinds } => _ = out.u8(3).blob(name.as_bytes()).flag(*unbinds),
             Self::Purge { name, wait_ms } => _ = out.u8(4).blob(name.as_bytes()).int(*wait_ms),
@@ -382,12 +385,12 @@ impl CatalogueCommand {
                 ended: if kind == 14 { Some(RedriveProgress::decode(from)?) } else { None },
             },
             10 => Self::StopRedrive { name: from.text()?.into(), number: from.int()? },
-            6 => Self::Patch {
+            6 | 18 => Self::Patch {
+                revision: (kind == 18).then(|| from.int()).transpose()?,
                 name: from.text()?.into(),
                 sources_max: from.int16()?,
                 patch: AttributesPatch::decode(from)?,
                 labels: labels::decode_changes(from)?,
-                revision: Some(from.int()?).filter(|revision| *revision > 0),
             },
             _ => return Err(from.error()),
         })
