@@ -128,7 +128,7 @@ async fn a_frozen_broker_drops_a_purge_whose_client_has_given_up() {
     }
     frozen.pause(true).unwrap();
     // The signal takes a moment, in which the broker would see a client that is still there.
-    while tokio::time::timeout(Duration::from_millis(500), ports.is_ready()).await.is_ok() {}
+    while tokio::time::timeout(Duration::from_millis(500), ports.is_ready()).await == Ok(true) {}
     for queue in &queues {
         let form = format!("Action=ClearQueue&queueName={queue}");
         let request =
