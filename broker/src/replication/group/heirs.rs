@@ -49,7 +49,7 @@ impl<T: Token> Group<T> {
         heirs.retain(|node| self.is_level(*node, level));
         let is_sound = |node: &NodeId| !shared.pulses.says(*node, now_ms, |pulse| pulse.is_damaged);
         // A damaged heir could not fill the one that is behind, and would hand the lead back.
-        let is_filling = || others().any(|node| !self.is_level(node, level.max(1)));
+        let is_filling = || shared.pulses.hearing(now_ms).any(|node| !self.is_level(node, level.max(1)));
         if !self.leaves_lead && !shared.fitness.hangs() && is_filling() {
             heirs.retain(is_sound);
         }

@@ -67,7 +67,7 @@ impl<T: Token> Group<T> {
         // silences all groups.
         if !shared.is_stopping && !shared.is_writing() {
             if let Err(failure) = self.clean(shared) {
-                // No snapshot comes while there are remains. Those of older incarnations are not in its way, and stay on this volume.
+                // No snapshot comes while there are remains. Those of older incarnations are not in its way, and wait for the next start.
                 let first = self.prefix().first();
                 self.remains.pop_front_if(|remains| remains.end <= first);
                 self.outlast(failure, shared)?;
@@ -122,7 +122,7 @@ impl<T: Token> Group<T> {
                 None => _ = self.remains.pop_front(),
             }
             shared.writes.extend(rows.into_iter().map(|(key, _)| Write::Delete(tree, key)));
-            if self.remains.is_empty() {
+            if self.remains.is_empty() && !self.is_damaged() {
                 let log = self.raw.mut_store();
                 log.progress.clean_from = log.progress.incarnation;
                 shared.put(Tree::Meta, keys::progress(self.id), log.progress.encode());

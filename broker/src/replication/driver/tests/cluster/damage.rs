@@ -41,6 +41,16 @@ impl Cluster {
         assert!(self.damaged.contains(&node));
     }
 
+    /// The same while another node is away, so that it goes on with its data.
+    fn outlast_damage(&mut self, node: NodeId, other: NodeId) {
+        let away = self.nodes.remove(&other).unwrap();
+        self.pass(5_000);
+        self.meet_damage(node);
+        let world = self.node(node).world;
+        self.nodes.insert(other, BenchOf { world, ..away });
+        self.pass(15_000);
+    }
+
     fn is_settled(&self) -> bool {
         self.nodes.values().all(|bench| bench.driver.membership().1)
     }
@@ -242,12 +252,7 @@ fn a_damaged_leader_lets_a_voter_that_leaves_send_the_snapshots() {
 fn a_full_leader_gives_way_to_voters_that_once_met_damage() {
     let (mut cluster, [leader, first, second]) = Cluster::with_backlog();
     for (damaged, other) in [(first, second), (second, first)] {
-        let away = cluster.nodes.remove(&other).unwrap();
-        cluster.pass(5_000);
-        cluster.meet_damage(damaged);
-        let world = cluster.node(leader).world;
-        cluster.nodes.insert(other, BenchOf { world, ..away });
-        cluster.pass(15_000);
+        cluster.outlast_damage(damaged, other);
     }
     assert_eq!(cluster.leader(), leader);
     cluster.set_free(leader, Free::Reserve);
@@ -292,4 +297,22 @@ fn damage_in_replaced_rows_ends_no_needed_voter_and_holds_up_no_snapshot() {
         let world = cluster.node(leader).world;
         cluster.nodes.insert(failed, BenchOf { world, ..third });
     }
+    cluster.node(behind).disk.is_damaged.store(false, Relaxed);
+    cluster.restart(behind);
+    cluster.pass(5_000);
+    let [first, valid] = [0, 2].map(|incarnation| keys::KeyPrefix { group: SHARD, incarnation }.first());
+    cluster.node(behind).disk.with(|rows| {
+        assert!(!rows.keys().any(|(_, key)| (&first..&valid).contains(&key)), "a start tries again");
+    });
+}
+
+#[test]
+fn a_leader_that_a_member_does_not_hear_gives_way_to_a_damaged_voter() {
+    let (mut cluster, [leader, damaged, other]) = Cluster::with_backlog();
+    cluster.outlast_damage(damaged, other);
+    assert_eq!(cluster.leader(), leader);
+    // One way only: its pulses still arrive.
+    cluster.cuts.push((leader, other));
+    cluster.pass(30_000);
+    assert_eq!(cluster.leader(), damaged);
 }
