@@ -171,13 +171,14 @@ impl Search<'_> {
         attributes.is_some_and(|of| now_ms < sent_ms + 1_000 * u64::from(of.retention_seconds))
     }
 
-    /// Takes messages from places where they would expire at once. A lost row may have said that they moved, or are kept longer.
+    /// Takes readable messages from places where they would expire at once. A lost row may have said that they moved, or are kept longer.
     fn give_up_overdue(&self, group: &mut GroupImage, now_ms: u64) {
         let mut overdue: BTreeMap<(QueueId, LaneId), BTreeSet<u64>> = BTreeMap::new();
         group.survey(self.image, |seen| {
             if let Seen::Message(MessageView { id, slot, state, .. }) = seen
                 && state != MessageState::Deleted
                 && !self.keeps(id.queue.queue, slot.sent_ms, now_ms)
+                && group.body(self.image, slot.body).is_ok()
             {
                 overdue.entry((id.queue.queue, id.lane)).or_default().insert(id.sequence);
             }

@@ -474,3 +474,29 @@ fn a_repair_does_not_turn_a_manual_clock() {
     drop(volume);
     run_by_manual_clock(dir, |node| assert_eq!(drain(&node.handle()).len(), BATCH));
 }
+
+#[test]
+fn a_message_that_seems_overdue_is_named_if_its_body_was_in_the_gap() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fill(dir);
+    let node = start(dir).unwrap();
+    let message = NewMessage {
+        bytes: 25,
+        delay_ms: None,
+        group: None,
+        deduplication: None,
+        has_head: false,
+        priority: 0,
+    };
+    let (messages, bodies) = (vec![message], vec![Bytes::from_static(MARK)]);
+    let request = Request::Send { queue: QUEUE, messages, bodies, home: None };
+    assert!(matches!(ask(node.handle().request(request)), Reply::Sent(..)));
+    stop(node);
+    damage(dir, MARK, Part::Head);
+    let lost = |days: u64| {
+        let mut volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
+        losses::find(&mut volume, wall_clock::now_ms() + days * 86_400_000).unwrap().messages
+    };
+    assert_eq!([lost(0), lost(5)], [1, 1]);
+}
