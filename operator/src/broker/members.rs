@@ -305,11 +305,15 @@ fn split(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan>
 /// Keeps all members where the few that are to stay would lose data: with a claim that is being deleted, or by damage.
 fn hold(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan> {
     let ending = seen.claims.iter().find(|claim| claim.ending && claim.ordinal < seen.replicas);
-    let (reason, trouble) = match (ending, seen.damaged.filter(|ordinal| *ordinal < seen.replicas)) {
-        (Some(ending), _) => (Reason::VolumeDeleted, format!("{} is being deleted", ending.name)),
-        (None, damaged) => {
-            (Reason::DataDamaged, format!("{} has damaged data", names::claim(seen.name, damaged?)))
-        }
+    // A newcomer that a damaged pod could not fill votes in the catalogue alone.
+    let takes_copy_along =
+        |seat: &MemberStatus| seat.wanted && i32::from(seat.slot) > seen.replicas && seat.votes > 1;
+    let damaged = seen
+        .damaged
+        .filter(|ordinal| *ordinal < seen.replicas && cluster.members.iter().any(takes_copy_along));
+    let (reason, trouble) = match ending {
+        Some(ending) => (Reason::VolumeDeleted, format!("{} is being deleted", ending.name)),
+        None => (Reason::DataDamaged, format!("{} has damaged data", names::claim(seen.name, damaged?))),
     };
     // The claims of those that have yet to be told to leave may be deleted too.
     let staying = cluster.members.iter().filter(|seat| seat.wanted).map(|seat| i32::from(seat.slot));

@@ -265,3 +265,15 @@ fn pods_that_serve_apart_get_no_order_and_keep_their_claims() {
         assert!(plan.pods == 3 && refusal.message.contains("separate clusters"), "{seats}: {plan:?}");
     }
 }
+
+#[test]
+fn a_growth_that_a_damaged_only_pod_cannot_fill_can_be_taken_back() {
+    for (answers, seats, expected) in
+        [("0:a/1", "1:a/1", "1: release 2 1"), ("0:a/1 1:b/2 2:c/3", "1:a/1 2:b/2 3:c/3 ~", "3: order 1:a")]
+    {
+        let (claims, mut said) = (claims("0 1 2"), said(answers, seats));
+        // The newcomers vote in the catalogue alone.
+        said.values_mut().for_each(|said| said.members[0].votes = 2);
+        assert_eq!(told(&plan(&Seen { damaged: Some(0), ..seen(1, 3, &claims, &said) })), expected);
+    }
+}
