@@ -44,10 +44,7 @@ pub struct Pulse {
 impl Pulse {
     /// Whether nothing speaks against its sender as a leader.
     pub(super) fn is_fit(&self) -> bool {
-        self.disk == DiskState::HasRoom
-            && self.sync_ms <= SLOW_SYNC_MS
-            && !self.is_clock_off
-            && !self.is_damaged
+        self.disk == DiskState::HasRoom && self.sync_ms <= SLOW_SYNC_MS && !self.is_clock_off
     }
 }
 

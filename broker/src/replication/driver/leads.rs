@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Driver;
 use crate::replication::group::Group;
-use crate::replication::pulse::{Pulse, Slots};
+use crate::replication::pulse::Slots;
 use crate::replication::{NodeId, Token};
 
 /// Milliseconds for which another node must reach more members. Nodes do not notice at the same moment that one has come or gone.
@@ -72,9 +72,9 @@ impl<T: Token> Driver<T> {
             let reach = pulses.reach(*node, now_ms);
             reach != own && reach.has_all(own)
         };
-        // A damaged leader is better than members that cannot serve.
-        let may_lead = |pulse: &Pulse| Pulse { is_damaged: false, ..*pulse }.is_fit() && !pulse.may_end;
-        let better = Vec::from_iter(pulses.present(now_ms, may_lead).filter(reaches_more));
+        let better = Vec::from_iter(
+            pulses.present(now_ms, |pulse| pulse.is_fit() && !pulse.may_end).filter(reaches_more),
+        );
         self.leads.giving_way = self.leads.giving_way.next(own, &better, now_ms, self.shared.config.calm_ms);
         if matches!(self.leads.giving_way, GivingWay::Yes(_)) { better } else { Vec::new() }
     }

@@ -70,8 +70,8 @@ impl<T: Token> Group<T> {
         self.has_majority(others.chain(own))
     }
 
-    /// Offers the lead to one voter after the other: fit ones first, and of those the furthest. The last offer stands until Raft gives
-    /// it up, for only then does Raft look whether a majority still answers.
+    /// Offers the lead to one voter after the other: fit ones first, then sound ones, then the furthest. The last offer stands until
+    /// Raft gives it up, for only then does Raft look whether a majority still answers.
     fn offer(&mut self, mut heirs: Vec<NodeId>, again_ms: u64, shared: &mut Shared<T>) {
         let (raft, now_ms, voters) = (&self.raw.raft, shared.world.monotonic_ms, self.members().voters);
         let wait_ms = if raft.lead_transferee.is_some() { HEIR_WITHIN_MS } else { again_ms };
@@ -90,7 +90,8 @@ impl<T: Token> Group<T> {
         heirs.retain(|node| voters.contains(node) && !self.lead.offers.asked.contains(node));
         let rank = |node: NodeId| {
             let progress = raft.prs().get(node).filter(|progress| progress.recent_active)?;
-            Some((shared.pulses.says(node, now_ms, Pulse::is_fit), progress.matched, node))
+            let says = |is_so: fn(&Pulse) -> bool| shared.pulses.says(node, now_ms, is_so);
+            Some((says(Pulse::is_fit), !says(|pulse| pulse.is_damaged), progress.matched, node))
         };
         if let Some((.., heir)) = heirs.into_iter().filter_map(rank).max() {
             let (disk, sync_ms, is_clock_off) =

@@ -6,8 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cmq_engine::catalogue::CatalogueCommand;
-use cmq_engine::catalogue::Seat;
+use cmq_engine::catalogue::{CatalogueCommand, Seat};
 use cmq_engine::faults::{self, Fault};
 use raft::Progress;
 use raft::eraftpb::{
