@@ -67,9 +67,8 @@ impl<T: Token> Group<T> {
         // silences all groups.
         if !shared.is_stopping && !shared.is_writing() {
             if let Err(failure) = self.clean(shared) {
-                // No snapshot comes while there are remains. Those of older incarnations are not in its way, and wait for the next start.
-                let first = self.prefix().first();
-                self.remains.pop_front_if(|remains| remains.end <= first);
+                // The others go first after the pause.
+                self.remains.rotate_left(1);
                 self.outlast(failure, shared)?;
             }
             self.free(shared)?;
@@ -109,6 +108,11 @@ impl<T: Token> Group<T> {
         is_due && !self.has_met_damage(shared)
     }
 
+    /// Whether a snapshot has to wait until remains are deleted. Older ones only take room, and after damage they may never go.
+    pub(super) fn has_remains_in_the_way(&self) -> bool {
+        self.remains.iter().any(|remains| !self.is_damaged() || remains.end > self.prefix().first())
+    }
+
     /// Deletes some rows of other incarnations.
     fn clean(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         if self.may_clean(shared)
@@ -122,7 +126,7 @@ impl<T: Token> Group<T> {
                 None => _ = self.remains.pop_front(),
             }
             shared.writes.extend(rows.into_iter().map(|(key, _)| Write::Delete(tree, key)));
-            if self.remains.is_empty() && !self.is_damaged() {
+            if self.remains.is_empty() {
                 let log = self.raw.mut_store();
                 log.progress.clean_from = log.progress.incarnation;
                 shared.put(Tree::Meta, keys::progress(self.id), log.progress.encode());

@@ -49,7 +49,7 @@ impl<T: Token> Group<T> {
             }
             return Ok(());
         }
-        if is_needed && !self.remains.is_empty() {
+        if is_needed && self.has_remains_in_the_way() {
             // The next incarnation may still hold rows of an attempt before; the sender tries again.
             return Ok(());
         }
@@ -63,7 +63,7 @@ impl<T: Token> Group<T> {
                 return Ok(());
             }
             self.abandon_receiving(shared);
-            if is_paused || !self.remains.is_empty() {
+            if is_paused || self.has_remains_in_the_way() {
                 return Ok(());
             }
             self.receiving = Some(Receiving::new(self.id, self.next_incarnation, from, id));

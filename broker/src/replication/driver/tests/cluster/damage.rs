@@ -298,11 +298,11 @@ fn damage_in_replaced_rows_ends_no_needed_voter_and_holds_up_no_snapshot() {
         cluster.nodes.insert(failed, BenchOf { world, ..third });
     }
     cluster.node(behind).disk.is_damaged.store(false, Relaxed);
-    cluster.restart(behind);
-    cluster.pass(5_000);
+    cluster.nodes.remove(&failed);
+    cluster.pass(20_000);
     let [first, valid] = [0, 2].map(|incarnation| keys::KeyPrefix { group: SHARD, incarnation }.first());
     cluster.node(behind).disk.with(|rows| {
-        assert!(!rows.keys().any(|(_, key)| (&first..&valid).contains(&key)), "a start tries again");
+        assert!(!rows.keys().any(|(_, key)| (&first..&valid).contains(&key)), "it tries again");
     });
 }
 
