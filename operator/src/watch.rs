@@ -184,7 +184,12 @@ where
             stream::iter(match event {
                 Ok(Event::Apply(object)) => vec![Ok(object)],
                 // The view shows a list only when it is complete, and a controller drops what the view lacks.
-                Ok(Event::InitDone) => listing.state().into_iter().map(Arc::unwrap_or_clone).map(Ok).collect(),
+                Ok(Event::InitDone) => {
+                    let mut all = listing.state();
+                    // In the order of the list, so that every start does the same.
+                    all.sort_by_cached_key(|object| (object.meta().namespace.clone(), object.meta().name.clone()));
+                    all.into_iter().map(Arc::unwrap_or_clone).map(Ok).collect()
+                }
                 Ok(Event::Init | Event::InitApply(_) | Event::Delete(_)) => Vec::new(),
                 Err(error) => vec![Err(error)],
             })
