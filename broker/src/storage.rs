@@ -7,6 +7,7 @@ pub mod budget;
 pub mod committer;
 #[cfg(any(test, feature = "test-support"))]
 pub mod conformance;
+mod damage;
 pub mod disk;
 mod files;
 #[cfg(any(test, feature = "fuzzing"))]

@@ -20,6 +20,7 @@ use std::sync::{Arc, LockResult, Mutex, MutexGuard, PoisonError, RwLock, RwLockR
 use std::time::{Duration, Instant};
 
 use super::budget::MemoryBudget;
+use super::damage::DamageMark;
 use super::files::DirLock;
 use super::log::check::WrittenLife;
 use super::log::segment::Segment;
@@ -66,6 +67,7 @@ struct Inner {
     space: Space,
     ballast: Ballast,
     counters: Counters,
+    damage: DamageMark,
     /// Dropped last: nobody else may open the directory before the tables are closed.
     lock: DirLock,
 }
@@ -150,15 +152,15 @@ impl DiskStore {
         self.inner.space.total()
     }
 
-    /// Whether a read has met damage since the open, or the last pass of the scrub found some. Costs nothing.
+    /// Whether a read or the scrub has found damage, maybe before the open. Costs nothing.
     pub fn is_damaged(&self) -> bool {
-        self.counters().is_damaged()
+        self.damage().is_set()
     }
 
-    /// Takes note of why rows could not be used, for [`Self::is_damaged`].
+    /// Takes note of why rows could not be used, for [`Self::is_damaged`]. The first damage costs a sync.
     pub fn note_failure(&self, error: &StoreError) {
         if error.is_damage() {
-            self.counters().met_damage();
+            self.damage().met();
         }
     }
 
@@ -204,6 +206,10 @@ impl DiskStore {
 
     pub(super) fn counters(&self) -> &Counters {
         &self.inner.counters
+    }
+
+    pub(super) fn damage(&self) -> &DamageMark {
+        &self.inner.damage
     }
 
     pub(super) fn reclaim_policy(&self) -> &ReclaimPolicy {

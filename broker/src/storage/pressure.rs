@@ -1,6 +1,6 @@
 //! Figures about the store for the metrics, and for those who decide whether to slow down.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// One look at the store. All sizes in bytes.
@@ -111,9 +111,6 @@ pub(super) struct Counters {
     moved: AtomicU64,
     scrubs: AtomicU64,
     scrubbed_bytes: AtomicU64,
-    /// Whether the scrub has found something in this pass, or in the one before.
-    has_scrub_failed: AtomicBool,
-    has_met_damage: AtomicBool,
 }
 
 impl Counters {
@@ -128,8 +125,6 @@ impl Counters {
             moved: AtomicU64::new(0),
             scrubs: AtomicU64::new(0),
             scrubbed_bytes: AtomicU64::new(0),
-            has_scrub_failed: AtomicBool::new(false),
-            has_met_damage: AtomicBool::new(false),
         }
     }
 
@@ -164,21 +159,8 @@ impl Counters {
         self.scrubbed_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
-    pub(super) fn scrub_failed(&self) {
-        self.has_scrub_failed.store(true, Ordering::Relaxed);
-    }
-
-    pub(super) fn scrub_ended(&self, is_sound: bool) {
-        self.has_scrub_failed.store(!is_sound, Ordering::Relaxed);
+    pub(super) fn scrub_ended(&self) {
         self.scrubs.fetch_add(1, Ordering::Release);
-    }
-
-    pub(super) fn met_damage(&self) {
-        self.has_met_damage.store(true, Ordering::Relaxed);
-    }
-
-    pub(super) fn is_damaged(&self) -> bool {
-        self.has_met_damage.load(Ordering::Relaxed) || self.has_scrub_failed.load(Ordering::Relaxed)
     }
 
     pub(super) fn fill(&self, pressure: &mut StorePressure) {

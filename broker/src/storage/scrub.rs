@@ -78,7 +78,8 @@ impl Worker {
         for table in tables.files() {
             is_sound &= self.is_sound(|on_piece| tables.check(&table, on_piece))?;
         }
-        self.store.counters().scrub_ended(is_sound);
+        self.store.damage().scrubbed(is_sound);
+        self.store.counters().scrub_ended();
         Some(is_sound)
     }
 
@@ -95,7 +96,7 @@ impl Worker {
         tracing::error!(
             "{error}: the scrub found this, and the broker goes on; see docs/repair.md#the-scrub"
         );
-        self.store.counters().scrub_failed();
+        self.store.damage().scrubbed(false);
         Some(false)
     }
 

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, RwLock};
 
+use super::super::damage::DamageMark;
 use super::super::files::{DirLock, io_error, sync_dir};
 use super::super::log::Log;
 use super::super::log::replay::{Break, Lives};
@@ -153,9 +154,13 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
             space: Space::look(dir)?,
             ballast,
             counters: Counters::new(),
+            damage: DamageMark::read(&database(dir))?,
             lock,
         }),
     };
+    if store.is_damaged() {
+        tracing::warn!("damaged data was found before this start; see docs/repair.md#the-scrub");
+    }
     // Each open begins a life. A process that fails after it would leave one more each time.
     // On a nearly full volume even a few are too many. But without room for a move, it is better to serve from the log.
     let moves_all = store.is_nearly_full() && store.free_bytes() > MOVE_ROOM_BYTES;

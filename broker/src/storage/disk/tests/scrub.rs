@@ -135,25 +135,47 @@ fn files_that_are_used_again_or_deleted_during_a_check_are_no_finding() {
     store.tables().check(&tables[0], &mut |_| true).unwrap();
 }
 
+const OFTEN: Option<Duration> = Some(Duration::from_millis(1));
+
+fn is_damaged_after_a_pass(store: &DiskStore) -> bool {
+    let (passes, began) = (store.pressure().scrubs, Instant::now());
+    while store.pressure().scrubs < passes + 2 {
+        assert!(began.elapsed() < Duration::from_secs(120), "no pass has ended");
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    store.is_damaged()
+}
+
 #[test]
 fn the_store_is_damaged_until_a_pass_finds_nothing() {
     let dir = tempfile::tempdir().unwrap();
-    let mut driven = filled(dir.path(), Some(Duration::from_millis(1)));
-    let store = driven.store.clone();
-    let is_damaged_after_a_pass = || {
-        let (passes, began) = (store.pressure().scrubs, Instant::now());
-        while store.pressure().scrubs < passes + 2 {
-            assert!(began.elapsed() < Duration::from_secs(120), "no pass has ended");
-            std::thread::sleep(Duration::from_millis(5));
-        }
-        store.is_damaged()
-    };
-    assert!(!is_damaged_after_a_pass());
+    let mut driven = filled(dir.path(), OFTEN);
+    assert!(!is_damaged_after_a_pass(&driven.store));
     for (number, path) in (100..).zip([segment(dir.path(), 2), table(dir.path())]) {
         flip(&path, PAGE as u64 + 100);
-        assert!(is_damaged_after_a_pass());
+        assert!(is_damaged_after_a_pass(&driven.store));
         driven.apply(vec![put(number, 100)]);
         flip(&path, PAGE as u64 + 100);
-        assert!(!is_damaged_after_a_pass());
+        assert!(!is_damaged_after_a_pass(&driven.store));
+    }
+}
+
+#[test]
+fn damage_is_remembered_over_restarts_until_a_pass_finds_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = |scrub_interval| {
+        Driven::open(&Options { segment_bytes: 4 << 20, scrub_interval, ..options(dir.path()) })
+    };
+    drop(filled(dir.path(), None));
+    for is_met_by_a_read in [false, true] {
+        flip(&table(dir.path()), PAGE as u64 + 100);
+        match is_met_by_a_read {
+            true => assert!(open(None).store.get(Tree::Log, &key(1)).is_err()),
+            false => assert!(is_damaged_after_a_pass(&open(OFTEN).store)),
+        }
+        assert!(open(None).store.is_damaged());
+        flip(&table(dir.path()), PAGE as u64 + 100);
+        assert!(!is_damaged_after_a_pass(&open(OFTEN).store));
+        assert!(!open(None).store.is_damaged());
     }
 }
