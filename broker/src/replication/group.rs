@@ -187,7 +187,7 @@ pub(crate) struct Group<T> {
     /// The latest snapshot for which there was no room, until a page is taken again.
     refused: Option<SnapshotId>,
     pause: Pause,
-    /// See [`Self::has_met_damage`]; monotonic milliseconds.
+    /// See [`Self::pauses_after_damage`]; monotonic milliseconds.
     damaged_until_ms: u64,
     /// Whether the lead has yet to go to another voter for that. Once is enough: the other may be damaged too.
     leaves_lead: bool,

@@ -14,7 +14,7 @@ impl<T: Token> Group<T> {
     pub(super) fn outlast(&mut self, failure: impl Into<Fatal>, shared: &mut Shared<T>) -> Result<(), Fatal> {
         match failure.into() {
             Fatal::Store(error) if error.is_damage() => {
-                if !self.has_met_damage(shared) {
+                if !self.pauses_after_damage(shared) {
                     self.damaged_until_ms = shared.world.monotonic_ms + DAMAGE_PAUSE_MS;
                     self.leaves_lead = true;
                     // Or the heir could hand the lead back.
@@ -34,7 +34,7 @@ impl<T: Token> Group<T> {
     }
 
     /// Whether damage was met a moment ago. The replica then scans no rows, to send or to delete them, and lets another one lead.
-    pub(super) fn has_met_damage(&self, shared: &Shared<T>) -> bool {
+    pub(super) fn pauses_after_damage(&self, shared: &Shared<T>) -> bool {
         shared.world.monotonic_ms < self.damaged_until_ms
     }
 }

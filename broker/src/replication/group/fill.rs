@@ -85,7 +85,8 @@ impl<T: Token> Group<T> {
 
     /// Whether there are bodies to delete.
     pub(crate) fn has_to_sweep(&self, shared: &Shared<T>) -> bool {
-        matches!(self.stored_role(shared), Some((_, _, Some(Chore::Sweep)))) && !self.has_met_damage(shared)
+        matches!(self.stored_role(shared), Some((_, _, Some(Chore::Sweep))))
+            && !self.pauses_after_damage(shared)
     }
 
     /// Whether there are bodies to fetch.
@@ -198,7 +199,7 @@ impl<T: Token> Group<T> {
     }
 
     pub(super) fn send_page(&self, to: NodeId, range: Range, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        if !self.may_lend(range.last, shared) || self.has_met_damage(shared) {
+        if !self.may_lend(range.last, shared) || self.pauses_after_damage(shared) {
             return Ok(());
         }
         let is_all_written = shared.building_batch() <= shared.persisted_batch;

@@ -105,7 +105,7 @@ impl<T: Token> Group<T> {
     fn may_clean(&self, shared: &Shared<T>) -> bool {
         let is_due =
             self.remains.front().is_some_and(|remains| remains.after_batch <= shared.persisted_batch);
-        is_due && !self.has_met_damage(shared)
+        is_due && !self.pauses_after_damage(shared)
     }
 
     /// Whether a snapshot has to wait until remains are deleted. Older ones only take room, and after damage they may never go.

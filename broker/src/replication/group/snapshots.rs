@@ -237,7 +237,7 @@ impl<T: Token> Group<T> {
 
     /// Sends the pages that may leave, while this node sends so many `snapshots` of all groups.
     pub(crate) fn send_snapshots(&mut self, snapshots: usize, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        if self.has_met_damage(shared) {
+        if self.pauses_after_damage(shared) {
             return Ok(());
         }
         let (mut ended, mut read, committed) = (Vec::new(), Ok(()), self.raw.raft.raft_log.committed);

@@ -262,20 +262,23 @@ fn a_full_leader_gives_way_to_voters_that_once_met_damage() {
 
 #[test]
 fn two_damaged_voters_let_the_one_that_leaves_send_the_snapshot() {
-    let mut cluster = Cluster::new(3, &[1; 4]);
-    assert!(cluster.takes(creation("q")));
-    (0..MESSAGES).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
-    cluster.pass(5_000);
-    let leader = cluster.leader();
-    let other = leader % 3 + 1;
-    cluster.damage(leader);
-    cluster.damage(other);
-    assert!(cluster.order([leader as u8, other as u8, 4].map(member)));
-    let is_copied = (0..120).any(|_| {
-        cluster.pass(1_000);
-        cluster.stored()[3] == MESSAGES
-    });
-    assert!(is_copied, "a sound voter runs: {:?}", cluster.stored());
+    for free in [Free::AboveReserve, Free::Reserve] {
+        let mut cluster = Cluster::new(3, &[1; 4]);
+        assert!(cluster.takes(creation("q")));
+        (0..MESSAGES).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+        cluster.pass(5_000);
+        let leader = cluster.leader();
+        let other = leader % 3 + 1;
+        cluster.set_free(other % 3 + 1, free);
+        cluster.damage(leader);
+        cluster.damage(other);
+        assert!(cluster.order([leader as u8, other as u8, 4].map(member)));
+        let is_copied = (0..120).any(|_| {
+            cluster.pass(1_000);
+            cluster.stored()[3] == MESSAGES
+        });
+        assert!(is_copied, "a sound voter runs: {:?}", cluster.stored());
+    }
 }
 
 #[test]
