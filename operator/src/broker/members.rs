@@ -55,6 +55,8 @@ pub(super) struct Seen<'a> {
     claims: &'a [ClaimView],
     /// The first pod that has damaged data.
     damaged: Option<i32>,
+    /// Whether the first pod has said if it has any. It gets the only vote of one or two pods.
+    first_answers: bool,
     /// What each pod that runs says of the cluster.
     said: &'a BTreeMap<i32, MembersAnswer>,
 }
@@ -127,6 +129,7 @@ impl<'a> Seen<'a> {
             views: &observed.pods,
             claims: &observed.claims,
             damaged: damaged(&observed.infos).min(),
+            first_answers: observed.answers(0),
             said: &observed.said,
         }
     }
@@ -302,18 +305,24 @@ fn split(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan>
     Some(Plan { pods: seen.all_pods(), step: Step::Blocked(Refusal::waiting(Reason::VolumeLost, message)) })
 }
 
-/// Keeps all members where the few that are to stay would lose data: with a claim that is being deleted, or by damage.
+/// Keeps all members where the few that are to stay could lose data: with a claim that is being deleted, or by damage.
 fn hold(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan> {
     let ending = seen.claims.iter().find(|claim| claim.ending && claim.ordinal < seen.replicas);
     // A newcomer that a damaged pod could not fill votes in the catalogue alone.
     let takes_copy_along =
         |seat: &MemberStatus| seat.wanted && i32::from(seat.slot) > seen.replicas && seat.votes > 1;
-    let damaged = seen
-        .damaged
-        .filter(|ordinal| *ordinal < seen.replicas && cluster.members.iter().any(takes_copy_along));
-    let (reason, trouble) = match ending {
-        Some(ending) => (Reason::VolumeDeleted, format!("{} is being deleted", ending.name)),
-        None => (Reason::DataDamaged, format!("{} has damaged data", names::claim(seen.name, damaged?))),
+    let blocked = |reason, trouble: String| {
+        let message = format!("{trouble}, so no pod leaves: scale to 3 pods until it is replaced");
+        Step::Blocked(Refusal::waiting(reason, message))
+    };
+    let held = match (ending, seen.damaged.filter(|ordinal| *ordinal < seen.replicas)) {
+        (Some(ending), _) => blocked(Reason::VolumeDeleted, format!("{} is being deleted", ending.name)),
+        _ if !cluster.members.iter().any(takes_copy_along) => return None,
+        (_, Some(damaged)) => {
+            blocked(Reason::DataDamaged, format!("{} has damaged data", names::claim(seen.name, damaged)))
+        }
+        _ if seen.first_answers => return None,
+        _ => Step::Wait(format!("no pod leaves until {} serves and answers", names::pod(seen.name, 0))),
     };
     // The claims of those that have yet to be told to leave may be deleted too.
     let staying = cluster.members.iter().filter(|seat| seat.wanted).map(|seat| i32::from(seat.slot));
@@ -323,8 +332,7 @@ fn hold(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan> 
     }
     let mut plan = change(&Seen { replicas, ..*seen }, speaker, cluster);
     if plan.step == Step::Settled {
-        let message = format!("{trouble}, so no pod leaves: scale to 3 pods until it is replaced");
-        plan.step = Step::Blocked(Refusal::waiting(reason, message));
+        plan.step = held;
     }
     Some(plan)
 }

@@ -68,7 +68,7 @@ impl Observed {
     }
 
     /// Whether a pod that is called ready has answered.
-    fn answers(&self, ordinal: i32) -> bool {
+    pub(super) fn answers(&self, ordinal: i32) -> bool {
         self.infos.iter().any(|(of, info)| *of == ordinal && info.is_ok())
     }
 

@@ -90,6 +90,7 @@ fn seen<'a>(
     Seen {
         views: &[],
         damaged: None,
+        first_answers: true,
         name: "orders",
         namespace: "shop",
         replicas,

@@ -86,4 +86,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| all_stay(world, "DataDamaged"),
     )
     .after(&[three, |world| _ = world.brokers().damaged.insert("bus-cmq-0".into()), remember_pods]),
+    Scenario::new(
+        "scale down to a pod that does not say whether it has damaged data",
+        &[|world| {
+            world.brokers().unreachable.insert("shop/bus-cmq-0".into());
+            set(world, "Broker", "bus", "/spec/replicas", json!(1));
+        }],
+        |world| {
+            all_stay(world, "Serving");
+            assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True Scaling");
+        },
+    )
+    .after(&[three, remember_pods]),
 ];
