@@ -151,14 +151,18 @@ impl Changes {
             queue => queue?,
         };
         let policy = queue.labels.get(ALLOW_POLICY).map(AllowPolicy::read).transpose()?;
-        // A policy decides about new sources only.
-        if policy.is_none_or(|policy| policy.allows(source))
-            || context.service.find_latest(source).await.is_ok_and(|source| source.is_source_of(queue.id))
-        {
+        if policy.is_none_or(|policy| policy.allows(source)) {
             return Ok(());
         }
-        let reason = format!("the RedriveAllowPolicy of {name} does not allow it.");
-        Err(Error::invalid(name, "RedrivePolicy", reason))
+        match context.service.find_latest(source).await {
+            // A policy decides about new sources only.
+            Ok(source) if source.is_source_of(queue.id) => Ok(()),
+            Ok(_) | Err(ServiceError::QueueMissing(_)) => {
+                let reason = format!("the RedriveAllowPolicy of {name} does not allow it.");
+                Err(Error::invalid(name, "RedrivePolicy", reason))
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     fn set(&mut self, name: &str, value: &str, is_fifo: bool) -> Result<(), Error> {
