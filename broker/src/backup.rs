@@ -60,6 +60,10 @@ enum Error {
     Tls(#[from] tls::Error),
     #[error("no backup from {0}: {1}")]
     Ask(Uri, io::Error),
+    #[error(
+        "no backup from {0}: the connection was refused; start the broker, or name its admin port with --from"
+    )]
+    NoBroker(Uri),
     #[error("the broker did not send a whole backup, its log may say why: {0}")]
     NotWhole(String),
     #[error("cannot write to {0}: {1}")]
@@ -124,9 +128,15 @@ fn back_up(args: &BackupArgs) -> Result<(), Error> {
     };
     // Without --keep the right to list is not needed.
     let name = name.unwrap_or_else(|| name::of(&beginning, older.iter().flatten().flatten()));
-    let mut draft = folder.create(&name, beginning.cluster_id).map_err(unwritten)?;
-    let bytes = copy(&mut draft)?;
-    draft.finish().map_err(unwritten)?;
+    let stored = folder.create(&name, beginning.cluster_id).map_err(unwritten).and_then(|mut draft| {
+        let bytes = copy(&mut draft)?;
+        draft.finish().map(|()| bytes).map_err(unwritten)
+    });
+    if let (Err(Error::Write(..)), Some(keep), Some(Ok(older))) = (&stored, args.keep, &older) {
+        // What an earlier run has left too much could take the room for ever. The one that failed counts, so `keep` others stay.
+        _ = prune(&*folder, older, &name, keep.saturating_add(1));
+    }
+    let bytes = stored?;
     eprintln!("{bytes} bytes written to {}", folder.address(&name));
     let Some((keep, older)) = args.keep.zip(older) else { return Ok(()) };
     older.and_then(|older| prune(&*folder, &older, &name, keep)).map_err(Error::Prune)
@@ -177,7 +187,10 @@ fn ask(args: &BackupArgs) -> Result<Body, Error> {
         let text = io::read_to_string(body.take(ERROR_BYTES_MAX)).unwrap_or_default();
         Err(io::Error::other(format!("{}: {text}", head.status)))
     });
-    asked.map_err(|error| Error::Ask(args.from.clone(), error))
+    asked.map_err(|error| match error.kind() {
+        io::ErrorKind::ConnectionRefused => Error::NoBroker(args.from.clone()),
+        _ => Error::Ask(args.from.clone(), error),
+    })
 }
 
 #[cfg(test)]

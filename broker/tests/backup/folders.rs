@@ -92,3 +92,22 @@ fn what_cannot_work_is_refused() {
         assert!(!output.status.success() && String::from_utf8(output.stderr).unwrap().contains(why), "{to}");
     }
 }
+
+/// Or a volume with room for one more than are kept would stay full for ever.
+#[tokio::test]
+async fn what_an_earlier_run_did_not_delete_goes_before_room_is_needed() {
+    let place = tempfile::tempdir().unwrap();
+    let dir = place.path().join("all/");
+    let broker = start(&place.path().join("old"), &[]).await;
+    let from = format!("http://{}", broker.admin.unwrap());
+    let back_up = ["backup", "--from", &from, "--to", text(&dir)];
+    // As runs that overlap leave it, or one that is killed before it deletes.
+    for _ in 0..3 {
+        assert!(tool(&back_up).status.success());
+    }
+    let newest = BTreeSet::from_iter(names(&dir).into_iter().skip(1));
+    let without_room = ["-c", r#"trap "" XFSZ; ulimit -f 0; exec "$@" --keep=2"#, "sh", super::BROKER];
+    let output = std::process::Command::new("sh").args(without_room).args(back_up).output().unwrap();
+    assert!(String::from_utf8(output.stderr).unwrap().contains("cannot write to"));
+    assert_eq!(names(&dir), newest);
+}
