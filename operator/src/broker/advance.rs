@@ -67,15 +67,18 @@ pub(super) async fn advance(
     // Taking the order away is no order.
     model.restart_at = model.restart_at.or_else(|| set::restart_at(observed.set.as_ref()?));
     outcome.stop_waits_for = irreplaceable.filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
-    if let Err(refusal) = model::check(&broker.spec) {
-        // The pods serve on, maybe for months. What is invalid is no part of what protects them.
-        if !observed.pods.is_empty() {
+    let refusal = match model::check(&broker.spec) {
+        Ok(()) => claims_are_ours(context, broker, &model, &observed.claims).await?,
+        Err(refusal) => Some(refusal),
+    };
+    if let Some(refusal) = refusal {
+        // The pods serve on, maybe for months. What is refused is no part of what protects them.
+        let has_served = broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some());
+        let are_of_former = refusal.reason == Reason::VolumesRetained && !has_served;
+        if !observed.pods.is_empty() && !are_of_former {
             apply::child(&context.client, broker, build::network::disruption_budget(&model)).await?;
             outcome.certificates = certificates::ensure(context, broker, &model, &observed.loaded()).await?;
         }
-        return refuse(outcome, refusal);
-    }
-    if let Some(refusal) = claims_are_ours(context, broker, &model, &observed.claims).await? {
         return refuse(outcome, refusal);
     }
     let is_former = |claim: &ClaimView| claim.adopted || claim.broker_uid.as_deref() != Some(model.uid);

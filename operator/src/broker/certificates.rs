@@ -106,7 +106,7 @@ pub(super) async fn ensure(
         keeper.standing.ignores_order = broker.annotations().contains_key(ROTATE_CERTIFICATES);
         // Only backups wait for theirs.
         for secret in [pods_secret, names::operator_tls_secret(model.name)] {
-            ends.push(keeper.issued(&secret, &["tls.crt", "tls.key", "ca.crt"]).await?);
+            ends.push(keeper.issued(&secret, &["ca.crt"]).await?);
         }
     }
     let client_expires = match (client, authorities.as_ref().filter(|_| own_client)) {
@@ -115,7 +115,7 @@ pub(super) async fn ensure(
         }
         (Some(client), None) => {
             let given = client.secret_ref.as_ref().map(|secret| secret.name.clone());
-            keeper.issued(&given.unwrap_or(client_secret), &["tls.crt", "tls.key"]).await?
+            keeper.issued(&given.unwrap_or(client_secret), &[]).await?
         }
         // The Secret goes when no pod needs it any more.
         (None, _) => None,
@@ -179,8 +179,10 @@ impl Keeper<'_> {
                 authorities
             }
         };
-        self.standing.rotating = (authorities.next.is_some() || authorities.previous.is_some())
-            && !authorities.waits_for_clients(order, self.now);
+        // An order that came during a rotation needs another one.
+        self.standing.rotating =
+            (authorities.next.is_some() || authorities.previous.is_some() || authorities.is_ordered(order))
+                && !authorities.waits_for_clients(order, self.now);
         let wanted = Wanted {
             name: secret,
             kind: "Opaque",
@@ -244,16 +246,14 @@ impl Keeper<'_> {
     }
 
     /// A Secret that somebody else makes. Answers when its certificate ends; nothing while it is waited for.
-    async fn issued(&mut self, name: &str, keys: &[&str]) -> Result<Option<Timestamp>, Error> {
+    async fn issued(&mut self, name: &str, further_keys: &[&str]) -> Result<Option<Timestamp>, Error> {
         let Some(secret) = self.secrets.get_opt(name).await? else {
             let message = format!("Secret {name} does not exist yet");
             self.standing.pending.get_or_insert(Refusal::waiting(Reason::CertificatesPending, message));
             return Ok(None);
         };
-        let texts: Result<Vec<_>, _> = keys.iter().map(|key| text(&secret, key)).collect();
-        let leaf = texts.map(|texts| texts.into_iter().next().unwrap_or_default());
-        match leaf.and_then(|leaf| certificate::read(&leaf).map_err(|error| format!("tls.crt: {error}"))) {
-            Ok(facts) => Ok(Some(facts.not_after)),
+        match end_of_issued(&secret, further_keys) {
+            Ok(end) => Ok(Some(end)),
             Err(problem) => {
                 let message = format!("Secret {name}: {problem}");
                 self.standing.pending.get_or_insert(Refusal::waiting(Reason::SecretInvalid, message));
@@ -261,4 +261,16 @@ impl Keeper<'_> {
             }
         }
     }
+}
+
+/// When the certificate in a Secret ends, or why pods would refuse it. Those that run would keep their old one until it expires.
+fn end_of_issued(secret: &Secret, further_keys: &[&str]) -> Result<Timestamp, String> {
+    let pair = Pair { certificate: text(secret, "tls.crt")?, key: text(secret, "tls.key")? };
+    further_keys.iter().try_for_each(|key| text(secret, key).map(drop))?;
+    let facts = certificate::read(&pair.certificate).map_err(|error| format!("tls.crt: {error}"))?;
+    if !certificate::can_serve(&pair) {
+        return Err("tls.key must be the key of the first certificate in tls.crt, without a password: RSA of 2048 to 4096 bits, \
+                    P-256, P-384 or Ed25519".into());
+    }
+    Ok(facts.not_after)
 }

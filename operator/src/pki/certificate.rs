@@ -7,6 +7,9 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::CertifiedKey;
 use sha2::{Digest, Sha256};
 use time::OffsetDateTime;
 use x509_parser::certificate::X509Certificate;
@@ -174,6 +177,17 @@ pub fn signed_by(leaf: &str, authority: &str) -> bool {
     let (Ok(leaf), Ok(authority)) = (first(leaf), first(authority)) else { return false };
     let (Ok(leaf), Ok(authority)) = (parse(&leaf), parse(&authority)) else { return false };
     leaf.issuer() == authority.subject() && leaf.verify_signature(Some(authority.public_key())).is_ok()
+}
+
+/// Whether a broker could serve with a pair that somebody else has made. Unlike [`belongs`], it takes keys in any form.
+pub fn can_serve(pair: &Pair) -> bool {
+    let (Ok(key), Ok(leaf)) = (
+        PrivateKeyDer::from_pem_slice(pair.key.as_bytes()),
+        CertificateDer::from_pem_slice(pair.certificate.as_bytes()),
+    ) else {
+        return false;
+    };
+    CertifiedKey::from_der(vec![leaf], key, &rustls::crypto::ring::default_provider()).is_ok()
 }
 
 /// Whether a key belongs to a certificate.

@@ -59,10 +59,10 @@ impl Authorities {
         Self { current, next: None, notice_ends: None, previous: None, order }
     }
 
-    /// What a Secret holds.
+    /// What a Secret holds. A next authority that is broken is left out, and so announced again.
     ///
     /// # Errors
-    /// When a part is missing or cannot be read; says which.
+    /// When a part of the current one is missing or cannot be read; says which.
     pub fn read(secret: &Secret) -> Result<Self, String> {
         let pair = |certificate: &str, key: &str| -> Result<Pair, String> {
             let pair = Pair { certificate: text(secret, certificate)?, key: text(secret, key)? };
@@ -74,12 +74,16 @@ impl Authorities {
             }
         };
         let has = |key: &str| secret.data.as_ref().is_some_and(|data| data.contains_key(key));
+        let next = pair("next.crt", "next.key").ok();
+        let notice_ends = text(secret, "next.after").ok().and_then(|time| time.parse().ok());
+        // One with a notice was not ordered.
+        let is_order_undone = next.is_none() && (has("next.crt") || has("next.key")) && notice_ends.is_none();
         Ok(Self {
             current: pair("ca.crt", "ca.key")?,
-            next: if has("next.crt") { Some(pair("next.crt", "next.key")?) } else { None },
-            notice_ends: text(secret, "next.after").ok().and_then(|time| time.parse().ok()),
-            previous: if has("previous.crt") { Some(text(secret, "previous.crt")?) } else { None },
-            order: secret.annotations().get(ROTATE_CERTIFICATES).cloned(),
+            notice_ends: notice_ends.filter(|_| next.is_some()),
+            next,
+            previous: text(secret, "previous.crt").ok(),
+            order: secret.annotations().get(ROTATE_CERTIFICATES).filter(|_| !is_order_undone).cloned(),
         })
     }
 
@@ -321,5 +325,24 @@ mod tests {
         broken.insert("ca.key".into(), announced.next.unwrap().key);
         assert_eq!(Authorities::read(&secret(broken)).unwrap_err(), "ca.key is not the key of ca.crt");
         assert_eq!(Authorities::read(&Secret::default()).unwrap_err(), "key ca.crt is missing");
+    }
+
+    #[test]
+    fn an_order_is_followed_again_if_its_authority_breaks() {
+        let announced =
+            Authorities::new(authority(), None).after(Step::Announce, Some(authority()), Some("1"));
+        for lost in ["next.crt", "next.key"] {
+            let data = announced
+                .data()
+                .into_iter()
+                .filter(|(key, _)| key != lost)
+                .map(|(key, text)| (key, k8s_openapi::ByteString(text.into())));
+            let mut secret = Secret { data: Some(data.collect()), ..Secret::default() };
+            secret.annotations_mut().insert(ROTATE_CERTIFICATES.into(), "1".into());
+            assert_eq!(
+                Authorities::read(&secret).unwrap(),
+                Authorities::new(announced.current.clone(), None)
+            );
+        }
     }
 }

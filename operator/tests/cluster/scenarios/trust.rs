@@ -364,4 +364,70 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| assert_eq!(condition(world, "Broker", "bus", "CertificatesReady"), "True CertificatesValid"),
     )
     .after(&[shared, give_certificate, remember_pods]),
+    Scenario::new(
+        "a given certificate is renewed without its key",
+        &[|world| {
+            let entry = |secret: &str, key: &str| super::decoded(&get(world, "Secret", secret)["data"][key]);
+            let (renewed, old_key) = (entry("bus-cmq-tls", "tls.crt"), entry("public", "tls.key"));
+            assert_ne!(renewed, entry("public", "tls.crt"));
+            secret(world, "public", &[("tls.crt", &renewed), ("tls.key", &old_key)]);
+        }],
+        |world| assert_eq!(condition(world, "Broker", "bus", "CertificatesReady"), "False SecretInvalid"),
+    )
+    .after(&[shared, give_certificate, |world| skip_days(world, 91)]),
+    Scenario::new(
+        "the key of the next authority goes",
+        &[|world| {
+            let current = super::decoded(&get(world, "Secret", "bus-cmq-ca")["data"]["ca.crt"]);
+            secret(world, "seen", &[("ca.crt", &current)]);
+            super::edit(world, "Secret", "bus-cmq-ca", &mut |secret| {
+                secret["data"].as_object_mut().unwrap().remove("next.key");
+            });
+        }],
+        |world| {
+            let entry = |secret: &str, key: &str| super::decoded(&get(world, "Secret", secret)["data"][key]);
+            assert!(certificate::signed_by(&entry(CLIENT_TLS, "tls.crt"), &entry("seen", "ca.crt")));
+        },
+    )
+    .after(&[with_client_tls, |world| skip_days(world, 731)]),
+    Scenario::new(
+        "a certificate is due while a claim is not ours",
+        &[
+            |world| {
+                super::edit(world, "PersistentVolumeClaim", "data-bus-cmq-2", &mut |claim| {
+                    claim["metadata"]["labels"][cmq_operator::labels::BROKER_UID] = json!("former");
+                });
+            },
+            |world| skip_days(world, 91),
+        ],
+        |world| assert_eq!(condition(world, "Broker", "bus", "CertificatesReady"), "True CertificatesValid"),
+    )
+    .after(&[super::three]),
 ];
+
+#[test]
+fn a_rotation_is_not_over_before_the_order_is_followed() {
+    use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+    static IS_REVOKED_AT_THE_END: AtomicBool = AtomicBool::new(false);
+    const SCENARIO: Scenario = Scenario::new(
+        "an order comes while the next authority waits",
+        &[|world| {
+            let leaked = get(world, "Secret", "bus-cmq-ca")["data"]["next.key"].take();
+            annotate(world, "Broker", "bus", "cmq.dev/rotate-certificates", json!("1"));
+            let world = world.clone();
+            tokio::spawn(async move {
+                let mut changes = world.server.changes();
+                for state in ["True CertificatesRotating", "True CertificatesValid"] {
+                    while condition(&world, "Broker", "bus", "CertificatesReady") != state {
+                        changes.changed().await.unwrap();
+                    }
+                }
+                let signs = get(&world, "Secret", "bus-cmq-ca")["data"]["ca.key"].take();
+                IS_REVOKED_AT_THE_END.store(signs != leaked, Relaxed);
+            });
+        }],
+        |_| assert!(IS_REVOKED_AT_THE_END.load(Relaxed), "a key from before the order still signed"),
+    )
+    .after(&[with_client_tls, |world| skip_days(world, 731)]);
+    SCENARIO.record();
+}
