@@ -166,7 +166,10 @@ impl Metrics {
     fn set_backups(&self, labels: &[String; 2], broker: &Broker) {
         let last = broker.status.as_ref().and_then(|status| status.last_backup_time.as_ref());
         self.backup_last_success.with_label_values(labels).set(last.map_or(0, |time| time.0.as_second()));
-        self.backup_failing.with_label_values(labels).set(backup_trouble(broker).is_some().into());
+        let is_suspended =
+            broker.spec.stopped || broker.spec.backup.as_ref().is_some_and(|backup| backup.suspend);
+        let fails = !is_suspended && backup_trouble(broker).is_some();
+        self.backup_failing.with_label_values(labels).set(fails.into());
     }
 
     fn forget_backups(&self, labels: &[String; 2]) {

@@ -1,7 +1,7 @@
 //! Backups on a schedule: a CronJob makes them, and its Jobs tell how they went.
 
+use cmq_crds::broker::Broker;
 use cmq_crds::broker::backup::{Backup, Place};
-use cmq_crds::broker::{Broker, BrokerSpec};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodSpec, Secret};
@@ -101,7 +101,10 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
     // Those of a former Broker of this name may still be there.
     jobs.retain(|job| job.creation_timestamp() >= broker.creation_timestamp());
     let pods = context.api::<Pod>(&namespace).list(&ours).await?.items;
-    Ok(runs(known, &jobs, &pods, context.clock.now()))
+    let Runs { success, failure } = runs(known.clone(), &jobs, &pods, context.clock.now());
+    // To delete a Job that has failed makes no backup.
+    let earlier = trouble(broker).filter(|(reason, _)| *reason == Reason::BackupFailed && success == known);
+    Ok(Runs { success, failure: failure.or(earlier.map(|(_, why)| why.to_owned())) })
 }
 
 fn runs(known: Option<Time>, jobs: &[Job], pods: &[Pod], now: Timestamp) -> Runs {
@@ -137,19 +140,23 @@ fn failure(job: &Job, pods: &[Pod], now: Timestamp) -> Option<String> {
 
 /// The condition `BackupReady`; nothing where no backups are asked for, or nothing is known of them.
 pub(super) fn finding(
-    spec: &BrokerSpec,
+    broker: &Broker,
     is_stopped: bool,
     schedule: Option<&Schedule>,
     runs: &Runs,
 ) -> Option<Finding> {
-    let is_suspended = spec.backup.as_ref()?.suspend || is_stopped;
+    let is_suspended = broker.spec.backup.as_ref()?.suspend || is_stopped;
     let plain = |state, reason: Reason| (state, reason, reason.meaning());
     let (state, reason, message) = match (schedule, &runs.failure) {
         (Some(Err(refusal)), _) => (State::False, refusal.reason, refusal.message.as_str()),
         (_, Some(why)) => (State::False, Reason::BackupFailed, why.as_str()),
         (Some(Ok(())), None) if is_suspended => plain(State::False, Reason::BackupSuspended),
         (Some(Ok(())), None) => plain(State::True, Reason::BackupScheduled),
-        (None, None) => return None,
+        // The look has not come to the CronJob, so that is as it was.
+        (None, None) => {
+            let (reason, message) = trouble(broker).filter(|(reason, _)| *reason != Reason::BackupFailed)?;
+            (State::False, reason, message)
+        }
     };
     Some(Finding::new(ConditionType::BackupReady, state, reason, message))
 }

@@ -166,7 +166,7 @@ fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) 
     };
     let mut found = vec![ready(name, spec, outcome), replicas(name, spec, outcome), storage];
     found.push(certificates(outcome, now));
-    found.extend(backup::finding(spec, outcome.wants_no_pods, outcome.schedule.as_ref(), &outcome.backups));
+    found.extend(backup::finding(broker, outcome.wants_no_pods, outcome.schedule.as_ref(), &outcome.backups));
     if outcome.paused {
         found.push(Finding::new(
             ConditionType::Paused,

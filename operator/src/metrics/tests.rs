@@ -111,3 +111,15 @@ fn pods_that_should_serve_and_do_not_are_counted() {
         "{names:?}"
     );
 }
+
+#[test]
+fn suspended_backups_fire_no_alert() {
+    let metrics = Metrics::new();
+    for (what, stopped, suspend) in [("stopped", true, false), ("suspended", false, true)] {
+        let mut broker = Arc::unwrap_or_clone(backed_up("BackupFailed"));
+        broker.spec.stopped = stopped;
+        broker.spec.backup.as_mut().unwrap().suspend = suspend;
+        metrics.set_brokers(&[Arc::new(broker)]);
+        assert_eq!(metrics.backup_failing.with_label_values(&["", "bus"]).get(), 0, "{what}");
+    }
+}

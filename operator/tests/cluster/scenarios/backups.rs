@@ -120,4 +120,31 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| runs_with(world, "registry.test/cmq-broker:2", json!({ "pool": "b" })),
     )
     .after(&[orders, credentials, to_s3]),
+    Scenario::new(
+        "deleting a failed Job makes no backup",
+        &[
+            |world| {
+                job(world, "first", json!({ "conditions": [{ "type": "FailureTarget", "status": "True" }] }))
+            },
+            |world| {
+                say(world, "BackupFailed");
+                delete(world, "Job", "first");
+            },
+        ],
+        |world| say(world, "BackupFailed"),
+    )
+    .after(&[orders, credentials, to_s3]),
+    Scenario::new(
+        "a pause does not hide that no backup can start",
+        &[|world| {
+            say(world, "SecretMissing");
+            set(world, "Queue", "orders", "/metadata/annotations", json!({ "cmq.dev/paused": "true" }));
+        }],
+        |world| {
+            assert_eq!(condition(world, "Broker", "orders", "Paused"), "True Paused");
+            assert_eq!(get(world, "CronJob", "orders-cmq")["spec"]["suspend"], true);
+            assert_eq!(condition(world, "Broker", "orders", "BackupReady"), "False SecretMissing");
+        },
+    )
+    .after(&[orders, to_s3]),
 ];
