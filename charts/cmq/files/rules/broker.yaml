@@ -179,14 +179,17 @@ groups:
           runbook_url: docs/metrics.md#cmqmessagesexpired
 
       - alert: CmqStorageFillingUp
-        expr: predict_linear(cmq_storage_free_bytes[6h], 86400) < cmq_storage_reserve_bytes
+        # After a purge or a larger volume, the long range takes the step for a trend.
+        expr: >-
+          predict_linear(cmq_storage_free_bytes[6h], 86400) < cmq_storage_reserve_bytes
+          or predict_linear(cmq_storage_free_bytes[1h], 21600) < cmq_storage_reserve_bytes
         for: 1h
         labels:
           severity: warning
         annotations:
           summary: The volume of {{ $labels.instance }} fills up.
           description: >-
-            At the pace of the last 6 hours the volume of {{ $labels.instance }} ({{ $labels.job }}) is down to its reserve
+            At the pace of the last hours the volume of {{ $labels.instance }} ({{ $labels.job }}) is down to its reserve
             within a day; sends are refused then.
           runbook_url: docs/metrics.md#cmqstoragefillingup
 

@@ -483,7 +483,7 @@ tests:
             exp_annotations:
               summary: The volume of fast fills up.
               description: >-
-                At the pace of the last 6 hours the volume of fast (cmq) is down to its reserve within a day; sends are refused
+                At the pace of the last hours the volume of fast (cmq) is down to its reserve within a day; sends are refused
                 then.
               runbook_url: docs/metrics.md#cmqstoragefillingup
       - eval_time: 3h
@@ -747,3 +747,16 @@ tests:
               summary: No operator in gone leads.
               description: For 5 minutes nobody has applied changes of Brokers and Queues, or written their status.
               runbook_url: docs/metrics.md#cmqoperatorwithoutleader
+
+  - name: a volume that is enlarged, and goes on filling as fast
+    interval: 1m
+    input_series:
+      # MB: 10 GB more after 4 hours, and down to the reserve after 10.
+      - series: cmq_storage_free_bytes{job="cmq", instance="a"}
+        values: 8500-30x239 11300-30x360
+      - series: cmq_storage_reserve_bytes{job="cmq", instance="a"}
+        values: 500x600
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="CmqStorageFillingUp", alertstate="firing"})
+        eval_time: 8h
+        exp_samples: [{labels: "{}", value: 1}]
