@@ -51,6 +51,10 @@ pub fn check_access_keys(keys: &[AccessKey]) -> Result<(), String> {
                 ));
             }
         }
+        // The header of an SQS signature could not name it.
+        if !id.bytes().all(|byte| byte.is_ascii_graphic() && byte != b',') {
+            return Err(format!("key {number}: id must be ASCII, without spaces and commas"));
+        }
         if !ids.insert(id) {
             return Err(format!("key {number}: an earlier key has the same id"));
         }

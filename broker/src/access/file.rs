@@ -170,4 +170,11 @@ mod tests {
         std::fs::write(&good, "- {id: AKIDa, secret: s}").unwrap();
         assert_eq!(read(&good).unwrap().count(), 1);
     }
+
+    #[test]
+    fn an_id_that_no_signature_can_name_is_refused() {
+        for id in ["shop team", "shop,team", "büro"] {
+            check(&format!("- {{id: '{id}', secret: s}}"), Err("key 1: id must"));
+        }
+    }
 }
