@@ -231,7 +231,10 @@ impl Port {
     }
 
     async fn read(&self, head: &Parts, body: &mut Incoming, by: Instant, caller: &Caller) -> Read {
-        let Some(protocol) = route::by_head(&head.headers, &head.uri) else { return Read::Nowhere };
+        let Some(protocol) = route::by_head(&head.headers, &head.uri) else {
+            body::drain(head, body, by, caller).await;
+            return Read::Nowhere;
+        };
         let (bytes, in_use) = match self.body(head, body, by, caller).await {
             Ok(read) => read,
             Err(refusal) => return Read::Refused(self.refuse(protocol, refusal)),
@@ -300,7 +303,11 @@ impl Port {
                     let read = body::read(head, body, BODY_BYTES_MAX, by, caller).await;
                     return read.map(|(bytes, in_use)| (bytes, Some(in_use))).map_err(Refusal::Body);
                 }
-                Method::GET => return Ok((Bytes::new(), None)),
+                Method::GET => {
+                    // Behind an unread body, nobody would notice that the client of a long poll has left.
+                    body::drain(head, body, by, caller).await;
+                    return Ok((Bytes::new(), None));
+                }
                 ref other => Refusal::Method(other.clone()),
             }
         };

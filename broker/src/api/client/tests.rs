@@ -585,3 +585,44 @@ async fn unread_short_answers_and_refusals_keep_no_receive_waiting() {
         timeout(SOON / 4, unread.remove(0).into_body().collect()).await.unwrap().unwrap_err();
     }
 }
+
+#[tokio::test]
+async fn a_body_is_not_taken_for_a_long_head() {
+    let limits = Limits { request_bytes: 100, ..Limits::default() };
+    let broker = Broker::start_bounded(Setup::default(), Bounds { limits, ..Bounds::default() }).await;
+    let form = format!("Action=SendMessage&queueName=q&msgBody={}", "x".repeat(60_000));
+    let request =
+        format!("POST /v2/index.php HTTP/1.1\r\nhost: h\r\ncontent-length: {}\r\n\r\n{form}", form.len());
+    let mut stream = TcpStream::connect(broker.address).await.unwrap();
+    // The first one lets the buffer of the connection grow.
+    for _ in 0..3 {
+        stream.write_all(request.as_bytes()).await.unwrap();
+        let mut answer = [0; 4096];
+        let bytes = timeout(SOON, stream.read(&mut answer)).await.unwrap().unwrap();
+        assert_eq!(object(&String::from_utf8_lossy(&answer[..bytes]))["code"], 6000);
+    }
+}
+
+#[tokio::test]
+async fn a_poll_by_get_with_a_body_ends_with_its_client() {
+    let broker = Broker::open().await;
+    broker.post("Action=CreateQueue&queueName=q").await;
+    let mut polling = TcpStream::connect(broker.address).await.unwrap();
+    let head = "GET /?Action=ReceiveMessage&queueName=q&pollingWaitSeconds=30 HTTP/1.1\r\nhost: h\r\n\
+                content-length: 1\r\n\r\n";
+    polling.write_all(head.as_bytes()).await.unwrap();
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    polling.write_all(b"x").await.unwrap();
+    timeout(SOON, async { while broker.waiters().await == 0 {} }).await.expect("the poll should wait");
+    polling.shutdown().await.unwrap();
+    assert_eq!(timeout(SOON, polling.read(&mut [0])).await.unwrap().unwrap(), 0, "closed without an answer");
+}
+
+#[tokio::test]
+async fn who_sends_much_to_a_wrong_path_is_told() {
+    let broker = Broker::open().await;
+    let head = "POST /v2/wrong HTTP/1.1\r\nhost: h\r\nconnection: close\r\n";
+    let request = format!("{head}content-length: {BODY_BYTES_MAX}\r\n\r\n{}", "x".repeat(BODY_BYTES_MAX));
+    let answer = broker.raw(request.as_bytes()).await;
+    assert!(answer.starts_with("HTTP/1.1 404 "), "{answer}");
+}

@@ -121,7 +121,7 @@ where
     B: Body<Data = Bytes> + Unpin,
 {
     // A client that waits for a word before it sends its body just gets the answer instead.
-    if !head.headers.contains_key(EXPECT) {
+    if !body.is_end_stream() && !head.headers.contains_key(EXPECT) {
         discard(body, by, caller).await;
     }
 }

@@ -10,7 +10,7 @@ use tokio::time::{Sleep, sleep};
 
 use super::callers::Caller;
 use super::last_words;
-use super::limits::READS_ANSWER_WITHIN;
+use super::limits::{READ_BUFFER_BYTES, READS_ANSWER_WITHIN};
 use crate::metrics::PortMetrics;
 
 /// A stream that counts what passes and fails a write that makes no progress for [`READS_ANSWER_WITHIN`].
@@ -68,8 +68,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Guarded<S> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let result = ready!(Pin::new(&mut self.stream).poll_read(cx, buffer));
-        let bytes = buffer.filled().len() - before;
-        self.metrics.bytes_in.inc_by(bytes as u64);
+        let read = &buffer.filled()[before..];
+        self.metrics.bytes_in.inc_by(read.len() as u64);
+        let bytes = if self.heads == Heads::Plain { without_body(read) } else { read.len() };
         if self.heads != Heads::None && self.caller.received(bytes).is_err() {
             self.metrics.refused.inc();
             if self.heads == Heads::Plain {
@@ -84,6 +85,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Guarded<S> {
         }
         Poll::Ready(result)
     }
+}
+
+/// Bytes of a large read up to the end of a short head in it, or else all. The body behind it is counted by its call, which can refuse it
+/// in the form of its protocol.
+fn without_body(read: &[u8]) -> usize {
+    // Empty lines before a head do not end it.
+    let start = read.get(..READ_BUFFER_BYTES).map(<[u8]>::trim_ascii_start);
+    start.and_then(|start| memchr::memmem::find(start, b"\r\n\r\n")).unwrap_or(read.len())
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for Guarded<S> {
@@ -150,6 +159,7 @@ mod tests {
     async fn who_sends_too_long_a_head_is_told() {
         let (server, mut client) = duplex(64 << 10);
         let mut server = guarded(server, &Metrics::new().client_port);
+        client.write_all(b"\r\n\r\n").await.unwrap();
         client.write_all(&[b'x'; 32 << 10]).await.unwrap();
         server.read_exact(&mut [0; 32 << 10]).await.unwrap_err();
         drop(server);
