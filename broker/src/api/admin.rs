@@ -12,6 +12,7 @@ pub(super) mod fuzzing;
 mod guard;
 mod members;
 mod query;
+mod readiness;
 mod route;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
@@ -40,6 +41,7 @@ use backup::Body;
 use error::ApiError;
 
 pub use calls::{Console, Settings, VolumeState};
+pub use readiness::{NotReady, Readiness};
 
 /// Connections at once at most.
 pub const CONNECTIONS_MAX: usize = 256;
@@ -58,7 +60,7 @@ pub async fn serve(
     listener: TcpListener,
     metrics: &Metrics,
     console: Arc<Console>,
-    ready: watch::Receiver<bool>,
+    ready: watch::Receiver<Readiness>,
     stop: watch::Receiver<bool>,
 ) {
     let tls = console.tls();
@@ -78,7 +80,7 @@ pub async fn serve(
 struct Port {
     metrics: Metrics,
     console: Arc<Console>,
-    ready: watch::Receiver<bool>,
+    ready: watch::Receiver<Readiness>,
 }
 
 impl Handler for Port {
@@ -125,7 +127,7 @@ impl Port {
         if let Err(foreign) = pages::check(&head, caller.peer()) {
             return ApiError::from(foreign).response();
         }
-        self.metrics.set_ready(*self.ready.borrow());
+        self.metrics.set_ready(self.ready.borrow().is_ok());
         let last_backup = self.console.last_backup();
         self.metrics.set_last_backup(last_backup.map_or(0, |backup| backup.completed_ms));
         self.metrics.node.refresh().await;
@@ -150,7 +152,7 @@ impl Port {
             Ok(read) => read,
             Err(error) => return unreadable(&error).response(),
         };
-        let is_ready = *self.ready.borrow();
+        let is_ready = self.ready.borrow().is_ok();
         let answer = self.console.answer(admitted, head, body, in_use, is_ready).await;
         answer.unwrap_or_else(|error| error.response())
     }
@@ -171,13 +173,9 @@ impl Port {
     }
 
     fn readiness(&self) -> Response {
-        if *self.ready.borrow() {
-            text(StatusCode::OK, "ok\n")
-        } else {
-            text(
-                StatusCode::SERVICE_UNAVAILABLE,
-                "not ready: the broker is starting, recovering or stopping, does not reach a majority, or its disk does not answer\n",
-            )
+        match *self.ready.borrow() {
+            Ok(()) => text(StatusCode::OK, "ok\n"),
+            Err(why) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {why}\n")),
         }
     }
 
@@ -230,7 +228,7 @@ mod tests {
     use super::super::http::callers::Callers;
     use super::*;
 
-    fn check(ready: bool, method: &Method, path: &str, status: u16) -> Response {
+    fn check(ready: Readiness, method: &Method, path: &str, status: u16) -> Response {
         let console = Arc::new(Console::new(Settings::default()));
         let port = Port { metrics: Metrics::new(), console, ready: watch::channel(ready).1 };
         let response = port.answer(method, path);
@@ -248,15 +246,15 @@ mod tests {
 
     #[test]
     fn pages() {
-        check(false, &Method::GET, "/livez", 200);
-        check(false, &Method::GET, "/readyz", 503);
-        check(true, &Method::GET, "/readyz", 200);
-        check(true, &Method::HEAD, "/readyz", 200);
-        let metrics = check(false, &Method::GET, "/metrics", 200);
+        check(Err(NotReady::Starting), &Method::GET, "/livez", 200);
+        check(Err(NotReady::Starting), &Method::GET, "/readyz", 503);
+        check(Ok(()), &Method::GET, "/readyz", 200);
+        check(Ok(()), &Method::HEAD, "/readyz", 200);
+        let metrics = check(Err(NotReady::Starting), &Method::GET, "/metrics", 200);
         assert_eq!(metrics.headers()[CONTENT_TYPE], TEXT_FORMAT);
-        check(true, &Method::GET, "/", 404);
-        check(true, &Method::POST, "/v2/index.php", 404);
-        let refused = check(true, &Method::POST, "/metrics", 405);
+        check(Ok(()), &Method::GET, "/", 404);
+        check(Ok(()), &Method::POST, "/v2/index.php", 404);
+        let refused = check(Ok(()), &Method::POST, "/metrics", 405);
         assert_eq!(refused.headers()[ALLOW], "GET, HEAD");
     }
 }

@@ -18,7 +18,7 @@ use super::node::{self, Meeting};
 use super::signals::Signals;
 use crate::access::{self, Access};
 use crate::api;
-use crate::api::admin::{Console, Settings, VolumeState};
+use crate::api::admin::{Console, NotReady, Readiness, Settings, VolumeState};
 use crate::api::http::limits::Limits;
 use crate::config::{Config, Switch};
 use crate::declare::{Declarer, Loaded};
@@ -59,7 +59,7 @@ pub(super) struct Parts {
     stop: watch::Sender<bool>,
     /// Whether the node is over: until then it talks to the others, to hand over what it leads.
     is_over: watch::Sender<bool>,
-    ready: watch::Sender<bool>,
+    ready: watch::Sender<Readiness>,
     /// What serves the ports of clients and operators.
     ports: Vec<JoinHandle<()>>,
     tasks: Vec<JoinHandle<()>>,
@@ -73,7 +73,7 @@ impl Parts {
     pub(super) fn new(config: Config, connections: usize, metrics: Metrics) -> Self {
         let (stop, _) = watch::channel(false);
         let (is_over, _) = watch::channel(false);
-        let (ready, _) = watch::channel(false);
+        let (ready, _) = watch::channel(Err(NotReady::Starting));
         Self {
             config,
             connections,
@@ -246,7 +246,7 @@ impl Parts {
         let _ = following.await;
         // First, so that whoever sees that it is not ready is sent to the others too.
         let has_others = early.is_none() && service.leave();
-        self.ready.send_replace(false);
+        _ = self.ready.send_replace(Err(NotReady::Stopping));
         if has_others {
             sleep(LEAVE_WITHIN).await;
         }
@@ -313,11 +313,15 @@ pub(super) async fn join(node: Node) -> Result<(), Failure> {
 }
 
 /// Has `/readyz` say whether the node serves: without a majority or its disk it does not, and clients are better off elsewhere.
-async fn follow_node(node: NodeHandle, mut serves: watch::Receiver<bool>, ready: watch::Sender<bool>) {
+async fn follow_node(node: NodeHandle, mut serves: watch::Receiver<bool>, ready: watch::Sender<Readiness>) {
     let (mut looks, mut hangs) = (interval(HANG_LOOKS_EVERY), false);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        ready.send_replace(*serves.borrow_and_update() && !hangs);
+        _ = ready.send_replace(match *serves.borrow_and_update() {
+            _ if hangs => Err(NotReady::DiskHangs),
+            false => Err(NotReady::OutOfTouch),
+            true => Ok(()),
+        });
         tokio::select! {
             changed = serves.changed() => if changed.is_err() { return },
             _ = looks.tick() => match (std::mem::replace(&mut hangs, node.look_for_hang()), hangs) {
@@ -380,16 +384,16 @@ mod tests {
     async fn a_node_that_hangs_is_not_ready_and_refuses_calls() {
         let node = TestNode::start(1, Rules::default()).await;
         let (_serving, serves) = watch::channel(true);
-        let (tell, ready) = watch::channel(false);
+        let (tell, ready) = watch::channel(Err(NotReady::Starting));
         tokio::spawn(follow_node(node.handle.clone(), serves, tell));
-        until("being ready", || *ready.borrow()).await;
+        until("being ready", || ready.borrow().is_ok()).await;
         let held = hold_driver(&node.handle).await;
         assert!(node.service.figures(1).await.is_none(), "the page of metrics goes without them");
-        until("the hang", || !*ready.borrow()).await;
+        until("the hang", || *ready.borrow() == Err(NotReady::DiskHangs)).await;
         assert_eq!(node.service.catch_up().await, Err(ServiceError::Busy("its disk does not answer")));
         assert_eq!(node.service.leads().await, Err(ServiceError::Busy("its disk does not answer")));
         drop(held);
-        until("being ready again", || *ready.borrow()).await;
+        until("being ready again", || ready.borrow().is_ok()).await;
         node.service.catch_up().await.unwrap();
     }
 

@@ -53,7 +53,7 @@ impl Broker {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (stop, stopped) = watch::channel(false);
-        let (_, ready) = watch::channel(true);
+        let (_, ready) = watch::channel(Ok(()));
         let serving =
             tokio::spawn(async move { serve(listener, &Metrics::new(), console, ready, stopped).await });
         Self { address, service, node, running, stop, serving }
