@@ -165,9 +165,12 @@ async fn advance(queue: &Queue, context: &Context) -> kube::Result<(Verdict, Opt
     if has_data {
         finalizer::put(&api(queue, context), queue).await?;
     }
-    let dead_letters = match validate::validate(queue, &world) {
-        Ok(dead_letters) => dead_letters,
-        Err(verdict) => return Ok((verdict, world.broker)),
+    let checked = match validate::validate(queue, &world) {
+        // Pods that have messages still follow their part of the spec.
+        Err(verdict) if queue.spec.broker.is_none() || !(has_data || status::was_declared(queue)) => {
+            return Ok((verdict, world.broker));
+        }
+        checked => checked,
     };
     let own = match own_broker::apply(context, queue).await {
         Ok(own) => own,
@@ -178,9 +181,10 @@ async fn advance(queue: &Queue, context: &Context) -> kube::Result<(Verdict, Opt
         let detail = format!("Broker {} does not exist", broker_of(queue));
         return Ok((Verdict::waiting(Reason::BrokerNotFound, detail), None));
     };
-    if let Err(verdict) = declare::gate(queue, &broker) {
-        return Ok((verdict, Some(broker)));
-    }
+    let dead_letters = match (checked, declare::gate(queue, &broker)) {
+        (Ok(dead_letters), Ok(())) => dead_letters,
+        (Err(verdict), _) | (_, Err(verdict)) => return Ok((verdict, Some(broker))),
+    };
     if !has_data {
         finalizer::put(&api(queue, context), queue).await?;
     }

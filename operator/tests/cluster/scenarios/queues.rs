@@ -49,6 +49,12 @@ fn both_are_paused(world: &World) {
     }
 }
 
+fn name_unfit_dead_letters(world: &World) {
+    queue(world, "dead.fifo", json!({ "brokerRef": { "name": "orders" }, "fifo": {} }));
+    let rule = json!({ "queueRef": { "name": "dead.fifo" }, "maxReceiveCount": 3 });
+    set(world, "Queue", "orders", "/spec/deadLetter", rule);
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "a new FIFO queue waits for the shards of its Broker",
@@ -305,4 +311,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         ],
         |world| ready(world, "Queue", &["orders"]),
     ),
+    Scenario::new(
+        "a volume grows while a dead-letter rule is refused",
+        &[|world| set(world, "Queue", "orders", "/spec/broker/storage/size", json!("20Gi"))],
+        |world| assert_eq!(get(world, "Broker", "orders")["spec"]["storage"]["size"], "20Gi"),
+    )
+    .after(&[orders, name_unfit_dead_letters]),
 ];
