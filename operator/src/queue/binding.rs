@@ -119,14 +119,18 @@ async fn write(
 ) -> Result<Option<Verdict>, Error> {
     // A change of the spec may wait for long, or be taken back. Programs have to reach the pods as they are.
     let former = served::former_secrets(context, broker).await?;
-    let key = access_key(context, queue, broker, former.keys).await?;
+    let (key, trouble) = match (access_key(context, queue, broker, former.keys).await, existing) {
+        // The pods keep their keys too. Their authority may change meanwhile.
+        (Err(Error::Verdict(verdict)), Some(existing)) => (bound_key(existing), Some(verdict)),
+        (key, _) => (key?, None),
+    };
     let encrypted = address(broker, queue).starts_with("https:");
     let authorities = if encrypted { authorities(context, broker, former.tls).await? } else { None };
     let data = entries(queue, broker, key.as_ref(), authorities);
     let wanted = Wanted { name: name.to_owned(), kind: SECRET_TYPE, data, annotations: BTreeMap::new() };
     store::write(secrets, queue, &broker.name_any(), existing, wanted).await.map_err(Error::of_write)?;
-    if key.is_some() {
-        return Ok(None);
+    if key.is_some() || trouble.is_some() {
+        return Ok(trouble);
     }
     let (at, namespace) = (broker_of(queue), queue.namespace().unwrap_or_default());
     let detail = format!(
@@ -163,6 +167,15 @@ async fn access_key(
             Err(Error::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)))
         }
     }
+}
+
+/// The key that a binding has now.
+fn bound_key(binding: &Secret) -> Option<AccessKey> {
+    Some(AccessKey {
+        id: text(binding, "username").ok()?,
+        secret: text(binding, "password").ok()?,
+        namespaces: None,
+    })
 }
 
 /// Whether a key reaches the queue, and is for its namespace to know: none leaves the Broker's namespace that reaches queues of others.

@@ -256,4 +256,19 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[vault, work_in_vault, has_no_key]),
+    Scenario::new(
+        "a rotation while the keys are wrong",
+        &[|world| super::annotate(world, "Broker", "bus", "cmq.dev/rotate-certificates", json!("1"))],
+        |world| {
+            let authority = &get(world, "Secret", "bus-cmq-client-tls")["data"]["ca.crt"];
+            assert_eq!(entry(world, "ca.crt"), decoded(authority));
+            assert_eq!(access_key(world).0, "first");
+        },
+    )
+    .after(&[
+        guarded,
+        |world| set(world, "Broker", "bus", "/spec/tls", json!({ "client": {} })),
+        work,
+        |world| keys(world, "[]"),
+    ]),
 ];
