@@ -42,6 +42,9 @@ pub const FINALIZER: &str = "cmq.dev/cleanup";
 /// On a Broker: the installation of the operator that looks after it, as namespace and name of its Lease.
 pub const OPERATOR: &str = "cmq.dev/operator";
 
+/// On a disruption budget: it is closed until a pod says that a new volume has its votes.
+pub const LACKS_COPIES: &str = "cmq.dev/lacks-copies";
+
 /// On a claim: the bytes that the operator asked for last. Others may have changed the claim since.
 pub const ASKED_BYTES: &str = "cmq.dev/asked-bytes";
 /// On a claim: the storage class that the operator asked for, if it named one.

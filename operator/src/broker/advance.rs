@@ -76,8 +76,10 @@ pub(super) async fn advance(
         let has_served = broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some());
         let are_of_former = refusal.reason == Reason::VolumesRetained && !has_served;
         if !observed.pods.is_empty() && !are_of_former {
-            apply::child(&context.client, broker, build::network::disruption_budget(&model)).await?;
+            let budget =
+                apply::child(&context.client, broker, build::network::disruption_budget(&model)).await;
             outcome.certificates = certificates::ensure(context, broker, &model, &observed.loaded()).await?;
+            budget?;
         }
         return refuse(outcome, refusal);
     }
@@ -102,9 +104,12 @@ pub(super) async fn advance(
     if let Some(restore) = model.restore.filter(|_| outcome.refusal.is_none()) {
         outcome.refusal = backup::missing(context, model.namespace, &restore.place).await?;
     }
-    outcome.certificates = certificates::ensure(context, broker, &model, &observed.loaded()).await?;
     let all = build::children(&model);
+    // First, for it may guard the only copy. Its failure holds up neither certificates nor the network policy.
+    let budget = apply::child(&context.client, broker, all.disruption_budget.clone()).await;
+    outcome.certificates = certificates::ensure(context, broker, &model, &observed.loaded()).await?;
     children(context, broker, &model, &all, outcome).await?;
+    budget?;
     restart_pods(context, &model, &restart).await?;
     let done = pods_and_volumes(context, broker, &model, observed, outcome).await;
     // Last: a webhook may take long to fail, and what was seen of the pods would be old by then.
@@ -225,7 +230,6 @@ async fn children(
         }
     }
     apply::child(client, broker, all.pods_service.clone()).await?;
-    apply::child(client, broker, all.disruption_budget.clone()).await?;
     match apply::child(client, broker, all.client_service.clone()).await {
         // The pods do not need it to change.
         Err(ApplyError::Api(error)) => outcome.notes.push(Refusal::of_api(&error).ok_or(error)?),

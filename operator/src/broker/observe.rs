@@ -6,6 +6,7 @@ use cmq_crds::broker::Broker;
 use futures_util::{StreamExt, future, stream};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::ResourceExt;
 use kube::api::ListParams;
 
@@ -50,6 +51,8 @@ pub(super) struct Observed {
     pub(super) infos: Infos,
     /// What each pod that runs says of its cluster, by ordinal; nothing of one that does not answer.
     pub(super) said: BTreeMap<i32, MembersAnswer>,
+    /// What [`Self::lacks_copies`] was when a pod last told; read only while none does.
+    pub(super) lacked_copies: bool,
 }
 
 impl Observed {
@@ -103,7 +106,7 @@ impl Observed {
     /// Whether a new volume does not vote yet in the place of one that was lost. Its pod may be ready before, so being ready does not say
     /// that another one can be spared.
     pub(super) fn lacks_copies(&self) -> bool {
-        self.cluster().is_some_and(|cluster| cluster.degraded)
+        self.cluster().map_or(self.lacked_copies, |cluster| cluster.degraded)
     }
 
     /// A pod whose end may lose messages: its claim is being deleted, and it is not known that most voters of each shard keep their
@@ -205,7 +208,12 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
         };
         pod.trouble.get_or_insert(Trouble { reason, message, hard: false });
     }
-    Ok(Observed { set, pods, claims, backups, config_map, infos, said })
+    let mut observed = Observed { set, pods, claims, backups, config_map, infos, said, lacked_copies: false };
+    if observed.cluster().is_none() && observed.pods.len() > 1 {
+        let budget = context.api::<PodDisruptionBudget>(&namespace).get_opt(&child).await?;
+        observed.lacked_copies = budget.is_some_and(|budget| labels::is_on(&budget, labels::LACKS_COPIES));
+    }
+    Ok(observed)
 }
 
 /// Whether some pods have data, no cluster works, and more pods have none. It is so for a moment too if the only pod restarts while

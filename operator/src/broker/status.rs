@@ -452,6 +452,13 @@ fn storage(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
     if let Some(members::Step::Blocked(refusal)) = &outcome.members {
         return finding(State::False, refusal.reason, bounded(&refusal.message));
     }
+    // Nothing must hide that the only copy goes with its pod.
+    if spec.replicas < REPLACING_PODS
+        && !matches!(outcome.growth, Some(Growth::Replace(_)))
+        && let Some((reason, message)) = deleted_volume(name, spec, outcome)
+    {
+        return finding(State::False, reason, message);
+    }
     if let Some((ordinal, _)) =
         outcome.infos.iter().find(|(_, info)| info.as_ref().is_ok_and(|info| info.ready && !info.takes_sends))
     {

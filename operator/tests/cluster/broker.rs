@@ -46,6 +46,8 @@ pub(crate) struct Brokers {
     pub(crate) behind: BTreeSet<String>,
     /// Pods that know of damaged data.
     pub(crate) damaged: BTreeSet<String>,
+    /// Whether pods say that a new volume does not vote yet.
+    pub(crate) is_degraded: bool,
     /// Shards that pods lead, by their names; others lead none.
     pub(crate) leads: BTreeMap<String, u16>,
     /// Whether the volumes have no room for sends.

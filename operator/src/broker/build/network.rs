@@ -23,8 +23,12 @@ const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 pub fn disruption_budget(model: &Model<'_>) -> PodDisruptionBudget {
     let most = if model.blocks_evictions() || model.lacks_copies { 0 } else { 1 };
     let unhealthy = if model.is_at_risk { "IfHealthyBudget" } else { "AlwaysAllow" };
+    let mut metadata = common_meta(model);
+    if model.lacks_copies {
+        metadata.annotations.get_or_insert_default().insert(labels::LACKS_COPIES.into(), "true".into());
+    }
     PodDisruptionBudget {
-        metadata: common_meta(model),
+        metadata,
         spec: Some(PodDisruptionBudgetSpec {
             max_unavailable: Some(IntOrString::Int(most)),
             selector: Some(labels::label_selector(model.name)),

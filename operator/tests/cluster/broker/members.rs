@@ -220,6 +220,7 @@ impl Brokers {
         if let Some(id) = self.served_by(process) {
             let cluster = &self.clusters[&id];
             answer.settled = cluster.members == cluster.wanted() && cluster.voters == cluster.next_voters();
+            answer.degraded = self.is_degraded;
             answer.members = cluster.standings();
             answer.shards = cluster.shards;
             answer.replication_factor = cluster.replication_factor;

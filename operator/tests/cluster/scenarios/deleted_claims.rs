@@ -72,6 +72,25 @@ fn more_memory_for(world: &World, broken: &[&str]) {
     set(world, "Broker", "bus", "/spec/resources", json!({ "requests": { "memory": "2Gi" } }));
 }
 
+/// A foreign policy stands for one that is refused: the fake API server checks no address ranges.
+fn policy_fails(world: &World) {
+    let policy = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
+        "metadata": { "name": "bus-cmq", "namespace": super::SHOP }, "spec": { "podSelector": {} },
+    });
+    world.server.write(|store| crate::api::created(store, policy));
+    set(world, "Broker", "bus", "/spec/networkPolicy", json!({ "clients": { "names": ["shop"] } }));
+}
+
+fn certificate_fails(world: &World) {
+    super::secret(world, "bus-cmq-client-tls", &[("tls.crt", "theirs")]);
+    set(world, "Broker", "bus", "/spec/tls", json!({ "client": {} }));
+}
+
+fn ask_for_less(world: &World) {
+    set(world, "Broker", "bus", "/spec/storage/size", json!("5Gi"));
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "a stop waits until the only copy is on other volumes",
@@ -151,4 +170,25 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         is_backed_up,
     )
     .after(&[shared, fill, back_up, remember_pods, |world| delete_claim(world, 0)]),
+    Scenario::new("a claim is deleted while a policy fails", &[|world| delete_claim(world, 0)], |world| {
+        assert_eq!(budget(world)["maxUnavailable"], 0);
+    })
+    .after(&[shared, fill, policy_fails]),
+    Scenario::new(
+        "a claim is deleted while a certificate fails",
+        &[|world| delete_claim(world, 0)],
+        |world| {
+            assert_eq!(budget(world)["maxUnavailable"], 0);
+        },
+    )
+    .after(&[shared, fill, certificate_fails]),
+    Scenario::new(
+        "the only claim is deleted after a refused size",
+        &[|world| delete_claim(world, 0)],
+        |world| {
+            assert_eq!(condition(world, "Broker", "bus", "StorageReady"), "False VolumeDeleted");
+            assert_eq!(condition(world, "Queue", "work", "Ready"), "True VolumeDeleted");
+        },
+    )
+    .after(&[shared, fill, ask_for_less]),
 ];

@@ -26,6 +26,14 @@ fn all_stay(world: &World, reason: &str) {
     assert_eq!(condition(world, "Broker", "bus", "Ready"), format!("True {reason}"));
 }
 
+fn drains_wait(world: &World) {
+    assert_eq!(get(world, "PodDisruptionBudget", "bus-cmq")["spec"]["maxUnavailable"], 0);
+}
+
+fn look_again(world: &World, at: &str) {
+    super::annotate(world, "Broker", "bus", "cmq.dev/reconcile-at", json!(at));
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "a volume grows after a bad image",
@@ -98,4 +106,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[three, remember_pods]),
+    Scenario::new(
+        "no pod answers while a new volume fills",
+        &[|world| {
+            drains_wait(world);
+            world.brokers().unreachable.extend((0..3).map(|pod| format!("shop/bus-cmq-{pod}")));
+            look_again(world, "2");
+        }],
+        drains_wait,
+    )
+    .after(&[three, |world| {
+        world.brokers().is_degraded = true;
+        look_again(world, "1");
+    }]),
 ];
