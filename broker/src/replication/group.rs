@@ -191,6 +191,8 @@ pub(crate) struct Group<T> {
     damaged_until_ms: u64,
     /// Whether the lead has yet to go to another voter for that. Once is enough: the other may be damaged too.
     leaves_lead: bool,
+    /// Whether damage was met again after a pause.
+    is_damaged_again: bool,
     /// Bytes that came by snapshots and by fetching, since this process started.
     copied_bytes: usize,
     /// From this entry on, the state has the bodies of all its messages. Those that others had finished before came without.
@@ -297,6 +299,7 @@ impl<T: Token> Group<T> {
             pause: Pause::default(),
             damaged_until_ms: 0,
             leaves_lead: false,
+            is_damaged_again: false,
             copied_bytes: 0,
             whole_from,
             hold: None,

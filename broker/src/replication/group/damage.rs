@@ -15,6 +15,7 @@ impl<T: Token> Group<T> {
         match failure.into() {
             Fatal::Store(error) if error.is_damage() => {
                 if !self.pauses_after_damage(shared) {
+                    self.is_damaged_again = self.is_damaged();
                     self.damaged_until_ms = shared.world.monotonic_ms + DAMAGE_PAUSE_MS;
                     self.leaves_lead = true;
                     // Or the heir could hand the lead back.

@@ -70,8 +70,8 @@ impl<T: Token> Group<T> {
         self.has_majority(others.chain(own))
     }
 
-    /// Offers the lead to one voter after the other: fit ones first, then sound ones, then the furthest; after damage, sound ones
-    /// first. The last offer stands until Raft gives it up, for only then does Raft look whether a majority still answers.
+    /// Offers the lead to one voter after the other: fit ones first, then sound ones, then the furthest; after repeated damage, sound
+    /// ones first. The last offer stands until Raft gives it up, for only then does Raft look whether a majority still answers.
     fn offer(&mut self, mut heirs: Vec<NodeId>, again_ms: u64, shared: &mut Shared<T>) {
         let (raft, now_ms, voters) = (&self.raw.raft, shared.world.monotonic_ms, self.members().voters);
         let wait_ms = if raft.lead_transferee.is_some() { HEIR_WITHIN_MS } else { again_ms };
@@ -93,7 +93,8 @@ impl<T: Token> Group<T> {
             let says = |is_so: fn(&Pulse) -> bool| shared.pulses.says(node, now_ms, is_so);
             let is_sound = !says(|pulse| pulse.is_damaged);
             // Two damaged voters would hand the lead to each other for ever.
-            Some((self.leaves_lead && is_sound, says(Pulse::is_fit), is_sound, progress.matched, node))
+            let is_needed = is_sound && self.leaves_lead && self.is_damaged_again;
+            Some((is_needed, says(Pulse::is_fit), is_sound, progress.matched, node))
         };
         if let Some((.., heir)) = heirs.into_iter().filter_map(rank).max() {
             let (disk, sync_ms, is_clock_off) =

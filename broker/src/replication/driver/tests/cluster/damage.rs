@@ -319,3 +319,16 @@ fn a_leader_that_a_member_does_not_hear_gives_way_to_a_damaged_voter() {
     cluster.pass(30_000);
     assert_eq!(cluster.leader(), damaged);
 }
+
+#[test]
+fn a_damaged_leader_first_tries_the_voter_that_has_room() {
+    let (mut cluster, [leader, once_damaged, full]) = Cluster::with_backlog();
+    cluster.outlast_damage(once_damaged, full);
+    cluster.set_free(full, Free::Reserve);
+    cluster.pass(2_000);
+    let term = |cluster: &mut Cluster| cluster.node(leader).driver.figures().groups[1].term;
+    let first = term(&mut cluster);
+    cluster.meet_damage(leader);
+    cluster.pass(1_000);
+    assert_eq!((cluster.leader(), term(&mut cluster)), (once_damaged, first + 1));
+}
