@@ -326,7 +326,9 @@ fn hold(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Option<Plan> 
     };
     // The claims of those that have yet to be told to leave may be deleted too.
     let staying = cluster.members.iter().filter(|seat| seat.wanted).map(|seat| i32::from(seat.slot));
-    let replicas = staying.fold(seen.pods_with_claims(), i32::max);
+    // Silence is no reason to call back those that leave already.
+    let called_back = if matches!(held, Step::Wait(_)) { 0 } else { seen.pods_with_claims() };
+    let replicas = staying.fold(called_back, i32::max);
     if seen.replicas >= replicas.min(REPLACING_PODS) {
         return None;
     }

@@ -278,3 +278,11 @@ fn a_growth_that_a_damaged_only_pod_cannot_fill_can_be_taken_back() {
         assert_eq!(told(&plan(&Seen { damaged: Some(0), ..seen(1, 3, &claims, &said) })), expected);
     }
 }
+
+#[test]
+fn a_silent_first_pod_calls_nobody_back_who_leaves() {
+    let (claims, mut said) =
+        (claims("0 1 2 3 4"), said("1:b/2 2:c/3 3:d/4 4:e/5", "1:a/1 2:b/2 3:c/3 4:d/4- 5:e/5- ~"));
+    said.values_mut().flat_map(|said| &mut said.members).for_each(|seat| seat.votes = 2);
+    assert_eq!(told(&plan(&Seen { first_answers: false, ..seen(1, 5, &claims, &said) })), "5: changing");
+}
