@@ -166,8 +166,9 @@ impl Metrics {
     fn set_backups(&self, labels: &[String; 2], broker: &Broker) {
         let last = broker.status.as_ref().and_then(|status| status.last_backup_time.as_ref());
         self.backup_last_success.with_label_values(labels).set(last.map_or(0, |time| time.0.as_second()));
-        let is_suspended =
-            broker.spec.stopped || broker.spec.backup.as_ref().is_some_and(|backup| backup.suspend);
+        let is_stopped =
+            broker.spec.stopped && broker.status.as_ref().is_some_and(|status| status.replicas == Some(0));
+        let is_suspended = is_stopped || broker.spec.backup.as_ref().is_some_and(|backup| backup.suspend);
         let fails = !is_suspended && backup_trouble(broker).is_some();
         self.backup_failing.with_label_values(labels).set(fails.into());
     }

@@ -104,16 +104,20 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
     let Runs { success, failure } = runs(known.clone(), &jobs, &pods, context.clock.now());
     // To delete a Job that has failed makes no backup.
     let earlier = trouble(broker).filter(|(reason, _)| *reason == Reason::BackupFailed && success == known);
-    Ok(Runs { success, failure: failure.or(earlier.map(|(_, why)| why.to_owned())) })
+    let of_deleted = earlier.filter(|(_, why)| !jobs.iter().any(|job| why.starts_with(&about(job, ""))));
+    Ok(Runs { success, failure: failure.or(of_deleted.map(|(_, why)| why.to_owned())) })
+}
+
+fn about(job: &Job, what: &str) -> String {
+    format!("Job {}: {what}", job.name_any())
 }
 
 fn runs(known: Option<Time>, jobs: &[Job], pods: &[Pod], now: Timestamp) -> Runs {
     let completed = |job: &Job| job.status.as_ref()?.completion_time.clone();
     let success = jobs.iter().filter_map(completed).max().max(known);
     let since = jobs.iter().filter(|job| completed(job).is_none() && job.creation_timestamp() >= success);
-    let failures = since.filter_map(|job| {
-        Some((job.creation_timestamp(), format!("Job {}: {}", job.name_any(), failure(job, pods, now)?)))
-    });
+    let failures =
+        since.filter_map(|job| Some((job.creation_timestamp(), about(job, &failure(job, pods, now)?))));
     Runs { failure: failures.max().map(|(_, why)| why), success }
 }
 

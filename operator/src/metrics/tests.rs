@@ -115,11 +115,16 @@ fn pods_that_should_serve_and_do_not_are_counted() {
 #[test]
 fn suspended_backups_fire_no_alert() {
     let metrics = Metrics::new();
-    for (what, stopped, suspend) in [("stopped", true, false), ("suspended", false, true)] {
+    for (what, stopped, suspend, pods, fails) in [
+        ("stopped", true, false, 0, 0),
+        ("the stop waits", true, false, 1, 1),
+        ("suspended", false, true, 1, 0),
+    ] {
         let mut broker = Arc::unwrap_or_clone(backed_up("BackupFailed"));
         broker.spec.stopped = stopped;
+        broker.status.as_mut().unwrap().replicas = Some(pods);
         broker.spec.backup.as_mut().unwrap().suspend = suspend;
         metrics.set_brokers(&[Arc::new(broker)]);
-        assert_eq!(metrics.backup_failing.with_label_values(&["", "bus"]).get(), 0, "{what}");
+        assert_eq!(metrics.backup_failing.with_label_values(&["", "bus"]).get(), fails, "{what}");
     }
 }
