@@ -22,6 +22,11 @@ pub(super) struct Guarded<S> {
     stalled: Option<Pin<Box<Sleep>>>,
     caller: Caller,
     heads: Heads,
+    /// Bytes of TLS for which there was no memory. TLS reads ahead, so they may be of a body whose head nobody has seen yet. They are
+    /// counted with the next read.
+    owed: usize,
+    /// Whether that read first lets hyper look at what has come.
+    yields: bool,
 }
 
 /// What comes as heads of HTTP/1.
@@ -37,7 +42,7 @@ pub(super) enum Heads {
 
 impl<S> Guarded<S> {
     pub(super) fn new(stream: S, metrics: PortMetrics, caller: Caller, heads: Heads) -> Self {
-        Self { stream, metrics, stalled: None, caller, heads }
+        Self { stream, metrics, stalled: None, caller, heads, owed: 0, yields: false }
     }
 
     /// What comes from here on is not a head of HTTP/1.
@@ -66,12 +71,21 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Guarded<S> {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if std::mem::take(&mut self.yields) {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
         let before = buffer.filled().len();
         let result = ready!(Pin::new(&mut self.stream).poll_read(cx, buffer));
         let read = &buffer.filled()[before..];
         self.metrics.bytes_in.inc_by(read.len() as u64);
         let bytes = if self.heads == Heads::Plain { without_body(read) } else { read.len() };
-        if self.heads != Heads::None && self.caller.received(bytes).is_err() {
+        let owed = std::mem::take(&mut self.owed);
+        if self.heads != Heads::None && self.caller.received(owed + bytes).is_err() {
+            if self.heads == Heads::Encrypted && owed == 0 {
+                (self.owed, self.yields) = (bytes, true);
+                return Poll::Ready(result);
+            }
             self.metrics.refused.inc();
             if self.heads == Heads::Plain {
                 // As much of it as the socket takes: whoever sends half a head may not read.

@@ -154,3 +154,21 @@ async fn slow_handshakes_are_bounded() {
     assert!(server.asks().await.ends_with("/path and body"));
     assert_eq!(server.metrics.handshake_errors.get(), 20);
 }
+
+#[tokio::test]
+async fn a_body_behind_a_short_record_is_no_long_head() {
+    // `Echo` takes no memory for bodies.
+    let server = Server::start(Limits { request_bytes: 0, ..Limits::default() }).await;
+    let mut stream = connect(server.address, &client(&[&server.authority], None, &[])).await.unwrap();
+    stream.get_ref().0.set_nodelay(true).unwrap();
+    let body = "x".repeat(20_000);
+    // The head has a record of its own. All is there before the server reads.
+    let head = "POST /p HTTP/1.1\r\nhost: h\r\nconnection: close\r\ncontent-length: 20000\r\n\r\n";
+    stream.write_all(head.as_bytes()).await.unwrap();
+    stream.write_all(body.as_bytes()).await.unwrap();
+    stream.flush().await.unwrap();
+    let mut answer = Vec::new();
+    let _ = timeout(SOON, stream.read_to_end(&mut answer)).await.expect("the peer should close");
+    assert_eq!(server.metrics.refused.get(), 0);
+    assert!(answer.ends_with(body.as_bytes()), "{}", String::from_utf8_lossy(&answer));
+}
