@@ -120,8 +120,10 @@ pub(crate) async fn drain<B>(head: &Parts, body: &mut B, by: Instant, caller: &C
 where
     B: Body<Data = Bytes> + Unpin,
 {
-    // A client that waits for a word before it sends its body just gets the answer instead.
-    if !body.is_end_stream() && !head.headers.contains_key(EXPECT) {
+    // A client that waits for a word before it sends its body just gets the answer instead. On HTTP/2 no such word is sent, and the
+    // body comes anyway.
+    let waits = head.headers.contains_key(EXPECT) && head.version != Version::HTTP_2;
+    if !body.is_end_stream() && !waits {
         discard(body, by, caller).await;
     }
 }

@@ -464,3 +464,17 @@ async fn a_request_that_stops_half_way_is_given_up() {
     let mut rest = Vec::new();
     timeout(SOON, stream.read_to_end(&mut rest)).await.expect("the peer should close").unwrap();
 }
+
+/// HTTP/2 has no `100 Continue` here, so the body comes anyway. curl loses an answer whose stream is reset under it.
+#[tokio::test]
+async fn a_refused_body_of_http2_is_read_in_spite_of_expect() {
+    let server = Server::start(Limits::default()).await;
+    let io = TokioIo::new(server.connect().await);
+    let (mut sender, connection) =
+        hyper::client::conn::http2::handshake(TokioExecutor::new(), io).await.unwrap();
+    tokio::spawn(connection);
+    let body = Full::new(Bytes::from(vec![b'x'; 2 << 20]));
+    let request = Request::post("http://h/").header("expect", "100-continue").body(body).unwrap();
+    timeout(SOON, sender.send_request(request)).await.expect("the answer should come").unwrap();
+    assert!(server.metrics.bytes_in.get() >= 2 << 20, "{} bytes", server.metrics.bytes_in.get());
+}
