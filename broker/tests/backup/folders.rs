@@ -95,7 +95,7 @@ fn what_cannot_work_is_refused() {
 
 /// Or a volume with room for one more than are kept would stay full for ever.
 #[tokio::test]
-async fn what_an_earlier_run_did_not_delete_goes_before_room_is_needed() {
+async fn what_an_earlier_run_did_not_delete_goes_when_room_is_needed() {
     let place = tempfile::tempdir().unwrap();
     let dir = place.path().join("all/");
     let broker = start(&place.path().join("old"), &[]).await;

@@ -102,7 +102,7 @@ pub(super) fn spared(scene: &Scene<'_>) -> Result<()> {
     gone(kubectl, "pvc", "data-shared-cmq-0")?;
 
     // With a wrong dead-letter queue it is not declared, so a client can take its name. Such a Queue neither
-    // makes nor changes a Broker: that is made stopped, and started by hand.
+    // makes nor changes a Broker without data: that is made stopped, and started by hand.
     let mut stopped = own.clone();
     stopped["broker"]["stopped"] = json!(true);
     kubectl.declare("Queue", "shared", stopped)?;

@@ -277,6 +277,7 @@ where
     let ended = match early {
         Some(ended) => ended,
         None => {
+            // On HTTP/2 this waits for the answer to a ping, also without a call. Only that shows that the client has all answers.
             connection.as_mut().graceful_shutdown();
             connection.await
         }
