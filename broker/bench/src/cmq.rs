@@ -10,8 +10,7 @@ pub use cmq_harness::cmq::{BATCH_MESSAGES_MAX, FORM, PATH};
 /// The code of a receive that found nothing.
 const CODE_NO_MESSAGE: u64 = 7000;
 
-/// The form of a call. Names and values must need no escaping; those of this crate are letters, digits, `-`
-/// and `_`.
+/// The form of a call. Names and values must be escaped already.
 #[must_use]
 pub fn form(action: &str, queue: &str, parameters: &[(&str, &str)]) -> String {
     let mut form = format!("Action={action}&queueName={queue}");
@@ -33,11 +32,17 @@ pub fn request(action: &str, queue: &str, parameters: &[(&str, &str)]) -> Vec<u8
 /// A batch send of `count` bodies of `bytes` bytes each.
 #[must_use]
 pub fn batch_send(queue: &str, count: usize, bytes: usize, seed: u64) -> Vec<u8> {
-    let names: Vec<String> = (1..=count).map(|i| format!("msgBody.{i}")).collect();
     let bodies: Vec<String> = (0..count as u64).map(|i| body(bytes, seed ^ (i << 32))).collect();
+    batch_request("BatchSendMessage", queue, "msgBody", &bodies)
+}
+
+/// A whole request for a call whose parameter is a list.
+#[must_use]
+pub fn batch_request(action: &str, queue: &str, name: &str, values: &[impl AsRef<str>]) -> Vec<u8> {
+    let names: Vec<String> = (1..=values.len()).map(|number| format!("{name}.{number}")).collect();
     let parameters: Vec<(&str, &str)> =
-        names.iter().map(String::as_str).zip(bodies.iter().map(String::as_str)).collect();
-    request("BatchSendMessage", queue, &parameters)
+        names.iter().map(String::as_str).zip(values.iter().map(AsRef::as_ref)).collect();
+    request(action, queue, &parameters)
 }
 
 /// A message body of `bytes` letters and digits, the same for the same seed; it does not compress well.
@@ -46,6 +51,23 @@ pub fn body(bytes: usize, seed: u64) -> String {
     const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     let mut random = fastrand::Rng::with_seed(seed);
     (0..bytes).map(|_| char::from(LETTERS[random.usize(..LETTERS.len())])).collect()
+}
+
+/// A body as programs send it: a JSON object of about `bytes` bytes, with short names and values. One value in four is Chinese.
+#[must_use]
+pub fn json_body(bytes: usize, seed: u64) -> String {
+    let mut random = fastrand::Rng::with_seed(seed);
+    let mut json = String::from("{");
+    while json.len() < bytes {
+        let name = body(random.usize(3..12), random.u64(..));
+        let value = match random.u8(..4) {
+            0 => (0..random.usize(2..8)).map(|_| random.char('一'..='龥')).collect(),
+            _ => body(random.usize(2..24), random.u64(..)),
+        };
+        json.extend(["\"", &name, "\":\"", &value, "\","]);
+    }
+    json.pop();
+    json + "}"
 }
 
 /// Makes a call that must succeed and gives its answer.
@@ -104,10 +126,7 @@ pub fn delete_request(queue: &str, handles: &[&str]) -> Vec<u8> {
     if let [handle] = handles {
         return request("DeleteMessage", queue, &[("receiptHandle", handle)]);
     }
-    let names: Vec<String> = (1..=handles.len()).map(|number| format!("receiptHandle.{number}")).collect();
-    let parameters: Vec<(&str, &str)> =
-        names.iter().map(String::as_str).zip(handles.iter().copied()).collect();
-    request("BatchDeleteMessage", queue, &parameters)
+    batch_request("BatchDeleteMessage", queue, "receiptHandle", handles)
 }
 
 /// Creates a queue with default attributes.

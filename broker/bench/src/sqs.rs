@@ -21,7 +21,7 @@ pub enum Form {
 }
 
 /// A whole request for an action with one parameter beside the queue, or for the batch of that action when there are several
-/// values. Names and values must need no escaping, as in [`cmq::form`].
+/// values. Names and values must be escaped already, as in [`cmq::form`].
 #[must_use]
 pub fn request(form: Form, action: &str, queue: &str, name: &str, values: &[&str]) -> Vec<u8> {
     let numbered = || values.iter().enumerate();

@@ -36,18 +36,21 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    fn send_request(self, queue: &str, Batch { messages, bytes }: Batch, seed: u64) -> Vec<u8> {
+    fn send_request(self, queue: &str, bodies: impl Iterator<Item = String>) -> Vec<u8> {
+        let escaped: Vec<String> = bodies.map(|body| self.escape(&body)).collect();
+        let bodies: Vec<&str> = escaped.iter().map(String::as_str).collect();
+        match (self, &bodies[..]) {
+            (Protocol::Cmq, [body]) => cmq::request("SendMessage", queue, &[("msgBody", body)]),
+            (Protocol::Cmq, _) => cmq::batch_request("BatchSendMessage", queue, "msgBody", &bodies),
+            (Protocol::Sqs(form), _) => sqs::request(form, "SendMessage", queue, "MessageBody", &bodies),
+        }
+    }
+
+    /// The bodies of this crate have no backslashes and no control characters.
+    fn escape(self, body: &str) -> String {
         match self {
-            Protocol::Cmq if messages == 1 => {
-                cmq::request("SendMessage", queue, &[("msgBody", &cmq::body(bytes, seed))])
-            }
-            Protocol::Cmq => cmq::batch_send(queue, messages, bytes, seed),
-            Protocol::Sqs(form) => {
-                let bodies: Vec<String> =
-                    (0..messages as u64).map(|i| cmq::body(bytes, seed ^ (i << 32))).collect();
-                let bodies: Vec<&str> = bodies.iter().map(String::as_str).collect();
-                sqs::request(form, "SendMessage", queue, "MessageBody", &bodies)
-            }
+            Protocol::Sqs(sqs::Form::Json) => body.replace('"', "\\\""),
+            _ => form_urlencoded::byte_serialize(body.as_bytes()).collect(),
         }
     }
 
@@ -143,14 +146,21 @@ impl Send {
     /// Sends of one batch each; a single message goes by the call for one.
     #[must_use]
     pub fn new(queue: &str, batch: Batch, seed: u64) -> Send {
-        Send::by(Protocol::Cmq, queue, batch, seed)
+        Send::of(cmq::body, Protocol::Cmq, queue, batch, seed)
     }
 
-    /// As [`Send::new`], in any protocol.
+    /// As [`Send::new`], in any protocol, and with the bodies that `body` makes of a size and a seed.
     #[must_use]
-    pub fn by(protocol: Protocol, queue: &str, batch: Batch, seed: u64) -> Send {
-        let request = protocol.send_request(queue, batch, seed);
-        Send { protocol, request, messages: batch.messages as u64 }
+    pub fn of(
+        body: fn(usize, u64) -> String,
+        protocol: Protocol,
+        queue: &str,
+        batch: Batch,
+        seed: u64,
+    ) -> Send {
+        let messages = batch.messages as u64;
+        let bodies = (0..messages).map(|i| body(batch.bytes, seed ^ (i << 32)));
+        Send { protocol, request: protocol.send_request(queue, bodies), messages }
     }
 }
 
@@ -228,16 +238,7 @@ impl Cycle<Send, Consume> {
     /// The broker's cycles of one batch each.
     #[must_use]
     pub fn new(queue: &str, batch: Batch, seed: u64) -> Self {
-        Cycle::by(Protocol::Cmq, queue, batch, seed)
-    }
-
-    /// As [`Cycle::new`], in any protocol.
-    #[must_use]
-    pub fn by(protocol: Protocol, queue: &str, batch: Batch, seed: u64) -> Self {
-        Cycle {
-            send: Send::by(protocol, queue, batch, seed),
-            consume: Consume::by(protocol, queue, batch.messages),
-        }
+        Cycle { send: Send::new(queue, batch, seed), consume: Consume::new(queue, batch.messages) }
     }
 }
 

@@ -5,6 +5,7 @@ use cmq_harness::process::Server;
 
 use super::pairs::{Kind, ONE};
 use super::{Bench, create_queue, settle};
+use crate::cmq;
 use crate::load::Round;
 use crate::report::{Bound, Section, grouped, spread};
 use crate::sqs::Form;
@@ -16,12 +17,35 @@ const PROTOCOLS: [Protocol; 3] = [Protocol::Cmq, Protocol::Sqs(Form::Json), Prot
 /// Calls with which a round takes ten messages each out of a backlog.
 const DRAIN_CALLS: u64 = 4_000;
 
-/// What messages go through, what they are called in the table, and the least rate by SQS in JSON against that by CMQ.
-const KINDS: [(Kind, &str, Option<f64>); 4] = [
-    (Kind::Send, "sends", Some(0.8)),
-    (Kind::Cycle, "cycles", None),
-    (Kind::SendTens, "messages sent in tens", Some(0.6)),
-    (Kind::Drain, "messages received and deleted in tens", None),
+/// A row of the table.
+#[derive(Clone, Copy)]
+struct Load {
+    kind: Kind,
+    /// Makes a body of a size and a seed.
+    body: fn(usize, u64) -> String,
+    /// What is counted.
+    name: &'static str,
+    /// The least rate by SQS in JSON against that by CMQ.
+    json_ratio_min: Option<f64>,
+}
+
+const LOADS: [Load; 5] = [
+    Load { kind: Kind::Send, body: cmq::body, name: "sends", json_ratio_min: Some(0.8) },
+    Load { kind: Kind::Cycle, body: cmq::body, name: "cycles", json_ratio_min: None },
+    Load { kind: Kind::SendTens, body: cmq::body, name: "messages sent in tens", json_ratio_min: Some(0.6) },
+    Load {
+        kind: Kind::Drain,
+        body: cmq::body,
+        name: "messages received and deleted in tens",
+        json_ratio_min: None,
+    },
+    // The other bodies have nothing to escape.
+    Load {
+        kind: Kind::CycleTens,
+        body: cmq::json_body,
+        name: "JSON bodies through cycles in tens",
+        json_ratio_min: None,
+    },
 ];
 
 /// Runs the rounds and compares.
@@ -40,47 +64,51 @@ pub async fn measure(bench: &Bench) -> Result<Section> {
     );
     let columns = ["", "CMQ", "SQS, JSON", "SQS, Query", "JSON to CMQ", "Query to CMQ"];
     let mut section = Section::new("SQS against CMQ", how, &columns);
-    for (kind, name, json_ratio_min) in KINDS {
-        create_queue(&broker, kind.name()).await?;
-        add(&mut section, name, json_ratio_min, &rounds(bench, kind, &broker).await?);
+    for load in LOADS {
+        create_queue(&broker, load.kind.name()).await?;
+        add(&mut section, load, &rounds(bench, load, &broker).await?);
     }
     broker.stop().await?;
     Ok(section)
 }
 
 /// The rounds of each of [`PROTOCOLS`]. Each is the first in turn, so that a machine that becomes slower or faster favours none.
-async fn rounds(bench: &Bench, kind: Kind, broker: &Server) -> Result<[Vec<Round>; 3]> {
+async fn rounds(bench: &Bench, load: Load, broker: &Server) -> Result<[Vec<Round>; 3]> {
     let mut rounds = [const { Vec::new() }; 3];
     for time in 0..bench.pairs {
         for turn in 0..PROTOCOLS.len() {
             let at = (time + turn) % PROTOCOLS.len();
-            rounds[at].push(round(bench, kind, PROTOCOLS[at], broker).await?);
+            rounds[at].push(round(bench, load, PROTOCOLS[at], broker).await?);
         }
     }
     Ok(rounds)
 }
 
-async fn round(bench: &Bench, kind: Kind, protocol: Protocol, broker: &Server) -> Result<Round> {
+async fn round(
+    bench: &Bench,
+    Load { kind, body, .. }: Load,
+    protocol: Protocol,
+    broker: &Server,
+) -> Result<Round> {
     let (queue, batch) = (kind.name(), kind.batch());
+    let send = |i| Send::of(body, protocol, queue, batch, i);
+    let consume = |_| Consume::by(protocol, queue, batch.messages);
     if kind == Kind::Drain {
         bench.load(broker, DRAIN_CALLS, |i| Send::new(queue, batch, i)).await?;
     }
     settle(&[broker]).await?;
     let round = match kind {
-        Kind::Send | Kind::SendTens => bench.round(broker, |i| Send::by(protocol, queue, batch, i)).await?,
+        Kind::Send | Kind::SendTens => bench.round(broker, send).await?,
         Kind::Cycle | Kind::CycleTens => {
-            bench.round(broker, |i| Cycle::by(protocol, queue, batch, i)).await?
+            bench.round(broker, |i| Cycle { send: send(i), consume: consume(i) }).await?
         }
-        Kind::Drain => {
-            let make = |_| Consume::by(protocol, queue, batch.messages);
-            bench.load(broker, DRAIN_CALLS, make).await?
-        }
+        Kind::Drain => bench.load(broker, DRAIN_CALLS, consume).await?,
     };
     eprintln!("{queue}: {protocol:?} {}/s", grouped(round.rate()));
     Ok(round)
 }
 
-fn add(section: &mut Section, name: &str, json_ratio_min: Option<f64>, rounds: &[Vec<Round>; 3]) {
+fn add(section: &mut Section, Load { name, json_ratio_min, .. }: Load, rounds: &[Vec<Round>; 3]) {
     let mut compare = |what: &str, decimals, of: fn(&Round) -> f64| {
         let [cmq, json, query] =
             rounds.each_ref().map(|rounds| spread(&rounds.iter().map(of).collect(), decimals));
