@@ -7,6 +7,7 @@ pub mod cmq;
 pub(crate) mod fuzzing;
 pub mod http;
 
+mod escape;
 mod pages;
 mod percent;
 mod route;

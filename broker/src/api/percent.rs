@@ -2,49 +2,61 @@
 
 use std::borrow::Cow;
 
-use memchr::{memchr_iter, memchr2};
+use memchr::{memchr, memchr_iter, memchr2};
+
+/// What a byte is worth as a hexadecimal digit; 255: it is none. Whether a digit is a letter is chance, so a branch would be slow.
+static DIGITS: [u8; 256] = {
+    let mut digits = [u8::MAX; 256];
+    let mut byte = 0;
+    while byte < digits.len() {
+        if let Some(digit) = (byte as u8 as char).to_digit(16) {
+            digits[byte] = digit as u8;
+        }
+        byte += 1;
+    }
+    digits
+};
+
+/// The names and values of a form, still encoded. A name without `=` has an empty value.
+pub(crate) fn pairs(form: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    let mut start = 0;
+    memchr_iter(b'&', form).chain([form.len()]).filter_map(move |end| {
+        let pair = &form[std::mem::replace(&mut start, end + 1)..end];
+        match memchr(b'=', pair) {
+            Some(at) => Some((&pair[..at], &pair[at + 1..])),
+            None => (!pair.is_empty()).then_some((pair, &[][..])),
+        }
+    })
+}
 
 /// Undoes form encoding: `+` is a blank, `%XX` a byte. Borrows where nothing is encoded, which most names and many
 /// bodies are not. A `%` that two hexadecimal digits do not follow stands for itself, as browsers and the common
 /// libraries read it.
 pub(crate) fn decode(encoded: &[u8]) -> Cow<'_, [u8]> {
-    let Some(first) = memchr2(b'%', b'+', encoded) else { return Cow::Borrowed(encoded) };
-    let escapes = memchr_iter(b'%', &encoded[first..]).count();
-    let mut decoded = Vec::with_capacity(encoded.len().saturating_sub(2 * escapes));
-    let mut rest = encoded;
-    let mut next = Some(first);
-    while let Some(at) = next {
-        decoded.extend_from_slice(&rest[..at]);
-        let (byte, length) = match (rest[at], hex_pair(&rest[at + 1..])) {
-            (b'+', _) => (b' ', 1),
-            (_, Some(byte)) => (byte, 3),
-            (percent, None) => (percent, 1),
-        };
-        decoded.push(byte);
-        rest = &rest[at + length..];
-        // Text that is not ASCII comes as long runs of escapes: look at the next byte before searching.
-        next = match rest.first() {
-            Some(b'%' | b'+') => Some(0),
-            _ => memchr2(b'%', b'+', rest),
-        };
+    if memchr2(b'%', b'+', encoded).is_none() {
+        return Cow::Borrowed(encoded);
     }
-    decoded.extend_from_slice(rest);
-    Cow::Owned(decoded)
+    let mut text: Vec<u8> = encoded.iter().map(|&byte| if byte == b'+' { b' ' } else { byte }).collect();
+    // In place, for it only gets shorter.
+    let (mut read, mut written) = (0, 0);
+    while let Some(plain) = memchr(b'%', &text[read..]) {
+        text.copy_within(read..read + plain, written);
+        (read, written) = (read + plain, written + plain);
+        // Text that is not ASCII comes as long runs of escapes.
+        while let [b'%', rest @ ..] = &text[read..] {
+            let (byte, length) = hex_pair(rest).map_or((b'%', 1), |byte| (byte, 3));
+            text[written] = byte;
+            (read, written) = (read + length, written + 1);
+        }
+    }
+    // A copy, for a message counts by its length while it waits for the disk. The allocator does not shrink a block by less than half.
+    Cow::Owned([&text[..written], &text[read..]].concat())
 }
 
 /// The byte that the first two characters write in hexadecimal.
 fn hex_pair(text: &[u8]) -> Option<u8> {
-    let [high, low, ..] = text else { return None };
-    Some(hex_digit(*high)? << 4 | hex_digit(*low)?)
-}
-
-fn hex_digit(character: u8) -> Option<u8> {
-    match character {
-        b'0'..=b'9' => Some(character - b'0'),
-        b'a'..=b'f' => Some(character - b'a' + 10),
-        b'A'..=b'F' => Some(character - b'A' + 10),
-        _ => None,
-    }
+    let [high, low] = text.first_chunk()?.map(|character| DIGITS[usize::from(character)]);
+    (high | low < 16).then_some(high << 4 | low)
 }
 
 #[cfg(test)]
@@ -67,6 +79,7 @@ mod tests {
             ("100%2", "100%2"),
             ("%zz%4", "%zz%4"),
             ("%%41", "%A"),
+            ("%41%+1%4+b", "A% 1%4 b"),
             ("%0D%0A", "\r\n"),
         ] {
             assert_eq!(decode(encoded.as_bytes()).as_ref(), decoded.as_bytes(), "{encoded}");

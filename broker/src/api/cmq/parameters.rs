@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use memchr::{memchr, memchr_iter};
 
 use super::error::Error;
 use crate::api::http::limits::READ_BUFFER_BYTES;
@@ -53,8 +52,12 @@ impl<'a> Parameters<'a> {
     /// More parameters than any call has.
     pub(crate) fn parse(query: &'a str, body: &'a Bytes) -> Result<Self, Error> {
         let mut list = Vec::with_capacity(PARAMETERS_USUAL);
-        split(query.as_bytes(), &mut list)?;
-        split(body, &mut list)?;
+        for (name, value) in [query.as_bytes(), body].into_iter().flat_map(percent::pairs) {
+            if list.len() == PARAMETERS_MAX {
+                return Err(Error::unreadable("parameters"));
+            }
+            list.push(Parameter { name: percent::decode(name), value: percent::decode(value) });
+        }
         Ok(Self { list, body })
     }
 
@@ -192,26 +195,6 @@ impl<'a> Parameters<'a> {
         };
         Ok(positions.iter().map(take).collect())
     }
-}
-
-fn split<'a>(form: &'a [u8], list: &mut Vec<Parameter<'a>>) -> Result<(), Error> {
-    let mut start = 0;
-    for end in memchr_iter(b'&', form).chain([form.len()]) {
-        let pair = &form[start..end];
-        start = end + 1;
-        if pair.is_empty() {
-            continue;
-        }
-        if list.len() == PARAMETERS_MAX {
-            return Err(Error::unreadable("parameters"));
-        }
-        let (name, value) = match memchr(b'=', pair) {
-            Some(at) => (&pair[..at], &pair[at + 1..]),
-            None => (pair, &[][..]),
-        };
-        list.push(Parameter { name: percent::decode(name), value: percent::decode(value) });
-    }
-    Ok(())
 }
 
 fn is_number(text: &[u8]) -> bool {

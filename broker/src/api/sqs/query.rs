@@ -3,12 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use memchr::memchr;
 use serde_json::{Map, Value};
 
 use super::error::{Error, Kind};
 use super::value::is_allowed;
-use crate::api::percent;
+use crate::api::{escape, percent};
 
 /// Parameters of one request at most: ten messages with ten attributes each have 460.
 const PARAMETERS_MAX: usize = 1_024;
@@ -53,13 +52,12 @@ struct Node {
 pub(super) fn read(query: &str, body: &[u8]) -> Result<Map<String, Value>, Error> {
     let malformed = |text: &'static str| Error::new(Kind::Serialization, text);
     let mut root = Node::default();
-    let pairs = [query.as_bytes(), body].into_iter().flat_map(|form| form.split(|byte| *byte == b'&'));
-    for (number, pair) in pairs.filter(|pair| !pair.is_empty()).enumerate() {
+    let pairs = [query.as_bytes(), body].into_iter().flat_map(percent::pairs);
+    for (number, (name, value)) in pairs.enumerate() {
         if number == PARAMETERS_MAX {
             return Err(malformed("the request has more than 1024 parameters"));
         }
-        let (name, value) = pair.split_at(memchr(b'=', pair).unwrap_or(pair.len()));
-        let (name, value) = (text(name)?, text(value.get(1..).unwrap_or_default())?);
+        let (name, value) = (text(name)?, text(value)?);
         let mut node = &mut root;
         for (depth, part) in name.split('.').enumerate() {
             if depth == PARTS_MAX {
@@ -135,20 +133,20 @@ impl Node {
 
 /// Writes the answer to a call; null: it has no result.
 pub(super) fn answer(action: &str, request_id: &str, result: &Value) -> Vec<u8> {
-    let mut out = format!("<?xml version=\"1.0\"?><{action}Response xmlns=\"{NAMESPACE}\">");
+    let mut out = format!("<?xml version=\"1.0\"?><{action}Response xmlns=\"{NAMESPACE}\">").into_bytes();
     if let Value::Object(members) = result {
-        out.push_str(&format!("<{action}Result>"));
+        out.extend(format!("<{action}Result>").bytes());
         write_members(action, members, &mut out);
-        out.push_str(&format!("</{action}Result>"));
+        out.extend(format!("</{action}Result>").bytes());
     }
     element("ResponseMetadata", &mut out, |out| write_text("RequestId", request_id, out));
-    out.push_str(&format!("</{action}Response>"));
-    out.into_bytes()
+    out.extend(format!("</{action}Response>").bytes());
+    out
 }
 
 /// Writes the answer to a call that was refused.
 pub(super) fn refusal(request_id: &str, error: &Error) -> Vec<u8> {
-    let mut out = format!("<?xml version=\"1.0\"?><ErrorResponse xmlns=\"{NAMESPACE}\">");
+    let mut out = format!("<?xml version=\"1.0\"?><ErrorResponse xmlns=\"{NAMESPACE}\">").into_bytes();
     let text = match error.kind {
         Kind::UnknownOperation => return b"<UnknownOperationException/>".to_vec(),
         Kind::QueueDoesNotExist => "The specified queue does not exist for this wsdl version.",
@@ -158,14 +156,14 @@ pub(super) fn refusal(request_id: &str, error: &Error) -> Vec<u8> {
         write_text("Type", if error.is_callers() { "Sender" } else { "Receiver" }, out);
         write_text("Code", error.row().code, out);
         write_text("Message", text, out);
-        out.push_str("<Detail/>");
+        out.extend(b"<Detail/>");
     });
     write_text("RequestId", request_id, &mut out);
-    out.push_str("</ErrorResponse>");
-    out.into_bytes()
+    out.extend(b"</ErrorResponse>");
+    out
 }
 
-fn write_members(action: &str, members: &Map<String, Value>, out: &mut String) {
+fn write_members(action: &str, members: &Map<String, Value>, out: &mut Vec<u8>) {
     for (name, value) in members {
         let one = match name.as_str() {
             "Successful" | "Results" => &format!("{action}ResultEntry"),
@@ -191,7 +189,7 @@ fn write_members(action: &str, members: &Map<String, Value>, out: &mut String) {
     }
 }
 
-fn write(action: &str, name: &str, value: &Value, out: &mut String) {
+fn write(action: &str, name: &str, value: &Value, out: &mut Vec<u8>) {
     match value {
         Value::Object(members) => element(name, out, |out| write_members(action, members, out)),
         Value::String(text) => write_text(name, text, out),
@@ -199,10 +197,13 @@ fn write(action: &str, name: &str, value: &Value, out: &mut String) {
     }
 }
 
-fn element(name: &str, out: &mut String, write: impl FnOnce(&mut String)) {
-    out.extend(["<", name, ">"]);
+fn element(name: &str, out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+    let tag = |begin: &[u8], out: &mut Vec<u8>| {
+        [begin, name.as_bytes(), b">"].iter().for_each(|part| out.extend_from_slice(part));
+    };
+    tag(b"<", out);
     write(out);
-    out.extend(["</", name, ">"]);
+    tag(b"</", out);
 }
 
 /// A text with U+FFFD for each character that XML cannot write, and CMQ clients may send; None: it has none.
@@ -211,25 +212,8 @@ pub(super) fn mended(text: &str) -> Option<String> {
     (!is_allowed(text)).then(|| text.replace(is_foreign, "\u{fffd}"))
 }
 
-fn write_text(name: &str, text: &str, out: &mut String) {
-    element(name, out, |out| {
-        let mended = mended(text);
-        let mut rest = mended.as_deref().unwrap_or(text);
-        while let Some(at) = rest.find(['&', '<', '>', '"', '\r']) {
-            let (plain, special) = rest.split_at(at);
-            out.push_str(plain);
-            out.push_str(match special.as_bytes()[0] {
-                b'&' => "&amp;",
-                b'<' => "&lt;",
-                b'>' => "&gt;",
-                b'"' => "&quot;",
-                // A parser makes a line feed of a carriage return that is not escaped.
-                _ => "&#13;",
-            });
-            rest = &special[1..];
-        }
-        out.push_str(rest);
-    });
+fn write_text(name: &str, text: &str, out: &mut Vec<u8>) {
+    element(name, out, |out| escape::xml(mended(text).as_deref().unwrap_or(text).as_bytes(), out));
 }
 
 #[cfg(test)]

@@ -1,0 +1,123 @@
+//! Escaping of text for JSON and XML.
+//!
+//! Bodies are most of what a busy broker writes. Some have nothing to escape, but most are JSON, with a quote every few bytes. So a
+//! block of text is either copied whole, or goes through a table without a branch that the processor would have to guess.
+
+/// Bytes of text that are looked at together.
+const BLOCK_BYTES: usize = 64;
+/// Room for what a byte becomes.
+const ESCAPE_BYTES: usize = 8;
+
+/// Appends UTF-8 as it stands between the quotes of a JSON string.
+pub(super) fn json(text: &[u8], out: &mut Vec<u8>) {
+    static TABLE: Table = Table::UNCHANGED
+        .with_json_controls()
+        .with(b'"', br#"\""#)
+        .with(b'\\', br"\\")
+        .with(b'\n', br"\n")
+        .with(b'\r', br"\r")
+        .with(b'\t', br"\t")
+        .with(0x08, br"\b")
+        .with(0x0c, br"\f");
+    TABLE.write(text, |byte| byte < b' ' || byte == b'"' || byte == b'\\', out);
+}
+
+/// Appends UTF-8 as it stands between two tags. It must have only characters that XML allows.
+pub(super) fn xml(text: &[u8], out: &mut Vec<u8>) {
+    static TABLE: Table = Table::UNCHANGED
+        .with(b'&', b"&amp;")
+        .with(b'<', b"&lt;")
+        .with(b'>', b"&gt;")
+        .with(b'"', b"&quot;")
+        // A parser makes a line feed of a carriage return that is not escaped.
+        .with(b'\r', b"&#13;");
+    // Not `matches!`: that becomes a test of bits, for which there are no vector instructions.
+    let changes = |byte| b"&<>\"\r".iter().fold(false, |found, special| found | (byte == *special));
+    TABLE.write(text, changes, out);
+}
+
+/// What each byte becomes.
+struct Table {
+    escapes: [[u8; ESCAPE_BYTES]; 256],
+    lengths: [u8; 256],
+}
+
+impl Table {
+    const UNCHANGED: Self = {
+        let mut table = Self { escapes: [[0; ESCAPE_BYTES]; 256], lengths: [1; 256] };
+        let mut byte = 0;
+        while byte < 256 {
+            table.escapes[byte][0] = byte as u8;
+            byte += 1;
+        }
+        table
+    };
+
+    const fn with(mut self, byte: u8, escape: &[u8]) -> Self {
+        self.escapes[byte as usize].split_at_mut(escape.len()).0.copy_from_slice(escape);
+        self.lengths[byte as usize] = escape.len() as u8;
+        self
+    }
+
+    const fn with_json_controls(mut self) -> Self {
+        let mut byte = 0;
+        while byte < b' ' {
+            let (high, low) = (b'0' + byte / 16, b"0123456789abcdef"[byte as usize % 16]);
+            self = self.with(byte, &[b'\\', b'u', b'0', b'0', high, low]);
+            byte += 1;
+        }
+        self
+    }
+
+    /// `changes` is true for each byte that has an escape.
+    fn write(&self, text: &[u8], changes: impl Fn(u8) -> bool, out: &mut Vec<u8>) {
+        let mut escaped = [0; ESCAPE_BYTES * BLOCK_BYTES];
+        for block in text.chunks(BLOCK_BYTES) {
+            // Without a way out before the end, compilers make this a few vector instructions.
+            if !block.iter().fold(false, |found, byte| found | changes(*byte)) {
+                out.extend_from_slice(block);
+                continue;
+            }
+            let mut length = 0;
+            for byte in block.iter().map(|byte| usize::from(*byte)) {
+                escaped[length..length + ESCAPE_BYTES].copy_from_slice(&self.escapes[byte]);
+                length += usize::from(self.lengths[byte]);
+            }
+            out.extend_from_slice(&escaped[..length]);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn check(text: &str) {
+        let escaped = |escape: fn(&[u8], &mut Vec<u8>)| {
+            let mut out = Vec::new();
+            escape(text.as_bytes(), &mut out);
+            String::from_utf8(out).unwrap()
+        };
+        assert_eq!(format!("\"{}\"", escaped(json)), serde_json::to_string(text).unwrap());
+        let entities = [("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ("\"", "&quot;"), ("\r", "&#13;")];
+        let expected = entities.iter().fold(text.to_owned(), |text, (from, to)| text.replace(from, to));
+        assert_eq!(escaped(xml), expected);
+    }
+
+    #[test]
+    fn each_character_alone_in_a_block_and_filling_several() {
+        for character in '\0'..='\u{ff}' {
+            check(&format!("{}{character}", "a".repeat(2 * BLOCK_BYTES - 1)));
+            check(&character.to_string().repeat(2 * BLOCK_BYTES + 1));
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn any_text(text in "([a-z]{0,100}[\\x00-\\x7f茶]){0,10}") {
+            check(&text);
+        }
+    }
+}
