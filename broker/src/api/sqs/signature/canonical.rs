@@ -18,8 +18,14 @@ const UNSIGNED_BODY: Refused = incomplete(
     "X-Amz-Content-SHA256",
     "the SHA-256 of the body, or absent; this service takes no unsigned bodies",
 );
-const LOST_HEADER: Refused =
-    incomplete("a header that SignedHeaders names", "sent with the request; a proxy may have removed it");
+const SIGNED_HEADER: &str = "a header that SignedHeaders names";
+const LOST_HEADER: Refused = incomplete(SIGNED_HEADER, "sent with the request; a proxy may have removed it");
+/// boto3 signs the headers of a JSON call into a URL, and leaves the action out.
+const HEADER_OF_URL: Refused = incomplete(
+    SIGNED_HEADER,
+    "sent with the request. A URL that is used alone must have Action and sign only the host; \
+     generate_presigned_url of boto3 does neither, so use botocore.auth.SigV4QueryAuth",
+);
 
 /// The SHA-256 of the canonical request. Only the parameters are put together in memory, for they must be sorted.
 pub(super) fn hash(head: &Head<'_>, claim: &Claim<'_>, body: &[u8]) -> Result<[u8; 32], Refused> {
@@ -36,7 +42,10 @@ pub(super) fn hash(head: &Head<'_>, claim: &Claim<'_>, body: &[u8]) -> Result<[u
     add_parameters(&mut hash, head.query, claim.is_presigned());
     hash.update("\n");
     for name in claim.signed_headers.split(';') {
-        add_header(&mut hash, head.headers, name)?;
+        if !head.headers.contains_key(name) {
+            return Err(if claim.is_presigned() { HEADER_OF_URL } else { LOST_HEADER });
+        }
+        add_header(&mut hash, head.headers, name);
     }
     for part in ["\n", &claim.signed_headers, "\n"] {
         hash.update(part);
@@ -111,11 +120,9 @@ fn escape_again(text: &mut Vec<u8>, encoded: &str) {
 }
 
 /// A line with all values of a header. Runs of blanks count as one.
-fn add_header(hash: &mut Sha256, headers: &HeaderMap, name: &str) -> Result<(), Refused> {
-    let mut values = headers.get_all(name).iter().peekable();
-    values.peek().ok_or(LOST_HEADER)?;
+fn add_header(hash: &mut Sha256, headers: &HeaderMap, name: &str) {
     hash.update(name);
-    for (at, value) in values.enumerate() {
+    for (at, value) in headers.get_all(name).iter().enumerate() {
         hash.update(if at == 0 { ":" } else { "," });
         let words =
             value.as_bytes().split(|byte| matches!(byte, b' ' | b'\t')).filter(|word| !word.is_empty());
@@ -125,7 +132,6 @@ fn add_header(hash: &mut Sha256, headers: &HeaderMap, name: &str) -> Result<(), 
         }
     }
     hash.update("\n");
-    Ok(())
 }
 
 /// In lower case, as signatures have it.

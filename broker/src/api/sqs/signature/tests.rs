@@ -146,6 +146,13 @@ fn names_what_is_wrong() {
 }
 
 #[test]
+fn a_url_that_signs_the_headers_of_a_json_call_is_told_what_works() {
+    let headers = "SignedHeaders=content-type%3Bhost%3Bx-amz-target%3Bx-amzn-query-mode";
+    let text = verdict(&altered(PRESIGNED, "SignedHeaders=host", headers)).unwrap_err().to_string();
+    assert!(text.contains("SigV4QueryAuth"), "{text}");
+}
+
+#[test]
 fn another_secret_signs_nothing() {
     let keys = access::keys_of([("AKIDexample", "example-secret-kez")]);
     let request = Request::read(JSON.as_bytes()).unwrap();
