@@ -113,11 +113,13 @@ impl Waiting {
 
     /// Drops the oldest sends if their numbers are below `settled`. Their clients have had an answer, and may have sent them again.
     fn drop_settled(&mut self, settled: u64) {
-        while let Some(subject @ (_, Subject::Call(_, number))) = self.sends.front().and_then(Subject::of)
-            && let Some(send) = self.sends.pop_front_if(|_| number < settled)
-        {
-            self.subjects.remove(&subject);
-            self.bytes -= send.body.bytes();
+        for queue in [&mut self.sends, &mut self.large] {
+            while let Some(subject @ (_, Subject::Call(_, number))) = queue.front().and_then(Subject::of)
+                && let Some(send) = queue.pop_front_if(|_| number < settled)
+            {
+                self.subjects.remove(&subject);
+                self.bytes -= send.body.bytes();
+            }
         }
     }
 
@@ -414,10 +416,14 @@ mod tests {
     }
 
     fn small_send(number: u64, settled: u64) -> PeerMessage {
+        send(1_500, number, settled)
+    }
+
+    fn send(body_bytes: usize, number: u64, settled: u64) -> PeerMessage {
         let send = messages().into_iter().find_map(|body| {
             let PeerBody::Call(mut call) = body else { return None };
             let Work::Shard(_, bodies) = &mut call.work else { return None };
-            *bodies = vec![vec![0; 1_500].into(); 2];
+            *bodies = vec![vec![0; body_bytes].into(); 2];
             (call.number, call.settled) = (number, settled);
             Some(PeerBody::Call(call))
         });
@@ -455,5 +461,14 @@ mod tests {
         let passing = Vec::from_iter(waiting.take_urgent().iter().filter_map(Subject::of));
         assert!(matches!(passing[..], [(_, Subject::Call(_, 2)), (_, Subject::Call(_, 3))]), "{passing:?}");
         assert_eq!((waiting.take(Instant::now()).len(), waiting.bytes, waiting.subjects.len()), (0, 0, 1));
+    }
+
+    #[test]
+    fn large_sends_whose_clients_have_had_an_answer_do_not_leave() {
+        let mut waiting = Waiting::default();
+        [send(SMALL_BYTES, 1, 1), send(SMALL_BYTES, 2, 2)].into_iter().for_each(|send| waiting.push(send));
+        let leaving = Vec::from_iter(waiting.take(Instant::now()).iter().filter_map(Subject::of));
+        assert!(matches!(leaving[..], [(_, Subject::Call(_, 2))]), "{leaving:?}");
+        assert_eq!((waiting.bytes, waiting.subjects.len()), (0, 1));
     }
 }
