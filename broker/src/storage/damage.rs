@@ -51,7 +51,8 @@ impl DamageMark {
         let changed = match (self.path.exists(), is_set) {
             (false, true) => File::create(&self.path).map(drop),
             (true, false) => std::fs::remove_file(&self.path),
-            _ => return,
+            // The sync of its name may have failed.
+            _ => Ok(()),
         };
         let changed = changed.map_err(|error| io_error("change a file", &self.path, &error));
         if let Err(error) = changed.and_then(|()| sync_name(&self.path)) {
