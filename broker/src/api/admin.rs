@@ -244,6 +244,13 @@ mod tests {
         assert_eq!(answer.status(), StatusCode::OK);
     }
 
+    #[tokio::test]
+    async fn a_broker_that_is_not_ready_says_why() {
+        let body = check(Err(NotReady::DiskHangs), &Method::GET, "/readyz", 503).into_body();
+        let text = body.collect().await.unwrap().to_bytes();
+        assert_eq!(text, "not ready: the disk does not answer: check the volume\n");
+    }
+
     #[test]
     fn pages() {
         check(Err(NotReady::Starting), &Method::GET, "/livez", 200);
