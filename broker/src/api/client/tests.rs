@@ -303,7 +303,9 @@ async fn pages_of_other_sites_may_not_call() {
         let said = format!("{} {}", answer["code"], answer["message"].as_str().unwrap());
         assert!(said.starts_with(&format!("4100 (10030)authentication failed: {foreign}")), "{said}");
         let answer = object(&signed.raw(request.as_bytes()).await);
-        assert_eq!(answer["message"], "(10390)lacked of required parameter SecretId");
+        assert!(
+            answer["message"].as_str().unwrap().starts_with("(10390)lacked of required parameter SecretId")
+        );
     }
     assert_eq!(open.post("Action=ListQueue").await["totalCount"], 0);
 }
@@ -354,7 +356,7 @@ async fn signatures_are_asked_for_when_there_are_keys() {
     let broker = Broker::start(Setup { keys: Some(ONE_KEY), ..Setup::default() }).await;
     assert_eq!(
         broker.said("Action=CreateQueue&queueName=q").await,
-        "4000 (10390)lacked of required parameter SecretId"
+        "4000 (10390)lacked of required parameter SecretId: this broker takes only signed calls; give an access key to the SDK"
     );
     // The third vector of the protocol's reference, with a signature that is right, then one that is not.
     let target = "/v2/index.php?Action=ReceiveMessage&Nonce=12345&SecretId=AKIDexample&Timestamp=1700000000\

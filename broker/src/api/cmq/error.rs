@@ -118,6 +118,12 @@ impl Error {
         Self::LACKING.about(name)
     }
 
+    /// The broker has access keys, and the call names none.
+    pub(crate) fn unsigned() -> Self {
+        Self::lacking("SecretId")
+            .because(&"this broker takes only signed calls; give an access key to the SDK")
+    }
+
     /// Neither GET nor POST.
     pub(crate) fn method(method: &str) -> Self {
         Self::METHOD.about(method)

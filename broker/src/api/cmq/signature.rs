@@ -36,7 +36,7 @@ pub(super) fn verify<'a>(
     head: &Head<'_>,
     parameters: &Parameters<'_>,
 ) -> Result<(&'a Key, Signed), Error> {
-    let id = parameters.required_text("SecretId")?;
+    let id = parameters.text("SecretId")?.ok_or_else(Error::unsigned)?;
     if !id.starts_with(SECRET_ID_PREFIX) {
         return Err(Error::SECRET_ID_FORM);
     }

@@ -188,7 +188,7 @@ fn says_what_is_wrong() {
     let good = "C16WEtEXsD5v5tnaUMLAbZewXhI=";
     for (form, error) in [
         (FORM.to_owned(), Error::lacking("Signature")),
-        (format!("Action=ListQueue&Signature={good}"), Error::lacking("SecretId")),
+        (format!("Action=ListQueue&Signature={good}"), Error::unsigned()),
         (format!("{FORM}&Signature={good}"), Error::AUTHENTICATION_FAILED),
         (format!("{FORM}&Signature=nonsense"), Error::AUTHENTICATION_FAILED),
         (format!("{FORM}&Signature={}", "A".repeat(4000)), Error::AUTHENTICATION_FAILED),
