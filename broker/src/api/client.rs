@@ -299,14 +299,15 @@ impl Port {
             Refusal::Foreign(foreign)
         } else {
             match head.method {
-                Method::POST => {
+                // A GET too: behind an unread body, nobody would notice that the client of a long poll has left.
+                Method::GET | Method::POST => {
                     let read = body::read(head, body, BODY_BYTES_MAX, by, caller).await;
-                    return read.map(|(bytes, in_use)| (bytes, Some(in_use))).map_err(Refusal::Body);
-                }
-                Method::GET => {
-                    // Behind an unread body, nobody would notice that the client of a long poll has left.
-                    body::drain(head, body, by, caller).await;
-                    return Ok((Bytes::new(), None));
+                    let (bytes, in_use) = read.map_err(Refusal::Body)?;
+                    return Ok(if head.method == Method::GET {
+                        (Bytes::new(), None)
+                    } else {
+                        (bytes, Some(in_use))
+                    });
                 }
                 ref other => Refusal::Method(other.clone()),
             }

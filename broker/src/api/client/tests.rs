@@ -351,6 +351,22 @@ async fn what_is_not_cmq() {
     assert!(stray.starts_with("HTTP/1.1 404 "), "{stray}");
 }
 
+/// As a long poll, it would take a message for a client that has left.
+#[tokio::test]
+async fn a_get_whose_body_broke_off_is_not_served() {
+    let broker = Broker::open().await;
+    for expect in ["", "expect: 100-continue\r\n"] {
+        let mut stream = TcpStream::connect(broker.address).await.unwrap();
+        let line = "GET /v2/index.php?Action=CreateQueue&queueName=q HTTP/1.1";
+        let request = format!("{line}\r\nhost: h\r\n{expect}content-length: 2\r\n\r\nx");
+        stream.write_all(request.as_bytes()).await.unwrap();
+        stream.shutdown().await.unwrap();
+        // The end may be a reset.
+        let _ = timeout(SOON, stream.read_to_end(&mut Vec::new())).await.unwrap();
+        assert_eq!(broker.post("Action=ListQueue").await["totalCount"], 0, "{expect}");
+    }
+}
+
 #[tokio::test]
 async fn signatures_are_asked_for_when_there_are_keys() {
     let broker = Broker::start(Setup { keys: Some(ONE_KEY), ..Setup::default() }).await;
