@@ -8,6 +8,10 @@ use cmq_engine::shard::Headroom;
 use super::Driver;
 use crate::replication::{GroupId, Token};
 
+/// With less room in flight than this, a receive asks for no more messages than it has claimed. By the time that it is applied, sends
+/// and delays may have made more of them ready, and each shard would fill the same room.
+const LEASES_FEW: u64 = 10_000;
+
 impl<T: Token> Driver<T> {
     /// None for a single shard too: it keeps the limits by itself.
     fn headroom(&self, queue: QueueId) -> Option<Headroom> {
@@ -73,14 +77,17 @@ impl<T: Token> Driver<T> {
     /// For a receive of up to `wanted` messages from a shard: how many it may ask for, and how many it is likely to take.
     pub(super) fn claim(&self, queue: QueueId, at: usize, wanted: u16) -> (u16, u64) {
         let (group, room) = (&self.groups[at], self.headroom(queue));
-        let max = self.leases_left(queue, room.as_ref()).clamp(1, wanted.into());
+        let leases = self.leases_left(queue, room.as_ref());
+        let max = leases.clamp(1, wanted.into());
         // A FIFO group that is locked now may be free when the receive is done.
         let is_fifo = room.is_some_and(|room| room.is_fifo);
         let counts = group.machine.shard().filter(|_| is_fifo).and_then(|shard| shard.counts(queue));
         let claimed = self.shared.claims.get(&(queue, group.id)).map_or(0, |claimed| claimed.messages);
         let left =
             counts.map_or_else(|| self.unclaimed(queue, at), |counts| counts.active.saturating_sub(claimed));
-        (max as u16, left.clamp(1, max))
+        let claim = left.clamp(1, max);
+        let asked = if leases < LEASES_FEW { claim } else { max };
+        (asked as u16, claim)
     }
 
     /// How many messages the next receive may ask for.

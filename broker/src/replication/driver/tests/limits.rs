@@ -102,6 +102,29 @@ fn receives_of_one_turn_keep_the_limit_of_a_fifo_queue() {
 }
 
 #[test]
+fn receives_keep_the_limit_when_delays_have_just_ended() {
+    let mut bench = with_queue(QueueAttributes { max_in_flight: 10, ..QueueAttributes::default() });
+    (0..3).for_each(|_| bench.send(QUEUE, 10, 1_000));
+    bench.world.monotonic_ms += 1_000;
+    bench.world.wall_ms += 1_000;
+    bench.settle((1..=3).map(|ticket| receive(ticket, 0)).collect());
+    let in_flight = bench.driver.counts(QUEUE).in_flight;
+    assert!((1..=10).contains(&in_flight), "{in_flight}");
+}
+
+#[test]
+fn receives_keep_the_limit_when_sends_are_on_their_way_to_the_disk() {
+    let mut bench = with_queue(QueueAttributes { max_in_flight: 10, ..QueueAttributes::default() });
+    (1..=3).for_each(|shard| _ = bench.ask(send(0, Some(GroupId(shard)))));
+    let sends = (0..30).map(|number| Input::Request(0, send(0, Some(GroupId(1 + number % 3)))));
+    let (batch, _) = bench.turn(sends.collect()).batch.unwrap();
+    let persisted = bench.write(batch);
+    bench.settle((1..=3).map(|ticket| receive(ticket, 0)).chain([persisted]).collect());
+    let in_flight = bench.driver.counts(QUEUE).in_flight;
+    assert!((1..=10).contains(&in_flight), "{in_flight}");
+}
+
+#[test]
 fn receives_of_one_turn_go_to_all_shards_that_have_messages() {
     let mut bench = with_queue(QueueAttributes::default());
     (0..3).for_each(|_| bench.send(QUEUE, 1, 0));
