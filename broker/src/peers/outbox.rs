@@ -73,6 +73,8 @@ struct Waiting {
     /// Also small appends behind large ones of their group: a follower refuses entries that come too early.
     large: VecDeque<PeerMessage>,
     bytes: usize,
+    /// The clients of calls below this number have had an answer, and may have sent them again. So these calls do not leave.
+    settled: u64,
     /// Those of the sends and large messages that wait, or are being written.
     subjects: BTreeSet<(GroupId, Subject)>,
     /// The ones that are being written.
@@ -88,7 +90,10 @@ impl Waiting {
     fn push(&mut self, message: PeerMessage) {
         match &message.body {
             PeerBody::SnapshotPage(page) => self.drop_other_attempts(message.group, page.id.attempt),
-            PeerBody::Call(call) => self.drop_settled(call.settled),
+            PeerBody::Call(call) => {
+                self.settled = call.settled;
+                self.drop_settled();
+            }
             _ => {}
         }
         let bytes = message.body.bytes();
@@ -111,11 +116,11 @@ impl Waiting {
         }
     }
 
-    /// Drops the oldest sends if their numbers are below `settled`. Their clients have had an answer, and may have sent them again.
-    fn drop_settled(&mut self, settled: u64) {
+    /// Drops the settled sends that are first in line. One behind other messages is dropped when it has its turn.
+    fn drop_settled(&mut self) {
         for queue in [&mut self.sends, &mut self.large] {
             while let Some(subject @ (_, Subject::Call(_, number))) = queue.front().and_then(Subject::of)
-                && let Some(send) = queue.pop_front_if(|_| number < settled)
+                && let Some(send) = queue.pop_front_if(|_| number < self.settled)
             {
                 self.subjects.remove(&subject);
                 self.bytes -= send.body.bytes();
@@ -176,8 +181,13 @@ impl Waiting {
         }
         let mut next = Vec::from_iter(self.small.drain(..));
         self.bytes -= next.iter().map(|message| message.body.bytes()).sum::<usize>();
-        for turn in [take_turn(&mut self.sends), take_turn(&mut self.large)] {
+        // First, or a whole turn could be of those, and look as if nothing waits.
+        self.drop_settled();
+        for mut turn in [take_turn(&mut self.sends), take_turn(&mut self.large)] {
             self.note_leaving(&turn);
+            turn.retain(
+                |message| !matches!(&message.body, PeerBody::Call(call) if call.number < self.settled),
+            );
             next.extend(turn);
         }
         next
@@ -470,5 +480,15 @@ mod tests {
         let leaving = Vec::from_iter(waiting.take(Instant::now()).iter().filter_map(Subject::of));
         assert!(matches!(leaving[..], [(_, Subject::Call(_, 2))]), "{leaving:?}");
         assert_eq!((waiting.bytes, waiting.subjects.len()), (0, 1));
+    }
+
+    #[test]
+    fn also_behind_entries_such_a_send_does_not_leave() {
+        let mut waiting = Waiting::default();
+        let messages = [append(1, 2 * SMALL_BYTES), send(SMALL_BYTES, 1, 1), send(SMALL_BYTES, 2, 2)];
+        messages.into_iter().for_each(|message| waiting.push(message));
+        let leaving = Vec::from_iter(waiting.take(Instant::now()).iter().filter_map(Subject::of));
+        assert!(matches!(leaving[..], [(_, Subject::Entries(..)), (_, Subject::Call(_, 2))]), "{leaving:?}");
+        assert_eq!((waiting.take(Instant::now()).len(), waiting.bytes, waiting.subjects.len()), (0, 0, 0));
     }
 }
