@@ -482,12 +482,8 @@ impl<T: Token> Driver<T> {
     /// its place already.
     fn forward(&mut self, mut waiter: Waiter<T>, at: usize) {
         let queue = waiter.queue;
-        // The messages of a receive that is repeated are out already.
-        let (max, claim) = if self.shard_of_attempt(&waiter) == Some(at) {
-            (waiter.max, 1)
-        } else {
-            self.claim(queue, at, waiter.max)
-        };
+        // Also for one that is repeated: if its messages are deleted before it is applied, it takes new ones.
+        let (max, claim) = self.claim(queue, at, waiter.max);
         let group = &mut self.groups[at];
         waiter.claim = Some((group.id, claim));
         let claimed = self.shared.claims.entry((queue, group.id)).or_default();

@@ -125,6 +125,21 @@ fn receives_keep_the_limit_when_sends_are_on_their_way_to_the_disk() {
 }
 
 #[test]
+fn a_repeated_receive_keeps_the_limit_if_its_messages_are_deleted_first() {
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 10, ..QueueAttributes::default() });
+    let first = Receive { queue: QUEUE, max: 10, wait_ms: 0, visibility_ms: None, attempt: Some(7) };
+    bench.ask(send(0, Some(GroupId(1))));
+    let held = receive_at_once(&mut bench, &[first]);
+    (0..9).for_each(|_| _ = bench.ask(send(0, Some(GroupId(2)))));
+    assert_eq!(receive_at_once(&mut bench, &[Receive { attempt: None, ..first }]).len(), 9);
+    (0..10).for_each(|_| _ = bench.ask(send(0, Some(GroupId(1)))));
+    let repeat = Input::Request(0, Request::Receive { ticket: 2, receive: first });
+    bench.settle(vec![Input::Request(0, delete(&held[0])), repeat]);
+    assert_eq!(bench.driver.counts(QUEUE).in_flight, 10);
+}
+
+#[test]
 fn receives_of_one_turn_go_to_all_shards_that_have_messages() {
     let mut bench = with_queue(QueueAttributes::default());
     (0..3).for_each(|_| bench.send(QUEUE, 1, 0));
