@@ -1,6 +1,6 @@
 //! Everything that reads bytes from outside or from disk, as functions over any bytes.
 //!
-//! The fuzzer of `fuzz/` and the property tests below run the same functions. Each must come to an end without a panic,
+//! The fuzzer of `broker/testing/fuzz/` and the property tests below run the same functions. Each must come to an end without a panic,
 //! and holds what was read against what is written from it. A target stands beside the code that it reads with; this
 //! is the list.
 
@@ -81,7 +81,7 @@ mod tests {
     const TIME_MAX: Duration = Duration::from_secs(5);
 
     fn corpus(target: &Target) -> PathBuf {
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../fuzz/corpus").join(target.name)
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("testing/fuzz/corpus").join(target.name)
     }
 
     /// A copy that is bent in one of the ways in which bytes go wrong.

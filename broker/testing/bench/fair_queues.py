@@ -2,7 +2,7 @@
 """Plots how long the messages of a quiet customer wait beside 100,000 of a noisy one, on a standard queue with and without
 message group ids.
 
-    broker/bench/fair_queues.py 127.0.0.1:9324 docs/fair-queues.svg
+    broker/testing/bench/fair_queues.py 127.0.0.1:9324 docs/fair-queues.svg
 """
 
 import http.client
