@@ -4,13 +4,13 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use cmq_base::output::say;
+use cmq_base::text::escape;
+use cmq_manifests::definition::Kind;
+use cmq_manifests::{self as manifests, ManifestError, Manifests, Problem, Texts};
 use serde_json::{Value, json};
 
 use crate::config::CheckOutput;
-use crate::manifests::definition::Kind;
-use crate::manifests::{self, ManifestError, Manifests, Problem, Texts};
-use crate::output::say;
-use crate::text::escape;
 
 /// Something in a manifest is wrong.
 const WRONG: u8 = 1;

@@ -2,32 +2,31 @@
 
 mod help;
 
-use std::fmt::Display;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
-use std::ops::RangeInclusive;
 use std::path::PathBuf;
-use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use cmq_access::{AtValues, CLOCK_SKEW_SECONDS_MAX, Policy};
 use cmq_admin::{ForceNewCluster, byte_size};
+use cmq_base::flags::{cluster_id, whole};
 use cmq_engine::catalogue::{PURGE_WAIT_MS_MAX, RECREATE_WAIT_MS_MAX};
 use cmq_engine::limits::{QUEUES_MAX, SHARDS_MAX};
+use cmq_peers::PeerAddress;
+use cmq_recovery::backup::BackupArgs;
+use cmq_recovery::inspect::InspectArgs;
+use cmq_recovery::migrate::MigrateArgs;
+use cmq_recovery::repair::RepairArgs;
+use cmq_recovery::repair::force::ForceArgs;
+use cmq_recovery::restore::RestoreArgs;
+use cmq_replication::driver::FAREWELL_MS;
+use cmq_replication::upgrade::UPGRADE_WAIT_HOURS;
+use cmq_service::node::NodeOptions;
+use cmq_service::{AccountId, Rates, Rules, Waits};
+use cmq_storage::budget::MEMORY_BYTES_MIN;
 
-use crate::access::{AtValues, CLOCK_SKEW_SECONDS_MAX, Policy};
-use crate::backup::BackupArgs;
 use crate::declare::GRACE_DEFAULT;
-use crate::inspect::InspectArgs;
-use crate::migrate::MigrateArgs;
-use crate::peers::PeerAddress;
-use crate::repair::RepairArgs;
-use crate::repair::force::ForceArgs;
-use crate::replication::driver::FAREWELL_MS;
-use crate::replication::upgrade::UPGRADE_WAIT_HOURS;
-use crate::restore::RestoreArgs;
-use crate::service::{AccountId, Rates, Rules, Waits};
-use crate::storage::budget::MEMORY_BYTES_MIN;
 
 pub use help::command;
 
@@ -215,7 +214,7 @@ pub struct Config {
     pub clock: QueueClock,
     /// Where HTTP subscriptions may push.
     #[command(flatten)]
-    pub push: crate::push::PushOptions,
+    pub push: cmq_push::PushOptions,
     /// Format of the log.
     #[arg(long, env = "CMQ_LOG_FORMAT", value_enum, default_value = "text")]
     pub log_format: LogFormat,
@@ -272,23 +271,6 @@ fn memory(text: &str) -> Result<u64, String> {
         .ok_or_else(|| format!("allowed: {}MiB or more, such as 512MiB or 536870912", MEMORY_BYTES_MIN >> 20))
 }
 
-/// Reads a number that is in a range, and names the range where it is not.
-pub(crate) fn whole<N>(range: RangeInclusive<N>) -> impl Fn(&str) -> Result<N, String> + Clone
-where
-    N: FromStr + PartialOrd + Display + Clone,
-{
-    move |text| {
-        let number = text.parse().ok().filter(|number| range.contains(number));
-        number.ok_or_else(|| format!("allowed: a whole number from {} to {}", range.start(), range.end()))
-    }
-}
-
-/// Reads a cluster id, as `/api/v1/broker` and `cmq-broker inspect` show it.
-pub(crate) fn cluster_id(text: &str) -> Result<u128, String> {
-    let id = cmq_admin::long_id(text).filter(|id| *id != 0);
-    id.ok_or_else(|| "allowed: 32 hexadecimal digits, as `cmq-broker inspect` shows them".to_owned())
-}
-
 /// Form of the log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
@@ -325,6 +307,21 @@ impl Config {
         let at = by_address
             .or_else(|| self.peers.iter().position(|peer| peer.is_on(&host, self.peer_addr.port())))?;
         Some(at as u64 + 1)
+    }
+
+    pub(crate) fn node_options(&self) -> NodeOptions {
+        NodeOptions {
+            data_dir: self.data_dir.clone(),
+            peers: self.peers.clone(),
+            peer_addr: self.peer_addr,
+            place: self.place_among_peers(),
+            cluster_id: self.cluster_id,
+            shards: self.shards,
+            scrub_interval: (self.scrub_interval > 0).then(|| Duration::from_secs(self.scrub_interval)),
+            upgrade_wait_ms: self.upgrade_wait * 3_600_000,
+            farewell_ms: self.farewell_ms,
+            is_clock_manual: self.clock == QueueClock::Manual,
+        }
     }
 
     /// How often queues may be called.

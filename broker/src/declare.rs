@@ -8,16 +8,16 @@ use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cmq_base::follow::{self, Follower};
 use cmq_engine::catalogue::{ObjectRef, Owner, Realm};
+use cmq_manifests::{self as manifests, DeclaredQueue, Existing, ManifestError, Manifests, Texts};
+use cmq_metrics::ManifestMetrics;
+use cmq_service::Service;
+use cmq_service::declare::{Leaving, Problem, Takeover, WantedQueue};
+use cmq_service::types::ServiceError;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::follow::{self, Follower};
-use crate::manifests::{self, DeclaredQueue, Existing, ManifestError, Manifests, Texts};
-use crate::metrics::ManifestMetrics;
-use crate::service::Service;
-use crate::service::declare::{Leaving, Problem, Takeover, WantedQueue};
-use crate::service::types::ServiceError;
 use guard::{Guard, Verdict};
 use topics::TopicDeclarer;
 

@@ -4,38 +4,25 @@
 //! and holds what was read against what is written from it. A target stands beside the code that it reads with; this
 //! is the list.
 
-mod engine;
-
-pub(crate) use engine::{catalogue_commands, sends};
+pub use cmq_base::fuzzing::Target;
 
 /// Bytes of an input at most: what is larger only takes time.
 pub const INPUT_BYTES_MAX: usize = 64 << 10;
 
-/// A parser under test.
-#[derive(Clone, Copy, Debug)]
-pub struct Target {
-    /// Name of the fuzz target and of its corpus.
-    pub name: &'static str,
-    /// Reads the bytes; panics on a bug.
-    pub run: fn(&[u8]),
-    /// Right inputs, from which to start.
-    pub seeds: fn() -> Vec<Vec<u8>>,
-}
-
 /// All targets.
 pub fn targets() -> impl Iterator<Item = &'static Target> {
     [
-        crate::api::fuzzing::TARGETS,
-        crate::service::fuzzing::TARGETS,
-        crate::replication::fuzzing::TARGETS,
-        crate::storage::fuzzing::TARGETS,
-        crate::peers::fuzzing::TARGETS,
-        engine::TARGETS,
-        crate::access::fuzzing::TARGETS,
-        crate::filter::fuzzing::TARGETS,
-        crate::manifests::fuzzing::TARGETS,
-        crate::service::topics::fuzzing::TARGETS,
-        crate::push::fuzzing::TARGETS,
+        cmq_api::fuzzing::TARGETS,
+        cmq_service::fuzzing::TARGETS,
+        cmq_replication::fuzzing::TARGETS,
+        cmq_storage::fuzzing::TARGETS,
+        cmq_peers::fuzzing::TARGETS,
+        cmq_base::fuzzing::engine::TARGETS,
+        cmq_access::fuzzing::TARGETS,
+        cmq_service::filter::fuzzing::TARGETS,
+        cmq_manifests::fuzzing::TARGETS,
+        cmq_service::topics::fuzzing::TARGETS,
+        cmq_push::fuzzing::TARGETS,
     ]
     .into_iter()
     .flatten()
@@ -50,27 +37,14 @@ pub fn run(name: &str, input: &[u8]) {
     (target.run)(&input[..input.len().min(INPUT_BYTES_MAX)]);
 }
 
-pub(crate) fn texts_as_seeds(texts: &[&str]) -> Vec<Vec<u8>> {
-    texts.iter().map(|text| text.as_bytes().to_vec()).collect()
-}
-
-/// The lines of an input that holds several texts: all but the last end with a line feed, the last one is the rest.
-pub(crate) fn texts<const N: usize>(input: &[u8]) -> [&[u8]; N] {
-    let mut rest = input;
-    std::array::from_fn(|at| {
-        let end = rest.iter().position(|byte| *byte == b'\n').filter(|_| at + 1 < N);
-        let (text, left) = end.map_or((rest, &[][..]), |end| (&rest[..end], &rest[end + 1..]));
-        rest = left;
-        text
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use std::fs;
     use std::panic::catch_unwind;
     use std::path::{Path, PathBuf};
     use std::time::{Duration, Instant};
+
+    use cmq_base::fuzzing::texts;
 
     use super::*;
 

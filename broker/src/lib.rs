@@ -1,41 +1,36 @@
-//! The CMQ broker: replicated log, storage, wire protocols.
+//! The broker program: its flags, and the wiring of the layers into one process.
+//!
+//! It has no logic of queues, replication or protocols: each of those is a crate, re-exported here. Start at [`server`].
 
 // `println!` panics when its reader has gone; `output::say` does not.
 #![cfg_attr(not(test), warn(clippy::print_stdout))]
 
-pub mod access;
-pub mod api;
-pub mod backup;
 mod build_info;
-mod chains;
 pub mod check;
-mod checksum;
 pub mod config;
 pub mod declare;
-pub mod dispatch;
-pub mod envelope;
-pub mod filter;
-pub mod follow;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
-mod hex;
-pub mod inspect;
-pub mod manifests;
-pub mod metrics;
-pub mod migrate;
-mod output;
-pub mod peers;
-pub mod push;
-pub mod repair;
-pub mod replication;
-pub mod restore;
 pub mod server;
-pub mod service;
-pub mod storage;
-#[cfg(any(test, feature = "test-support"))]
+
+pub use cmq_access as access;
+pub use cmq_api as api;
+pub use cmq_base::follow;
+pub use cmq_manifests as manifests;
+pub use cmq_metrics as metrics;
+pub use cmq_net::tls;
+pub use cmq_peers as peers;
+pub use cmq_push as push;
+pub use cmq_recovery::{backup, inspect, migrate, repair, restore};
+pub use cmq_replication as replication;
+pub use cmq_service as service;
+pub use cmq_service::{dispatch, envelope, filter};
+pub use cmq_storage as storage;
+
+#[cfg(feature = "test-support")]
 #[doc(hidden)]
-pub mod testing;
-mod text;
-pub mod tls;
-mod wall_clock;
+pub mod testing {
+    pub use cmq_base::testing::{SOON, until};
+    pub use cmq_service::testing::*;
+}

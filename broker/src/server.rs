@@ -6,7 +6,6 @@
 mod descriptors;
 mod failure;
 mod log_fields;
-pub(crate) mod node;
 mod parts;
 mod signals;
 
@@ -16,18 +15,19 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use cmq_access::{self as access, Access};
+use cmq_metrics::Metrics;
+use cmq_net::tls::{self, Tls};
+use cmq_peers as peers;
+use cmq_service::envelope::{KeyFiles, SigningKey};
+use cmq_service::node;
+use cmq_storage::disk::DiskStore;
+use cmq_storage::offline::format1;
 use tokio::net::{TcpListener, TcpSocket};
 use tracing_subscriber::EnvFilter;
 
-use crate::access::{self, Access};
 use crate::config::{Config, LogFormat, QueueClock};
 use crate::declare::Loaded;
-use crate::envelope::{KeyFiles, SigningKey};
-use crate::metrics::Metrics;
-use crate::peers;
-use crate::storage::disk::DiskStore;
-use crate::storage::offline::format1;
-use crate::tls::{self, Tls};
 use failure::Failure;
 use log_fields::EscapedFields;
 use parts::{Parts, join};

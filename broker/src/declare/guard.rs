@@ -7,13 +7,13 @@ use std::time::Duration;
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::{DeletionPolicy, QueueEntry};
 use cmq_engine::shard::Counts;
+use cmq_service::Service;
+use cmq_service::declare::WantedQueue;
+use cmq_service::types::ServiceError;
 use tokio::time::Instant;
 
 use super::REALM;
 use super::grace::{Cause, Grace, Loss};
-use crate::service::Service;
-use crate::service::declare::WantedQueue;
-use crate::service::types::ServiceError;
 
 /// Stands between what the files want and what is declared.
 #[derive(Debug)]

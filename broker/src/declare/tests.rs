@@ -1,16 +1,17 @@
 //! Manifests and a whole broker in one process: what is declared, changed and taken away again.
 
+use cmq_base::testing::{SOON, share, until};
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind};
 use cmq_engine::command::StaleHandle;
+use cmq_metrics::Metrics;
+use cmq_service::Rules;
+use cmq_service::testing::{TestNode, shown};
+use cmq_service::types::{IfInUse, Outgoing};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::*;
-use crate::metrics::Metrics;
-use crate::service::Rules;
-use crate::service::types::{IfInUse, Outgoing};
-use crate::testing::{SOON, TestNode, share, shown, until};
 
 mod held;
 mod topics;

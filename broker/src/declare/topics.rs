@@ -7,15 +7,15 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use cmq_admin::topics::{DeclareRequest, DeclareResponse, ObjectName, Outcome, Problem, ProblemCode};
+use cmq_base::text::escape;
 use cmq_engine::catalogue::ObjectRef;
+use cmq_service::Service;
+use cmq_service::topics::TopicError;
+use cmq_service::types::ServiceError;
 use tokio::time::Instant;
 
 use super::grace::{Cause, Grace, Loss};
 use super::{LOGGED_MAX, REALM};
-use crate::service::Service;
-use crate::service::topics::TopicError;
-use crate::service::types::ServiceError;
-use crate::text::escape;
 
 /// The topics and subscriptions that the files declare, and how far they are in force.
 #[derive(Debug)]

@@ -1,7 +1,8 @@
 //! Open files, of which every connection takes one.
 
+use cmq_net::http::limits::CONNECTIONS_MAX;
+
 use super::failure::Failure;
-use crate::api::http::limits::CONNECTIONS_MAX;
 
 /// Descriptors that are not for clients: log and tables, the other ports, listeners, and what the runtime needs.
 pub const DESCRIPTORS_KEPT: usize = 1_024;

@@ -3,14 +3,13 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use cmq_engine::catalogue::MEMBERS_MAX;
-
-use crate::manifests::ManifestError;
-use crate::peers::MembersError;
-use crate::replication::Fatal;
-use crate::service::types::ServiceError;
-use crate::storage::StoreError;
-use crate::tls;
+use cmq_manifests::ManifestError;
+use cmq_net::tls;
+use cmq_peers::MembersError;
+use cmq_replication::Fatal;
+use cmq_service::node::NodeError;
+use cmq_service::types::ServiceError;
+use cmq_storage::StoreError;
 
 /// Why the broker cannot start, or cannot go on.
 #[derive(Debug, thiserror::Error)]
@@ -18,33 +17,20 @@ pub(crate) enum Failure {
     #[error("cannot listen on {addr} (--{flag}-addr): {source}{}", remedy(source))]
     Listen { flag: &'static str, addr: SocketAddr, source: std::io::Error },
     #[error(transparent)]
-    Access(#[from] crate::access::Error),
+    Access(#[from] cmq_access::Error),
     #[error(transparent)]
     Tls(#[from] tls::Error),
     #[error(transparent)]
-    SigningKey(#[from] crate::envelope::KeyError),
+    SigningKey(#[from] cmq_service::envelope::KeyError),
     #[error(
         "{}: the volume is of cluster {found:032x}, and --cluster-id asks for {wanted:032x}: mount the right volume, or \
          leave --cluster-id out to take this one", dir.display()
     )]
     OtherCluster { dir: PathBuf, found: u128, wanted: u128 },
-    #[error(
-        "{}: the volume is empty, and --cluster-id asks for cluster {wanted:032x}: mount the volume that holds it; if its \
-         data is lost for good, leave --cluster-id out once to begin a new cluster", dir.display()
-    )]
-    NoCluster { dir: PathBuf, wanted: u128 },
     #[error("{}: the cluster of the volume cannot be told, and --cluster-id asks for one: {error}", dir.display())]
     UnknownCluster { dir: PathBuf, error: ServiceError },
-    #[error(
-        "--peers does not list this broker: one entry must be its --peer-addr {0}, or begin with this machine's host name"
-    )]
-    NotAmongPeers(SocketAddr),
-    #[error(
-        "--peers lists {0} different brokers: allowed are 2 to {MEMBERS_MAX}; leave it out for one that runs alone"
-    )]
-    PeerCount(usize),
-    #[error("{}: the data is of a broker of a cluster: start it with --join, or with --peers as before", .0.display())]
-    PeersLacking(PathBuf),
+    #[error(transparent)]
+    Node(NodeError),
     #[error(
         "the limit of open files is {0}, and leaves none for clients: raise it to 4096 or more (ulimit -n, LimitNOFILE)"
     )]
@@ -60,7 +46,7 @@ pub(crate) enum Failure {
     #[error("the broker ended before it could serve")]
     NodeEnded,
     #[error("cannot force a new cluster: {0}")]
-    Force(#[from] crate::repair::force::ForceError),
+    Force(#[from] cmq_recovery::repair::force::ForceError),
     #[error(transparent)]
     Members(#[from] MembersError),
     #[error(transparent)]
@@ -71,6 +57,17 @@ pub(crate) enum Failure {
     Fatal(#[from] Fatal),
     #[error("cannot {0}: {1}")]
     System(&'static str, std::io::Error),
+}
+
+impl From<NodeError> for Failure {
+    /// Errors of storage and replication get the same treatment at the start as later.
+    fn from(error: NodeError) -> Self {
+        match error {
+            NodeError::Store(error) => Self::Store(error),
+            NodeError::Fatal(error) => Self::Fatal(error),
+            error => Self::Node(error),
+        }
+    }
 }
 
 fn remedy(error: &std::io::Error) -> &'static str {
@@ -97,7 +94,7 @@ impl Failure {
         matches!(
             self,
             Self::OtherCluster { .. }
-                | Self::NoCluster { .. }
+                | Self::Node(NodeError::NoCluster { .. })
                 | Self::Store(
                     StoreError::HalfRestored(_)
                         | StoreError::HalfRepaired(_)

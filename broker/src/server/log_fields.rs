@@ -2,10 +2,9 @@
 
 use std::fmt;
 
+use cmq_base::text::escape;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
-
-use crate::text::escape;
 
 pub(super) struct EscapedFields;
 

@@ -6,6 +6,26 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cmq_access::{self as access, Access};
+use cmq_api as api;
+use cmq_api::admin::{Console, NotReady, Readiness, Settings, VolumeState};
+use cmq_metrics::Metrics;
+use cmq_metrics::node::Source;
+use cmq_net::http::limits::Limits;
+use cmq_net::tls::{self, Tls};
+use cmq_peers::Members;
+use cmq_push::Pusher;
+use cmq_recovery::repair;
+use cmq_recovery::repair::force;
+use cmq_replication::runtime::{HANG_LOOKS_EVERY, Node, NodeHandle};
+use cmq_service::dispatch;
+use cmq_service::envelope::SigningKey;
+use cmq_service::node::{self, Meeting};
+use cmq_service::types::ServiceError;
+use cmq_service::{Feed, Service};
+use cmq_storage::Room;
+use cmq_storage::budget::MemoryBudget;
+use cmq_storage::disk::DiskStore;
 use futures_util::future::join_all;
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, watch};
@@ -14,28 +34,9 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use super::Inputs;
 use super::failure::Failure;
-use super::node::{self, Meeting};
 use super::signals::Signals;
-use crate::access::{self, Access};
-use crate::api;
-use crate::api::admin::{Console, NotReady, Readiness, Settings, VolumeState};
-use crate::api::http::limits::Limits;
 use crate::config::{Config, Switch};
 use crate::declare::{Declarer, Loaded};
-use crate::dispatch;
-use crate::envelope::SigningKey;
-use crate::metrics::Metrics;
-use crate::metrics::node::Source;
-use crate::peers::Members;
-use crate::push::Pusher;
-use crate::repair;
-use crate::replication::runtime::{HANG_LOOKS_EVERY, Node, NodeHandle};
-use crate::service::types::ServiceError;
-use crate::service::{Feed, Service};
-use crate::storage::Room;
-use crate::storage::budget::MemoryBudget;
-use crate::storage::disk::DiskStore;
-use crate::tls::{self, Tls};
 
 /// Pause before a newcomer asks the others again whether it has everything.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
@@ -129,8 +130,9 @@ impl Parts {
     ) -> Result<(Node, DiskStore, Service, watch::Receiver<bool>), Failure> {
         let config = &self.config;
         node::wait_until_unused(&config.data_dir).await?;
-        node::force_new_cluster(config).await?;
-        let peers = match Meeting::begin(config, listener, tls, self.is_over.subscribe())? {
+        force_new_cluster(config).await?;
+        let options = config.node_options();
+        let peers = match Meeting::begin(&options, listener, tls, self.is_over.subscribe())? {
             None => None,
             Some((meeting, talking)) => {
                 self.tasks.push(talking);
@@ -145,7 +147,7 @@ impl Parts {
         };
         let (recovered, has_recovered) = watch::channel(false);
         let (budget, feed) = (memory(config), Feed::default());
-        let (node, store) = node::start(config, budget, peers, feed.clone(), recovered).await?;
+        let (node, store) = node::start(&options, budget, peers, feed.clone(), recovered).await?;
         let service = Service::new(node.handle(), feed, config.rules()).with_account(config.account_id);
         service.set_endpoints(Arc::new(self.pusher.clone()));
         if DiskStore::has_aside(&config.data_dir) {
@@ -398,12 +400,13 @@ fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_m
 #[cfg(test)]
 mod tests {
     use clap::Parser;
+    use cmq_base::testing::until;
+    use cmq_service::Rules;
+    use cmq_service::testing::{TestNode, hold_driver};
+    use cmq_storage::options::Options;
 
     use super::*;
     use crate::config::Cli;
-    use crate::service::Rules;
-    use crate::storage::options::Options;
-    use crate::testing::{TestNode, hold_driver, until};
 
     #[tokio::test]
     async fn a_node_that_hangs_is_not_ready_and_refuses_calls() {
@@ -438,4 +441,12 @@ mod tests {
             assert!(declared.is_err(), "has recovered: {has_recovered}");
         }
     }
+}
+
+/// Carries out `--force-new-cluster`, which may take minutes of disk work.
+async fn force_new_cluster(config: &Config) -> Result<(), Failure> {
+    let Some(request) = config.force_new_cluster else { return Ok(()) };
+    let dir = config.data_dir.clone();
+    let forced = tokio::task::spawn_blocking(move || force::before_start(&dir, request)).await;
+    Ok(forced.map_err(|error| Failure::System("force a new cluster", error.into()))??)
 }

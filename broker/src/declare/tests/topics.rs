@@ -1,7 +1,8 @@
 //! Topics and subscriptions follow the files. No dispatcher runs, so nothing is pushed and backlogs stay.
 
+use cmq_service::topics::Publication;
+
 use super::*;
-use crate::service::topics::Publication;
 
 const TOPIC: &str =
     "{apiVersion: cmq.dev/v1alpha1, kind: Topic, metadata: {name: events}, spec: {brokerRef: {name: a}}}\n";

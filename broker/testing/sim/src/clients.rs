@@ -7,8 +7,8 @@ mod sends;
 
 use std::collections::BTreeMap;
 
-use cmq_broker::replication::Received;
 use cmq_engine::attributes::{QueueAttributes, QueueKind};
+use cmq_replication::Received;
 use fastrand::Rng;
 
 use crate::history::{Action, History, KnownQueue, QueueNumber};

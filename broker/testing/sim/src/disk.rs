@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use cmq_broker::replication::keys::KeyPrefix;
-use cmq_broker::storage::{Batch, ScanLimit, Store, StoreError, Tree, Write};
 use cmq_engine::row::CHUNK_KIND;
+use cmq_replication::keys::KeyPrefix;
+use cmq_storage::{Batch, ScanLimit, Store, StoreError, Tree, Write};
 
 /// Synced batches that can still be lost.
 const LOSABLE: usize = 64;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cmq_broker::replication::{GroupId, NodeId, Reply};
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{DeletionPolicy, Member};
 use cmq_engine::command::StaleHandle;
 use cmq_engine::head::{Attribute, AttributeValue, MessageHead};
 use cmq_engine::message::{BodyRef, DeliveryId};
+use cmq_replication::{GroupId, NodeId, Reply};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Name of the queue whose attributes change.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cmq_broker::replication::NodeId;
+use cmq_replication::NodeId;
 use fastrand::Rng;
 
 use crate::plan::Link;

@@ -1,9 +1,9 @@
 //! What a seed decides before anything happens: the size of things, how bad the network is, how long the clocks differ.
 
-use cmq_broker::replication::NodeId;
-use cmq_broker::replication::driver::{Config, KEPT_LOG_BYTES_MAX};
 use cmq_engine::catalogue::Member;
 use cmq_engine::faults::{self, Fault};
+use cmq_replication::NodeId;
+use cmq_replication::driver::{Config, KEPT_LOG_BYTES_MAX};
 use fastrand::Rng;
 
 use crate::tally::Blow;

@@ -4,13 +4,13 @@
 
 use std::collections::HashMap;
 
-use cmq_broker::replication::{GroupId, Received, Reply};
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::command::StaleHandle;
 use cmq_engine::message::{BodyRef, DEFAULT_LANE, DeliveryId, QueueEpoch};
 use cmq_engine::outcome::{Deleted, Delivery};
 use cmq_harness::history::{Call, Deletion, Delivered, Line};
 use cmq_harness::ledger::CLOCK_TOLERANCE;
+use cmq_replication::{GroupId, Received, Reply};
 
 use crate::finding::{Finding, Verdict};
 use crate::history::{

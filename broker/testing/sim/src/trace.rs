@@ -1,6 +1,6 @@
 //! What happened, as a hash that two runs of a seed must share, and as text for whoever replays one.
 
-use cmq_broker::replication::{Received, Reply};
+use cmq_replication::{Received, Reply};
 use xxhash_rust::xxh3::Xxh3;
 
 /// Collects what happens in a run.

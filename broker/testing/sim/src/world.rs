@@ -25,9 +25,9 @@ mod upgrade;
 
 use std::collections::BTreeMap;
 
-use cmq_broker::replication::driver::Driver;
-use cmq_broker::replication::{GroupId, Input, NodeId, PeerMessage, Received};
 use cmq_engine::faults::Fault;
+use cmq_replication::driver::Driver;
+use cmq_replication::{GroupId, Input, NodeId, PeerMessage, Received};
 use fastrand::Rng;
 
 use crate::clients::{Clients, population};

@@ -1,8 +1,8 @@
 //! The simulated disk does what every store must do, and forgets only what it may.
 
 use bytes::Bytes;
-use cmq_broker::storage::{Batch, Store, StoreError, Tree, Write, conformance};
 use cmq_sim::disk::{LastBatch, Loss, SimDisk};
+use cmq_storage::{Batch, Store, StoreError, Tree, Write, conformance};
 use fastrand::Rng;
 
 fn put(disk: &SimDisk, number: u64, is_synced: bool) {

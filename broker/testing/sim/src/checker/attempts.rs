@@ -1,9 +1,9 @@
 //! A receive that is repeated by its attempt id gets the same messages, as long as nobody touched them.
 
-use cmq_broker::replication::Reply;
 use cmq_engine::limits::DEDUPLICATION_WINDOW_MS;
 use cmq_engine::message::DeliveryId;
 use cmq_engine::outcome::Deleted;
+use cmq_replication::Reply;
 
 use super::index::{Index, key};
 use crate::finding::{Finding, Verdict};

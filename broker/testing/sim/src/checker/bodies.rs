@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cmq_broker::replication::Reply;
 use cmq_engine::head::MessageHead;
+use cmq_replication::Reply;
 
 use super::index::{BodyKey, Handed, Index};
 use crate::finding::{Finding, Verdict};

@@ -1,8 +1,8 @@
 //! A message moves to the dead-letter queue exactly when it reached its limit, and not back.
 
-use cmq_broker::replication::Reply;
 use cmq_engine::attributes::DeadLetterRule;
 use cmq_engine::message::{DeadLetter, DeadLetterReason};
+use cmq_replication::Reply;
 
 use super::index::{Handed, Index};
 use crate::finding::{Finding, Verdict};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cmq_broker::replication::Reply;
 use cmq_engine::attributes::{DeduplicationScope, QueueKind};
 use cmq_engine::limits::DEDUPLICATION_WINDOW_MS;
+use cmq_replication::Reply;
 
 use super::index::{Acknowledged, BodyKey, Index};
 use crate::finding::{Finding, Verdict};

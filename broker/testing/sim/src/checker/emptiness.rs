@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_broker::replication::Reply;
+use cmq_replication::Reply;
 
 use super::index::{Acknowledged, Handed, Index};
 use crate::finding::{Finding, Verdict};

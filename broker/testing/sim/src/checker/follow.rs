@@ -1,7 +1,7 @@
 //! Who finishes a message and sends the next one, and asks again, gets the answer of the first time.
 
-use cmq_broker::replication::Reply;
 use cmq_engine::limits::DEDUPLICATION_WINDOW_MS;
+use cmq_replication::Reply;
 
 use super::index::Index;
 use crate::finding::{Finding, Verdict};

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cmq_broker::replication::{GroupId, Reply};
 use cmq_engine::command::StaleHandle;
 use cmq_engine::message::{BodyRef, DeliveryId};
 use cmq_engine::outcome::{Deleted, Delivery, Handled, VisibilityChange};
+use cmq_replication::{GroupId, Reply};
 
 use crate::history::{
     Action, EPOCH_MS, History, KnownQueue, Meant, Operation, OperationId, Origin, QueueNumber, SentMessage,

@@ -1,8 +1,8 @@
 //! Handles that clients hold: fresh ones, old ones, and how they are used rightly and wrongly.
 
-use cmq_broker::replication::{GroupId, Received};
 use cmq_engine::command::StaleHandle;
 use cmq_engine::message::DeliveryId;
+use cmq_replication::{GroupId, Received};
 use fastrand::Rng;
 
 use crate::history::{Action, Handle, HandleSource};

@@ -1,8 +1,8 @@
 //! One node is away for 10 seconds: the others serve meanwhile, and it catches up without a snapshot.
 
-use cmq_broker::replication::calls::CALL_WITHIN_MS;
-use cmq_broker::replication::fitness::{DISK_HANGS_MS, STALL_MS_MAX, STALLS_KEPT_MS};
-use cmq_broker::replication::{NodeId, Reply};
+use cmq_replication::calls::CALL_WITHIN_MS;
+use cmq_replication::fitness::{DISK_HANGS_MS, STALL_MS_MAX, STALLS_KEPT_MS};
+use cmq_replication::{NodeId, Reply};
 
 use super::{Phase, World};
 use crate::disk::Loss;

@@ -1,9 +1,9 @@
 //! What passes between clients and nodes.
 
-use cmq_broker::replication::driver::Driver;
-use cmq_broker::replication::{Input, NodeId, Reply};
 use cmq_engine::catalogue::{CatalogueRefusal, DeletionPolicy};
 use cmq_engine::outcome::Refusal;
+use cmq_replication::driver::Driver;
+use cmq_replication::{Input, NodeId, Reply};
 
 use super::request::request;
 use super::{Event, Phase, World};

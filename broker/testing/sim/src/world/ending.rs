@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cmq_broker::replication::driver::Driver;
-use cmq_broker::replication::keys::KeyPrefix;
-use cmq_broker::replication::roles::Role;
-use cmq_broker::replication::{GroupId, NodeId, Reply};
-use cmq_broker::storage::Tree;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::row::RowKey;
+use cmq_replication::driver::Driver;
+use cmq_replication::keys::KeyPrefix;
+use cmq_replication::roles::Role;
+use cmq_replication::{GroupId, NodeId, Reply};
+use cmq_storage::Tree;
 
 use super::node::Node;
 use super::request::labels;

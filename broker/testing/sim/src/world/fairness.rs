@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use cmq_broker::replication::NodeId;
 use cmq_engine::attributes::QueueId;
+use cmq_replication::NodeId;
 
 use super::absence::OUTAGE_US;
 use super::{Phase, World};

@@ -1,6 +1,6 @@
 //! What goes wrong, and when it ends.
 
-use cmq_broker::replication::{Input, NodeId};
+use cmq_replication::{Input, NodeId};
 
 use super::node::Doom;
 use super::turn::machine;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_broker::replication::{GroupId, NodeId, PeerBody, PeerMessage, Work};
+use cmq_replication::{GroupId, NodeId, PeerBody, PeerMessage, Work};
 
 use super::{Event, World};
 

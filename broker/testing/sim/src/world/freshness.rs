@@ -2,10 +2,10 @@
 //!
 //! Clients notice an old answer only if what it lacks concerns their queue. So this looks at the replicas that it comes from.
 
-use cmq_broker::replication::driver::Driver;
-use cmq_broker::replication::{NodeId, Reply};
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::outcome::Refusal;
+use cmq_replication::driver::Driver;
+use cmq_replication::{NodeId, Reply};
 
 use super::World;
 use crate::history::{Action, BODY_BYTES_MIN, OperationId, SentMessage};

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use cmq_broker::replication::calls::CALL_WITHIN_MS;
-use cmq_broker::replication::driver::Driver;
-use cmq_broker::replication::{GroupId, NodeId};
 use cmq_engine::catalogue::{Catalogue, Member, REPLICATION_FACTORS, Seat};
+use cmq_replication::calls::CALL_WITHIN_MS;
+use cmq_replication::driver::Driver;
+use cmq_replication::{GroupId, NodeId};
 
 use super::node::{Node, Running};
 use super::{Event, World};

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cmq_broker::replication::driver::Driver;
-use cmq_broker::replication::{GroupId, Input, NodeId};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::shard::Counts;
+use cmq_replication::driver::Driver;
+use cmq_replication::{GroupId, Input, NodeId};
 use fastrand::Rng;
 
 use super::upgrade::first_engine;

@@ -1,14 +1,14 @@
 //! What operators do: they look at messages and remove or return single ones, and declare queues no more.
 
-use cmq_broker::replication::browse::{Filter, Walk};
-use cmq_broker::replication::driver::Driver;
-use cmq_broker::replication::{GroupId, NodeId, Reply};
 use cmq_engine::browse::{BrowseBounds, MessageState, MessageView, Place, Visited};
 use cmq_engine::catalogue::DeletionPolicy;
 use cmq_engine::chunk::Pages;
 use cmq_engine::limits::REDRIVES_MAX;
 use cmq_engine::message::DeliveryId;
 use cmq_engine::outcome::Handled;
+use cmq_replication::browse::{Filter, Walk};
+use cmq_replication::driver::Driver;
+use cmq_replication::{GroupId, NodeId, Reply};
 
 use super::World;
 use super::node::Node;

@@ -1,8 +1,8 @@
 //! What a turn wants done is done: rows to the disk, messages to peers, answers to clients.
 
-use cmq_broker::replication::transfer::{BodyRows, Page, Transfer};
-use cmq_broker::replication::{GroupId, Input, NodeId, Output, PeerBody, PeerMessage, Reply};
-use cmq_broker::storage::{Batch, Write};
+use cmq_replication::transfer::{BodyRows, Page, Transfer};
+use cmq_replication::{GroupId, Input, NodeId, Output, PeerBody, PeerMessage, Reply};
+use cmq_storage::{Batch, Write};
 use raft::eraftpb::MessageType;
 
 use super::node::Doom;

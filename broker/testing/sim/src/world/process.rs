@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cmq_broker::replication::driver::Driver;
-use cmq_broker::replication::{Fatal, NodeId};
-use cmq_broker::storage::StoreError;
 use cmq_engine::faults::{self, Fault};
+use cmq_replication::driver::Driver;
+use cmq_replication::{Fatal, NodeId};
+use cmq_storage::StoreError;
 
 use super::node::{Process, Running};
 use super::{Event, World};

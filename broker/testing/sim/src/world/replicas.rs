@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cmq_broker::replication::roles::Role;
-use cmq_broker::replication::{GroupId, NodeId, decode_hard_state, keys};
-use cmq_broker::storage::Tree;
+use cmq_replication::roles::Role;
+use cmq_replication::{GroupId, NodeId, decode_hard_state, keys};
+use cmq_storage::Tree;
 use raft::eraftpb::{ConfState, Message, MessageType};
 
 use super::{Event, Phase, World};

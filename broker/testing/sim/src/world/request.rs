@@ -1,13 +1,13 @@
 //! What a client wants, as it is put to a node.
 
 use bytes::Bytes;
-use cmq_broker::replication::body::Message;
-use cmq_broker::replication::{GroupId, Receive, Request};
-use cmq_broker::service::send::in_scope;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{CatalogueCommand, Growth, Labels, Owner, PutMode, Realm};
 use cmq_engine::command::NewMessage;
 use cmq_engine::shard::RedriveProgress;
+use cmq_replication::body::Message;
+use cmq_replication::deduplication::in_scope;
+use cmq_replication::{GroupId, Receive, Request};
 
 use crate::history::{Action, History, KnownQueue, OperationId, Origin, SentMessage, body, head};
 

@@ -1,8 +1,8 @@
 //! Shards are added while clients work, whatever else goes on.
 
-use cmq_broker::replication::driver::Driver;
-use cmq_broker::replication::{GroupId, NodeId, PeerBody, PeerMessage, Reply};
 use cmq_engine::catalogue::Catalogue;
+use cmq_replication::driver::Driver;
+use cmq_replication::{GroupId, NodeId, PeerBody, PeerMessage, Reply};
 
 use super::{Phase, World};
 use crate::history::{Action, OperationId};

@@ -1,7 +1,7 @@
 //! What is counted of calls and answers.
 
-use cmq_broker::replication::Reply;
 use cmq_engine::outcome::{Deleted, Handled, Refusal, VisibilityChange};
+use cmq_replication::Reply;
 
 use super::World;
 use crate::history::{Action, HandleSource, OperationId};

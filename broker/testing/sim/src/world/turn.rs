@@ -1,7 +1,7 @@
 //! A process turns: it takes what came in since the last time.
 
-use cmq_broker::replication::driver::TICK_MS;
-use cmq_broker::replication::{GroupId, Input, NodeId, PeerMessage, World as Surroundings};
+use cmq_replication::driver::TICK_MS;
+use cmq_replication::{GroupId, Input, NodeId, PeerMessage, World as Surroundings};
 
 use super::{Event, Phase, World};
 use crate::guard::guarded;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use cmq_broker::replication::{GroupId, NodeId};
 use cmq_engine::row::RowKey;
 use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion};
+use cmq_replication::{GroupId, NodeId};
 
 use super::node::Node;
 use super::{Phase, World};

@@ -1,0 +1,110 @@
+//! The answer that is as long as the data of the broker: a backup.
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Instant;
+
+use bytes::Bytes;
+use cmq_admin::LastBackup;
+use cmq_base::wall_clock;
+use cmq_net::http::callers::Taken;
+use cmq_service::backup::{Backup, BackupError};
+use http_body_util::Full;
+use hyper::Response;
+use hyper::body::{Frame, SizeHint};
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use tokio::sync::mpsc::{self, Receiver};
+use tokio::sync::{OwnedMutexGuard, watch};
+use tokio::task::JoinHandle;
+
+/// Blocks of about 1 MiB that wait for the caller.
+const BLOCKS_MAX: usize = 1;
+
+/// An answer of the admin port.
+#[derive(Debug)]
+pub(super) enum Body {
+    /// As a whole.
+    Page(Full<Bytes>),
+    /// Block by block, as the caller takes them.
+    Backup {
+        blocks: Receiver<Bytes>,
+        making: JoinHandle<Result<u64, BackupError>>,
+        /// Other calls end with the head of their answer. Without this, the connection would count as idle.
+        _call: Taken,
+    },
+}
+
+impl From<Full<Bytes>> for Body {
+    fn from(page: Full<Bytes>) -> Self {
+        Self::Page(page)
+    }
+}
+
+impl hyper::body::Body for Body {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, io::Error>>> {
+        match self.get_mut() {
+            Self::Page(page) => {
+                let frame = ready!(Pin::new(page).poll_frame(cx));
+                Poll::Ready(frame.map(|frame| frame.map_err(|never| match never {})))
+            }
+            Self::Backup { blocks, making, .. } => {
+                if let Some(block) = ready!(blocks.poll_recv(cx)) {
+                    return Poll::Ready(Some(Ok(Frame::data(block))));
+                }
+                // An error cuts the answer off, so that the caller sees that it is not whole.
+                Poll::Ready(match ready!(Pin::new(making).poll(cx)) {
+                    Ok(Ok(_)) => None,
+                    Ok(Err(error)) => Some(Err(io::Error::other(error))),
+                    Err(panic) => Some(Err(io::Error::other(panic))),
+                })
+            }
+        }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        match self {
+            Self::Page(page) => page.is_end_stream(),
+            Self::Backup { .. } => false,
+        }
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        match self {
+            Self::Page(page) => page.size_hint(),
+            Self::Backup { .. } => SizeHint::default(),
+        }
+    }
+}
+
+/// Makes a backup while its caller reads it. At its end `alone` is let go, and `last` says so.
+pub(super) fn stream(
+    backup: Backup,
+    call: Taken,
+    alone: OwnedMutexGuard<()>,
+    last: watch::Sender<Option<LastBackup>>,
+) -> Response<Body> {
+    let (sender, blocks) = mpsc::channel(BLOCKS_MAX);
+    let making = tokio::spawn(async move {
+        let (_alone, started) = (alone, Instant::now());
+        let made = backup.make(&sender).await;
+        let seconds = started.elapsed().as_secs_f64();
+        match &made {
+            Ok(bytes) => {
+                last.send_replace(Some(LastBackup { completed_ms: wall_clock::now_ms(), bytes: *bytes }));
+                tracing::info!(bytes, seconds, "made a backup");
+            }
+            Err(error) => tracing::warn!(%error, seconds, "a backup was not made to its end"),
+        }
+        made
+    });
+    let mut response = Response::new(Body::Backup { blocks, making, _call: call });
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+    response
+}

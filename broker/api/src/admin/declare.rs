@@ -1,0 +1,198 @@
+//! The call by which an operator declares the queues of a cluster's objects, many at once.
+//!
+//! Objects are read one by one: what is wrong with one is told, and stops no other. What is not named is left alone.
+
+mod answer;
+
+use std::collections::{HashMap, HashSet};
+
+use cmq_admin::{DeclareAnswer, DeclareRequest, DeclaredQueue, ProblemCode};
+use cmq_engine::attributes::{DeduplicationScope, QueueKind};
+use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
+use cmq_manifests::{Existing, Queue};
+use cmq_service::Service;
+use cmq_service::declare::{Leaving, Takeover, WantedQueue, Withdrawal};
+use serde_json::value::RawValue;
+
+use super::error::{ApiError, shortened_to};
+use answer::TOLD_CHARS_MAX;
+
+/// Bytes of the call's body at most.
+pub const BODY_BYTES_MAX: usize = 16 << 20;
+/// Objects in each list of a call at most.
+pub const OBJECTS_MAX: usize = 10_000;
+/// Bytes of one object's `spec` at most: more than etcd takes of a whole object by default.
+pub const SPEC_BYTES_MAX: usize = 2 << 20;
+/// Characters of a namespace's name at most.
+const NAMESPACE_LENGTH_MAX: usize = 63;
+/// Characters of an object's name at most.
+const NAME_LENGTH_MAX: usize = 253;
+
+const REALM: Realm = Realm::Cluster;
+
+/// What is allowed as a body.
+const FORM: &str = "{\"queues\": [{\"namespace\", \"name\", \"adopt\", \"spec\"}], \"withdraw\": [{\"namespace\", \"name\", \"deletionPolicy\", \"revision\"}]}";
+
+/// What is declared, and what is not any more.
+#[derive(Debug, Default)]
+pub(super) struct Declaration {
+    wanted: Vec<WantedQueue>,
+    withdrawals: Vec<Withdrawal>,
+    /// What is known already.
+    answer: DeclareAnswer,
+}
+
+impl Declaration {
+    /// Reads the body of a call; `present` are the queues that exist.
+    ///
+    /// # Errors
+    /// The body as a whole is not what it may be. What is wrong with single objects is in the answer.
+    pub(super) fn read<'a>(
+        body: &[u8],
+        present: impl IntoIterator<Item = &'a QueueEntry>,
+    ) -> Result<Self, ApiError> {
+        // A list would be taken for the fields in their order.
+        if body.trim_ascii_start().first() != Some(&b'{') {
+            return Err(ApiError::body("the body is not a JSON object", FORM));
+        }
+        let body: DeclareRequest<&RawValue> = serde_json::from_slice(body)
+            .map_err(|error| ApiError::body(shortened_to(&error.to_string(), TOLD_CHARS_MAX), FORM))?;
+        for (list, count) in [("queues", body.queues.len()), ("withdraw", body.withdraw.len())] {
+            if count > OBJECTS_MAX {
+                let allowed = format!("at most {OBJECTS_MAX} objects in each list");
+                return Err(ApiError::body(format!("{list} has {count} objects"), allowed));
+            }
+        }
+        let queues = body.queues.iter().map(|item| ("queues", &item.namespace, &item.name));
+        let withdraw = body.withdraw.iter().map(|item| ("withdraw", &item.namespace, &item.name));
+        for (list, namespace, name) in queues.chain(withdraw) {
+            check_name(list, "namespace", namespace, NAMESPACE_LENGTH_MAX)?;
+            check_name(list, "name", name, NAME_LENGTH_MAX)?;
+        }
+
+        let by_owner: HashMap<&ObjectRef, &QueueEntry> =
+            present.into_iter().filter_map(|entry| Some((&entry.owner.as_ref()?.object, entry))).collect();
+        let mut declaration = Self::default();
+        let leaving: HashSet<ObjectRef> =
+            body.withdraw.iter().map(|item| REALM.object(&item.namespace, &item.name)).collect();
+        // What is both declared and withdrawn is neither.
+        let (mut declared, mut settled) = (HashSet::new(), HashSet::new());
+        for item in body.queues {
+            let object = REALM.object(&item.namespace, &item.name);
+            let stands_twice = if leaving.contains(&object) {
+                settled.insert(object.clone());
+                Some("the object is in queues and in withdraw")
+            } else {
+                (!declared.insert(object.clone())).then_some("the object is in queues twice")
+            };
+            match stands_twice {
+                Some(message) => {
+                    declaration.refuse(object, ProblemCode::Invalid, message, "each object once")
+                }
+                None => {
+                    let has = by_owner.get(&object).copied();
+                    declaration.add(&item, object, has);
+                }
+            }
+        }
+        for item in body.withdraw {
+            let owner = REALM.object(&item.namespace, &item.name);
+            if settled.insert(owner.clone()) {
+                let deletion = match by_owner.get(&owner) {
+                    Some(has) if is_of_former_object(has, &item) => Some(DeletionPolicy::Retain),
+                    _ => item.deletion_policy.map(deletion),
+                };
+                declaration.withdrawals.push(Withdrawal { owner, deletion, revision: item.revision });
+            }
+        }
+        Ok(declaration)
+    }
+
+    /// Takes one object up, or says why not. `has` is the queue that it declared before.
+    fn add(&mut self, item: &DeclaredQueue<&RawValue>, object: ObjectRef, has: Option<&QueueEntry>) {
+        let spec = item.spec.get();
+        if spec.len() > SPEC_BYTES_MAX {
+            let message = format!("spec has {} bytes", spec.len());
+            let allowed = format!("at most {SPEC_BYTES_MAX} bytes");
+            return self.refuse(object, ProblemCode::Invalid, &message, &allowed);
+        }
+        // It was read once as a part of the body; what can still be wrong is how deep it goes.
+        let spec = match serde_json::from_str(spec) {
+            Ok(spec) => spec,
+            Err(error) => {
+                let message = format!("spec: {error}");
+                return self.refuse(object, ProblemCode::Invalid, &message, "the spec of a Queue");
+            }
+        };
+        let queue = match Queue::read_spec(&item.namespace, &item.name, spec) {
+            Ok(queue) => queue,
+            Err(errors) => return self.refuse_fields(object, ProblemCode::Invalid, &errors),
+        };
+        let existing = has.map(|entry| Existing { name: entry.name.clone(), kind: entry.attributes.kind });
+        let changes = existing.map(|existing| queue.changes(&existing)).unwrap_or_default();
+        if !changes.is_empty() {
+            return self.refuse_fields(object, ProblemCode::Immutable, &changes);
+        }
+        self.wanted.push(WantedQueue {
+            name: queue.wire_name().into(),
+            owner: Owner { object, deletion: queue.deletion() },
+            attributes: queue.attributes(),
+            dead_letter: queue.dead_letter().map(|(name, rule)| (REALM.object(&item.namespace, name), rule)),
+            takeover: if item.adopt { Takeover::Undeclared } else { Takeover::Nothing },
+        });
+    }
+
+    /// Each object is declared, withdrawn or told to be wrong, and no two declare under one owner.
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub(super) fn check(&self) {
+        let owners: HashSet<&ObjectRef> = self.wanted.iter().map(|queue| &queue.owner.object).collect();
+        assert_eq!(owners.len(), self.wanted.len(), "an owner declares one queue");
+        assert!(self.withdrawals.iter().all(|leaving| !owners.contains(&leaving.owner)), "both at once");
+        assert!(self.wanted.iter().all(|queue| !queue.name.is_empty()));
+        assert!(self.answer.problems.iter().all(|problem| !problem.message.is_empty()));
+    }
+
+    /// Makes the queues what is declared. It must not be cut off in the middle, nor may two run at once.
+    pub(super) async fn carry_out(mut self, service: &Service) -> DeclareAnswer {
+        let declared = service.declare(REALM, &self.wanted, Leaving::Named(&self.withdrawals)).await;
+        self.add_outcome(declared);
+        // Every later change gets a higher one.
+        self.answer.revision = Some(service.queues().iter().map(|entry| entry.revision).max().unwrap_or(0));
+        self.answer
+    }
+}
+
+/// Whether a queue differs from what the object wants in something that cannot be changed. Then that object never declared it.
+fn is_of_former_object(queue: &QueueEntry, item: &cmq_admin::Withdrawal) -> bool {
+    let scope = match queue.attributes.kind {
+        QueueKind::Standard => None,
+        QueueKind::Fifo { deduplication: DeduplicationScope::Queue } => {
+            Some(cmq_admin::DeduplicationScope::Queue)
+        }
+        QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup } => {
+            Some(cmq_admin::DeduplicationScope::MessageGroup)
+        }
+    };
+    item.queue_name.as_ref().is_some_and(|name| **name != *queue.name || item.deduplication_scope != scope)
+}
+
+fn deletion(policy: cmq_admin::DeletionPolicy) -> DeletionPolicy {
+    match policy {
+        cmq_admin::DeletionPolicy::Retain => DeletionPolicy::Retain,
+        cmq_admin::DeletionPolicy::Delete => DeletionPolicy::Delete,
+        cmq_admin::DeletionPolicy::DeleteIfEmpty => DeletionPolicy::DeleteIfEmpty,
+    }
+}
+
+/// Names are shown in logs and errors, and are those of a cluster.
+fn check_name(list: &str, field: &str, name: &str, max: usize) -> Result<(), ApiError> {
+    let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte);
+    if (1..=max).contains(&name.len()) && name.bytes().all(is_plain) {
+        return Ok(());
+    }
+    let message = format!("{list}: {field} {:?} is not allowed", shortened_to(name, TOLD_CHARS_MAX));
+    Err(ApiError::body(message, format!("1 to {max} lower-case letters, digits, - and .")))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,123 @@
+//! The admin API over a whole broker, for tests.
+
+#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cmq_base::testing::{SOON, share};
+use cmq_engine::attributes::QueueAttributes;
+use cmq_metrics::Metrics;
+use cmq_replication::runtime::NodeHandle;
+use cmq_service::testing::TestNode;
+use cmq_service::types::{Outgoing, ReceivedMessage, ServiceError};
+use cmq_service::{Rules, Service};
+use serde_json::Value;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use super::{Console, Settings, VolumeState, serve};
+
+/// The header that a call must have which changes something.
+pub const BY: &str = "x-requested-by: test\r\n";
+
+/// A whole broker of one replica with its admin port.
+pub struct Broker {
+    pub address: SocketAddr,
+    pub service: Service,
+    pub node: NodeHandle,
+    pub running: TestNode,
+    pub stop: watch::Sender<bool>,
+    pub serving: JoinHandle<()>,
+}
+
+impl Broker {
+    pub async fn start(shards: u16, shows_bodies: bool) -> Self {
+        Self::start_with(
+            shards,
+            Console::new(Settings { hides_bodies: !shows_bodies, ..Settings::default() }),
+        )
+        .await
+    }
+
+    pub async fn start_with(shards: u16, console: Console) -> Self {
+        let running = TestNode::start(shards, Rules::default()).await;
+        let (node, service) = (running.handle.clone(), running.service.clone());
+        let console = Arc::new(console);
+        let volume = VolumeState { takes_sends: true, is_damaged: false, free_bytes: 1, total_bytes: 2 };
+        console.open(service.clone(), move || volume);
+
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let (stop, stopped) = watch::channel(false);
+        let (_, ready) = watch::channel(Ok(()));
+        let serving =
+            tokio::spawn(async move { serve(listener, &Metrics::new(), console, ready, stopped).await });
+        Self { address, service, node, running, stop, serving }
+    }
+
+    pub async fn queue(&self, name: &str, change: impl FnOnce(&mut QueueAttributes)) {
+        let mut attributes = QueueAttributes::default();
+        change(&mut attributes);
+        self.service.create_queue(name, attributes, Default::default(), None).await.unwrap();
+    }
+
+    pub async fn send(&self, queue: &str, bodies: &[&[u8]], delay: Option<Duration>) {
+        let message = |body: &&[u8]| Outgoing { delay, ..Outgoing::text(body.to_vec()) };
+        self.service.send(queue, bodies.iter().map(message).collect()).await.unwrap();
+    }
+
+    pub async fn try_send(&self, queue: &str) -> Result<(), ServiceError> {
+        self.service.send(queue, vec![Outgoing::text("body")]).await.map(drop)
+    }
+
+    pub async fn receive(&self, queue: &str, max: usize) -> Vec<ReceivedMessage> {
+        self.service.receive(queue, max, Some(Duration::ZERO), None, &mut share()).await.unwrap()
+    }
+
+    /// One request with extra header lines; status and JSON.
+    pub async fn ask(&self, method: &str, target: &str, headers: &str) -> (u16, Value) {
+        self.ask_with(method, target, headers, "").await
+    }
+
+    pub async fn ask_with(&self, method: &str, target: &str, headers: &str, body: &str) -> (u16, Value) {
+        let mut stream = TcpStream::connect(self.address).await.unwrap();
+        let head = format!("{method} {target} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: close\r\n");
+        let request = format!("{head}{headers}content-length: {}\r\n\r\n{body}", body.len());
+        stream.write_all(request.as_bytes()).await.unwrap();
+        let mut answer = Vec::new();
+        timeout(SOON, stream.read_to_end(&mut answer)).await.expect("an answer").unwrap();
+        let answer = String::from_utf8(answer).unwrap();
+        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        assert!(head.contains("content-type: application/json"), "{head}");
+        (head[9..12].parse().unwrap(), serde_json::from_str(body).unwrap())
+    }
+
+    pub async fn get(&self, path: &str) -> Value {
+        let (status, value) = self.ask("GET", &format!("/api/v1/{path}"), "").await;
+        assert_eq!(status, 200, "{path}: {value}");
+        value
+    }
+
+    /// Status and code of a refused call.
+    pub async fn refused(&self, method: &str, path: &str, headers: &str) -> String {
+        let (status, value) = self.ask(method, &format!("/api/v1/{path}"), headers).await;
+        assert!(value["error"]["message"].is_string(), "{value}");
+        format!("{status} {}", value["error"]["code"].as_str().unwrap())
+    }
+
+    pub async fn messages(&self, queue: &str, query: &str) -> Vec<Value> {
+        let page = self.get(&format!("queues/{queue}/messages?{query}")).await;
+        page["messages"].as_array().unwrap().clone()
+    }
+
+    pub async fn end(self) {
+        self.stop.send_replace(true);
+        self.running.end().await;
+        self.serving.await.unwrap();
+    }
+}

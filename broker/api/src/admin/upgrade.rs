@@ -1,0 +1,72 @@
+//! `POST /api/v1/upgrade/finish`.
+
+use cmq_admin::EngineInfo;
+use cmq_net::http::Response;
+use cmq_service::Service;
+use cmq_service::upgrade::FinishError;
+use hyper::StatusCode;
+
+use super::error::{ApiError, json};
+
+/// Ends the time in which the brokers can be rolled back.
+pub(super) async fn finish(service: &Service) -> Result<Response, ApiError> {
+    match service.finish_upgrade().await {
+        Ok(version) => Ok(json(StatusCode::OK, &EngineInfo { version, waits_for: None })),
+        Err(FinishError::Service(error)) => Err(error.into()),
+        Err(error @ FinishError::MembersNotReady(_)) => {
+            Err(ApiError::new(StatusCode::CONFLICT, "members_not_ready", error.to_string()))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use cmq_engine::catalogue::Member;
+    use cmq_replication::driver::Config;
+    use cmq_service::Rules;
+    use cmq_service::testing::TestNode;
+    use serde_json::json;
+
+    use super::*;
+    use crate::admin::testing::{BY, Broker};
+
+    /// This program on a volume of engine version 1.
+    async fn upgraded(dir: &Path) -> TestNode {
+        let old = Config { engines: 1..=1, ..Config::standalone(3, (1, [7; 32])) };
+        TestNode::start_as(dir, old, Rules::default()).await.end().await;
+        TestNode::start_in(dir, 3, Rules::default()).await
+    }
+
+    #[tokio::test]
+    async fn all_shards_have_the_new_version_when_the_call_returns() {
+        let dir = tempfile::tempdir().unwrap();
+        let node = upgraded(dir.path()).await;
+        assert_eq!(node.service.engine().await.unwrap().0, 1);
+        finish(&node.service).await.unwrap();
+        assert!(node.handle.query(|driver| driver.has_reached_engine(2)).await.unwrap());
+        node.end().await;
+    }
+
+    #[tokio::test]
+    async fn an_unreachable_member_is_named_and_nothing_changes() {
+        let dir = tempfile::tempdir().unwrap();
+        let node = upgraded(dir.path()).await;
+        let member = |slot: u8| Member { slot, volume: slot.into(), address: "".into(), zone: "".into() };
+        node.service.order(vec![member(1), member(2)], None, None).await.unwrap();
+        let refused = finish(&node.service).await.unwrap_err();
+        assert_eq!((refused.status, refused.code), (StatusCode::CONFLICT, "members_not_ready"));
+        assert!(refused.message.starts_with("nodes [2] "), "{}", refused.message);
+        assert_eq!(node.service.engine().await.unwrap().0, 1);
+        node.end().await;
+    }
+
+    #[tokio::test]
+    async fn the_call_succeeds_where_no_upgrade_waits() {
+        let broker = Broker::start(1, true).await;
+        let response = broker.ask("POST", "/api/v1/upgrade/finish", BY).await;
+        assert_eq!(response, (200, json!({ "version": 2, "waitsFor": null })));
+        broker.end().await;
+    }
+}

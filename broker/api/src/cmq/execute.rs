@@ -1,0 +1,138 @@
+//! Calls to the service and back.
+
+use std::time::Duration;
+
+use cmq_base::answers::AnswerShare;
+use cmq_engine::attributes::{AttributesPatch, DeadLetterChange};
+use cmq_engine::catalogue::Labels;
+use cmq_engine::command::StaleHandle;
+use cmq_service::Service;
+use cmq_service::types::{IfInUse, ReceivedMessage, ServiceError};
+
+use super::answer::Outcome;
+use super::call::{Call, Page};
+use super::dead_letter::SOURCES_MAX;
+use super::error::Error;
+
+/// Does what a call asks.
+///
+/// # Errors
+/// What the service refuses, in the words of the protocol; no message within the waiting time is one of them.
+pub(super) async fn execute(
+    call: Call,
+    service: &Service,
+    share: &mut AnswerShare,
+) -> Result<Outcome, Error> {
+    if call.is_management() {
+        service.admit_management()?;
+    }
+    Ok(match call {
+        Call::CreateQueue { queue, attributes, dead_letter_queue } => {
+            let (service, labels) = (service.with_dead_letter_sources(SOURCES_MAX), Labels::default());
+            service.check_cmq_creation(&queue, dead_letter_queue.as_deref()).await?;
+            let id = service.create_queue(&queue, attributes, labels, dead_letter_queue.as_deref()).await?;
+            Outcome::QueueCreated(id)
+        }
+        Call::ListQueue { page: Page { search, offset, limit } } => {
+            Outcome::Queues(service.list_queues(&search, offset, limit).await?)
+        }
+        Call::GetQueueAttributes { queue } => Outcome::Queue(Box::new(service.describe_queue(&queue).await?)),
+        Call::SetQueueAttributes { queue, changes } => {
+            let service = service.with_dead_letter_sources(SOURCES_MAX);
+            if let DeadLetterChange::Bind { queue: target, .. } = &changes.dead_letter {
+                service.check_cmq_binding(&queue, target).await?;
+            }
+            let id = service.change_queue(&queue, changes.clone(), Vec::new()).await?;
+            Outcome::QueueChanged(id, Box::new(changes))
+        }
+        Call::UnbindDeadLetterQueue { queue } => {
+            let unbind = AttributesPatch { dead_letter: DeadLetterChange::Unbind, ..Default::default() };
+            service.change_queue(&queue, unbind, Vec::new()).await?;
+            Outcome::Done
+        }
+        Call::ListDeadLetterSourceQueues { queue, page: Page { search, offset, limit } } => {
+            Outcome::Queues(service.list_sources(&queue, &search, offset, limit).await?)
+        }
+        Call::ClearQueue { queue } => {
+            service.purge_queue(&queue).await?;
+            Outcome::Done
+        }
+        Call::RewindQueue { queue, start } => {
+            service.rewind_queue(&queue, start).await?;
+            Outcome::Done
+        }
+        Call::QueryQueueRoute { queue } => {
+            service.find(&queue).await?;
+            return Err(Error::no_route());
+        }
+        Call::DeleteQueue { queue } => {
+            service.delete_queue(&queue, IfInUse::Refuse).await?;
+            Outcome::Done
+        }
+        Call::SendMessage { queue, messages } => {
+            let ids = service.send(&queue, messages).await?;
+            Outcome::Sent(ids.into_iter().next().ok_or(Error::INTERNAL)?)
+        }
+        Call::BatchSendMessage { queue, messages } => {
+            Outcome::SentBatch(service.send(&queue, messages).await?)
+        }
+        Call::ReceiveMessage { queue, wait } => {
+            let message = receive(service, &queue, 1, wait, share).await?.into_iter().next();
+            Outcome::Received(message.ok_or(Error::NO_MESSAGE)?)
+        }
+        Call::BatchReceiveMessage { queue, max, wait } => {
+            Outcome::ReceivedBatch(receive(service, &queue, max, wait, share).await?)
+        }
+        Call::DeleteMessage { queue, handle } => {
+            service
+                .delete(&queue, &[&handle], StaleHandle::Refuse)
+                .await?
+                .into_iter()
+                .next()
+                .ok_or(Error::INTERNAL)??;
+            Outcome::Done
+        }
+        Call::BatchDeleteMessage { queue, handles } => delete_batch(service, &queue, handles).await?,
+        // Boxed, so that a long poll does not hold the memory of this future.
+        Call::Topic(call) => Box::pin(call.execute(service)).await?,
+    })
+}
+
+async fn receive(
+    service: &Service,
+    queue: &str,
+    max: usize,
+    wait: Option<Duration>,
+    share: &mut AnswerShare,
+) -> Result<Vec<ReceivedMessage>, Error> {
+    let messages = service.receive(queue, max, wait, None, share).await?;
+    if messages.is_empty() { Err(Error::NO_MESSAGE) } else { Ok(messages) }
+}
+
+async fn delete_batch(service: &Service, queue: &str, handles: Vec<String>) -> Result<Outcome, Error> {
+    let borrowed: Vec<&str> = handles.iter().map(String::as_str).collect();
+    let outcomes = service.delete(queue, &borrowed, StaleHandle::Refuse).await?;
+    let asked = handles.len();
+    if outcomes.len() != asked {
+        return Err(Error::INTERNAL);
+    }
+    let failures: Vec<(String, Error)> = handles
+        .into_iter()
+        .zip(outcomes)
+        .filter_map(|(handle, outcome)| outcome.err().map(|refusal| (handle, refusal.into())))
+        .collect();
+    Ok(match failures.len() {
+        0 => Outcome::Done,
+        failed if failed == asked => {
+            // Clients repeat a call by its own code, and not by those in its list.
+            let errors =
+                failures.iter().map(|(_, error)| error).filter(|error| error.code == Error::INTERNAL.code);
+            // Any other error would say that nothing was done.
+            if let Some(error) = errors.min_by_key(|error| **error != ServiceError::Unknown.into()) {
+                return Err(error.clone());
+            }
+            Outcome::NotDeleted { error: Error::DELETE_FAILED, failures }
+        }
+        _ => Outcome::NotDeleted { error: Error::DELETE_PARTLY_FAILED, failures },
+    })
+}

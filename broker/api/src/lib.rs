@@ -1,0 +1,22 @@
+//! The wire protocols: requests to typed calls, outcomes to bytes. No queue logic.
+
+pub mod admin;
+pub mod client;
+pub mod cmq;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub mod fuzzing;
+
+mod escape;
+mod pages;
+mod percent;
+mod route;
+#[cfg(test)]
+mod scope_tests;
+mod sns;
+mod sqs;
+#[cfg(test)]
+mod testing;
+
+#[doc(hidden)]
+pub use cmq_net::http;

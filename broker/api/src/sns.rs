@@ -1,0 +1,189 @@
+//! The SNS protocol: form parameters in, XML out. Signatures and the syntax of parameters are those of SQS.
+
+mod action;
+mod arn;
+mod delivery_policy;
+mod error;
+#[cfg(feature = "fuzzing")]
+pub(super) mod fuzzing;
+mod labels;
+mod page;
+mod parameters;
+mod permissions;
+mod publish;
+mod subscriptions;
+mod tags;
+mod topics;
+mod xml;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::http::request::Parts;
+use serde_json::Value;
+use uuid::Uuid;
+
+pub(super) use action::{Action, NAMES as ACTIONS};
+pub(super) use error::outcome_codes;
+
+use cmq_access::Access;
+use cmq_net::http::Response;
+use cmq_service::topics::Origin;
+use cmq_service::{Scope, Service};
+
+use super::sqs::names::Names;
+use super::sqs::signature::{self, Refused};
+use super::{pages, sqs};
+use error::{Code, Error};
+use parameters::Parameters;
+
+/// The service name in ARNs and in the credential scope of signatures.
+pub(super) const SERVICE: &str = "sns";
+/// The value of the parameter `Version`.
+pub(super) const VERSION: &str = "2010-03-31";
+
+/// A parsed and authenticated request, or the reason why it is refused.
+#[derive(Debug)]
+pub(super) struct Request {
+    id: u64,
+    /// Known even for a refused request, for the metrics.
+    action: Option<Action>,
+    call: Result<Call, Error>,
+}
+
+#[derive(Debug)]
+struct Call {
+    action: Action,
+    parameters: Parameters,
+    scope: Option<Arc<Scope>>,
+    names: Names,
+    trace: Option<Box<str>>,
+}
+
+/// What an action needs besides its parameters.
+struct Context {
+    /// Restricted to the scope of the caller's key.
+    service: Service,
+    /// How the caller addresses the broker, and hence what its ARNs look like.
+    origin: Origin,
+    /// The header `X-Amzn-Trace-Id`.
+    trace: Option<Box<str>>,
+}
+
+impl Request {
+    pub(super) fn read(
+        id: u64,
+        access: &Access,
+        head: &Parts,
+        is_tls: bool,
+        now_s: u64,
+        body: &[u8],
+    ) -> Self {
+        let query = head.uri.query().unwrap_or_default();
+        let mut parameters = match Parameters::parse(query, body) {
+            Ok(parameters) => parameters,
+            Err(error) => return Self { id, action: None, call: Err(error) },
+        };
+        let name = parameters.take("Action").unwrap_or_default();
+        let action = Action::named(&name);
+        let (method, path, headers) = (head.method.as_str(), head.uri.path(), &head.headers);
+        let signed = signature::Head { method, path, query, headers, now_s };
+        let call = authenticate(access, action, &signed, body).map_err(Error::from).and_then(|scope| {
+            Ok(Call {
+                action: action.ok_or_else(|| Error::unknown_action(&name))?,
+                parameters,
+                scope,
+                names: Names::new(headers, pages::host(head), is_tls, signature::region(headers, query)),
+                trace: sqs::trace(headers),
+            })
+        });
+        Self { id, action, call }
+    }
+
+    pub(super) fn brings_messages(&self) -> bool {
+        self.call.as_ref().is_ok_and(|call| call.action.is_publish())
+    }
+
+    pub(super) async fn serve(self, service: &Service) -> Answer {
+        let result = async { self.call?.serve(service).await }.await;
+        Answer::new(self.id, self.action, result)
+    }
+}
+
+/// Checks the signature, where the broker has access keys, and returns the scope of the key.
+fn authenticate(
+    access: &Access,
+    action: Option<Action>,
+    head: &signature::Head<'_>,
+    body: &[u8],
+) -> Result<Option<Arc<Scope>>, sqs::Error> {
+    let Some((keys, policy)) = access.keys() else { return Ok(None) };
+    let (key, signer) = match signature::verify_for(SERVICE, &keys, policy, head, body) {
+        // An endpoint has no key. The token in its `SubscribeURL` is its credential.
+        Err(Refused::MissingAuthenticationToken) if action == Some(Action::ConfirmSubscription) => {
+            return Ok(None);
+        }
+        verified => verified?,
+    };
+    if let Some(signed) = &signer.signed
+        && action.is_some_and(Action::is_replay_guarded)
+    {
+        access.first_time(signed, head.now_s).map_err(sqs::Error::repeated_call)?;
+    }
+    Ok(key.scope.clone())
+}
+
+impl Call {
+    async fn serve(self, service: &Service) -> Result<Value, Error> {
+        let service = self.scope.map_or_else(|| service.clone(), |scope| service.within(scope));
+        if self.action.is_management() {
+            service.admit_management()?;
+        }
+        let origin = self.names.in_account(service.account()).into_origin();
+        self.action.serve(&Context { service, origin, trace: self.trace }, self.parameters).await
+    }
+}
+
+/// A response, with its labels for the metrics.
+#[derive(Debug)]
+pub(super) struct Answer {
+    request_id: String,
+    error: Option<Code>,
+    pub(super) action: Option<Action>,
+    pub(super) body: Bytes,
+}
+
+impl Answer {
+    fn new(id: u64, action: Option<Action>, result: Result<Value, Error>) -> Self {
+        let request_id = Uuid::from_u128(id.into()).to_string();
+        let body = match &result {
+            Ok(result) => xml::response(action.map_or("", Action::name), &request_id, result),
+            Err(error) => xml::error_response(&request_id, error),
+        };
+        Self { request_id, error: result.err().map(|error| error.code), action, body: body.into() }
+    }
+
+    /// The response to a request that was not read, for a reason that all AWS protocols share.
+    pub(super) fn refusal(id: u64, error: sqs::Error) -> Self {
+        Self::new(id, None, Err(error.into()))
+    }
+
+    /// The number of the outcome in [`outcome_codes`].
+    pub(super) fn code(&self) -> u32 {
+        self.error.map_or(0, Code::number)
+    }
+
+    pub(super) fn response(self) -> Response {
+        let mut response = Response::new(Full::new(self.body));
+        *response.status_mut() = self.error.map(Code::status).unwrap_or_default();
+        let headers = response.headers_mut();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/xml"));
+        headers.insert("x-amzn-requestid", self.request_id.try_into().expect("a UUID is ASCII"));
+        response
+    }
+}
+
+#[cfg(test)]
+mod tests;

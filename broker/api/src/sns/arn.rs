@@ -1,0 +1,61 @@
+//! The ARNs of topics and subscriptions. As with queues, only the name counts: partition, region and account are ignored.
+
+use cmq_service::topics::{Subscription, SubscriptionKey};
+use uuid::Uuid;
+
+use super::{Context, Error, Parameters, SERVICE};
+
+/// A parsed `SubscriptionArn`.
+pub(super) struct SubscriptionArn {
+    pub(super) topic: String,
+    uuid: String,
+}
+
+impl SubscriptionArn {
+    pub(super) fn key(&self) -> SubscriptionKey<'_> {
+        SubscriptionKey::Uuid(&self.uuid)
+    }
+}
+
+impl Parameters {
+    /// The name of the topic whose ARN is in `parameter`.
+    pub(super) fn topic(&mut self, parameter: &str) -> Result<String, Error> {
+        resource(parameter, &self.required(parameter)?).map(str::to_owned)
+    }
+
+    pub(super) fn subscription(&mut self) -> Result<SubscriptionArn, Error> {
+        let arn = self.required("SubscriptionArn")?;
+        let parts = resource("SubscriptionArn", &arn)?.split_once(':');
+        let parts = parts.filter(|(_, uuid)| Uuid::try_parse(uuid).is_ok());
+        let (topic, uuid) = parts.ok_or_else(|| Error::invalid("SubscriptionId"))?;
+        Ok(SubscriptionArn { topic: topic.to_owned(), uuid: uuid.to_owned() })
+    }
+}
+
+impl Context {
+    pub(super) fn subscription_arn(&self, subscription: &Subscription) -> String {
+        format!("{}:{}", self.origin.topic_arn(&subscription.topic_name), subscription.uuid)
+    }
+
+    pub(super) fn queue_arn(&self, queue: &str) -> String {
+        self.service.account().arn("sqs", &self.origin.region, queue)
+    }
+
+    /// The ARN of the root user of an account.
+    pub(super) fn principal_arn(&self, account: &str) -> String {
+        format!("arn:{}:iam::{account}:root", cmq_service::account::partition(&self.origin.region))
+    }
+}
+
+/// The part of an ARN after the account.
+pub(super) fn resource<'a>(parameter: &str, arn: &'a str) -> Result<&'a str, Error> {
+    let elements: Vec<&str> = arn.splitn(6, ':').collect();
+    match elements[..] {
+        ["arn", _, SERVICE, _, _, resource] if !resource.is_empty() => Ok(resource),
+        [_, _, _, _, _, _] => Err(Error::invalid(parameter)),
+        _ => Err(Error::invalid(format_args!(
+            "{parameter} Reason: An ARN must have at least 6 elements, not {}",
+            elements.len()
+        ))),
+    }
+}

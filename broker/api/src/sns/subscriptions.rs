@@ -1,0 +1,132 @@
+//! The actions on subscriptions.
+
+pub(super) mod attributes;
+
+use cmq_engine::catalogue::Labels;
+use cmq_service::topics::{
+    Dialect, Format, HttpTarget, Subscribed, SubscriptionSettings, Target, TopicError,
+};
+use serde_json::{Value, json};
+
+use super::labels::ATTRIBUTES;
+use super::parameters::boolean;
+use super::{Context, Error, Parameters, arn, page};
+use crate::sqs::names::of_arn as queue_of_arn;
+
+pub(super) async fn subscribe(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    const RETURN_ARN: &str = "ReturnSubscriptionArn";
+    let (topic, given) = (parameters.topic("TopicArn")?, parameters.attributes()?);
+    let returns_arn =
+        parameters.optional(RETURN_ARN).map_or(Ok(false), |value| boolean(RETURN_ARN, &value))?;
+    let endpoint = parameters.take("Endpoint").unwrap_or_default();
+    let target = target(&topic, &parameters.required("Protocol")?, &endpoint)?;
+    let is_queue = matches!(target, Target::Queue(_));
+    let mut settings = SubscriptionSettings {
+        format: Format::Sns,
+        is_pending: !is_queue,
+        ..SubscriptionSettings::new(Dialect::Sns, context.origin.clone(), target)
+    };
+    let mut labels = Labels::default();
+    ATTRIBUTES.set(&mut labels, "Endpoint", is_queue.then_some(&endpoint));
+    attributes::Editor { topic: &topic, settings: &mut settings, labels: &mut labels }.set_all(&given)?;
+
+    let Subscribed { subscription, is_new } =
+        context.service.subscribe(&topic, None, settings, labels).await?;
+    if !is_new && !attributes::are_in_force(&subscription, &given) {
+        return Err(Error::invalid(
+            "Attributes Reason: Subscription already exists with different attributes",
+        ));
+    }
+    if subscription.settings.is_pending && !returns_arn {
+        return Ok(json!({"SubscriptionArn": "pending confirmation"}));
+    }
+    Ok(json!({"SubscriptionArn": context.subscription_arn(&subscription)}))
+}
+
+fn target(topic: &str, protocol: &str, endpoint: &str) -> Result<Target, Error> {
+    match protocol.to_ascii_lowercase().as_str() {
+        "sqs" => match queue_of_arn(endpoint) {
+            None => Err(Error::invalid("SQS endpoint ARN")),
+            // SNS does repeat the prefix here.
+            Some(queue) if is_fifo(queue) && !is_fifo(topic) => Err(Error::invalid(
+                "Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS topics",
+            )),
+            Some(queue) => Ok(Target::Queue(queue.to_owned())),
+        },
+        scheme @ ("http" | "https") if endpoint.starts_with(&format!("{scheme}://")) => {
+            Ok(Target::Http(HttpTarget { url: endpoint.to_owned(), ..HttpTarget::default() }))
+        }
+        "http" | "https" => Err(Error::invalid("Endpoint must match the specified protocol")),
+        "sms" | "email" | "email-json" | "application" | "lambda" | "firehose" => {
+            Err(Error::unsupported_target(format_args!("Protocol {protocol}")))
+        }
+        _ => {
+            Err(Error::invalid(format_args!("Amazon SNS does not support this protocol string: {protocol}")))
+        }
+    }
+}
+
+fn is_fifo(name: &str) -> bool {
+    name.ends_with(".fifo")
+}
+
+pub(super) async fn confirm(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    let (topic_arn, token) = (parameters.required("TopicArn")?, parameters.required("Token")?);
+    match context.service.confirm_subscription(arn::resource("TopicArn", &topic_arn)?, &token).await {
+        // An unsigned request names its region only in this ARN.
+        Ok(subscription) => Ok(json!({"SubscriptionArn": format!("{topic_arn}:{}", subscription.uuid)})),
+        // The caller may have no key, and must not learn which topics exist.
+        Err(TopicError::TopicMissing(_)) => Err(TopicError::TokenInvalid.into()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+pub(super) async fn unsubscribe(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    let arn = parameters.subscription()?;
+    match context.service.unsubscribe(&arn.topic, arn.key()).await {
+        Ok(()) | Err(TopicError::TopicMissing(_) | TopicError::SubscriptionMissing) => Ok(Value::Null),
+        Err(error) => Err(error.into()),
+    }
+}
+
+pub(super) async fn list_all(context: &Context, parameters: Parameters) -> Result<Value, Error> {
+    list(context, None, parameters).await
+}
+
+pub(super) async fn list_by_topic(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    list(context, Some(&parameters.topic("TopicArn")?), parameters).await
+}
+
+async fn list(context: &Context, topic: Option<&str>, mut parameters: Parameters) -> Result<Value, Error> {
+    let all = context.service.subscriptions(topic).await?;
+    let (page, next_token) =
+        page::select(&all, |one| vec![one.topic_name.clone(), one.name.clone()], &mut parameters)?;
+    let rows = page.iter().map(|subscription| {
+        let mut row = attributes::summary(context, subscription);
+        if subscription.settings.is_pending {
+            row["SubscriptionArn"] = "PendingConfirmation".into();
+        }
+        row
+    });
+    Ok(json!({"Subscriptions": rows.collect::<Value>(), "NextToken": next_token}))
+}
+
+pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    let (service, arn) = (&context.service, parameters.subscription()?);
+    match tokio::try_join!(service.topic(&arn.topic), service.subscription(&arn.topic, arn.key())) {
+        Ok((topic, subscription)) => {
+            Ok(json!({"Attributes": attributes::show(context, &topic, &subscription)}))
+        }
+        Err(TopicError::TopicMissing(_)) => Err(TopicError::SubscriptionMissing.into()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+pub(super) async fn set_attribute(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    let (arn, name) = (parameters.subscription()?, parameters.required("AttributeName")?);
+    let value = parameters.take("AttributeValue").unwrap_or_default();
+    let update = context.service.update_subscription(&arn.topic, arn.key(), |settings, labels| {
+        attributes::Editor { topic: &arn.topic, settings, labels }.set(&name, &value)
+    });
+    update.await.map(|()| Value::Null)
+}

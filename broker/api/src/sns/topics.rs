@@ -1,0 +1,94 @@
+//! The actions on topics.
+
+pub(super) mod attributes;
+
+use cmq_admin::DeduplicationScope;
+use cmq_engine::catalogue::Labels;
+use cmq_service::topics::{IfSubscribed, Topic, TopicError, TopicSettings};
+use serde_json::{Value, json};
+
+use super::labels::TAGS;
+use super::parameters::{Attributes, boolean};
+use super::{Context, Error, Parameters, page, tags};
+use crate::sqs::value::is_word;
+
+const NAME_CHARS_MAX: usize = 256;
+
+pub(super) async fn create(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    if parameters.optional("DataProtectionPolicy").is_some() {
+        return Err(Error::invalid("DataProtectionPolicy is not supported; leave it out"));
+    }
+    let (name, mut given) = (parameters.take("Name").unwrap_or_default(), parameters.attributes()?);
+    let is_fifo = given.remove("FifoTopic").map_or(Ok(false), |value| boolean("FifoTopic", &value))?;
+    let stem = name.strip_suffix(if is_fifo { ".fifo" } else { "" });
+    if name.len() > NAME_CHARS_MAX || !stem.is_some_and(|stem| is_word(stem, NAME_CHARS_MAX)) {
+        return Err(Error::invalid("Topic Name"));
+    }
+    let tags = tags::read(&mut parameters)?;
+    let mut settings =
+        TopicSettings { fifo: is_fifo.then_some(DeduplicationScope::Queue), ..TopicSettings::default() };
+    let mut labels = tags.clone();
+    attributes::set_all(&given, &mut settings, &mut labels)?;
+    match context.service.create_topic(&name, settings, labels).await {
+        Ok(_) => {}
+        Err(TopicError::TopicExists(_)) => {
+            check_same(context, &*context.service.topic(&name).await?, &given, &tags)?
+        }
+        Err(error) => return Err(error.into()),
+    }
+    Ok(json!({"TopicArn": context.origin.topic_arn(&name)}))
+}
+
+/// `CreateTopic` is idempotent. A declared topic has no tags, and the frameworks that always send some must still start.
+fn check_same(context: &Context, topic: &Topic, given: &Attributes, tags: &Labels) -> Result<(), Error> {
+    if !attributes::are_in_force(context, topic, given) {
+        return Err(Error::invalid("Attributes Reason: Topic already exists with different attributes"));
+    }
+    if topic.owner.is_none()
+        && TAGS.iter(tags).any(|(key, value)| TAGS.get(&topic.labels, key) != Some(value))
+    {
+        return Err(Error::invalid("Tags Reason: Topic already exists with different tags"));
+    }
+    Ok(())
+}
+
+pub(super) async fn delete(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    match context.service.delete_topic(&parameters.topic("TopicArn")?, IfSubscribed::Unsubscribe).await {
+        Ok(()) | Err(TopicError::TopicMissing(_)) => Ok(Value::Null),
+        Err(error) => Err(error.into()),
+    }
+}
+
+pub(super) async fn list(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    let topics = context.service.topics().await?;
+    let (page, next_token) = page::select(&topics, |topic| vec![topic.name.clone()], &mut parameters)?;
+    let page: Value =
+        page.iter().map(|topic| json!({"TopicArn": context.origin.topic_arn(&topic.name)})).collect();
+    Ok(json!({"Topics": page, "NextToken": next_token}))
+}
+
+pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    let name = parameters.topic("TopicArn")?;
+    let (topic, subscriptions) =
+        tokio::try_join!(context.service.topic(&name), context.service.subscriptions(Some(&name)))?;
+    Ok(json!({"Attributes": attributes::show(context, &topic, &subscriptions)}))
+}
+
+pub(super) async fn set_attribute(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
+    let (topic, name) = (parameters.topic("TopicArn")?, parameters.required("AttributeName")?);
+    let value = parameters.take("AttributeValue").unwrap_or_default();
+    context
+        .service
+        .update_topic(&topic, |settings, labels| attributes::set(&name, &value, settings, labels))
+        .await?;
+    Ok(Value::Null)
+}
+
+/// No topic has such a policy, since none can be set.
+pub(super) async fn get_data_protection_policy(
+    context: &Context,
+    mut parameters: Parameters,
+) -> Result<Value, Error> {
+    context.service.topic(&parameters.topic("ResourceArn")?).await?;
+    Ok(json!({}))
+}

@@ -1,0 +1,139 @@
+//! The attributes of a topic, mapped to its settings and labels.
+
+use std::sync::Arc;
+
+use cmq_admin::DeduplicationScope;
+use cmq_engine::attributes::MAX_MESSAGE_BYTES;
+use cmq_engine::catalogue::Labels;
+use cmq_service::topics::{Subscription, Topic, TopicSettings};
+use serde_json::{Map, Value, json};
+
+use crate::sns::labels::ATTRIBUTES;
+use crate::sns::parameters::{self, Attributes, boolean, is_equivalent};
+use crate::sns::{Context, Error, delivery_policy, permissions};
+
+pub(super) fn set_all(
+    given: &Attributes,
+    settings: &mut TopicSettings,
+    labels: &mut Labels,
+) -> Result<(), Error> {
+    given
+        .iter()
+        .try_for_each(|(name, value)| set(name, value, settings, labels))
+        .map_err(Error::among_attributes)
+}
+
+/// Sets one attribute. An empty value removes it.
+pub(in crate::sns) fn set(
+    name: &str,
+    value: &str,
+    settings: &mut TopicSettings,
+    labels: &mut Labels,
+) -> Result<(), Error> {
+    let fifo_only = || Error::invalid(format_args!("{name}: Only valid for FIFO topics"));
+    match name {
+        "ContentBasedDeduplication" => {
+            settings.content_based_deduplication = boolean(name, value)?;
+            return if settings.content_based_deduplication && settings.fifo.is_none() {
+                Err(fifo_only())
+            } else {
+                Ok(())
+            };
+        }
+        "ArchivePolicy" => return refuse_archive(name, value),
+        "FifoThroughputScope" => {
+            *settings.fifo.as_mut().ok_or_else(fifo_only)? = match value {
+                "" | "Topic" => DeduplicationScope::Queue,
+                "MessageGroup" => DeduplicationScope::MessageGroup,
+                _ => return Err(Error::invalid_value(name, value, "Must be Topic or MessageGroup.")),
+            };
+        }
+        "MaximumMessageSize" if value.is_empty() => {
+            settings.max_message_bytes = TopicSettings::default().max_message_bytes
+        }
+        "MaximumMessageSize" => {
+            let (least, most) = MAX_MESSAGE_BYTES.into_inner();
+            let bytes = value.parse().ok().filter(|bytes| MAX_MESSAGE_BYTES.contains(bytes));
+            settings.max_message_bytes = bytes
+                .ok_or_else(|| Error::invalid_value(name, value, &format!("Must be {least} to {most}.")))?;
+        }
+        "SignatureVersion" if matches!(value, "" | "1" | "2") => {
+            settings.signs_for_queues = !value.is_empty()
+        }
+        "SignatureVersion" => return Err(Error::invalid_value(name, value, "Must be 1 or 2.")),
+        "DeliveryPolicy" => delivery_policy::set_on_topic(value, settings)?,
+        "Policy" => _ = parameters::json::<Map<String, Value>>(name, value)?,
+        _ if has_no_effect(name) => {}
+        _ => return Err(Error::invalid("AttributeName")),
+    }
+    ATTRIBUTES.set(labels, name, (!value.is_empty()).then_some(value));
+    Ok(())
+}
+
+/// Accepts only the value of `ArchivePolicy` or `ReplayPolicy` that turns it off.
+pub(in crate::sns) fn refuse_archive(name: &str, value: &str) -> Result<(), Error> {
+    if parameters::json::<Map<String, Value>>(name, value)?.is_empty() {
+        return Ok(());
+    }
+    Err(Error::invalid(format_args!(
+        "{name}: topics have no archive; to receive messages again, subscribe a standard queue and rewind it"
+    )))
+}
+
+/// Whether an attribute configures something that exists only in AWS.
+fn has_no_effect(name: &str) -> bool {
+    let targets = ["HTTP", "SQS", "Lambda", "Firehose", "Application"];
+    let feedback = targets.iter().find_map(|target| name.strip_prefix(target));
+    matches!(name, "DisplayName" | "KmsMasterKeyId" | "Policy" | "TracingConfig")
+        || matches!(
+            feedback,
+            Some("SuccessFeedbackRoleArn" | "SuccessFeedbackSampleRate" | "FailureFeedbackRoleArn")
+        )
+}
+
+/// Whether `topic` already has each of the `given` attributes, explicitly or by default.
+pub(super) fn are_in_force(context: &Context, topic: &Topic, given: &Attributes) -> bool {
+    given.iter().all(|(name, value)| {
+        let stored = ATTRIBUTES.get(&topic.labels, name);
+        match name.as_str() {
+            // A declaration cannot state these.
+            _ if has_no_effect(name) && topic.owner.is_some() => true,
+            "Policy" => is_equivalent(&permissions::policy(context, &topic.name, &topic.labels), value),
+            "SignatureVersion" => stored.unwrap_or("1") == value,
+            "TracingConfig" => stored.unwrap_or("PassThrough") == value,
+            _ if has_no_effect(name) => stored.unwrap_or_default() == value,
+            _ => {
+                let mut settings = topic.settings.clone();
+                set(name, value, &mut settings, &mut Labels::default()).is_ok() && settings == topic.settings
+            }
+        }
+    })
+}
+
+pub(super) fn show(context: &Context, topic: &Topic, subscriptions: &[Arc<Subscription>]) -> Value {
+    let Topic { name, settings, labels, .. } = topic;
+    let pending = subscriptions.iter().filter(|subscription| subscription.settings.is_pending).count();
+    let mut shown = json!({
+        "TopicArn": context.origin.topic_arn(name),
+        "Owner": context.origin.account,
+        "DisplayName": "",
+        "Policy": permissions::policy(context, name, labels),
+        "EffectiveDeliveryPolicy": delivery_policy::effective_of_topic(settings),
+        "SubscriptionsConfirmed": subscriptions.len() - pending,
+        "SubscriptionsPending": pending,
+        "SubscriptionsDeleted": 0,
+        "FifoTopic": settings.fifo.map(|_| true),
+        "ContentBasedDeduplication": settings.fifo.map(|_| settings.content_based_deduplication),
+        "FifoThroughputScope": (settings.fifo == Some(DeduplicationScope::MessageGroup)).then_some("MessageGroup"),
+    });
+    for (name, value) in ATTRIBUTES.iter(labels) {
+        shown[name] = value.into();
+    }
+    // CMQ calls and declarations change the size limit without updating its label.
+    if shown["MaximumMessageSize"].is_string()
+        || settings.max_message_bytes != TopicSettings::default().max_message_bytes
+    {
+        shown["MaximumMessageSize"] = settings.max_message_bytes.into();
+    }
+    shown
+}

@@ -1,0 +1,341 @@
+//! The SQS protocol: AWS JSON 1.0, which SDKs speak since late 2023, and Query, which older ones do. Both are read into the same
+//! calls.
+
+mod action;
+mod attributes;
+mod batch;
+mod delete;
+mod digest;
+mod error;
+mod extra;
+mod few;
+mod follow;
+pub(super) mod form;
+#[cfg(feature = "fuzzing")]
+pub(super) mod fuzzing;
+pub(super) mod identity;
+pub(super) mod message;
+mod move_tasks;
+pub(super) mod names;
+mod permissions;
+pub(super) mod query;
+mod query_json;
+mod queues;
+mod receive;
+mod redrive;
+mod send;
+pub(super) mod signature;
+mod tags;
+pub(super) mod value;
+mod visibility;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cmq_engine::catalogue::QueueEntry;
+use http_body_util::Full;
+use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use hyper::http::request::Parts;
+use serde::Serialize;
+use serde_json::Value;
+use uuid::Uuid;
+
+pub(crate) use action::{Action, NAMES as ACTIONS};
+pub(crate) use error::{Error, Kind, outcome_codes};
+pub(super) use names::{last_in_path, of_path as queue_of_path};
+pub(super) use signature::name_host;
+
+use cmq_access::Access;
+use cmq_base::answers::AnswerShare;
+use cmq_net::http::Response;
+use cmq_service::{Scope, Service};
+
+use super::pages;
+use action::Call;
+use names::Names;
+
+pub(super) const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
+const TRACE: HeaderName = HeaderName::from_static("x-amzn-trace-id");
+/// Bytes of a trace header that a message takes with it.
+const TRACE_BYTES_MAX: usize = 1_024;
+
+/// In which form a request and its answer are written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Form {
+    Json,
+    Query,
+    /// A Query request that asks for its response in JSON.
+    QueryJson,
+}
+
+/// What every answer begins with.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Asked {
+    pub(crate) form: Form,
+    /// The number that the answer names the request by.
+    pub(crate) id: u64,
+}
+
+/// A request that was read, whether it can be served or not.
+#[derive(Debug)]
+pub(crate) struct Request {
+    asked: Asked,
+    action: Option<Action>,
+    client: Client,
+    /// Of the key that signed it.
+    scope: Option<Arc<Scope>>,
+    call: Result<Call, Error>,
+}
+
+/// What a call needs to know of the one who makes it.
+#[derive(Debug)]
+struct Client {
+    names: Names,
+    /// Id of the key that signed the request.
+    key: Option<Box<str>>,
+    /// What the request is a part of, as its sender traces it.
+    trace: Option<Box<str>>,
+    /// The queue that a call without `QueueUrl` means.
+    queue_in_path: Option<Box<str>>,
+}
+
+/// What serves a call.
+struct Context<'a> {
+    service: &'a Service,
+    form: Form,
+    client: Client,
+    /// Memory for an answer with messages.
+    share: &'a mut AnswerShare,
+}
+
+impl Context<'_> {
+    /// The queue that a call names by its URL.
+    ///
+    /// # Errors
+    /// It names none, there is none of this name, or the broker cannot take the call now.
+    async fn queue(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
+        Ok(self.service.find(queue_name(url.or(self.client.queue_in_path.as_deref()))?).await?)
+    }
+
+    /// As [`Context::queue`], with every change that was answered before, by whichever broker.
+    async fn latest_queue(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
+        Ok(self.service.find_latest(queue_name(url.or(self.client.queue_in_path.as_deref()))?).await?)
+    }
+}
+
+fn queue_name(url: Option<&str>) -> Result<&str, Error> {
+    /// A long poll keeps its URL.
+    const URL_BYTES_MAX: usize = 2_048;
+    let url = url.ok_or_else(|| Error::lacking("QueueUrl"))?;
+    if url.len() > URL_BYTES_MAX {
+        return Err(Error::invalid_parameter(format!("QueueUrl has more than {URL_BYTES_MAX} bytes.")));
+    }
+    Ok(names::of_url(url))
+}
+
+/// The answer to a request, with what the metrics say of it.
+#[derive(Debug)]
+pub(crate) struct Answer {
+    asked: Asked,
+    /// None where the request named no action of the protocol.
+    pub(crate) action: Option<Action>,
+    /// As in [`outcome_codes`].
+    pub(crate) code: u32,
+    pub(crate) error: Option<Error>,
+    pub(crate) body: Bytes,
+}
+
+impl Request {
+    /// Reads a request: who calls, what is asked.
+    pub(crate) fn read(
+        asked: Asked,
+        access: &Access,
+        head: &Parts,
+        is_tls: bool,
+        now_s: u64,
+        body: &[u8],
+    ) -> Self {
+        let region = signature::region(&head.headers, head.uri.query().unwrap_or_default());
+        let names = Names::new(&head.headers, pages::host(head), is_tls, region);
+        let trace = trace(&head.headers);
+        let queue_in_path = names::last_in_path(head.uri.path()).map(Into::into);
+        let client = Client { names, key: None, trace, queue_in_path };
+        let asked = Asked { form: asked.form.of_request(head, body), ..asked };
+        let mut request = Self { asked, action: None, client, scope: None, call: Err(Error::internal()) };
+        request.call = request.read_call(access, head, now_s, body);
+        request
+    }
+
+    fn read_call(&mut self, access: &Access, head: &Parts, now_s: u64, body: &[u8]) -> Result<Call, Error> {
+        let mut parameters = match self.asked.form {
+            Form::Json => None,
+            Form::Query | Form::QueryJson => Some(query::read(head.uri.query().unwrap_or_default(), body)?),
+        };
+        let action = parameters.as_mut().and_then(|parameters| parameters.remove("Action"));
+        let name = action.as_ref().and_then(Value::as_str).unwrap_or_else(|| form::action_in_head(head));
+        // Metrics count a call under its action even when it is not allowed.
+        self.action = Action::named(name);
+        if let Some((keys, policy)) = access.keys() {
+            let signed = signature::Head {
+                method: head.method.as_str(),
+                path: head.uri.path(),
+                query: head.uri.query().unwrap_or_default(),
+                headers: &head.headers,
+                now_s,
+            };
+            let (key, signer) = match name {
+                identity::ACTION => signature::verify_for(identity::SERVICE, &keys, policy, &signed, body),
+                _ => signature::verify(&keys, policy, &signed, body),
+            }?;
+            self.scope.clone_from(&key.scope);
+            self.client.key = Some(signer.key_id.into());
+            if let Some(signed) = &signer.signed
+                && self.action.is_some_and(Action::counts_once)
+            {
+                access.first_time(signed, now_s).map_err(Error::repeated_call)?;
+            }
+        }
+        if name == identity::ACTION {
+            return Ok(Call::GetCallerIdentity);
+        }
+        let is_at_queue = names::of_path(head.uri.path()).is_some();
+        if name.is_empty() {
+            let error = Error::lacking("Action");
+            return Err(if is_at_queue { Error { kind: Kind::UnknownOperation, ..error } } else { error });
+        }
+        let action = self.action.ok_or_else(|| Error::unknown_action(name))?;
+        let Some(parameters) = parameters else {
+            // Some clients send no body where there is nothing to say.
+            let body = if body.is_empty() { b"{}" } else { body };
+            return Call::read(action, &mut serde_json::Deserializer::from_slice(body));
+        };
+        if is_at_queue && matches!(action, Action::CreateQueue | Action::ListQueues) {
+            return Err(Error::unknown_action(name));
+        }
+        Call::read(action, Value::Object(parameters))
+    }
+
+    /// Whether it asks for messages.
+    pub(crate) fn is_receive(&self) -> bool {
+        matches!(self.call, Ok(Call::ReceiveMessage(_)))
+    }
+
+    /// Whether it sends messages.
+    pub(crate) fn brings_messages(&self) -> bool {
+        matches!(self.call, Ok(Call::SendMessage(_) | Call::SendMessageBatch(_)))
+    }
+
+    /// Does what is asked and writes the answer. `share` has the memory for one with messages then.
+    pub(crate) async fn serve(self, service: &Service, share: &mut AnswerShare) -> Answer {
+        let Self { asked, action, client, scope, call } = self;
+        let client = Client { names: client.names.in_account(service.account()), ..client };
+        let scoped = scope.map(|scope| service.within(scope));
+        let service = scoped.as_ref().unwrap_or(service);
+        // What may not be done costs others nothing.
+        let call = call.and_then(|call| {
+            if action.is_some_and(Action::is_management) {
+                service.admit_management()?;
+            }
+            Ok(call)
+        });
+        let outcome = match call {
+            Ok(call) => call.serve(asked, &mut Context { service, form: asked.form, client, share }).await,
+            Err(error) => Err(error),
+        };
+        match outcome {
+            Ok(body) => Answer { asked, action, code: 0, error: None, body },
+            Err(error) => Answer { action, ..refuse(asked, error) },
+        }
+    }
+}
+
+/// The answer to a request that is not done.
+pub(crate) fn refuse(asked: Asked, error: Error) -> Answer {
+    let body = match asked.form {
+        Form::Query => query::refusal(&number_as_uuid(asked.id), &error),
+        Form::QueryJson => json(&query_json::refusal(&number_as_uuid(asked.id), &error)),
+        Form::Json => {
+            #[derive(Serialize)]
+            struct Refusal<'a> {
+                #[serde(rename = "__type")]
+                shape: String,
+                message: &'a str,
+            }
+            let shape = format!("com.amazonaws.sqs#{}", error.row().shape);
+            json(&Refusal { shape, message: &error.text })
+        }
+    };
+    Answer { asked, action: None, code: error.code(), error: Some(error), body: body.into() }
+}
+
+impl Asked {
+    /// Writes the result of an action; one without any serializes as null.
+    fn write(self, action: &str, result: &impl Serialize) -> Bytes {
+        let tree = || serde_json::to_value(result).expect("every key is text");
+        let body = match self.form {
+            Form::Json => json(result),
+            Form::Query => query::answer(action, &number_as_uuid(self.id), &tree()),
+            Form::QueryJson => json(&query_json::response(action, &number_as_uuid(self.id), tree())),
+        };
+        if body == b"null" { Bytes::new() } else { body.into() }
+    }
+}
+
+impl Answer {
+    pub(crate) fn form(&self) -> Form {
+        self.asked.form
+    }
+
+    /// The answer as HTTP has it.
+    pub(crate) fn response(self) -> Response {
+        const REQUEST_ID: HeaderName = HeaderName::from_static("x-amzn-requestid");
+        const QUERY_ERROR: HeaderName = HeaderName::from_static("x-amzn-query-error");
+        let Self { asked, error, body, .. } = self;
+        let mut response = Response::new(Full::new(body));
+        let headers = response.headers_mut();
+        headers.insert(
+            CONTENT_TYPE,
+            HeaderValue::from_static(match asked.form {
+                Form::Json => "application/x-amz-json-1.0",
+                Form::Query => "text/xml",
+                Form::QueryJson => "application/json",
+            }),
+        );
+        let header = |text: &str| HeaderValue::from_str(text).expect("ids and codes are plain ASCII");
+        headers.insert(REQUEST_ID, header(&number_as_uuid(asked.id)));
+        if let Some(error) = &error {
+            // Clients match on this code; some fail to read an error without it.
+            let fault = if error.is_callers() { "Sender" } else { "Receiver" };
+            headers.insert(QUERY_ERROR, header(&format!("{};{fault}", error.row().code)));
+            *response.status_mut() = error.row().status;
+        }
+        response
+    }
+}
+
+fn json(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("memory takes every write, and every key is text")
+}
+
+/// A number in the form of a UUID, as clients expect it.
+fn number_as_uuid(id: u64) -> String {
+    Uuid::from_u128(id.into()).to_string()
+}
+
+/// The trace header that messages of this request carry along.
+pub(super) fn trace(headers: &HeaderMap) -> Option<Box<str>> {
+    text(headers, &TRACE).filter(|trace| trace.len() <= TRACE_BYTES_MAX).map(Into::into)
+}
+
+fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
+    headers.get(name).and_then(|value| value.to_str().ok())
+}
+
+#[cfg(test)]
+mod conformance_tests;
+
+#[cfg(test)]
+mod delay_tests;
+
+#[cfg(test)]
+mod follow_tests;

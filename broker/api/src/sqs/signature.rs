@@ -1,0 +1,216 @@
+//! AWS Signature Version 4 of SQS calls, in a header or in the parameters of a presigned URL.
+//!
+//! As with CMQ, a call with an unknown key id or from another time is not hashed at all.
+//!
+//! These signatures have a time in seconds and no nonce. A client that signs nothing else, such as boto3, sends the
+//! same signature when it sends the same message twice in a second, or tries again that soon, and both calls count. So
+//! who records such a call can repeat it until its time is over, and only TLS protects against that. The SDKs for Go,
+//! Java and JavaScript also sign an id of the call and the number of the attempt: theirs can be guarded, see
+//! [`Signer::signed`].
+//!
+//! A session token (`X-Amz-Security-Token`) has no meaning. Elsewhere it proves that a key which was lent is still good.
+//! Here no key is lent, and who has a token without the secret still cannot sign.
+
+mod canonical;
+mod claim;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
+#[cfg(any(test, feature = "fuzzing"))]
+mod vectors;
+
+use cmq_access::{Key, Keys, Policy, Secret, Signed};
+use hmac::{Hmac, Mac};
+use hyper::HeaderMap;
+use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
+use hyper::http::request::Parts;
+use subtle::ConstantTimeEq;
+
+use super::names::forwarded_prefix;
+use canonical::hex;
+use claim::{ALGORITHM, Claim, Credential, SERVICE, TERMINATOR};
+
+/// Seconds that a presigned URL may be good for at most.
+pub(crate) const EXPIRES_SECONDS_MAX: u64 = 604_800;
+
+/// What of a request's head is signed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Head<'a> {
+    pub(crate) method: &'a str,
+    /// As it came, with its escapes.
+    pub(crate) path: &'a str,
+    /// What follows the question mark, as it came; empty for none.
+    pub(crate) query: &'a str,
+    /// With `host`: see [`name_host`].
+    pub(crate) headers: &'a HeaderMap,
+    /// When it came, in Unix seconds.
+    pub(crate) now_s: u64,
+}
+
+/// Who signed a call.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Signer {
+    /// The id of the access key.
+    pub(crate) key_id: String,
+    /// The region that the call was signed for: letters, digits, `-` and `_`.
+    pub(crate) region: String,
+    /// The call for [`Access::first_time`](cmq_access::Access::first_time). None where an equal call has the same
+    /// signature, and must count too.
+    pub(crate) signed: Option<Signed>,
+}
+
+/// Why a call is not taken for that of a known key.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Refused {
+    /// There is no signature of this kind.
+    #[error(
+        "the request is not signed; sign it with AWS Signature Version 4 and an access key of this broker"
+    )]
+    MissingAuthenticationToken,
+    /// A part of the signature is lacking or malformed, or it leaves out what it must cover.
+    #[error("{part} is missing or wrong; it must be {due}")]
+    IncompleteSignature {
+        /// Its name.
+        part: &'static str,
+        /// What is allowed.
+        due: &'static str,
+    },
+    /// No key has this id.
+    #[error(
+        "this broker does not know the access key id; check the id, or add the key to the broker's access keys"
+    )]
+    InvalidClientTokenId,
+    /// It was signed at another time. All in Unix seconds.
+    #[error(
+        "the signature is good from {from_s} to {to_s}, and the broker's clock says {now_s} (Unix seconds); sign the \
+         request again, and check the clock of the client"
+    )]
+    RequestExpired {
+        /// The first second in which it counts.
+        from_s: u64,
+        /// The last one.
+        to_s: u64,
+        /// The broker's clock.
+        now_s: u64,
+    },
+    /// Another secret signed it, or it was changed on its way.
+    #[error(
+        "the signature is not right; check the secret key, and that no proxy changes the method, the host, the path or a \
+         signed header"
+    )]
+    SignatureDoesNotMatch,
+}
+
+/// Checks that a known key signed the request, and when. `body` is the whole body.
+///
+/// # Errors
+/// See [`Refused`].
+pub(crate) fn verify<'a>(
+    keys: &'a Keys,
+    policy: &Policy,
+    head: &Head<'_>,
+    body: &[u8],
+) -> Result<(&'a Key, Signer), Refused> {
+    verify_for(SERVICE, keys, policy, head, body)
+}
+
+/// As [`verify`], for a request to another AWS service, such as `sts`.
+pub(crate) fn verify_for<'a>(
+    service: &str,
+    keys: &'a Keys,
+    policy: &Policy,
+    head: &Head<'_>,
+    body: &[u8],
+) -> Result<(&'a Key, Signer), Refused> {
+    let claim = Claim::read(head)?;
+    let credential = claim.credential(service)?;
+    let key = keys.find(credential.key_id).ok_or(Refused::InvalidClientTokenId)?;
+    claim.check_time(policy.clock_skew_seconds, head.now_s)?;
+    let due = matching_signature(&key.secret, &claim, &credential, head, body)?;
+    let signer = Signer {
+        key_id: credential.key_id.to_owned(),
+        region: credential.region.to_owned(),
+        signed: claim.is_of_one_attempt().then(|| Signed {
+            key: key.tag,
+            signature: due.first_chunk().map_or(0, |first| u64::from_le_bytes(*first)),
+            timestamp_s: claim.signed_at_s,
+        }),
+    };
+    Ok((key, signer))
+}
+
+/// The claimed signature, if it is right for one of the ways in which the client may have seen the request.
+fn matching_signature(
+    secret: &Secret,
+    claim: &Claim<'_>,
+    credential: &Credential<'_>,
+    head: &Head<'_>,
+    body: &[u8],
+) -> Result<[u8; 32], Refused> {
+    let body_hash = canonical::body_hash(head, body)?;
+    // Some presigners leave the body out. A GET has none that could be changed.
+    let unsigned = (claim.is_presigned && head.method == "GET" && body.is_empty())
+        .then_some(b"UNSIGNED-PAYLOAD".as_slice());
+    // A proxy may have stripped its prefix from the path that was signed.
+    let prefix = forwarded_prefix(head.headers);
+    let prefixed = prefix.map(|prefix| format!("{prefix}{}", head.path));
+    for path in
+        [Some(head.path), prefixed.as_deref(), prefix.filter(|_| head.path == "/")].into_iter().flatten()
+    {
+        for payload in [body_hash.as_slice()].into_iter().chain(unsigned) {
+            let request = canonical::hash(&Head { path, ..*head }, claim, payload)?;
+            let due = sign(secret, credential, &claim.stamp, &request);
+            if bool::from(hex(&due).ct_eq(claim.signature.as_bytes())) {
+                return Ok(due);
+            }
+        }
+    }
+    Err(Refused::SignatureDoesNotMatch)
+}
+
+/// The region that a request says it is signed for, unchecked. None where it says none, or no name of a region.
+pub(crate) fn region<'a>(headers: &'a HeaderMap, query: &'a str) -> Option<&'a str> {
+    scope_part(headers, query, 2).filter(|region| claim::is_region(region))
+}
+
+/// The service that a request says it is signed for, unchecked.
+pub(crate) fn service<'a>(headers: &'a HeaderMap, query: &'a str) -> Option<&'a str> {
+    scope_part(headers, query, 1)
+}
+
+/// A part of the credential scope, counted from its end.
+fn scope_part<'a>(headers: &'a HeaderMap, query: &'a str, from_end: usize) -> Option<&'a str> {
+    let credential = match headers.get(AUTHORIZATION) {
+        Some(value) => claim::member(value.to_str().ok()?, "Credential")?,
+        None => claim::parameter(query, "X-Amz-Credential")?,
+    };
+    let slash = ["/", "%2F", "%2f"].into_iter().find(|slash| credential.contains(slash))?;
+    credential.rsplit(slash).nth(from_end)
+}
+
+/// Puts the host among the headers, where signatures have it. HTTP/2 names it in the address only.
+pub(crate) fn name_host(head: &mut Parts) {
+    if let Some(authority) = head.uri.authority()
+        && !head.headers.contains_key(HOST)
+        && let Ok(host) = HeaderValue::from_str(authority.as_str())
+    {
+        head.headers.insert(HOST, host);
+    }
+}
+
+/// The signature of a request with this hash. The key for it would hold for a day, but making it takes
+/// about two microseconds: no cache is worth that.
+fn sign(secret: &Secret, credential: &Credential<'_>, stamp: &str, request: &[u8; 32]) -> [u8; 32] {
+    let mut mac = secret.hmac_aws4();
+    for part in [credential.date, credential.region, credential.service, TERMINATOR] {
+        let key = mac.chain_update(part).finalize().into_bytes();
+        mac = Hmac::new_from_slice(&key).expect("HMAC takes keys of any length");
+    }
+    for line in [ALGORITHM, stamp, credential.scope] {
+        mac.update(line.as_bytes());
+        mac.update(b"\n");
+    }
+    mac.chain_update(hex(request)).finalize().into_bytes().into()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,205 @@
+//! What a request says of its own signature.
+
+use std::borrow::Cow;
+
+use hyper::header::{AUTHORIZATION, DATE};
+use percent_encoding::percent_decode_str;
+use time::PrimitiveDateTime;
+use time::format_description::BorrowedFormatItem;
+use time::format_description::well_known::Rfc2822;
+use time::macros::format_description;
+
+use super::{EXPIRES_SECONDS_MAX, Head, Refused};
+use crate::sqs::value::is_word;
+
+pub(super) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
+pub(super) const SERVICE: &str = "sqs";
+/// What ends a scope.
+pub(super) const TERMINATOR: &str = "aws4_request";
+/// The header that names the action of a JSON call.
+const TARGET: &str = "x-amz-target";
+const STAMP: &[BorrowedFormatItem<'_>] = format_description!("[year][month][day]T[hour][minute][second]Z");
+const REGION_CHARS_MAX: usize = 64;
+/// Characters of a time stamp that are its day.
+const DAY_CHARS: usize = 8;
+
+const WRONG_ALGORITHM: Refused = incomplete("the algorithm", ALGORITHM);
+const WRONG_CREDENTIAL: Refused = incomplete(
+    "Credential",
+    "KEY_ID/DAY/REGION/SERVICE/aws4_request, with the day of X-Amz-Date and the service that is called, such as sqs",
+);
+const WRONG_HEADERS: Refused = incomplete(
+    "SignedHeaders",
+    "lower-case names in alphabetical order with ; between them, among them host, and x-amz-target where it is sent",
+);
+const WRONG_SIGNATURE: Refused = incomplete("Signature", "64 hexadecimal digits");
+const WRONG_DATE: Refused = incomplete("X-Amz-Date", "a time in UTC of the form 20260131T235959Z");
+const WRONG_EXPIRES: Refused = incomplete("X-Amz-Expires", "a number of seconds from 1 to 604800");
+
+pub(super) const fn incomplete(part: &'static str, due: &'static str) -> Refused {
+    Refused::IncompleteSignature { part, due }
+}
+
+/// See the module.
+#[derive(Debug)]
+pub(super) struct Claim<'a> {
+    credential: Cow<'a, str>,
+    /// Names, in order and each once: so hashing them costs no more than the request has bytes.
+    pub(super) signed_headers: Cow<'a, str>,
+    pub(super) signature: Cow<'a, str>,
+    /// When it was signed, as it stands in the signed text.
+    pub(super) stamp: Cow<'a, str>,
+    /// The same in Unix seconds.
+    pub(super) signed_at_s: u64,
+    /// Seconds that a presigned URL is good for; None: as long as the clock skew allows.
+    expires_s: Option<u64>,
+    /// Whether the signature is in the URL.
+    pub(super) is_presigned: bool,
+}
+
+impl<'a> Claim<'a> {
+    /// Finds the signature in the header, or else among the parameters.
+    pub(super) fn read(head: &Head<'a>) -> Result<Self, Refused> {
+        let claim = match head.headers.get(AUTHORIZATION) {
+            Some(value) => Self::of_header(head, value.to_str().map_err(|_| WRONG_CREDENTIAL)?),
+            None => Self::of_parameters(head.query),
+        }?;
+        let is_in_order = claim.signed_headers.split(';').is_sorted_by(|one, next| one < next)
+            && !claim.signed_headers.bytes().any(|character| character.is_ascii_uppercase());
+        // Without the target, a signed call could be turned into another one.
+        let covers_target = claim.covers(TARGET) || !head.headers.contains_key(TARGET);
+        if !(is_in_order && claim.covers("host") && covers_target) {
+            return Err(WRONG_HEADERS);
+        }
+        Ok(claim)
+    }
+
+    fn of_header(head: &Head<'a>, value: &'a str) -> Result<Self, Refused> {
+        if value.split(' ').next() != Some(ALGORITHM) {
+            return Err(WRONG_ALGORITHM);
+        }
+        // The signature of a presigned URL would be right here too, and would outlive the URL.
+        if form_urlencoded::parse(head.query.as_bytes()).any(|(name, _)| name == "X-Amz-Expires") {
+            return Err(incomplete("X-Amz-Expires", "left out where the signature is in a header"));
+        }
+        let find = |name, or| member(value, name).map(Cow::Borrowed).ok_or(or);
+        let (stamp, signed_at_s) = match head.headers.get("x-amz-date") {
+            Some(stamp) => read_stamp(Cow::Borrowed(stamp.to_str().map_err(|_| WRONG_DATE)?)),
+            None => head.headers.get(DATE).and_then(|date| date.to_str().ok()).and_then(stamp_of_date),
+        }
+        .ok_or(WRONG_DATE)?;
+        Ok(Self {
+            credential: find("Credential", WRONG_CREDENTIAL)?,
+            signed_headers: find("SignedHeaders", WRONG_HEADERS)?,
+            signature: find("Signature", WRONG_SIGNATURE)?,
+            stamp,
+            signed_at_s,
+            expires_s: None,
+            is_presigned: false,
+        })
+    }
+
+    fn of_parameters(query: &'a str) -> Result<Self, Refused> {
+        let find = |name, or| {
+            let value = parameter(query, name).map(|value| percent_decode_str(value).decode_utf8());
+            value.and_then(Result::ok).ok_or(or)
+        };
+        if find("X-Amz-Algorithm", Refused::MissingAuthenticationToken)? != ALGORITHM {
+            return Err(WRONG_ALGORITHM);
+        }
+        // By its decoded name, as it is signed: escaping a letter must not hide the expiry.
+        let expires = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "X-Amz-Expires");
+        let expires_s = expires.map(|(_, seconds)| seconds.parse()).transpose().map_err(|_| WRONG_EXPIRES)?;
+        if expires_s.is_some_and(|seconds| !(1..=EXPIRES_SECONDS_MAX).contains(&seconds)) {
+            return Err(WRONG_EXPIRES);
+        }
+        let (stamp, signed_at_s) = read_stamp(find("X-Amz-Date", WRONG_DATE)?).ok_or(WRONG_DATE)?;
+        Ok(Self {
+            credential: find("X-Amz-Credential", WRONG_CREDENTIAL)?,
+            signed_headers: find("X-Amz-SignedHeaders", WRONG_HEADERS)?,
+            signature: find("X-Amz-Signature", WRONG_SIGNATURE)?,
+            stamp,
+            signed_at_s,
+            expires_s,
+            is_presigned: true,
+        })
+    }
+
+    pub(super) fn covers(&self, header: &str) -> bool {
+        self.signed_headers.split(';').any(|name| name == header)
+    }
+
+    /// Whether no other call has the same signature, not even the same one when it is tried again.
+    pub(super) fn is_of_one_attempt(&self) -> bool {
+        self.covers("amz-sdk-invocation-id") && self.covers("amz-sdk-request")
+    }
+
+    /// Whose signature it is said to be.
+    pub(super) fn credential(&self, service: &str) -> Result<Credential<'_>, Refused> {
+        let is_in_scope = |credential: &Credential<'_>| {
+            credential.service == service && self.stamp.get(..DAY_CHARS) == Some(credential.date)
+        };
+        Credential::read(&self.credential).filter(is_in_scope).ok_or(WRONG_CREDENTIAL)
+    }
+
+    /// Whether it counts now. Where clocks may differ by any time, the end of a presigned URL still holds: who made it
+    /// chose it.
+    pub(super) fn check_time(&self, clock_skew_s: Option<u64>, now_s: u64) -> Result<(), Refused> {
+        let from_s = clock_skew_s.map_or(0, |allowed| self.signed_at_s.saturating_sub(allowed));
+        let lasts_s = self.expires_s.or(clock_skew_s).unwrap_or(u64::MAX);
+        let to_s = self.signed_at_s.saturating_add(lasts_s);
+        if !(from_s..=to_s).contains(&now_s) {
+            return Err(Refused::RequestExpired { from_s, to_s, now_s });
+        }
+        Ok(())
+    }
+}
+
+/// Key and scope of a signature.
+#[derive(Debug)]
+pub(super) struct Credential<'a> {
+    pub(super) key_id: &'a str,
+    /// Everything after the id.
+    pub(super) scope: &'a str,
+    pub(super) date: &'a str,
+    pub(super) region: &'a str,
+    pub(super) service: &'a str,
+}
+
+impl<'a> Credential<'a> {
+    /// Reads from the end, for an id may have slashes.
+    fn read(text: &'a str) -> Option<Self> {
+        let mut parts = text.rsplitn(5, '/');
+        let parts: [Option<&str>; 5] = std::array::from_fn(|_| parts.next());
+        let [Some(TERMINATOR), Some(service), Some(region), Some(date), Some(key_id)] = parts else {
+            return None;
+        };
+        is_region(region).then(|| Self { key_id, scope: &text[key_id.len() + 1..], date, region, service })
+    }
+}
+
+/// Whether a text can be the name of a region, and so a part of other names.
+pub(super) fn is_region(text: &str) -> bool {
+    is_word(text, REGION_CHARS_MAX)
+}
+
+/// A member of an authorization header.
+pub(super) fn member<'a>(authorization: &'a str, name: &str) -> Option<&'a str> {
+    authorization.split([' ', ',']).find_map(|member| member.strip_prefix(name)?.strip_prefix('='))
+}
+
+/// The value of a parameter, with its escapes.
+pub(super) fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
+    query.split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
+}
+
+fn read_stamp(text: Cow<'_, str>) -> Option<(Cow<'_, str>, u64)> {
+    let at = PrimitiveDateTime::parse(&text, STAMP).ok()?.assume_utc();
+    Some((text, at.unix_timestamp().try_into().ok()?))
+}
+
+/// The time stamp that a client signs who sends only a `Date`.
+fn stamp_of_date(date: &str) -> Option<(Cow<'_, str>, u64)> {
+    let at = PrimitiveDateTime::parse(date, &Rfc2822).ok()?;
+    read_stamp(Cow::Owned(at.format(STAMP).ok()?))
+}

@@ -1,0 +1,202 @@
+//! Queues and topics declared by files: the same objects that a cluster takes, read, checked and put in order. Brokers are checked
+//! too, and then of no use: where queues run is a cluster's affair.
+//!
+//! Reads files and nothing else; what the declarations mean for the queues that exist is the caller's to work out.
+
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+
+use cmq_admin::topics::DeclareRequest;
+use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueKind};
+use cmq_engine::catalogue::DeletionPolicy;
+
+pub use cmq_base::text::yaml::DEPTH_MAX;
+pub use error::{ManifestError, Problem, Warning};
+pub use files::{Texts, files, read};
+pub(crate) use queue::Queue;
+
+use definition::Kind;
+use object::{Broker, Declared, Object};
+
+pub mod definition;
+mod document;
+mod error;
+pub mod field;
+mod files;
+mod foreign;
+#[cfg(test)]
+mod forms_tests;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub mod fuzzing;
+mod object;
+mod queue;
+mod resolve;
+#[cfg(test)]
+mod tests;
+mod topics;
+
+/// Bytes of one file.
+pub const FILE_BYTES_MAX: u64 = 16 << 20;
+/// Files of one directory.
+pub const FILES_MAX: usize = 10_000;
+/// Values of one object, at all levels. A Broker with every field set has a few hundred.
+pub const OBJECT_VALUES_MAX: usize = 20_000;
+/// Problems after which the rest of a file is not checked.
+const PROBLEMS_MAX: usize = 1_000;
+
+/// A queue that a file declares.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DeclaredQueue {
+    /// Namespace of the object.
+    pub namespace: String,
+    /// Name of the object.
+    pub object: String,
+    /// Name on the wire.
+    pub name: String,
+    /// The attributes; `dead_letter` is unset here, since a file knows no queue ids.
+    pub attributes: QueueAttributes,
+    /// Name on the wire of the dead-letter queue, which stands earlier in the order, and when messages move there.
+    pub dead_letter: Option<(String, DeadLetterRule)>,
+    /// What becomes of the queue when no file declares it any more.
+    pub deletion_policy: DeletionPolicy,
+    /// The object says where and on what pods the queue runs, which means nothing to a broker that runs alone.
+    pub has_placement: bool,
+    /// Why a cluster would report this object although this broker takes it.
+    pub cluster_warnings: Vec<String>,
+}
+
+/// Reads a file, or all `*.yaml`, `*.yml` and `*.json` files of a directory in the order of their names, except hidden ones.
+///
+/// # Errors
+///
+/// A file that cannot be read or is too large; or everything that is wrong in the files, each with file, line, field and
+/// what is allowed there. Nothing is declared then.
+pub fn load(path: &Path) -> Result<Manifests, ManifestError> {
+    parse(&read(path)?)
+}
+
+/// Makes objects of what the files say.
+///
+/// # Errors
+/// Everything that is wrong in them.
+pub fn parse(texts: &Texts) -> Result<Manifests, ManifestError> {
+    let (manifests, problems) = examine(texts);
+    if problems.is_empty() { Ok(manifests) } else { Err(ManifestError::Invalid(problems)) }
+}
+
+/// As [`parse`], for reports that count the objects of valid files beside the problems of others.
+pub(crate) fn examine(texts: &Texts) -> (Manifests, Vec<Problem>) {
+    let mut manifests = Manifests { warnings: texts.skipped().to_vec(), ..Manifests::default() };
+    let mut problems =
+        Vec::from_iter(texts.files().iter().flat_map(|(file, text)| manifests.add(file, text)));
+    // A reference to an object that could not be read would be reported as missing: first things first.
+    if problems.is_empty() {
+        problems = resolve::problems(&manifests.objects, &manifests.brokers);
+        let topics = topics::resolve(&manifests);
+        problems.extend(topics.problems);
+        manifests.warnings.extend(topics.warnings);
+        manifests.topic_declarations = topics.declarations;
+    }
+    manifests.warnings.extend(resolve::warnings(&manifests.objects, &manifests.brokers));
+    (manifests, problems)
+}
+
+/// Objects that are right, by themselves and together.
+#[derive(Debug, Default)]
+pub struct Manifests {
+    /// The kind of each object, by file.
+    kinds: HashMap<PathBuf, Vec<Kind>>,
+    warnings: Vec<Warning>,
+    objects: Vec<Object<Queue>>,
+    brokers: Vec<Object<Broker>>,
+    topics: Vec<Object<topics::Topic>>,
+    subscriptions: Vec<Object<topics::Subscription>>,
+    secrets: topics::Secrets,
+    topic_declarations: DeclareRequest,
+}
+
+/// A queue that exists already, as far as manifests cannot change it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Existing {
+    /// Name on the wire.
+    pub name: Box<str>,
+    /// FIFO or not.
+    pub kind: QueueKind,
+}
+
+impl Manifests {
+    /// Adds the valid objects of a file, and returns the problems of the others.
+    fn add(&mut self, file: &Path, text: &str) -> Vec<Problem> {
+        let mut documents = match document::parse(text) {
+            Ok(documents) => documents,
+            Err(error) => return vec![error.in_file(file)],
+        };
+        self.secrets.extract(&mut documents);
+        self.warnings.extend(foreign::skip(file, &mut documents));
+        let kinds = documents.iter().filter_map(|document| Kind::named(document.text("kind")?));
+        self.kinds.insert(file.to_owned(), kinds.collect());
+        let mut problems = Vec::new();
+        for document in documents {
+            match object::read(file, document) {
+                Ok(Declared::Queue(object)) => self.objects.push(*object),
+                Ok(Declared::Broker(broker)) => self.brokers.push(broker),
+                Ok(Declared::Topic(topic)) => self.topics.push(*topic),
+                Ok(Declared::Subscription(subscription)) => self.subscriptions.push(*subscription),
+                Err(found) => problems.extend(found),
+            }
+            if problems.len() >= PROBLEMS_MAX {
+                problems.truncate(PROBLEMS_MAX);
+                break;
+            }
+        }
+        problems
+    }
+
+    /// What was skipped, and what a cluster would report although a broker that runs alone accepts it.
+    pub fn warnings(&self) -> &[Warning] {
+        &self.warnings
+    }
+
+    /// How many objects of a kind a file has.
+    pub(crate) fn count(&self, kind: Kind, file: &Path) -> usize {
+        self.kinds.get(file).into_iter().flatten().filter(|found| **found == kind).count()
+    }
+
+    /// Checks that no object changes what a cluster would not let it change. `existing` finds the queue that an object of
+    /// a namespace and name has declared before, or else the queue that exists under its name on the wire.
+    ///
+    /// # Errors
+    /// Everything that would change.
+    pub fn check_changes(
+        &self,
+        existing: impl Fn(&str, &str, &str) -> Option<Existing>,
+    ) -> Result<(), ManifestError> {
+        let changed = |object: &Object<Queue>| {
+            let found = existing(&object.namespace, &object.name, object.content.wire_name())?;
+            Some(object.changes(&found))
+        };
+        let problems: Vec<Problem> = self.objects.iter().filter_map(changed).flatten().collect();
+        if problems.is_empty() { Ok(()) } else { Err(ManifestError::Invalid(problems)) }
+    }
+
+    /// The names of the queues on the wire.
+    pub fn queue_names(&self) -> impl Iterator<Item = &str> {
+        self.objects.iter().map(|object| object.content.wire_name())
+    }
+
+    /// The topics and subscriptions, as the request that declares them.
+    pub fn topic_declarations(&self) -> &DeclareRequest {
+        &self.topic_declarations
+    }
+
+    /// How many Brokers there are.
+    pub fn brokers(&self) -> usize {
+        self.brokers.len()
+    }
+
+    /// The queues, dead-letter queues before their sources, otherwise in the order of the files.
+    pub fn into_queues(self) -> Vec<DeclaredQueue> {
+        resolve::in_order(self.objects, &self.brokers)
+    }
+}

@@ -1,0 +1,160 @@
+//! The specs of Topic and Subscription, after their CRDs have validated them and filled in the defaults.
+
+use cmq_admin::DeduplicationScope;
+use cmq_admin::topics::{DeclaredTopic, FilterType, Format, MessageFilter, ObjectName, Retry};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::definition::Kind;
+use crate::field::FieldError;
+use crate::object::Object;
+
+/// Validates an object, and returns its spec.
+pub(crate) fn read<T: DeserializeOwned>(kind: Kind, object: Value) -> Result<T, Vec<FieldError>> {
+    let spec = kind.check(object)?["spec"].take();
+    Ok(serde_json::from_value(spec)
+        .expect("the CRD requires or defaults every field that is not optional here"))
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Topic {
+    broker_ref: Reference,
+    topic_name: Option<String>,
+    fifo: Option<Fifo>,
+    filter: FilterType,
+    max_message_bytes: u32,
+    #[serde(default)]
+    publishers: Vec<String>,
+    #[serde(default)]
+    subscribers: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Fifo {
+    deduplication_scope: DeduplicationScope,
+    content_based_deduplication: bool,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Subscription {
+    pub(super) topic_ref: Reference,
+    pub(super) queue_ref: Option<Reference>,
+    pub(super) http: Option<Http>,
+    pub(super) format: Format,
+    pub(super) dead_letter: Option<DeadLetter>,
+    pub(super) paused: bool,
+    retry: Option<RetryName>,
+    #[serde(default)]
+    filter_tags: Vec<String>,
+    #[serde(default)]
+    binding_keys: Vec<String>,
+    filter_policy: Option<Value>,
+    filter_policy_scope: PolicyScope,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Http {
+    pub(super) url: String,
+    pub(super) max_concurrency: u32,
+    pub(super) ca_ref: Option<SecretKeyRef>,
+    pub(super) authorization_secret_ref: Option<SecretKeyRef>,
+    pub(super) signing_secret_ref: Option<SecretKeyRef>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct DeadLetter {
+    pub(super) queue_ref: Reference,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Reference {
+    name: String,
+    namespace: Option<String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct SecretKeyRef {
+    pub(super) name: String,
+    pub(super) key: String,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+enum RetryName {
+    ExponentialDecay,
+    Backoff,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+enum PolicyScope {
+    MessageAttributes,
+    MessageBody,
+}
+
+impl Reference {
+    /// Namespace and name of the referent, for a reference in an object of `namespace`.
+    pub(super) fn within<'a>(&'a self, namespace: &'a str) -> (&'a str, &'a str) {
+        (self.namespace.as_deref().unwrap_or(namespace), &self.name)
+    }
+}
+
+impl<T> Object<T> {
+    pub(super) fn object_name(&self) -> ObjectName {
+        ObjectName { namespace: self.namespace.clone(), name: self.name.clone() }
+    }
+}
+
+impl Object<Topic> {
+    pub(super) fn broker(&self) -> (&str, &str) {
+        self.content.broker_ref.within(&self.namespace)
+    }
+
+    pub(super) fn admits_subscriber(&self, namespace: &str) -> bool {
+        self.namespace == namespace || self.content.subscribers.iter().any(|name| name == namespace)
+    }
+
+    pub(super) fn declaration(&self) -> DeclaredTopic {
+        let spec = &self.content;
+        DeclaredTopic {
+            object: self.object_name(),
+            topic_name: spec.topic_name.clone().unwrap_or_else(|| self.name.clone()),
+            // As with queues: whoever writes the files runs the broker.
+            adopt: true,
+            fifo: spec.fifo.map(|fifo| fifo.deduplication_scope),
+            content_based_deduplication: spec.fifo.is_some_and(|fifo| fifo.content_based_deduplication),
+            filter_type: spec.filter,
+            max_message_bytes: Some(spec.max_message_bytes),
+            publishers: spec.publishers.clone(),
+            subscribers: spec.subscribers.clone(),
+        }
+    }
+}
+
+impl Subscription {
+    /// The filter, after the name of the field that holds it.
+    pub(super) fn filter(&self) -> (&'static str, MessageFilter) {
+        match (self.filter_policy.as_ref().map(Value::to_string), self.filter_policy_scope) {
+            (Some(policy), PolicyScope::MessageAttributes) => {
+                ("filterPolicy", MessageFilter::AttributePolicy(policy))
+            }
+            (Some(policy), PolicyScope::MessageBody) => ("filterPolicy", MessageFilter::BodyPolicy(policy)),
+            _ if !self.filter_tags.is_empty() => {
+                ("filterTags", MessageFilter::Tags(self.filter_tags.clone()))
+            }
+            _ if self.binding_keys.is_empty() => ("bindingKeys", MessageFilter::All),
+            _ => ("bindingKeys", MessageFilter::BindingKeys(self.binding_keys.clone())),
+        }
+    }
+
+    pub(super) fn retry(&self) -> Option<Retry> {
+        self.retry.map(|retry| match retry {
+            RetryName::ExponentialDecay => Retry::ExponentialDecay,
+            RetryName::Backoff => Retry::Backoff,
+        })
+    }
+}

@@ -1,0 +1,106 @@
+//! Files that are followed while the broker runs: what was taken from them, and what was not.
+
+use cmq_base::metrics::{IS_REFUSED, NAMESPACE, Reloads, register};
+use prometheus::{Gauge, IntCounter, IntGauge, Registry};
+
+/// One followed path.
+#[derive(Clone, Debug)]
+pub struct FileMetrics {
+    /// Its changes.
+    pub reloads: Reloads,
+    items: IntGauge,
+}
+
+impl FileMetrics {
+    /// `cmq_<subject>`, `cmq_<subject>_errors_total`, `cmq_<subject>_refused`, `cmq_<subject>_last_success_timestamp_seconds`.
+    fn new(registry: &Registry, subject: &str, items: &str) -> Self {
+        let name = |end: &str| format!("{NAMESPACE}_{subject}{end}");
+        let errors = "Changes of the files that were refused; the state before them stays.";
+        let last_success = "Unix time at which the files were taken last; 0: there are none to follow.";
+        let reloads = Reloads::new(
+            register(registry, IntCounter::new(name("_errors_total"), errors)),
+            register(registry, IntGauge::new(name("_refused"), IS_REFUSED)),
+            register(registry, Gauge::new(name("_last_success_timestamp_seconds"), last_success)),
+        );
+        Self { reloads, items: register(registry, IntGauge::new(name(""), items)) }
+    }
+
+    /// The files were taken and hold so many items.
+    pub fn took(&self, items: usize) {
+        self.items.set(i64::try_from(items).unwrap_or(i64::MAX));
+        self.reloads.took();
+    }
+}
+
+/// What the replay guard holds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct GuardFigures {
+    /// Signatures that are remembered.
+    pub signatures: usize,
+    /// How often a generation was full before its time.
+    pub overflows: u64,
+}
+
+/// Access keys and the replay guard.
+#[derive(Clone, Debug)]
+pub struct AccessMetrics {
+    /// The file of the keys.
+    pub file: FileMetrics,
+    signatures: IntGauge,
+    overflows: IntGauge,
+}
+
+impl AccessMetrics {
+    pub(super) fn new(registry: &Registry) -> Self {
+        let gauge = |name: &str, help: &str| {
+            register(registry, IntGauge::new(format!("{NAMESPACE}_replay_guard_{name}"), help))
+        };
+        Self {
+            file: FileMetrics::new(registry, "access_keys", "Access keys that are known."),
+            signatures: gauge("signatures", "Signatures that the replay guard remembers."),
+            overflows: gauge(
+                "overflows",
+                "How often the replay guard was full before its time, since the start.",
+            ),
+        }
+    }
+
+    /// Shows what the replay guard holds.
+    pub fn show_guard(&self, figures: &GuardFigures) {
+        self.signatures.set(figures.signatures as i64);
+        self.overflows.set(figures.overflows as i64);
+    }
+}
+
+/// Manifests, and how far the queues are what they say.
+#[derive(Clone, Debug)]
+pub struct ManifestMetrics {
+    /// The files.
+    pub files: FileMetrics,
+    /// Declared queues, topics and subscriptions that are not yet what their manifest says.
+    pub pending: IntGauge,
+    /// Queues that no manifest declares any more, and that are deleted once they are empty.
+    pub closing: IntGauge,
+    /// Changes that would drop messages, and wait for the end of their grace period.
+    pub held: IntGauge,
+}
+
+impl ManifestMetrics {
+    pub(super) fn new(registry: &Registry) -> Self {
+        let gauge = |name: &str, help: &str| {
+            register(registry, IntGauge::new(format!("{NAMESPACE}_manifests_{name}"), help))
+        };
+        Self {
+            files: FileMetrics::new(registry, "manifests", "Queues that the manifests declare."),
+            pending: gauge(
+                "pending_queues",
+                "Declared queues, topics and subscriptions that are not yet what their manifest says.",
+            ),
+            held: gauge(
+                "held_changes",
+                "Changes that would drop messages, and wait for the end of their grace period.",
+            ),
+            closing: gauge("closing_queues", "Queues that are deleted once they are empty."),
+        }
+    }
+}

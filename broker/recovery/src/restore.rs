@@ -1,0 +1,183 @@
+//! `cmq-broker restore`: a data directory from a backup. Nobody can serve it before it is complete.
+
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::Args;
+use cmq_base::flags;
+use cmq_base::output::{Progress, say};
+use cmq_base::text::escape;
+use cmq_engine::limits::SHARDS_MAX;
+use cmq_peers as peers;
+use cmq_replication::copy::format::{Beginning, BlockReader};
+use cmq_replication::copy::restore::{Successor, restore};
+use cmq_storage::disk::DiskStore;
+use cmq_storage::offline::{FreshVolume, Guard, database, format1, restoring, sync_names};
+use cmq_storage::{StoreError, Write};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use crate::backup::{place, s3};
+
+/// Which backup goes where.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = s3::HELP)]
+pub struct RestoreArgs {
+    /// The backup: FILE or s3://BUCKET/KEY, or the newest in DIR/ or s3://BUCKET/FOLDER/. `-` is standard input.
+    #[arg(long, value_name = "PLACE")]
+    pub from: String,
+    /// Directory for the data: one that has none, or is made.
+    #[arg(long, env = "CMQ_DATA_DIR", value_name = "DIR", default_value = "cmq-data")]
+    pub data_dir: PathBuf,
+    /// Least number of shards. The broker gets all shards of the backup, and empty ones up to this number.
+    #[arg(long, env = "CMQ_SHARDS", value_name = "N", value_parser = flags::whole(1..=SHARDS_MAX))]
+    pub shards: Option<u16>,
+    /// Do nothing if the directory has data, instead of failing: for what runs before every start of a broker.
+    #[arg(long)]
+    pub if_empty: bool,
+    /// Do nothing in a pod of another name: for pods of one template, the first of which brings the data to the others.
+    #[arg(long, value_name = "NAME", requires = "pod")]
+    pub only_on: Option<String>,
+    /// Name of this pod, for --only-on.
+    #[arg(long, env = "CMQ_POD", value_name = "NAME")]
+    pub pod: Option<String>,
+}
+
+/// What a backup was of, and what it held.
+struct Restored {
+    beginning: Beginning,
+    bytes: u64,
+    contents: String,
+}
+
+/// Restores, and says what. Fails when nothing was restored and something should have been.
+pub fn run(args: &RestoreArgs) -> ExitCode {
+    let dir = args.data_dir.display();
+    if let Some(wanted) = args.only_on.as_ref().filter(|_| args.only_on != args.pod) {
+        say(format!("this is not {wanted}; nothing was restored"));
+        return ExitCode::SUCCESS;
+    }
+    match has_data(&args.data_dir) {
+        false => {}
+        true if args.if_empty => {
+            say(format!("{dir} has data already; nothing was restored"));
+            return ExitCode::SUCCESS;
+        }
+        true if format1::is_in(&args.data_dir) => {
+            eprintln!("{}", StoreError::NeedsMigration(dir.to_string()));
+            return ExitCode::FAILURE;
+        }
+        true => {
+            eprintln!("{dir} has data already: restore into another directory");
+            return ExitCode::FAILURE;
+        }
+    }
+    let (backup, address) = match place::open(&args.from) {
+        Ok(opened) => opened,
+        Err(error) => {
+            eprintln!("cannot open the backup {}: {error}. Nothing was restored", args.from);
+            return ExitCode::FAILURE;
+        }
+    };
+    match restore_into(&args.data_dir, backup, args.shards) {
+        Ok(Restored { beginning, bytes, contents }) => {
+            let Beginning { written_by, made_ms, cluster_id, shards, .. } = beginning;
+            let written_by = escape(written_by);
+            let made = OffsetDateTime::from_unix_timestamp((made_ms / 1_000) as i64).ok();
+            let made = made.and_then(|made| made.format(&Rfc3339).ok()).unwrap_or_default();
+            say(format!(
+                "restored {bytes} bytes of {address} into {dir}: made at {made} by version {written_by}, of cluster \
+                 {cluster_id:032x}, with {shards} shards, {contents}"
+            ));
+            ExitCode::SUCCESS
+        }
+        Err(error) => {
+            eprintln!("{address}: {error}. Nothing was restored");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn failure(what: &'static str, path: &Path, error: &io::Error) -> StoreError {
+    StoreError::Io(what, format!("{}: {error}", path.display()))
+}
+
+/// Whether a directory has data of a broker. What an interrupted restore left is none, nor are files that a new volume comes with.
+fn has_data(dir: &Path) -> bool {
+    !restoring(dir).exists() && (DiskStore::is_in(dir) || peers::is_of_cluster(dir))
+}
+
+/// Writes the volume beside its place, and puts it there when it is complete.
+fn restore_into(dir: &Path, from: impl Read, shards: Option<u16>) -> Result<Restored, StoreError> {
+    let _guard = Guard::create(dir)?;
+    // It may have taken minutes to open the backup.
+    if has_data(dir) {
+        return Err(StoreError::Io(
+            "restore the backup",
+            format!("{} has got data meanwhile", dir.display()),
+        ));
+    }
+    clear(dir)?;
+    let fresh = restoring(dir);
+    std::fs::create_dir_all(&fresh).map_err(|error| failure("make a directory", &fresh, &error))?;
+    sync_names(dir)?;
+    let restored = write(&fresh, from, shards).and_then(|restored| {
+        for name in [database(Path::new("")), PathBuf::from("durable")] {
+            let path = dir.join(&name);
+            std::fs::rename(fresh.join(&name), &path)
+                .map_err(|error| failure("move a file", &path, &error))?;
+        }
+        sync_names(dir)?;
+        Ok(restored)
+    });
+    match restored {
+        Ok(restored) => {
+            remove(&fresh)?;
+            sync_names(dir)?;
+            Ok(restored)
+        }
+        Err(error) => {
+            // The first error says more. What stays keeps brokers away.
+            let _ = clear(dir);
+            Err(error)
+        }
+    }
+}
+
+fn write(fresh: &Path, from: impl Read, shards: Option<u16>) -> Result<Restored, StoreError> {
+    let mut entropy = [0; 48];
+    getrandom::fill(&mut entropy).map_err(|error| StoreError::Io("get random bytes", error.to_string()))?;
+    let (id, key) = entropy.split_first_chunk().expect("it is longer");
+    let key = key.try_into().expect("48 less 16 bytes");
+    let mut blocks = BlockReader::new(from);
+    let mut volume = FreshVolume::create(fresh)?;
+    let now_ms = (OffsetDateTime::now_utc().unix_timestamp_nanos() / 1_000_000) as u64;
+    let successor = Successor { identity: (u128::from_be_bytes(*id), key), shards, now_ms };
+    let progress = Progress::start("restoring");
+    let beginning = restore(&mut blocks, successor, &mut |write| {
+        if let Write::Put(_, _, value) = &write {
+            progress.add(value.len());
+        }
+        volume.put(write)
+    })?;
+    volume.finish()?;
+    Ok(Restored { beginning, bytes: blocks.bytes(), contents: blocks.contents() })
+}
+
+/// Removes everything that a restore makes; what keeps brokers away goes last.
+fn clear(dir: &Path) -> Result<(), StoreError> {
+    [database(dir), dir.join("durable")].iter().try_for_each(|path| remove(path))?;
+    sync_names(dir)?;
+    remove(&restoring(dir))
+}
+
+fn remove(path: &Path) -> Result<(), StoreError> {
+    let removed = if path.is_dir() { std::fs::remove_dir_all(path) } else { std::fs::remove_file(path) };
+    match removed {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(failure("remove what is left", path, &error))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,54 @@
+//! One step of a walk over a queue's messages, between two turns: bounded, and without the disk.
+
+use cmq_engine::attributes::QueueId;
+use cmq_engine::browse::{BrowseBounds, Browsed};
+use cmq_engine::chunk::{ChunkKey, Pages};
+use cmq_engine::shard::Counts;
+
+use super::Driver;
+use crate::browse::Walk;
+use crate::group::Group;
+use crate::keys::KeyPrefix;
+use crate::pages::Peeked;
+use crate::{GroupId, Token};
+
+/// What a step found.
+#[derive(Debug)]
+pub struct Step {
+    /// The messages, and where to go on.
+    pub browsed: Browsed,
+    /// Where the rows of the shard are.
+    pub(crate) prefix: KeyPrefix,
+    /// The newest entry of the shard, if this node does not store its bodies.
+    pub(crate) witnessed: Option<u64>,
+    /// Of the pages that going on needs, those that are in memory.
+    pub(crate) peeked: Vec<(ChunkKey, Peeked)>,
+}
+
+impl<T: Token> Driver<T> {
+    /// How many messages of a queue are in which state on each shard.
+    pub fn counts_by_shard(&self, queue: QueueId) -> Vec<(GroupId, Counts)> {
+        let of_shard = |group: &Group<T>| Some((group.id, group.machine.shard()?.counts(queue)?));
+        self.groups.iter().filter_map(of_shard).collect()
+    }
+
+    /// Does one step of a walk. None: the shard has no such queue, or no such message group.
+    pub fn browse(&self, walk: &Walk, bounds: BrowseBounds, pages: &Pages) -> Option<Step> {
+        let Walk { shard, queue, from, visited, filter } = walk;
+        let group = self.groups.get(usize::from(shard.0))?;
+        let state = group.machine.shard()?;
+        let lane = match &filter.group {
+            None => None,
+            Some(name) => match state.lane_of_group(*queue, name) {
+                None => return None,
+                lane => lane,
+            },
+        };
+        let bounds = BrowseBounds { lane, ..bounds };
+        let browsed =
+            state.browse(*queue, *from, *visited, bounds, pages, &mut |view| filter.accepts(view))?;
+        let peeked = browsed.pages.iter().filter_map(|key| Some((*key, group.peek_page(key)?))).collect();
+        let witnessed = (!group.is_holder()).then(|| group.applied().0);
+        Some(Step { browsed, prefix: group.prefix(), witnessed, peeked })
+    }
+}

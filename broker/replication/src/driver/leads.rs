@@ -1,0 +1,130 @@
+//! Which node leads which shard: about as many for each, so that one that is lost costs few shards their leader.
+
+use std::collections::BTreeMap;
+
+use super::Driver;
+use crate::group::Group;
+use crate::pulse::Slots;
+use crate::{NodeId, Token};
+
+/// Milliseconds for which another node must reach more members. Nodes do not notice at the same moment that one has come or gone.
+const CUT_OFF_FOR_MS: u64 = 5_000;
+
+/// Who led the shards at the last look, and since when.
+#[derive(Debug, Default)]
+pub(super) struct Leads {
+    leaders: Vec<Option<NodeId>>,
+    since_ms: u64,
+    giving_way: GivingWay,
+}
+
+/// Whether this node leaves the lead to others that reach more members.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum GivingWay {
+    /// None reaches more.
+    #[default]
+    No,
+    /// One does, and this node gives way from this time on, monotonic milliseconds.
+    From(u64),
+    /// One has for long enough, and this node reached these then.
+    Yes(Slots),
+    /// This node reaches more since it gave way. To lead may be what breaks the link, so it does not give way again before this time.
+    NotBefore(u64),
+}
+
+impl GivingWay {
+    /// The next state of a node that reaches `own`. `better` are the nodes that reach more.
+    fn next(self, own: Slots, better: &[NodeId], now_ms: u64, calm_ms: u64) -> Self {
+        match (self, better) {
+            (Self::NotBefore(until_ms), _) if now_ms < until_ms => self,
+            (Self::Yes(then), []) if !then.has_all(own) => Self::NotBefore(now_ms + calm_ms),
+            (_, []) => Self::No,
+            (Self::No | Self::NotBefore(_), _) => Self::From(now_ms + CUT_OFF_FOR_MS),
+            (Self::From(from_ms), _) if from_ms <= now_ms => {
+                tracing::warn!(nodes = ?better, "does not reach all members that these do, so they are to lead");
+                Self::Yes(own)
+            }
+            _ => self,
+        }
+    }
+}
+
+impl<T: Token> Driver<T> {
+    /// Looks at disk, clock and network, and says which nodes should lead instead of this one.
+    pub(super) fn find_fitter(&mut self) -> Vec<NodeId> {
+        let now_ms = self.shared.world.monotonic_ms;
+        let hung_ms = if self.disk_hangs() { now_ms - self.left_ms } else { 0 };
+        let shared = &mut self.shared;
+        shared.fitness.look(hung_ms, shared.pulses.is_clock_off(shared.world), now_ms);
+        let disk = shared.disk();
+        let fitter =
+            Vec::from_iter(shared.pulses.present(now_ms, |other| shared.fitness.gives_way_to(other, disk)));
+        let better_connected = self.find_better_connected();
+        if fitter.is_empty() { better_connected } else { fitter }
+    }
+
+    /// The fit nodes that reach all members that this one does, and more, once that lasts. A member that does not reach the leader of
+    /// some shard cannot serve.
+    fn find_better_connected(&mut self) -> Vec<NodeId> {
+        let (pulses, now_ms) = (&self.shared.pulses, self.shared.world.monotonic_ms);
+        let own = pulses.reach(self.shared.config.node, now_ms);
+        let reaches_more = |node: &NodeId| {
+            let reach = pulses.reach(*node, now_ms);
+            reach != own && reach.has_all(own)
+        };
+        let better = Vec::from_iter(
+            pulses.present(now_ms, |pulse| pulse.is_fit() && !pulse.may_end).filter(reaches_more),
+        );
+        self.leads.giving_way = self.leads.giving_way.next(own, &better, now_ms, self.shared.config.calm_ms);
+        if matches!(self.leads.giving_way, GivingWay::Yes(_)) { better } else { Vec::new() }
+    }
+
+    /// Hands over shards, while this node leads two more than another one that could take them.
+    pub(super) fn share_leads(&mut self) {
+        let shared = &mut self.shared;
+        if shared.is_alone || shared.is_stopping {
+            return;
+        }
+        let leaders: Vec<Option<NodeId>> = self.groups[1..].iter().map(Group::leader).collect();
+        let now_ms = shared.world.monotonic_ms;
+        if leaders != self.leads.leaders {
+            (self.leads.leaders, self.leads.since_ms) = (leaders, now_ms);
+            return;
+        }
+        if self.leads.since_ms + shared.config.calm_ms > now_ms {
+            return;
+        }
+        // What is handed over in vain is not tried again at once.
+        self.leads.since_ms = now_ms;
+        let mut led: BTreeMap<NodeId, usize> = BTreeMap::new();
+        leaders.into_iter().flatten().for_each(|leader| *led.entry(leader).or_default() += 1);
+        for group in &mut self.groups[1..] {
+            group.share_lead(&mut led, shared);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_gives_way_only_after_a_while_and_not_again_if_that_healed_its_link() {
+        let (two, three) = (Slots::from_iter([1, 2]), Slots::from_iter([1, 2, 3]));
+        let mut state = GivingWay::No;
+        let mut gives_way = |own, better: &[NodeId], now_ms| {
+            state = state.next(own, better, now_ms, 60_000);
+            state == GivingWay::Yes(two)
+        };
+        assert!(!gives_way(two, &[2], 0));
+        assert!(!gives_way(two, &[], 4_000), "the other one has lost that member too");
+        assert!(!gives_way(two, &[2], 5_000));
+        assert!(!gives_way(two, &[2], 9_999));
+        assert!(gives_way(two, &[2], 10_000));
+        assert!(!gives_way(three, &[], 11_000));
+        for now_ms in [12_000, 70_999, 71_000, 75_999] {
+            assert!(!gives_way(two, &[2], now_ms), "at {now_ms}");
+        }
+        assert!(gives_way(two, &[2], 76_000));
+    }
+}

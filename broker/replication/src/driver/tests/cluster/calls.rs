@@ -1,0 +1,124 @@
+//! Calls that wait for a shard in trouble, and what they may cost those of other shards.
+
+use std::cell::Cell;
+use std::rc::Rc;
+
+use super::*;
+use crate::calls::CALL_BYTES_MAX;
+
+const QUEUE: QueueId = QueueId(0);
+const OTHER_SHARD: GroupId = GroupId(2);
+/// The second of two members. It has no vote, so it keeps a leader that it does not hear.
+const FOLLOWER: NodeId = 2;
+
+/// A client that can leave, and knows what is set aside for it.
+#[derive(Clone, Debug, Default)]
+struct Client {
+    is_gone: Rc<Cell<bool>>,
+    set_aside: Rc<Cell<usize>>,
+}
+
+impl Token for Client {
+    fn is_gone(&self) -> bool {
+        self.is_gone.get()
+    }
+
+    fn set_aside(&mut self, body_bytes: usize) -> bool {
+        self.set_aside.set(body_bytes);
+        true
+    }
+
+    fn release(&mut self) {
+        self.set_aside.set(0);
+    }
+}
+
+impl ClusterOf<Client> {
+    /// Two members with two shards, and a message in the first.
+    fn of_two() -> Self {
+        let mut cluster = Self::new(1, &[2; 2]);
+        assert!(cluster.order([1, 2].map(member)) && cluster.takes(creation("q")));
+        cluster.pass(5_000);
+        cluster.send(SHARD);
+        cluster
+    }
+
+    fn with_silent_shard() -> Self {
+        let mut cluster = Self::of_two();
+        cluster.deaf = Some((FOLLOWER, SHARD));
+        cluster.pass(2_500);
+        cluster
+    }
+
+    fn begin_receive(&mut self) -> Client {
+        let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+        let client = Client::default();
+        self.settle(FOLLOWER, Some(Input::Request(client.clone(), Request::Receive { ticket: 1, receive })));
+        assert_eq!(self.replies, []);
+        client
+    }
+}
+
+#[test]
+fn a_receive_has_memory_for_its_answer_only_while_a_leader_has_it() {
+    let mut cluster = ClusterOf::with_silent_shard();
+    let client = cluster.begin_receive();
+    assert_eq!(client.set_aside.get(), 0);
+    (cluster.deaf, cluster.calls) = (None, Some(Vec::new()));
+    cluster.pass(500);
+    assert!(client.set_aside.get() > 0 && cluster.calls.is_some_and(|calls| calls.len() == 1));
+}
+
+#[test]
+fn a_receive_whose_client_has_left_is_neither_sent_nor_repeated() {
+    let mut lost = ClusterOf::of_two();
+    lost.calls = Some(Vec::new());
+    for mut cluster in [ClusterOf::with_silent_shard(), lost] {
+        cluster.begin_receive().is_gone.set(true);
+        (cluster.deaf, cluster.calls) = (None, None);
+        cluster.pass(3_500);
+        assert_eq!(cluster.node(1).driver.counts(QUEUE).in_flight, 0);
+        assert!(cluster.node(FOLLOWER).driver.shared.claims.is_empty());
+    }
+}
+
+#[test]
+fn sends_avoid_a_shard_whose_leader_is_silent() {
+    let mut cluster = ClusterOf::with_silent_shard();
+    for _ in 0..2 {
+        let reply = cluster.send_at(FOLLOWER);
+        assert!(matches!(reply, Some(Reply::Sent(OTHER_SHARD, _))), "{reply:?}");
+    }
+}
+
+#[test]
+fn sends_to_such_a_shard_leave_room_for_those_to_others() {
+    const BYTES: usize = 1 << 16;
+    let mut cluster = ClusterOf::with_silent_shard();
+    cluster.calls = Some(Vec::new());
+    let send = |shard| Request::Send {
+        queue: QUEUE,
+        messages: vec![NewMessage { bytes: BYTES as u32, ..MESSAGE }],
+        bodies: vec![vec![7; BYTES].into()],
+        home: Some(shard),
+    };
+    let refusal = (0..=CALL_BYTES_MAX / BYTES).find_map(|_| cluster.ask_at(FOLLOWER, send(SHARD)));
+    assert!(matches!(refusal, Some(Reply::Busy(_))), "{refusal:?}");
+    // It takes no bytes, so it may wait too.
+    cluster.begin_receive();
+    cluster.calls = None;
+    let reply = cluster.ask_at(FOLLOWER, send(OTHER_SHARD));
+    assert!(matches!(reply, Some(Reply::Sent(..))), "{reply:?}");
+}
+
+#[test]
+fn a_round_that_takes_no_message_waits_for_no_tick() {
+    let mut cluster = ClusterOf::of_two();
+    for request in [Request::Count(QUEUE), Request::Refresh] {
+        cluster.settle(1, Some(Input::Request(Client::default(), request)));
+        let BenchOf { driver, world, .. } = cluster.node(1);
+        assert_eq!(driver.next_wake_ms(), Some(world.monotonic_ms));
+        cluster.settle(1, None);
+        assert!(matches!(cluster.replies.pop(), Some(Reply::Counted(_) | Reply::Refreshed)));
+    }
+}

@@ -1,0 +1,312 @@
+//! The driver in production: one thread that turns, fed by an inbox, with the committer at its side.
+//!
+//! While a batch is synced, requests gather in the inbox without waking the thread: it would only have to wait for the
+//! disk. So do the calls of other nodes. All else that the disk or a peer says wakes it at once.
+
+mod clock;
+mod counters;
+mod handle;
+mod hangs;
+mod inbox;
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use cmq_engine::catalogue::CatalogueEvent;
+use cmq_storage::Room;
+use cmq_storage::StoreError;
+use cmq_storage::committer::{CommitEvent, Committer};
+use cmq_storage::disk::DiskStore;
+use tokio::sync::watch;
+
+use super::calls::CALL_WITHIN_MS;
+use super::driver::{Config, Driver};
+use super::share::Share;
+use super::{Fatal, Input, NodeId, PeerMessage, Reply, World};
+use clock::Clock;
+use inbox::{Inbox, Query, Urgency, Waiting};
+
+pub use counters::RuntimeFigures;
+pub use handle::{
+    ADVANCE_WITHIN, ANSWER_MEMORY_WITHIN, AdvanceError, NodeHandle, PEER_BYTES_MAX, QUERIES_MAX, QueryError,
+    Token,
+};
+pub use hangs::{HANG_LOOKS_EVERY, HANGS_AFTER};
+
+/// Requests in the inbox at most; their bytes are bounded by the memory for what comes in.
+pub const REQUESTS_MAX: usize = 32_768;
+/// How long the node may take to answer what it has and to write a last checkpoint, once it was told to end.
+pub const STOP_WITHIN: Duration = Duration::from_secs(10);
+/// How long a node without a leader still counts as ready: calls wait as long for the next one.
+const READY_WITHOUT_LEADER: Duration = Duration::from_millis(CALL_WITHIN_MS);
+
+/// Messages for other nodes, each with its receiver.
+pub type Outgoing = Vec<(NodeId, PeerMessage)>;
+
+/// Who hears what a node says of itself, on the driver's thread.
+pub struct Outlets {
+    /// Every change of the catalogue, before whoever asked for the change is answered.
+    pub events: Box<dyn FnMut(CatalogueEvent) + Send>,
+    /// The messages of a turn for other nodes.
+    pub messages: Box<dyn FnMut(Outgoing) + Send>,
+}
+
+impl Outlets {
+    /// Those of a node without peers.
+    pub fn alone(events: impl FnMut(CatalogueEvent) + Send + 'static) -> Self {
+        Self { events: Box::new(events), messages: Box::new(drop) }
+    }
+}
+
+impl std::fmt::Debug for Outlets {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Outlets").finish_non_exhaustive()
+    }
+}
+
+/// A running node.
+#[derive(Debug)]
+pub struct Node {
+    handle: NodeHandle,
+    thread: JoinHandle<Result<(), Fatal>>,
+}
+
+impl Node {
+    /// Starts the driver and the committer on an open volume. `ready` turns true when the node has recovered, and is false
+    /// while it cannot serve because it has lost the others.
+    ///
+    /// # Errors
+    /// When what the volume holds does not fit together.
+    pub fn start(
+        config: Config,
+        store: DiskStore,
+        inbound_bytes: usize,
+        mut outlets: Outlets,
+        ready: watch::Sender<bool>,
+    ) -> Result<Self, Fatal> {
+        let clock = Clock::open(config.is_clock_manual, &store)?;
+        let inbox = Arc::new(Inbox::new(Share { requests: REQUESTS_MAX, bytes: inbound_bytes }));
+        let world = world(&clock, &store);
+        let id = config.node;
+        let (driver, first) = Driver::open(config, Arc::new(store.clone()), store.last_batch(), world)?;
+        first.events.into_iter().for_each(&mut outlets.events);
+        let committed = inbox.clone();
+        let committer = Committer::start(
+            store.clone(),
+            Box::new(move |event| match event {
+                CommitEvent::Committed(last) => {
+                    committed.commit.end();
+                    committed.put(Urgency::Now, |mail| mail.inputs.push(Input::Persisted(last)));
+                }
+                CommitEvent::Failed(error) => committed.put(Urgency::Now, |mail| mail.failure = Some(error)),
+            }),
+        )?;
+        let handle = NodeHandle {
+            id,
+            inbox: inbox.clone(),
+            store: store.clone(),
+            clock: clock.clone(),
+            lines: Default::default(),
+        };
+        let turning = Turning { driver, store, committer, inbox, clock, ready, outlets };
+        let thread = std::thread::Builder::new()
+            .name("driver".into())
+            .spawn(move || turning.run())
+            .map_err(|error| StoreError::Io("start the driver", error.to_string()))?;
+        Ok(Self { handle, thread })
+    }
+
+    /// The handle for requests.
+    pub fn handle(&self) -> NodeHandle {
+        self.handle.clone()
+    }
+
+    /// Waits for the end, which [`NodeHandle::stop`] or a failure brings.
+    ///
+    /// # Errors
+    /// What made the node stop, if nobody asked for it.
+    pub fn join(self) -> Result<(), Fatal> {
+        match self.thread.join() {
+            Ok(result) => result,
+            Err(panic) => std::panic::resume_unwind(panic),
+        }
+    }
+}
+
+fn world(clock: &Clock, store: &DiskStore) -> World {
+    World {
+        monotonic_ms: clock.started.elapsed().as_millis() as u64,
+        wall_ms: clock.now_ms(),
+        has_room: store.room() == Room::AboveReserve,
+        is_on_last_reserve: store.is_on_last_reserve(),
+    }
+}
+
+/// Closes the inbox when the driver ends, in whatever way: by order, by a failure, or by a panic.
+struct Over {
+    inbox: Arc<Inbox>,
+    ready: watch::Sender<bool>,
+}
+
+impl Drop for Over {
+    fn drop(&mut self) {
+        self.inbox.sends_clients_away.store(true, Ordering::Relaxed);
+        let mut mail = self.inbox.lock();
+        mail.is_over = true;
+        for input in mail.inputs.drain(..) {
+            // The driver never saw it, so it was surely not done.
+            if let Input::Request(token, _) = input {
+                token.answer(Reply::Stopping);
+            }
+        }
+        mail.queries.clear();
+        drop(mail);
+        self.inbox.emptied.notify_waiters();
+        self.ready.send_replace(false);
+    }
+}
+
+struct Turning {
+    driver: Driver<Token>,
+    store: DiskStore,
+    committer: Committer,
+    inbox: Arc<Inbox>,
+    clock: Clock,
+    ready: watch::Sender<bool>,
+    outlets: Outlets,
+}
+
+impl Turning {
+    fn run(mut self) -> Result<(), Fatal> {
+        let over = Over { inbox: self.inbox.clone(), ready: self.ready.clone() };
+        self.turn_until_over()?;
+        drop(over);
+        Ok(self.committer.close()?)
+    }
+
+    fn turn_until_over(&mut self) -> Result<(), Fatal> {
+        let mut inputs = Vec::new();
+        let (mut stops_at, mut ready_until) = (None, Instant::now());
+        loop {
+            let started = Instant::now();
+            let output = self.driver.turn(inputs.drain(..), world(&self.clock, &self.store));
+            self.inbox.counters.turned(started.elapsed());
+            if let Some(fatal) = output.fatal {
+                return Err(fatal);
+            }
+            if let Some(damage) = &output.damage {
+                self.store.note_failure(damage);
+            }
+            if let Some((batch, _)) = output.batch {
+                self.inbox.commit.begin();
+                self.committer.submit(batch);
+            }
+            self.inbox.sends_clients_away.store(self.driver.sends_clients_away(), Ordering::Relaxed);
+            (self.outlets.messages)(output.messages);
+            output.events.into_iter().for_each(&mut self.outlets.events);
+            for (token, reply) in output.replies {
+                self.inbox.counters.answered(&reply);
+                token.answer(reply);
+            }
+            if stops_at.is_none() {
+                if self.driver.is_ready() {
+                    ready_until = started + READY_WITHOUT_LEADER;
+                }
+                let is_ready = started < ready_until && !self.driver.is_held_up();
+                self.ready.send_if_modified(|ready| std::mem::replace(ready, is_ready) != is_ready);
+            }
+            if let Some(stops_at) = stops_at {
+                if self.driver.may_end() {
+                    return Ok(());
+                }
+                if stops_at <= Instant::now() {
+                    tracing::warn!("stopped before everything was settled; what was acknowledged is on disk");
+                    return Ok(());
+                }
+            }
+            self.inbox.turn.end();
+            let queries = self.wait(&mut inputs, stops_at)?;
+            self.inbox.turn.begin();
+            queries.into_iter().for_each(|query| query(&mut self.driver));
+            if stops_at.is_none() && inputs.iter().any(|input| matches!(input, Input::Stop)) {
+                stops_at = Some(Instant::now() + STOP_WITHIN);
+                self.ready.send_replace(false);
+            }
+        }
+    }
+
+    /// Blocks until there is something to do, at most until `end`; `inputs` gets what arrived.
+    fn wait(&mut self, inputs: &mut Vec<Input<Token>>, end: Option<Instant>) -> Result<Vec<Query>, Fatal> {
+        let end_ms = end.map(|end| end.saturating_duration_since(self.clock.started).as_millis() as u64 + 1);
+        let wake_ms = self.driver.next_wake_ms().into_iter().chain(end_ms).min();
+        let wants = if self.driver.is_outstanding() { Waiting::Urgent } else { Waiting::Anything };
+        let mut mail = self.inbox.lock();
+        loop {
+            if let Some(error) = mail.failure.take() {
+                return Err(error.into());
+            }
+            let is_urgent = |input: &Input<Token>| match input {
+                Input::Request(..) | Input::Left(..) => false,
+                Input::Peer(_, message) => Urgency::of(message) == Urgency::Now,
+                _ => true,
+            };
+            let is_enough = match wants {
+                Waiting::Urgent => mail.inputs.iter().rev().any(is_urgent),
+                Waiting::No | Waiting::Anything => !mail.inputs.is_empty(),
+            };
+            if is_enough || !mail.queries.is_empty() {
+                break;
+            }
+            let now_ms = self.clock.started.elapsed().as_millis() as u64;
+            mail.waiting = wants;
+            mail = match wake_ms {
+                Some(wake_ms) if wake_ms <= now_ms => break,
+                Some(wake_ms) => {
+                    let timeout = Duration::from_millis(wake_ms - now_ms);
+                    let waited = self.inbox.arrived.wait_timeout(mail, timeout);
+                    waited.unwrap_or_else(PoisonError::into_inner).0
+                }
+                None => self.inbox.arrived.wait(mail).unwrap_or_else(PoisonError::into_inner),
+            };
+        }
+        mail.waiting = Waiting::No;
+        mail.taken = Share::default();
+        mail.shares.clear();
+        if std::mem::take(&mut mail.peer_bytes) > 0 {
+            self.inbox.emptied.notify_waiters();
+        }
+        std::mem::swap(&mut mail.inputs, inputs);
+        Ok(std::mem::take(&mut mail.queries))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cmq_engine::attributes::QueueId;
+    use cmq_storage::budget::MemoryBudget;
+    use cmq_storage::options::Options;
+    use tokio::sync::oneshot;
+
+    use super::*;
+    use crate::Request;
+
+    #[test]
+    fn what_came_while_the_disk_failed_was_surely_not_done() {
+        let dir = tempfile::tempdir().unwrap();
+        let options = Options::new(dir.path(), MemoryBudget::split(64 << 20).unwrap());
+        let store = DiskStore::open(&options).unwrap();
+        let config = Config::standalone(1, (7, [7; 32]));
+        let node =
+            Node::start(config, store, 1 << 20, Outlets::alone(|_| ()), watch::channel(false).0).unwrap();
+        let request = Request::Count(QueueId(1));
+        let (sender, answer) = oneshot::channel();
+        node.handle.inbox.put(Urgency::Now, |mail| {
+            mail.inputs.push(Input::Request(Token { sender, share: None }, request));
+            mail.failure = Some(StoreError::Io("sync", "made by the test".to_owned()));
+        });
+        assert!(matches!(answer.blocking_recv(), Ok((Reply::Stopping, None))));
+        assert!(node.join().unwrap_err().to_string().contains("made by the test"));
+    }
+}

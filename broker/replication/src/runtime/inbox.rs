@@ -1,0 +1,124 @@
+//! What waits for the driver: requests, messages of other nodes, and queries.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+
+use cmq_engine::attributes::QueueId;
+use cmq_storage::StoreError;
+use tokio::sync::Notify;
+
+use super::counters::Counters;
+use super::handle::Token;
+use super::hangs::Step;
+use crate::driver::Driver;
+use crate::share::Share;
+use crate::{Input, PeerBody, PeerMessage};
+
+/// Looks at the driver between two turns, or orders something of it.
+pub(super) type Query = Box<dyn FnOnce(&mut Driver<Token>) + Send>;
+
+/// Whether something can wait for the disk.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Urgency {
+    /// It can: it would only wait in the driver.
+    WithTheDisk,
+    /// It cannot.
+    Now,
+}
+
+impl Urgency {
+    pub(super) fn of(message: &PeerMessage) -> Self {
+        if matches!(message.body, PeerBody::Call(_)) { Self::WithTheDisk } else { Self::Now }
+    }
+}
+
+/// What the driver thread may be waiting for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Waiting {
+    /// It turns.
+    No,
+    /// Anything.
+    Anything,
+    /// Only what cannot wait for the disk: requests would.
+    Urgent,
+}
+
+pub(super) struct Mail {
+    pub(super) inputs: Vec<Input<Token>>,
+    pub(super) queries: Vec<Query>,
+    pub(super) taken: Share,
+    /// Bytes of what other nodes say.
+    pub(super) peer_bytes: usize,
+    /// What each queue has in it; changes of the catalogue are of no queue.
+    pub(super) shares: HashMap<Option<QueueId>, Share>,
+    pub(super) waiting: Waiting,
+    pub(super) failure: Option<StoreError>,
+    pub(super) is_over: bool,
+}
+
+pub(super) struct Inbox {
+    mail: Mutex<Mail>,
+    pub(super) arrived: Condvar,
+    pub(super) max: Share,
+    pub(super) counters: Counters,
+    pub(super) next_ticket: AtomicU64,
+    /// The driver took what was there.
+    pub(super) emptied: Notify,
+    /// As the driver said last, for those who ask with every call.
+    pub(super) sends_clients_away: AtomicBool,
+    /// What the driver does between two waits.
+    pub(super) turn: Step,
+    /// The way of a batch to the disk.
+    pub(super) commit: Step,
+}
+
+impl Inbox {
+    /// An empty one that takes at most so much.
+    pub(super) fn new(max: Share) -> Self {
+        let mail = Mail {
+            inputs: Vec::new(),
+            queries: Vec::new(),
+            taken: Share::default(),
+            peer_bytes: 0,
+            shares: HashMap::new(),
+            waiting: Waiting::No,
+            failure: None,
+            is_over: false,
+        };
+        Self {
+            mail: Mutex::new(mail),
+            arrived: Condvar::new(),
+            max,
+            counters: Counters::new(),
+            next_ticket: AtomicU64::new(0),
+            emptied: Notify::new(),
+            sends_clients_away: AtomicBool::new(false),
+            turn: Step::default(),
+            commit: Step::default(),
+        }
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, Mail> {
+        // A panic of another thread while it held the lock left the mail as it was: a list of whole inputs.
+        self.mail.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Puts something in, unless the node is over.
+    pub(super) fn put(&self, urgency: Urgency, put: impl FnOnce(&mut Mail)) {
+        let mut mail = self.lock();
+        if !mail.is_over {
+            put(&mut mail);
+            self.wake(mail, urgency);
+        }
+    }
+
+    /// Wakes the driver for what was put in, unless it waits for the disk and that can wait too.
+    pub(super) fn wake(&self, mut mail: MutexGuard<'_, Mail>, urgency: Urgency) {
+        if mail.waiting == Waiting::Anything || mail.waiting == Waiting::Urgent && urgency == Urgency::Now {
+            mail.waiting = Waiting::No;
+            drop(mail);
+            self.arrived.notify_one();
+        }
+    }
+}

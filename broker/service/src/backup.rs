@@ -1,0 +1,215 @@
+//! A backup of everything, made while the broker serves.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use cmq_base::wall_clock;
+use cmq_replication::copy::format::{Beginning, Block, BlockWriter};
+use cmq_replication::copy::{COPY_MS_MAX, CopyError, GroupCopy, NotNow};
+use tokio::sync::mpsc::Sender;
+use tokio::time::{Instant, timeout_at};
+
+use super::Service;
+use super::types::ServiceError;
+
+/// Why a backup was not made to its end.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// A group could not be copied.
+    #[error(transparent)]
+    Copy(#[from] CopyError),
+    /// Whoever asked for it left, or does not read any more.
+    #[error("the caller left or stopped reading before the end")]
+    Left,
+    /// Whoever asked for it has not read all of it in time.
+    #[error("it was not read within {} s: write it to a faster place", COPY_MS_MAX / 1_000)]
+    TooSlow,
+}
+
+/// A backup that is about to be made.
+#[derive(Debug)]
+pub struct Backup {
+    beginning: Beginning,
+    copies: Vec<GroupCopy>,
+}
+
+impl From<NotNow> for ServiceError {
+    fn from(error: NotNow) -> Self {
+        match error {
+            NotNow::Busy => Self::Busy("another backup is being made"),
+            NotNow::Behind => Self::Busy("it is behind the others, or not through with the backup before"),
+            NotNow::Holder => Self::Busy(
+                "a broker that stores one of the shards is making another backup, or does not answer",
+            ),
+            NotNow::Query(error) => error.into(),
+        }
+    }
+}
+
+impl Service {
+    /// Waits until this broker has everything that was acknowledged before, by whichever of its cluster, and holds on to it.
+    ///
+    /// # Errors
+    /// When no majority answers, or the broker stays behind, or is busy.
+    pub async fn begin_backup(&self) -> Result<Backup, ServiceError> {
+        self.catch_up().await?;
+        let cluster_id = self.cluster_id().await?;
+        let copies = self.inner.node.copy().await?;
+        let (shown_ms, is_turned) = self.clock();
+        let beginning = Beginning {
+            written_by: env!("CARGO_PKG_VERSION").to_owned(),
+            made_ms: wall_clock::now_ms(),
+            cluster_id,
+            shards: copies.len() as u16 - 1,
+            clock_ms: is_turned.then_some(shown_ms),
+        };
+        Ok(Backup { beginning, copies })
+    }
+}
+
+impl Backup {
+    /// Makes the backup, one shard after the other, as fast as the receiver takes it; answers how many bytes it has.
+    ///
+    /// # Errors
+    /// When a shard cannot be copied, or the receiver is gone or too slow. What was sent then lacks its end, and is refused by a restore.
+    pub async fn make(self, to: &Sender<Bytes>) -> Result<u64, BackupError> {
+        let Self { beginning, copies } = self;
+        let (mut writer, mut bytes) = (BlockWriter::default(), 0);
+        // The driver gives the copies up by then. But the admin API begins no other backup until this call has returned.
+        let until = Instant::now() + Duration::from_millis(COPY_MS_MAX);
+        let mut put = async |block: Bytes| {
+            bytes += block.len() as u64;
+            let sent = timeout_at(until, to.send(block)).await.map_err(|_| BackupError::TooSlow)?;
+            sent.map_err(|_| BackupError::Left)
+        };
+        put(writer.write(&Block::Beginning(beginning))).await?;
+        for mut copy in copies {
+            put(writer.write(&Block::Group { id: copy.group(), applied: copy.applied() })).await?;
+            while let Some(rows) = copy.next_page().await? {
+                put(writer.write(&Block::Rows(rows))).await?;
+            }
+        }
+        put(writer.end()).await?;
+        Ok(bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cmq_base::testing::{SOON, share};
+    use cmq_engine::attributes::QueueAttributes;
+    use cmq_engine::command::StaleHandle;
+    use cmq_replication::copy::GroupCopy;
+    use cmq_replication::keys::KeyPrefix;
+    use cmq_storage::budget::MemoryBudget;
+    use cmq_storage::committer::Committer;
+    use cmq_storage::disk::DiskStore;
+    use cmq_storage::options::Options;
+    use cmq_storage::{Batch, ScanLimit, Store, Tree, Write};
+    use tokio::time::{sleep, timeout};
+
+    use super::*;
+    use crate::Rules;
+    use crate::testing::TestNode;
+    use crate::types::Outgoing;
+
+    /// Bodies in a copy of everything.
+    async fn bodies(copies: Vec<GroupCopy>) -> usize {
+        let mut bodies = 0;
+        for mut copy in copies {
+            while let Some(rows) = copy.next_page().await.unwrap() {
+                bodies += rows.iter().filter(|(tree, ..)| *tree == Tree::Log).count();
+            }
+        }
+        bodies
+    }
+
+    /// Why a backup fails after the row of a body was changed or deleted.
+    async fn failure_after(change: fn(Vec<u8>) -> Option<Vec<u8>>) -> String {
+        let dir = tempfile::tempdir().unwrap();
+        let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
+        node.service.create_queue("q", QueueAttributes::default(), Default::default(), None).await.unwrap();
+        node.service.send("q", vec![Outgoing::text("a"), Outgoing::text("b")]).await.unwrap();
+        node.end().await;
+        {
+            let store =
+                DiskStore::open(&Options::new(dir.path(), MemoryBudget::split(64 << 20).unwrap())).unwrap();
+            let rows =
+                store.scan(Tree::Log, &[0, 1], &[0, 2], ScanLimit { rows: 100, bytes: 1 << 20 }).unwrap();
+            let (key, row) = rows.into_iter().find(|(key, _)| KeyPrefix::body_of(key).is_some()).unwrap();
+            let committer = Committer::start(store.clone(), Box::new(drop)).unwrap();
+            let mut writes = vec![Write::Delete(Tree::Log, key.clone())];
+            writes.extend(change(row.into()).map(|row| Write::Put(Tree::Log, key, row.into())));
+            committer.submit(Batch { number: store.last_batch() + 1, writes });
+        }
+        let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
+        let (to, _blocks) = tokio::sync::mpsc::channel(100);
+        node.service.begin_backup().await.unwrap().make(&to).await.unwrap_err().to_string()
+    }
+
+    #[tokio::test]
+    async fn a_body_that_is_missing_fails_the_backup() {
+        let error = failure_after(|_| None).await;
+        assert!(error.starts_with("shard 1 lacks the bodies of 1 of its messages"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_body_that_was_damaged_before_it_reached_the_disk_fails_the_backup() {
+        let error = failure_after(|mut row| {
+            *row.last_mut()? ^= 1;
+            Some(row)
+        })
+        .await;
+        assert!(error.contains("checksum mismatch in a message body"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_caller_that_stops_reading_does_not_keep_its_backup_for_ever() {
+        let node = TestNode::start(1, Rules::default()).await;
+        let backup = node.service.begin_backup().await.unwrap();
+        let (to, _unread) = tokio::sync::mpsc::channel(1);
+        tokio::time::pause();
+        let made = timeout(Duration::from_millis(2 * COPY_MS_MAX), backup.make(&to)).await;
+        assert!(matches!(made, Ok(Err(BackupError::TooSlow))), "{made:?}");
+    }
+
+    #[tokio::test]
+    async fn what_is_deleted_stays_until_it_is_copied() {
+        let node = TestNode::start(2, Rules::default()).await;
+        let service = &node.service;
+        service.create_queue("q", QueueAttributes::default(), Default::default(), None).await.unwrap();
+        let send = async || {
+            for number in 0..20 {
+                service.send("q", vec![Outgoing::text(number.to_string())]).await.unwrap();
+            }
+        };
+        send().await;
+
+        let copies = node.handle.copy().await.unwrap();
+        assert_eq!(node.handle.copy().await.unwrap_err(), NotNow::Busy);
+        send().await;
+        let mut deleted = 0;
+        while deleted < 40 {
+            let held =
+                service.receive("q", 16, Some(Duration::from_secs(1)), None, &mut share()).await.unwrap();
+            let handles: Vec<&str> = held.iter().map(|message| message.receipt_handle.as_str()).collect();
+            service.delete("q", &handles, StaleHandle::Refuse).await.unwrap();
+            deleted += held.len();
+        }
+        // Long enough for a checkpoint, and for the deletes to reach the disk.
+        sleep(Duration::from_millis(2_500)).await;
+        assert_eq!(bodies(copies).await, 20, "all shards as they were when the copy began");
+        assert_eq!(
+            bodies(node.handle.copy().await.unwrap()).await,
+            0,
+            "what was kept is gone before the next"
+        );
+
+        let mut late = node.handle.copy().await.unwrap();
+        node.handle.stop();
+        let given_up = async { while late[0].next_page().await.is_ok_and(|page| page.is_some()) {} };
+        timeout(SOON, given_up).await.unwrap();
+        drop(late);
+        node.end().await;
+    }
+}

@@ -1,0 +1,80 @@
+//! The policy `Delete` in two steps, so that a grace period can lie between them: close the queue, then delete it.
+
+use std::sync::Arc;
+
+use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::shard::Counts;
+
+use super::closing::LOOK_QUEUES;
+use super::{Change, Problem, Step, in_parallel};
+use crate::Service;
+use crate::types::ServiceError;
+
+impl Service {
+    /// The counts of each queue, over all shards.
+    pub(crate) async fn counts_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<Counts>, ServiceError> {
+        let mut counts = Vec::with_capacity(queues.len());
+        for page in queues.chunks(LOOK_QUEUES) {
+            let ids = Vec::from_iter(page.iter().map(|queue| queue.id));
+            let node = &self.inner.node;
+            let page = node.query(move |driver| Vec::from_iter(ids.into_iter().map(|id| driver.counts(id))));
+            counts.extend(page.await?);
+        }
+        Ok(counts)
+    }
+
+    /// Makes declared queues refuse sends. Unlike a withdrawal, this keeps their deletion policy in the catalogue.
+    pub(crate) async fn close_declared(&self, queues: &[Arc<QueueEntry>]) -> Result<(), ServiceError> {
+        let close = |queue: &Arc<QueueEntry>| {
+            let policy = queue.attributes.dead_letter;
+            Some(Step::Put {
+                queue: queue.name.clone(),
+                owner: queue.owner.clone()?,
+                attributes: QueueAttributes { closed: true, ..queue.attributes.clone() },
+                bound: policy.and_then(|it| Some((self.directory.find_id(it.queue)?.name.clone(), it.rule))),
+                change: Change::Updated,
+            })
+        };
+        let steps = queues.iter().filter_map(close).collect();
+        for (step, result) in self.carry_out_all(steps).await {
+            result?;
+            tracing::info!(
+                queue = step.queue(),
+                "nobody declares the queue any more: it accepts no messages"
+            );
+        }
+        Ok(())
+    }
+
+    /// Carries out the deletion policy of declared queues, unless they have changed since they were read.
+    pub(crate) async fn withdraw_declared(&self, queues: &[Arc<QueueEntry>]) -> Vec<Problem> {
+        let withdraw = |queue: &Arc<QueueEntry>| {
+            Some(Step::Withdraw {
+                entry: queue.clone(),
+                owner: queue.owner.clone()?,
+                revision: queue.revision,
+            })
+        };
+        let steps = queues.iter().filter_map(withdraw).collect();
+        let mut problems = Vec::new();
+        for (step, result) in self.carry_out_all(steps).await {
+            match result {
+                Ok(()) => step.log(),
+                Err(error) => problems.push(step.problem(error)),
+            }
+        }
+        problems
+    }
+
+    async fn carry_out_all(&self, steps: Vec<Step>) -> Vec<(Step, Result<(), ServiceError>)> {
+        let done = in_parallel(steps, |step: Step| {
+            let service = self.clone();
+            async move {
+                let result = service.carry_out(&step).await;
+                (step, result)
+            }
+        });
+        done.await
+    }
+}

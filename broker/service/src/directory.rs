@@ -1,0 +1,219 @@
+//! What calls need of the catalogue, kept in step with it by the driver's thread.
+
+use std::collections::{BTreeMap, HashMap};
+use std::ops::Bound;
+use std::sync::{Arc, PoisonError, RwLock};
+
+use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::{CatalogueEvent, QueueEntry, Seat};
+use cmq_replication::NodeId;
+use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
+
+use super::Scope;
+use super::handle::Handles;
+use super::topics::Index;
+use super::types::{QueuePage, QueueSummary};
+
+/// The queues by name and number, without those outside of its scope; cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Directory {
+    shared: Arc<Shared>,
+    /// None: all queues.
+    scope: Option<Arc<Scope>>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    queues: RwLock<Queues>,
+    owner_changes: Notify,
+    topics: Index,
+}
+
+#[derive(Debug, Default)]
+struct Queues {
+    by_name: BTreeMap<Box<str>, Arc<QueueEntry>>,
+    by_id: HashMap<QueueId, Arc<QueueEntry>>,
+    /// The members that are to stay.
+    wanted: Vec<NodeId>,
+    shards: u16,
+    /// None until the cluster is founded.
+    handles: Option<Handles>,
+}
+
+impl Directory {
+    /// The same, with only the queues of a scope.
+    pub(super) fn within(&self, scope: Arc<Scope>) -> Self {
+        Self { shared: self.shared.clone(), scope: Some(scope) }
+    }
+
+    /// The same, with all queues.
+    pub(super) fn unscoped(&self) -> Self {
+        Self { shared: self.shared.clone(), scope: None }
+    }
+
+    /// The topics and subscriptions. Their hidden queues are nowhere else in the directory, so no call about queues finds them.
+    pub(super) fn topics(&self) -> &Index {
+        &self.shared.topics
+    }
+
+    /// None: it has all queues.
+    pub(super) fn scope(&self) -> Option<&Scope> {
+        self.scope.as_deref()
+    }
+
+    /// Ends when a queue may have left a namespace since this call.
+    pub(super) fn owner_change(&self) -> Notified<'_> {
+        self.shared.owner_changes.notified()
+    }
+
+    /// Takes a change of the catalogue.
+    pub(super) fn apply(&self, event: CatalogueEvent) {
+        let Some(event) = self.shared.topics.apply(event) else { return };
+        let mut queues = self.shared.queues.write().unwrap_or_else(PoisonError::into_inner);
+        match event {
+            CatalogueEvent::Members(seats) => {
+                queues.wanted = seats.iter().filter(|seat| seat.is_wanted).map(Seat::node).collect();
+            }
+            CatalogueEvent::Shards(shards) => queues.shards = shards,
+            CatalogueEvent::HandleKey(key) => queues.handles = Some(Handles::new(&key)),
+            CatalogueEvent::Reloaded(entries) => {
+                queues.by_id = entries.iter().map(|entry| (entry.id, entry.clone())).collect();
+                queues.by_name = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
+                self.shared.owner_changes.notify_waiters();
+            }
+            CatalogueEvent::Put(entry) => {
+                let old = queues.by_id.insert(entry.id, entry.clone());
+                if old.is_some_and(|old| old.namespace() != entry.namespace()) {
+                    self.shared.owner_changes.notify_waiters();
+                }
+                queues.by_name.insert(entry.name.clone(), entry);
+            }
+            CatalogueEvent::Removed(entry) => {
+                queues.by_id.remove(&entry.id);
+                queues.by_name.remove(&entry.name);
+            }
+        }
+    }
+
+    /// Whether a broker other than this node is to stay.
+    pub(super) fn wants_other_than(&self, node: NodeId) -> bool {
+        self.read(|queues| queues.wanted.iter().any(|wanted| *wanted != node))
+    }
+
+    /// Brokers that are to stay; one for a broker that runs alone.
+    pub(super) fn wanted(&self) -> usize {
+        self.read(|queues| queues.wanted.len().max(1))
+    }
+
+    /// Shards that exist.
+    pub(super) fn shards(&self) -> u16 {
+        self.read(|queues| queues.shards)
+    }
+
+    /// What makes and checks receipt handles now; None until the cluster is founded.
+    pub(super) fn handles(&self) -> Option<Handles> {
+        self.read(|queues| queues.handles.clone())
+    }
+
+    /// Queues that exist.
+    pub(super) fn len(&self) -> usize {
+        self.read(|queues| match self.scope {
+            None => queues.by_name.len(),
+            Some(_) => self.shown(queues, None).count(),
+        })
+    }
+
+    /// The queue of this name.
+    pub(super) fn find(&self, name: &str) -> Option<Arc<QueueEntry>> {
+        self.read(|queues| queues.by_name.get(name).filter(|entry| self.shows(entry)).cloned())
+    }
+
+    /// Whether there is a queue of this name, or of one that differs only in case. Looks at all of them.
+    pub(super) fn has_folded(&self, name: &str) -> bool {
+        self.find(name).is_some()
+            || self.read(|queues| self.shown(queues, None).any(|entry| entry.name.eq_ignore_ascii_case(name)))
+    }
+
+    /// The queue of this number.
+    pub(super) fn find_id(&self, id: QueueId) -> Option<Arc<QueueEntry>> {
+        self.read(|queues| queues.by_id.get(&id).filter(|entry| self.shows(entry)).cloned())
+    }
+
+    /// Whether the queue of this number exists outside of the scope.
+    pub(super) fn hides(&self, id: QueueId) -> bool {
+        self.read(|queues| queues.by_id.get(&id).is_some_and(|entry| !self.shows(entry)))
+    }
+
+    /// Whether a queue outside of the scope sends its dead letters to `target`.
+    pub(super) fn hides_source_of(&self, target: QueueId) -> bool {
+        self.read(|queues| {
+            queues.by_id.values().any(|entry| entry.is_source_of(target) && !self.shows(entry))
+        })
+    }
+
+    /// All queues, in the order of their names.
+    pub(super) fn all(&self) -> Vec<Arc<QueueEntry>> {
+        self.read(|queues| self.shown(queues, None).cloned().collect())
+    }
+
+    /// One page of the queues whose name contains `search`, in the order of names.
+    pub(super) fn list(&self, search: &str, offset: usize, limit: usize) -> QueuePage {
+        self.page(offset, limit, |entry| entry.name.contains(search))
+    }
+
+    /// One page of the queues whose name contains `search` and whose dead-letter queue is `target`.
+    pub(super) fn list_sources(
+        &self,
+        target: QueueId,
+        search: &str,
+        offset: usize,
+        limit: usize,
+    ) -> QueuePage {
+        self.page(offset, limit, |entry| entry.is_source_of(target) && entry.name.contains(search))
+    }
+
+    /// Queues that match and whose name comes behind `after`, in the order of names; and whether there are more.
+    pub(super) fn page_after(
+        &self,
+        after: Option<&str>,
+        limit: usize,
+        matches: impl Fn(&QueueEntry) -> bool,
+    ) -> (Vec<Arc<QueueEntry>>, bool) {
+        self.read(|queues| {
+            let mut matching = self.shown(queues, after).filter(|entry| matches(entry));
+            let page = matching.by_ref().take(limit).cloned().collect();
+            (page, matching.next().is_some())
+        })
+    }
+
+    /// One page of the queues that match, in the order of names.
+    fn page(&self, offset: usize, limit: usize, matches: impl Fn(&QueueEntry) -> bool) -> QueuePage {
+        self.read(|queues| {
+            let matching = || self.shown(queues, None).filter(|entry| matches(entry));
+            let summary =
+                |entry: &Arc<QueueEntry>| QueueSummary { id: entry.id, name: entry.name.to_string() };
+            let total = matching().count();
+            QueuePage { total, queues: matching().skip(offset).take(limit).map(summary).collect() }
+        })
+    }
+
+    /// The queues whose name comes behind `after`, in the order of names.
+    fn shown<'a>(
+        &self,
+        queues: &'a Queues,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = &'a Arc<QueueEntry>> {
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let behind = queues.by_name.range::<str, _>((start, Bound::Unbounded));
+        behind.map(|(_, entry)| entry).filter(|entry| self.shows(entry))
+    }
+
+    fn shows(&self, entry: &QueueEntry) -> bool {
+        self.scope().is_none_or(|scope| scope.has(entry))
+    }
+
+    fn read<R>(&self, look: impl FnOnce(&Queues) -> R) -> R {
+        look(&self.shared.queues.read().unwrap_or_else(PoisonError::into_inner))
+    }
+}

@@ -1,0 +1,123 @@
+//! Dispatchers: the tasks that deliver what waits in outboxes and FIFO topics.
+//!
+//! Every broker runs one for each hidden queue, and they compete like any consumers. So nothing is assigned, and nothing fails over.
+
+mod fifo;
+mod forward;
+#[cfg(test)]
+pub(crate) mod testing;
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use cmq_engine::attributes::QueueId;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use crate::Service;
+use crate::topics::{FifoTopic, Job, Outbox, PushSettings};
+
+/// Pause after the dispatchers were reconciled, in which further changes gather.
+const RECONCILE_PAUSE: Duration = Duration::from_millis(100);
+/// Pause between two reports to the catalogue.
+const REPORT_EVERY: Duration = Duration::from_secs(1);
+/// Pause between two searches for what has expired.
+const SWEEP_EVERY: Duration = Duration::from_secs(60);
+/// How long dispatchers have to finish or hand back their messages when the broker stops.
+const STOP_WITHIN: Duration = Duration::from_secs(2);
+
+/// Runs the dispatchers until `stop`. `push` makes that of an HTTP subscription, which must end when its outbox is closed.
+pub async fn run<F: Future<Output = ()> + Send + 'static>(
+    service: Service,
+    push: impl Fn(Outbox, PushSettings) -> F,
+    mut stop: watch::Receiver<bool>,
+) {
+    let mut supervisor =
+        Supervisor { service: service.clone(), running: HashMap::new(), tasks: JoinSet::new() };
+    tokio::select! {
+        () = supervisor.follow(push) => {}
+        () = report(&service) => {}
+        () = sweep(&service) => {}
+        _ = stop.wait_for(|stop| *stop) => {}
+    }
+    _ = timeout(STOP_WITHIN, supervisor.stop()).await;
+    _ = timeout(REPORT_EVERY, service.report_health()).await;
+}
+
+/// Keeps one dispatcher running for each job.
+struct Supervisor {
+    service: Service,
+    /// Dropping the sender tells the dispatcher to end.
+    running: HashMap<QueueId, (Job, watch::Sender<()>)>,
+    tasks: JoinSet<()>,
+}
+
+impl Supervisor {
+    async fn follow<F: Future<Output = ()> + Send + 'static>(
+        &mut self,
+        push: impl Fn(Outbox, PushSettings) -> F,
+    ) {
+        let mut changes = self.service.job_changes();
+        loop {
+            self.reconcile(&push);
+            sleep(RECONCILE_PAUSE).await;
+            if changes.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    fn reconcile<F: Future<Output = ()> + Send + 'static>(
+        &mut self,
+        push: impl Fn(Outbox, PushSettings) -> F,
+    ) {
+        let mut jobs = self.service.jobs();
+        self.running.retain(|queue, (job, _)| jobs.get(queue) == Some(job));
+        jobs.retain(|queue, _| !self.running.contains_key(queue));
+        for (queue, job) in jobs {
+            let (service, (keep_open, open)) = (self.service.clone(), watch::channel(()));
+            match &job {
+                Job::FanOut => self.tasks.spawn(fifo::run(FifoTopic::new(service, queue, open))),
+                Job::Forward => {
+                    self.tasks.spawn(forward::run(Outbox::new(service, queue, job.clone(), open)))
+                }
+                Job::Push(settings) => {
+                    let outbox = Outbox::new(service, queue, job.clone(), open);
+                    self.tasks.spawn(push(outbox, PushSettings::clone(settings)))
+                }
+            };
+            self.running.insert(queue, (job, keep_open));
+        }
+        while self.tasks.try_join_next().is_some() {}
+    }
+
+    async fn stop(mut self) {
+        self.running.clear();
+        drain_to(&mut self.tasks, 0).await;
+    }
+}
+
+async fn report(service: &Service) {
+    loop {
+        sleep(REPORT_EVERY).await;
+        service.report_health().await;
+    }
+}
+
+async fn sweep(service: &Service) {
+    loop {
+        sleep(SWEEP_EVERY).await;
+        // What fails is left for the next sweep.
+        _ = service.expire_pending_subscriptions().await;
+        _ = service.count_expired_backlog().await;
+    }
+}
+
+/// Waits until at most `left` of the tasks run, and frees those that have ended.
+async fn drain_to(tasks: &mut JoinSet<()>, left: usize) {
+    while tasks.try_join_next().is_some() {}
+    while tasks.len() > left {
+        tasks.join_next().await;
+    }
+}

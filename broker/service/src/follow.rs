@@ -1,0 +1,87 @@
+//! One message is done, and here is the next: both in one step.
+
+use cmq_engine::attributes::QueueKind;
+use cmq_engine::command::StaleHandle;
+use cmq_engine::head::MessageHead;
+use cmq_replication::{Reply, Request};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::messages::{deleted, stale_handle};
+use super::send::{check, home, parts};
+use super::types::{MessageId, Outgoing, ServiceError};
+use super::{Service, failure};
+
+/// Why a message was not finished, and the next one not sent.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum FollowError {
+    /// The handle does not finish its message.
+    #[error(transparent)]
+    Handle(ServiceError),
+    /// One shard keeps the order or the limit of a message group, and the finished message is on another one.
+    #[error(
+        "the finished message and the next one must be on one shard, and queue {queue} keeps this message group on another one"
+    )]
+    OtherShard {
+        /// Where the next message was to go.
+        queue: String,
+        /// Whether that is FIFO. Else it limits its message groups.
+        is_fifo: bool,
+    },
+    /// Everything else that a send may be refused for.
+    #[error(transparent)]
+    Send(#[from] ServiceError),
+}
+
+impl Service {
+    /// Finishes the message that `handle` names, of whichever queue, and stores `next` in `queue`: both or neither. The same
+    /// call again is answered with the same id, for [`DEDUPLICATION_WINDOW_MS`](cmq_engine::limits::DEDUPLICATION_WINDOW_MS).
+    ///
+    /// # Errors
+    /// As for a send, and when the handle is no longer valid, or both messages cannot be on one shard. Nothing was done then,
+    /// unless the error says that nobody knows.
+    pub async fn follow(&self, queue: &str, handle: &str, next: Outgoing) -> Result<MessageId, FollowError> {
+        let entry = self.find_for_send(queue).await?;
+        check(&entry, &next)?;
+        let invalid = || FollowError::Handle(ServiceError::HandleInvalid);
+        let (shard, finished) = self.handles()?.decode(handle).ok_or_else(invalid)?;
+        let mut source = self.directory.find_id(finished.queue.queue);
+        if source.is_none() {
+            // Another node may have created it a moment ago.
+            self.refresh().await?;
+            if self.directory.hides(finished.queue.queue) {
+                return Err(invalid());
+            }
+            source = self.directory.find_id(finished.queue.queue);
+        }
+        if home(&entry, &next).is_some_and(|home| home != shard) {
+            let is_fifo = entry.attributes.kind != QueueKind::Standard;
+            return Err(FollowError::OtherShard { queue: queue.to_owned(), is_fifo });
+        }
+        // Where the queue is gone, the call may still be one that was done before.
+        let stale = source.map_or(StaleHandle::Refuse, |source| stale_handle(&source, StaleHandle::Accept));
+        let content = content_hash(&next);
+        let (message, body) = parts(&entry, next);
+        let request = Request::Follow { shard, finished, stale, queue: entry.id, message, content, body };
+        match self.inner.node.request(request).await {
+            Reply::Sent(shard, bodies) => {
+                let id = bodies.first().map(|body| MessageId::of(shard, *body));
+                Ok(id.ok_or(ServiceError::Unknown)?)
+            }
+            Reply::Deleted(verdicts) => {
+                let refused = verdicts.into_iter().find_map(|verdict| deleted(verdict).err());
+                Err(FollowError::Handle(refused.unwrap_or(ServiceError::HandleInvalid)))
+            }
+            Reply::Refused(refusal) => Err(self.refused(refusal, &entry).await.into()),
+            other => Err(failure(other).into()),
+        }
+    }
+}
+
+/// Tells a message from others that a worker sends with the same handle. A repeated call may have another trace.
+fn content_hash(message: &Outgoing) -> u64 {
+    let head = MessageHead { trace: None, ..message.head.as_deref().cloned().unwrap_or_default() };
+    let mut rest = head.encode();
+    rest.extend(message.delay.map_or(u64::MAX, |delay| delay.as_secs()).to_be_bytes());
+    rest.push(message.priority);
+    xxh3_64_with_seed(&message.body, xxh3_64(&rest))
+}

@@ -1,0 +1,238 @@
+//! Messages out and away.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::time::Duration;
+
+use cmq_base::answers::AnswerShare;
+use cmq_engine::attributes::{DelayError, QueueKind};
+use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::command::StaleHandle;
+use cmq_engine::head::MessageHead;
+use cmq_engine::message::DeliveryId;
+use cmq_engine::outcome::{Deleted, Refusal, VisibilityChange};
+use cmq_replication::{GroupId, Receive, Received, Reply, Request};
+use futures_util::future::join_all;
+use xxhash_rust::xxh3::xxh3_128;
+
+use super::handle::Handles;
+use super::types::{BATCH_MESSAGES_MAX, MessageId, ReceivedMessage, ServiceError};
+use super::{Service, failure};
+
+/// Deliveries, what is asked of each, and at which places of the call they stand.
+type Named<T> = (Vec<usize>, Vec<(DeliveryId, T)>);
+
+impl Service {
+    /// Hands out up to `max` messages; waits up to `wait` (None: the queue's own) for the first. Empty: there was none.
+    /// Nobody else gets them for as long as `visibility` says (None: the queue's own timeout).
+    /// `share` has room for the answer then, as far as it is larger than the messages by no more than
+    /// [`cmq_base::answers`] says.
+    ///
+    /// # Errors
+    /// Queue missing, too many in flight, the rate of the queue, or the broker cannot take the call now.
+    pub async fn receive(
+        &self,
+        queue: &str,
+        max: usize,
+        wait: Option<Duration>,
+        visibility: Option<Duration>,
+        share: &mut AnswerShare,
+    ) -> Result<Vec<ReceivedMessage>, ServiceError> {
+        self.receive_attempt(queue, max, wait, visibility, None, share).await
+    }
+
+    /// As [`Service::receive`]. Repeated with the same attempt id within five minutes, it hands out the same messages under the
+    /// same handles, unless one of them was deleted or its visibility changed. Only FIFO queues know attempt ids.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn receive_attempt(
+        &self,
+        queue: &str,
+        max: usize,
+        wait: Option<Duration>,
+        visibility: Option<Duration>,
+        attempt_id: Option<&str>,
+        share: &mut AnswerShare,
+    ) -> Result<Vec<ReceivedMessage>, ServiceError> {
+        let entry = self.find(queue).await?;
+        if !self.inner.limiter.receive(entry.id) {
+            return Err(ServiceError::QueueRate);
+        }
+        let own_wait = Duration::from_secs(u64::from(entry.attributes.polling_wait_seconds));
+        let is_fifo = entry.attributes.kind != QueueKind::Standard;
+        let receive = Receive {
+            queue: entry.id,
+            max: max.clamp(1, BATCH_MESSAGES_MAX) as u16,
+            wait_ms: wait.unwrap_or(own_wait).as_millis() as u64,
+            visibility_ms: visibility.map(|visibility| visibility.as_millis() as u64),
+            attempt: attempt_id.map(|id| xxh3_128(id.as_bytes())).filter(|_| is_fifo),
+        };
+        match self.while_in_scope(&entry, pin!(self.inner.node.receive(receive, share))).await? {
+            Reply::Received(messages) => {
+                // Not before: the key may change while a receive waits.
+                let handles = self.handles()?;
+                Ok(messages.into_iter().filter_map(|received| received_message(&handles, received)).collect())
+            }
+            Reply::Refused(refusal) => Err(self.refused(refusal, &entry).await),
+            other => Err(failure(other)),
+        }
+    }
+
+    /// Deletes the messages that the handles name; one outcome a handle, in order. `stale` is what a handle does whose lease has
+    /// ended; FIFO queues refuse it always.
+    ///
+    /// # Errors
+    /// Queue missing.
+    pub async fn delete(
+        &self,
+        queue: &str,
+        handles: &[&str],
+        stale: StaleHandle,
+    ) -> Result<Vec<Result<(), ServiceError>>, ServiceError> {
+        let entry = self.find(queue).await?;
+        let stale = stale_handle(&entry, stale);
+        let asked = handles.iter().map(|handle| (*handle, ()));
+        let delete = |shard, named: Vec<(DeliveryId, ())>| {
+            let deliveries = named.into_iter().map(|(delivery, ())| delivery).collect();
+            Request::Delete { shard, deliveries, stale }
+        };
+        self.on_deliveries(&entry, asked, delete).await
+    }
+
+    /// Changes for how long from now messages stay hidden that were handed out; zero makes one ready. One outcome a handle, in
+    /// order. `stale` is as for [`Service::delete`].
+    ///
+    /// # Errors
+    /// Queue missing.
+    pub async fn change_visibility(
+        &self,
+        queue: &str,
+        handles: &[(&str, Duration)],
+        stale: StaleHandle,
+    ) -> Result<Vec<Result<(), ServiceError>>, ServiceError> {
+        let entry = self.find(queue).await?;
+        let stale = stale_handle(&entry, stale);
+        let asked = handles.iter().map(|(handle, hidden)| (*handle, hidden.as_millis() as u64));
+        let change = |shard, deliveries| Request::ChangeVisibility { shard, deliveries, stale };
+        self.on_deliveries(&entry, asked, change).await
+    }
+
+    /// Asks each shard for what concerns its deliveries; one outcome a handle, in order.
+    async fn on_deliveries<T: Copy>(
+        &self,
+        entry: &QueueEntry,
+        asked: impl ExactSizeIterator<Item = (&str, T)>,
+        request: impl Fn(GroupId, Vec<(DeliveryId, T)>) -> Request,
+    ) -> Result<Vec<Result<(), ServiceError>>, ServiceError> {
+        let keyed = self.handles()?;
+        let mut verdicts = vec![Err(ServiceError::HandleInvalid); asked.len()];
+        let mut by_shard: BTreeMap<GroupId, Named<T>> = BTreeMap::new();
+        let mut names_newer_queue = false;
+        for (at, (handle, what)) in asked.enumerate() {
+            let Some((shard, delivery)) = keyed.decode(handle) else { continue };
+            names_newer_queue |= delivery.queue.queue > entry.id;
+            if delivery.queue.queue == entry.id {
+                let (places, deliveries) = by_shard.entry(shard).or_default();
+                places.push(at);
+                deliveries.push((delivery, what));
+            }
+        }
+        if names_newer_queue {
+            self.check_not_created_anew(entry).await?;
+        }
+        let request = &request;
+        let replies = by_shard.into_iter().map(|(shard, (places, deliveries))| async move {
+            (places, self.inner.node.request(request(shard, deliveries)).await)
+        });
+        for (places, reply) in join_all(replies).await {
+            let outcomes: Vec<Result<(), ServiceError>> = match reply {
+                Reply::Deleted(outcomes) => outcomes.into_iter().map(deleted).collect(),
+                Reply::VisibilityChanged(outcomes) => outcomes.into_iter().map(visibility_changed).collect(),
+                // What other shards did is none of its business.
+                other => vec![Err(failure(other)); places.len()],
+            };
+            for (at, outcome) in places.into_iter().zip(outcomes) {
+                verdicts[at] = outcome;
+            }
+        }
+        Ok(verdicts)
+    }
+
+    /// Says why a call was refused.
+    pub(super) async fn refused(&self, refusal: Refusal, queue: &QueueEntry) -> ServiceError {
+        if refusal == Refusal::QueueMissing
+            && let Err(error) = self.check_not_created_anew(queue).await
+        {
+            return error;
+        }
+        refused(refusal, queue)
+    }
+
+    /// Fails if another node has deleted a queue and created one of its name, which the next call will find; or if that cannot be told.
+    async fn check_not_created_anew(&self, queue: &QueueEntry) -> Result<(), ServiceError> {
+        self.refresh().await?;
+        if self.directory.find(&queue.name).is_some_and(|now| now.id != queue.id) {
+            return Err(ServiceError::Busy("the queue was created anew a moment ago"));
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn deleted(outcome: Deleted) -> Result<(), ServiceError> {
+    match outcome {
+        Deleted::Done => Ok(()),
+        Deleted::Stale => Err(ServiceError::HandleStale),
+        Deleted::Gone => Err(ServiceError::MessageGone),
+        Deleted::Unknown => Err(ServiceError::HandleInvalid),
+    }
+}
+
+fn visibility_changed(outcome: VisibilityChange) -> Result<(), ServiceError> {
+    match outcome {
+        VisibilityChange::Done => Ok(()),
+        VisibilityChange::Missing => Err(ServiceError::MessageGone),
+        VisibilityChange::NotInFlight => Err(ServiceError::HandleStale),
+        VisibilityChange::TooLong => Err(ServiceError::HiddenTooLong),
+    }
+}
+
+/// Once a lease of a FIFO queue has ended, the next message may be on its way: a late handle must not change the order.
+pub(super) fn stale_handle(entry: &QueueEntry, asked: StaleHandle) -> StaleHandle {
+    if entry.attributes.kind == QueueKind::Standard { asked } else { StaleHandle::Refuse }
+}
+
+/// None: it cannot be read, which must not keep the others from their receiver.
+fn received_message(handles: &Handles, received: Received) -> Option<ReceivedMessage> {
+    let Received { shard, delivery, head, body } = received;
+    let head = match &head[..] {
+        [] => MessageHead::default(),
+        bytes => MessageHead::decode(bytes)
+            .inspect_err(|error| tracing::error!(%error, "a message is left out that cannot be read"))
+            .ok()?,
+    };
+    Some(ReceivedMessage {
+        id: MessageId::of(shard, delivery.body),
+        receipt_handle: handles.encode(shard, &delivery.id),
+        body,
+        head,
+        sent_ms: delivery.sent_ms,
+        first_received_ms: delivery.first_received_ms,
+        visible_again_ms: delivery.visible_again_ms,
+        receive_count: delivery.receive_count,
+        dead_letter_source: delivery.dead_letter.map(|dead_letter| dead_letter.source),
+    })
+}
+
+fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {
+    match refusal {
+        Refusal::QueueMissing => ServiceError::QueueMissing(queue.name.to_string()),
+        Refusal::HeapFull => ServiceError::HeapFull,
+        Refusal::TooManyInFlight | Refusal::TooManyDelayed => ServiceError::TooManyInFlightOrDelayed,
+        Refusal::QueueClosed => ServiceError::QueueClosed(queue.name.to_string()),
+        Refusal::DelayTooLong => {
+            ServiceError::DelayTooLong(DelayError::NotBelowRetention(queue.attributes.retention_seconds))
+        }
+        Refusal::ShardFull => ServiceError::Busy("a shard holds as much state as it may"),
+    }
+}

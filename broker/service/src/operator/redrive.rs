@@ -1,0 +1,180 @@
+//! Dead letters that are sent back to where they came from.
+
+use std::sync::Arc;
+
+use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::{CatalogueCommand, PastRedrive, QueueEntry, Redrive};
+use cmq_engine::shard::RedriveProgress;
+use cmq_replication::Request;
+use cmq_replication::driver::Driver;
+use cmq_replication::runtime::{QueryError, Token};
+
+use super::{MessageName, OperatorError};
+use crate::Service;
+use crate::reference::MessageRef;
+use crate::types::ServiceError;
+
+/// A redrive of a queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Redriven {
+    /// Name of the queue that the messages go to; None: each goes to the queue that gave it up, or the queue is gone.
+    pub to: Option<String>,
+    /// Whether a queue was named, and is gone.
+    pub is_target_gone: bool,
+    /// Unix milliseconds of its begin; None: there was none.
+    pub started_ms: Option<u64>,
+    /// Messages a second that were asked for at most.
+    pub rate: Option<u16>,
+    /// Whether somebody ended it before its end.
+    pub is_stopped: bool,
+    /// Summed over all shards.
+    pub progress: RedriveProgress,
+}
+
+impl Service {
+    /// Sends the messages of a queue that are ready to `to`, or each to the queue that gave it up, `rate` messages a second at
+    /// most. It goes on by itself after the answer; see [`Service::redrive_progress`].
+    ///
+    /// # Errors
+    /// A queue missing, closed or of another kind, a redrive that is not over, or the broker cannot take the call now.
+    pub async fn redrive(
+        &self,
+        queue: &str,
+        to: Option<&str>,
+        rate: Option<u16>,
+    ) -> Result<Redriven, OperatorError> {
+        // What is known here of the one before may be old, and is what will be remembered of it.
+        self.catch_up().await?;
+        let before = self.redrive_progress(queue).await?.progress;
+        if before.is_running {
+            return Err(OperatorError::RedriveRunning);
+        }
+        let id = self.find(queue).await?.id;
+        let counts = self.look_for_redrive(move |driver| driver.counts_by_shard(id));
+        let counts = counts.await.map_err(ServiceError::from)?;
+        let shards = counts.iter().filter(|(_, counts)| counts.active > 0).count().max(1) as u16;
+        let (name, target) = (queue.into(), to.map(Into::into));
+        let ended = Some(before).filter(|before| before.number > 0);
+        let command = CatalogueCommand::Redrive { name, target, rate, shards, ended };
+        let to = to.map(str::to_owned);
+        let log = move |queue: &str| tracing::info!(queue, to = to.as_deref(), "redrive begun");
+        match self.change_and_log(command, log).await {
+            Err(ServiceError::QueueChanged(_)) => return Err(OperatorError::RedriveRunning),
+            other => other?,
+        };
+        // It has begun, so no error may say that it can be ordered again.
+        self.redrive_progress(queue).await.map_err(|_| ServiceError::Unknown.into())
+    }
+
+    /// Ends the redrive of a number, or the latest: what has not gone yet stays. One that is over keeps its result. Answers how far the
+    /// latest is.
+    ///
+    /// # Errors
+    /// Queue missing, or the broker cannot take the call now.
+    pub async fn stop_redrive(&self, queue: &str, number: Option<u64>) -> Result<Redriven, OperatorError> {
+        self.catch_up().await?;
+        let before = self.redrive_progress(queue).await?;
+        let number = number.unwrap_or(before.progress.number);
+        if !before.progress.is_running || number != before.progress.number {
+            return Ok(before);
+        }
+        let command = CatalogueCommand::StopRedrive { name: queue.into(), number };
+        self.change_and_log(command, |queue| tracing::info!(queue, "redrive stopped")).await?;
+        self.redrive_progress(queue).await
+    }
+
+    /// How far the latest redrive of a queue is.
+    ///
+    /// # Errors
+    /// Queue missing, or the broker cannot take the call now.
+    pub async fn redrive_progress(&self, queue: &str) -> Result<Redriven, OperatorError> {
+        let entry = self.find(queue).await?;
+        let id = entry.id;
+        let progress = self.look_for_redrive(move |driver| driver.redrive_progress(id));
+        let mut progress = progress.await.map_err(ServiceError::from)?;
+        if let Some(latest) = entry.redrive {
+            if latest.number > progress.number {
+                progress = RedriveProgress { number: latest.number, ..RedriveProgress::default() };
+            }
+            // Shards that have yet to hear of it may have messages.
+            progress.is_running |= progress.shards < self.shards() && !latest.is_stopped;
+        }
+        Ok(self.redriven(entry.redrive.as_ref(), progress))
+    }
+
+    async fn look_for_redrive<R: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Driver<Token>) -> R + Send + 'static,
+    ) -> Result<R, QueryError> {
+        let _turn = self.inner.redrive_looks.acquire().await;
+        self.inner.node.query(look).await
+    }
+
+    fn redriven(&self, order: Option<&Redrive>, progress: RedriveProgress) -> Redriven {
+        let target = order.and_then(|order| order.target);
+        let to = target.and_then(|target| self.name_of(target));
+        Redriven {
+            is_target_gone: target.is_some() && to.is_none(),
+            to,
+            started_ms: order.map(|order| order.started_ms),
+            rate: order.and_then(|order| order.rate),
+            is_stopped: order.is_some_and(|order| order.is_stopped),
+            progress,
+        }
+    }
+
+    /// The last redrives of a queue, the latest first, up to [`REDRIVES_MAX`](cmq_engine::limits::REDRIVES_MAX).
+    ///
+    /// # Errors
+    /// Queue missing, or the broker cannot take the call now.
+    pub async fn redrives(&self, queue: &str) -> Result<Vec<Redriven>, OperatorError> {
+        self.catch_up().await?;
+        let latest = self.redrive_progress(queue).await?;
+        let entry = self.find(queue).await?;
+        let past = entry.past_redrives.iter().rev().map(|&PastRedrive { order, total, moved, kept }| {
+            let number = order.number;
+            self.redriven(
+                Some(&order),
+                RedriveProgress { number, total, moved, kept, ..RedriveProgress::default() },
+            )
+        });
+        Ok([latest].into_iter().filter(|latest| latest.started_ms.is_some()).chain(past).collect())
+    }
+
+    /// Sends one message to `to`, or to the queue that gave it up.
+    ///
+    /// # Errors
+    /// A queue or the message missing, a message that is not ready or cannot go there, or the broker cannot take the call now.
+    pub async fn redrive_message(
+        &self,
+        queue: &str,
+        name: MessageName,
+        to: Option<&str>,
+    ) -> Result<MessageRef, OperatorError> {
+        let target: Option<Arc<QueueEntry>> = match to {
+            Some(to) => Some(self.find(to).await?),
+            None => None,
+        };
+        let found = self.locate(queue, name).await?;
+        let target = target.map(|entry| entry.id);
+        let request = Request::Redrive { shard: found.shard, message: found.delivery, target };
+        let to = to.map(str::to_owned);
+        let log = move |queue: &str| {
+            tracing::info!(queue, to = to.as_deref(), reference = %found.encode(), "dead letter sent back by an operator");
+        };
+        match self.operate(queue, request, log).await {
+            Err(OperatorError::WrongState) => Err(OperatorError::CannotGo),
+            other => other.map(|()| found),
+        }
+    }
+
+    /// The name that the target of a redrive had. A caller with a scope gets none: a deleted queue may have been another team's.
+    pub(crate) fn former_target<'a>(&self, source: &'a QueueEntry, number: u64) -> Option<&'a str> {
+        source.labels.redrive_target(number).filter(|_| self.directory.scope().is_none())
+    }
+
+    /// Name of the queue that gave a dead letter up; None: it is gone.
+    pub fn name_of(&self, queue: QueueId) -> Option<String> {
+        self.directory.find_id(queue).map(|entry| entry.name.to_string())
+    }
+}

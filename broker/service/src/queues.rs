@@ -1,0 +1,348 @@
+//! Which queues there are, and what they are.
+
+use std::sync::Arc;
+
+use cmq_engine::attributes::{AttributesPatch, QueueAttributes, QueueId};
+use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Labels, PutMode, QueueEntry};
+use cmq_engine::codec::{Reader, Writer};
+use cmq_engine::limits::LABELS_BYTES_MAX;
+use cmq_engine::version::SQS_RULES_SINCE;
+use cmq_replication::{Reply, Request};
+
+use super::types::{IfInUse, NAME_BYTES_MAX, QueueDescription, QueuePage, ServiceError};
+use super::{Service, Waits, failure, run_to_end};
+
+/// Bytes of the labels in one call: all that a queue has may go, and as many come.
+const CHANGED_LABELS_BYTES_MAX: usize = 2 * LABELS_BYTES_MAX;
+
+impl Service {
+    /// Creates a queue. `labels` are texts that are kept with it. `dead_letter_queue` names the queue that
+    /// `attributes.dead_letter` means; its id there is ignored.
+    ///
+    /// # Errors
+    /// Name taken, limit reached, labels too large, dead-letter rules, calls may create none, or the broker cannot take the call now.
+    pub async fn create_queue(
+        &self,
+        name: &str,
+        attributes: QueueAttributes,
+        labels: Labels,
+        dead_letter_queue: Option<&str>,
+    ) -> Result<QueueId, ServiceError> {
+        if !self.inner.rules.creates_queues {
+            self.refresh().await?;
+            return Err(if self.directory.has_folded(name) {
+                ServiceError::QueueExists(name.into())
+            } else {
+                ServiceError::QueuesAreDeclared(name.into())
+            });
+        }
+        let command = CatalogueCommand::Put {
+            name: name.into(),
+            mode: PutMode::Create,
+            attributes,
+            labels,
+            dead_letter_queue: dead_letter_queue.map(Into::into),
+            sources_max: self.sources_max,
+            owner: None,
+            recreate_wait_ms: self.inner.rules.waits.recreate.as_millis() as u64,
+        };
+        let id = self.change_and_log(command, |queue| tracing::info!(queue, "queue created")).await?;
+        id.ok_or_else(|| ServiceError::internal("a queue without a number"))
+    }
+
+    /// Whether there is a queue whose name differs from this one only in upper and lower case.
+    pub fn has_other_case(&self, name: &str) -> bool {
+        self.directory.has_folded(name) && self.directory.find(name).is_none()
+    }
+
+    /// Changes single attributes and labels of a queue, all in one step or none; what is not named stays, also what
+    /// somebody else changes at the same time. A label without a text is removed.
+    ///
+    /// # Errors
+    /// Queue missing or declared, attributes that do not go together, labels too large, dead-letter rules, or the broker cannot take the
+    /// call now.
+    pub async fn change_queue(
+        &self,
+        name: &str,
+        patch: AttributesPatch,
+        labels: Vec<LabelChange>,
+    ) -> Result<QueueId, ServiceError> {
+        self.patch(name, patch, labels, None).await
+    }
+
+    /// Changes a label whose new text was made from the queue as it was `read`.
+    ///
+    /// # Errors
+    /// As [`Service::change_queue`], or the queue has changed since.
+    pub async fn rewrite_label(&self, read: &QueueEntry, label: LabelChange) -> Result<(), ServiceError> {
+        self.patch(&read.name, AttributesPatch::default(), vec![label], Some(read.revision)).await.map(drop)
+    }
+
+    async fn patch(
+        &self,
+        name: &str,
+        patch: AttributesPatch,
+        labels: Vec<LabelChange>,
+        revision: Option<u64>,
+    ) -> Result<QueueId, ServiceError> {
+        // A member that still runs 0.1 would take the command for corruption.
+        if patch.deduplication_scope.is_some() && self.engine().await?.0 < SQS_RULES_SINCE {
+            return Err(ServiceError::KindIsFixed(name.into()));
+        }
+        let sources_max = self.sources_max;
+        let command = CatalogueCommand::Patch { name: name.into(), patch, labels, sources_max, revision };
+        let id = self.change_and_log(command, |queue| tracing::info!(queue, "queue changed")).await?;
+        id.ok_or_else(|| ServiceError::internal("a queue without a number"))
+    }
+
+    /// Deletes a queue with everything in it.
+    ///
+    /// # Errors
+    /// Queue missing, in use as dead-letter queue, declared elsewhere, or the broker cannot take the call now.
+    pub async fn delete_queue(&self, name: &str, if_in_use: IfInUse) -> Result<(), ServiceError> {
+        let command = CatalogueCommand::Delete { name: name.into(), unbinds: if_in_use == IfInUse::Unbind };
+        self.change_and_log(command, |queue| tracing::info!(queue, "queue deleted")).await?;
+        Ok(())
+    }
+
+    /// Drops every message of a queue, in whatever state; also of a declared one. Handles of before are stale. Messages
+    /// sent after the answer stay.
+    ///
+    /// # Errors
+    /// Queue missing, purged a moment ago (`--purge-wait`), or the broker cannot take the call now.
+    pub async fn purge_queue(&self, name: &str) -> Result<(), ServiceError> {
+        let wait_ms = self.inner.rules.waits.purge.as_millis() as u64;
+        let command = CatalogueCommand::Purge { name: name.into(), wait_ms };
+        self.change_and_log(command, |queue| tracing::info!(queue, "queue purged")).await?;
+        Ok(())
+    }
+
+    /// Brings back the deleted messages of a queue that were sent at `start` (Unix seconds) or later, for all consumers;
+    /// also of a declared one.
+    ///
+    /// # Errors
+    /// Queue missing, rewinding off, a start before the reach of rewinding or in the future, or the broker cannot take
+    /// the call now.
+    pub async fn rewind_queue(&self, name: &str, start: u64) -> Result<(), ServiceError> {
+        let command = CatalogueCommand::Rewind { name: name.into(), start_ms: start.saturating_mul(1_000) };
+        self.change_and_log(command, move |queue| tracing::info!(queue, start, "queue rewound")).await?;
+        Ok(())
+    }
+
+    /// Changes a queue, and then calls `log` with its name. Both go on when the caller leaves.
+    pub(super) async fn change_and_log(
+        &self,
+        command: CatalogueCommand,
+        log: impl FnOnce(&str) + Send + 'static,
+    ) -> Result<Option<QueueId>, ServiceError> {
+        let (service, queue) = (self.clone(), command.queue().unwrap_or_default().to_owned());
+        let change = async move {
+            let outcome = service.change_catalogue(command).await;
+            match outcome {
+                Ok(_) => log(&queue),
+                Err(ServiceError::Unknown) => {
+                    tracing::warn!(queue, "a change of the queue may have been done")
+                }
+                Err(_) => {}
+            }
+            outcome
+        };
+        run_to_end(change).await?
+    }
+
+    pub(super) async fn change_catalogue(
+        &self,
+        command: CatalogueCommand,
+    ) -> Result<Option<QueueId>, ServiceError> {
+        let name = command.queue().unwrap_or_default().to_owned();
+        let target = command.target().unwrap_or_default().to_owned();
+        // The size of a log entry is bounded by its labels, and by how many commands it has.
+        if let Some(long) = [&name, &target].into_iter().find(|name| name.len() > NAME_BYTES_MAX) {
+            return Err(ServiceError::QueueMissing(format!(
+                "{}…",
+                &long[..long.floor_char_boundary(NAME_BYTES_MAX)]
+            )));
+        }
+        if command.label_bytes() > CHANGED_LABELS_BYTES_MAX {
+            return Err(ServiceError::LabelsTooLarge(name));
+        }
+        // Apart, so that calls about messages do not hold what this needs.
+        let command = Box::pin(self.confine(command)).await?;
+        check_readable(&command)?;
+        match self.inner.node.request(Request::Catalogue(command)).await {
+            Reply::Catalogue(Ok(id)) => Ok(id),
+            Reply::Catalogue(Err(refusal)) => {
+                Err(catalogue_error(refusal, name, target, self.inner.rules.waits))
+            }
+            other => Err(failure(other)),
+        }
+    }
+
+    /// Lists queues whose name contains `search`, in the order of names.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn list_queues(
+        &self,
+        search: &str,
+        offset: usize,
+        limit: usize,
+    ) -> Result<QueuePage, ServiceError> {
+        self.refresh().await?;
+        Ok(self.directory.list(search, offset, limit))
+    }
+
+    /// Lists the queues whose name contains `search` and whose dead-letter queue is `name`, in the order of names.
+    ///
+    /// # Errors
+    /// Queue missing, or the broker cannot take the call now.
+    pub async fn list_sources(
+        &self,
+        name: &str,
+        search: &str,
+        offset: usize,
+        limit: usize,
+    ) -> Result<QueuePage, ServiceError> {
+        let target = self.find_latest(name).await?.id;
+        Ok(self.directory.list_sources(target, search, offset, limit))
+    }
+
+    /// Names of up to `limit` queues that begin with `prefix` and come behind `after`, in their order; and whether there are more.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn list_names(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<(Vec<String>, bool), ServiceError> {
+        self.refresh().await?;
+        let (entries, has_more) =
+            self.directory.page_after(after, limit, |entry| entry.name.starts_with(prefix));
+        Ok((names(&entries), has_more))
+    }
+
+    /// As [`Service::list_names`], of the queues whose dead letters go to `queue`.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn list_source_names(
+        &self,
+        queue: QueueId,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<(Vec<String>, bool), ServiceError> {
+        self.refresh().await?;
+        let (entries, has_more) = self.directory.page_after(after, limit, |entry| entry.is_source_of(queue));
+        Ok((names(&entries), has_more))
+    }
+
+    /// Says everything about one queue.
+    ///
+    /// # Errors
+    /// Queue missing, or the broker cannot take the call now.
+    pub async fn describe_queue(&self, name: &str) -> Result<QueueDescription, ServiceError> {
+        let entry = self.find_latest(name).await?;
+        let counts = match self.inner.node.request(Request::Count(entry.id)).await {
+            Reply::Counted(counts) => counts,
+            other => return Err(failure(other)),
+        };
+        let dead_letter = entry.attributes.dead_letter;
+        let dead_letter_queue = dead_letter.and_then(|policy| self.directory.find_id(policy.queue));
+        Ok(QueueDescription {
+            id: entry.id,
+            name: entry.name.to_string(),
+            attributes: entry.attributes.clone(),
+            labels: entry.labels.clone(),
+            dead_letter_queue: dead_letter_queue.map(|queue| queue.name.to_string()),
+            created_ms: entry.created_ms,
+            modified_ms: entry.modified_ms,
+            counts,
+        })
+    }
+}
+
+/// Refuses a command that goes beyond a bound of its decoder. In the log it would pass for damage, at every broker that reads it.
+fn check_readable(command: &CatalogueCommand) -> Result<(), ServiceError> {
+    let mut out = Writer::default();
+    command.encode(&mut out);
+    let read = CatalogueCommand::decode(&mut Reader::new(&out.bytes, "a change of the catalogue"));
+    read.map(drop).map_err(|error| ServiceError::internal(error.to_string()))
+}
+
+fn names(entries: &[Arc<QueueEntry>]) -> Vec<String> {
+    entries.iter().map(|entry| entry.name.to_string()).collect()
+}
+
+fn catalogue_error(refusal: CatalogueRefusal, name: String, target: String, waits: Waits) -> ServiceError {
+    match refusal {
+        CatalogueRefusal::NameTaken => ServiceError::QueueExists(name),
+        CatalogueRefusal::TooManyQueues => ServiceError::TooManyQueues(cmq_engine::limits::QUEUES_MAX),
+        CatalogueRefusal::Missing => ServiceError::QueueMissing(name),
+        CatalogueRefusal::RecreatedTooSoon => ServiceError::RecreatedTooSoon(name),
+        CatalogueRefusal::KindIsFixed => ServiceError::KindIsFixed(name),
+        CatalogueRefusal::RewindAboveRetention => ServiceError::RewindAboveRetention(name),
+        CatalogueRefusal::TimeToLiveNotBelowRetention => ServiceError::TimeToLiveNotBelowRetention(name),
+        CatalogueRefusal::DelayTooLong(error) => ServiceError::DelayTooLong(error),
+        CatalogueRefusal::LabelsTooLarge => ServiceError::LabelsTooLarge(name),
+        CatalogueRefusal::Declared(owner) => ServiceError::Declared(name, owner.to_string()),
+        CatalogueRefusal::InUseAsDeadLetterQueue => ServiceError::InUseAsDeadLetterQueue(name),
+        CatalogueRefusal::DeadLetterQueueMissing => ServiceError::DeadLetterQueueMissing(target),
+        CatalogueRefusal::DeadLetterNesting => ServiceError::DeadLetterNesting(target),
+        CatalogueRefusal::DeadLetterTooManySources => ServiceError::DeadLetterTooManySources(target),
+        CatalogueRefusal::DeadLetterKind => ServiceError::DeadLetterKind(target),
+        CatalogueRefusal::PurgedTooSoon => ServiceError::PurgedTooSoon(name, waits.purge.as_secs()),
+        CatalogueRefusal::RewindOff => ServiceError::RewindOff(name),
+        CatalogueRefusal::RewindTime { earliest_ms } => {
+            ServiceError::RewindTime { earliest: earliest_ms / 1_000 }
+        }
+        CatalogueRefusal::RedriveTargetMissing => ServiceError::RedriveTargetMissing(target),
+        CatalogueRefusal::RedriveKind => ServiceError::RedriveKind(target),
+        CatalogueRefusal::RedriveOfSource => ServiceError::RedriveOfSource(name),
+        CatalogueRefusal::RewindFifo => ServiceError::RewindFifo(name),
+        CatalogueRefusal::Topic(_) => ServiceError::internal("a queue command got the refusal of a topic"),
+        CatalogueRefusal::MembersWrong => ServiceError::MembersWrong,
+        CatalogueRefusal::NoMemberStays => ServiceError::NoMemberStays,
+        CatalogueRefusal::NoMajorityStays => ServiceError::NoMajorityStays,
+        CatalogueRefusal::Changed => ServiceError::QueueChanged(name),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cmq_base::testing::until;
+    use futures_util::FutureExt;
+
+    use crate::Rules;
+    use crate::operator::{MessageName, MessageQuery};
+    use crate::testing::TestNode;
+    use crate::types::Outgoing;
+
+    /// The first poll only gives the connection a turn.
+    fn leave_when_begun(change: impl Future) {
+        let mut change = std::pin::pin!(change);
+        assert!((0..2).all(|_| change.as_mut().now_or_never().is_none()));
+    }
+
+    #[tokio::test]
+    async fn a_change_is_logged_when_its_caller_has_left() {
+        let node = TestNode::start(1, Rules::default()).await;
+        node.service.create_queue("q", Default::default(), Default::default(), None).await.unwrap();
+        // Another test that came to the log lines first would switch them off for this one too.
+        node.service.purge_queue("q").await.unwrap();
+        node.service.send("q", vec![Outgoing::text(vec![b'a']), Outgoing::text(vec![b'b'])]).await.unwrap();
+        let page = node.service.messages("q", MessageQuery::all(2)).await.unwrap();
+        let [first, second] = [0, 1].map(|at: usize| MessageName::Reference(page.messages[at].reference));
+        node.service.remove_message("q", first).await.unwrap();
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let subscriber = tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).finish();
+        let _logging = tracing::subscriber::set_default(subscriber);
+        let logged = || std::fs::read_to_string(log.path()).unwrap();
+        leave_when_begun(node.service.remove_message("q", second));
+        until("the line of the delete", || logged().contains("message deleted by an operator")).await;
+        leave_when_begun(node.service.purge_queue("q"));
+        until("the line of the purge", || logged().contains("queue purged")).await;
+        node.end().await;
+    }
+}

@@ -1,0 +1,124 @@
+//! Topics: a publish becomes an ordinary send for each subscription that matches.
+//!
+//! Topics and subscriptions are entries of the catalogue, each with a hidden queue. That of a subscription, its *outbox*, holds what has
+//! yet to be delivered. That of a FIFO topic orders and deduplicates. The dispatchers of [`crate::dispatch`] consume both.
+
+mod activity;
+mod confirm;
+mod consumer;
+mod copy;
+mod declare;
+mod deliver;
+mod entry;
+mod error;
+pub(crate) mod faults;
+mod fifo;
+mod figures;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub mod fuzzing;
+mod index;
+mod job;
+mod manage;
+mod memory;
+mod outbox;
+mod publication;
+mod publish;
+mod report;
+mod settings;
+mod status;
+mod subscribe;
+#[cfg(test)]
+pub(crate) mod testing;
+#[cfg(test)]
+mod tests;
+mod validate;
+
+use std::fmt::Debug;
+use std::sync::{Arc, OnceLock};
+
+use super::Service;
+use crate::envelope::Signer;
+
+pub use activity::GiveUpReason;
+pub use cmq_admin::DeduplicationScope;
+pub use cmq_admin::topics::{
+    BackoffFunction, FailureCause, FilterType, Format, HttpTarget, MessageFilter, Retry, RetryPhases, Secret,
+    Target,
+};
+pub use confirm::CONFIRM_WITHIN;
+pub use consumer::LEASE;
+pub use copy::{MessageKind, PushMessage};
+pub use declare::{check_declared_subscription, check_declared_topic};
+pub(crate) use deliver::Rejection;
+pub use entry::{BACKLOG_MESSAGES_MAX, BACKLOG_RETENTION, OUTBOX_IN_FLIGHT_MAX, Subscription, Topic};
+pub use error::TopicError;
+pub(crate) use fifo::{FifoGroup, FifoTopic};
+pub(super) use index::Index;
+pub(crate) use job::Job;
+pub use job::PushSettings;
+pub use manage::IfSubscribed;
+pub use memory::DISPATCH_BYTES_MAX;
+pub use outbox::{DELIVER_WITHIN, Leased, Outbox};
+pub use publication::{Publication, PublishId, Published};
+pub use publish::Publisher;
+pub use settings::{DeliveryPolicy, Dialect, Origin, SubscriptionSettings, TopicSettings};
+pub use subscribe::{Subscribed, SubscriptionKey};
+
+/// What the service needs of the HTTP client, which is a layer above it.
+pub trait Endpoints: Debug + Send + Sync {
+    /// Checks an endpoint when it is set. `namespace` is that of a declared subscription.
+    ///
+    /// # Errors
+    /// What is wrong with it, for the caller.
+    fn check(&self, target: &HttpTarget, namespace: Option<&str>) -> Result<(), String>;
+
+    /// Tries once, in the background, to push a message of a subscription that has no outbox any more.
+    fn push_once(&self, settings: PushSettings, message: PushMessage);
+}
+
+/// What all handles of a service share for topics, beside the [`Index`].
+#[derive(Debug, Default)]
+pub(super) struct Shared {
+    signer: Signer,
+    endpoints: OnceLock<Arc<dyn Endpoints>>,
+    push_memory: memory::Pool,
+    queue_memory: memory::Pool,
+}
+
+impl Service {
+    /// What signs SNS messages.
+    pub fn signer(&self) -> &Signer {
+        &self.inner.topics.signer
+    }
+
+    /// Says who checks endpoints. The first one stays.
+    pub fn set_endpoints(&self, endpoints: Arc<dyn Endpoints>) {
+        _ = self.inner.topics.endpoints.set(endpoints);
+    }
+
+    /// The origin of subscriptions that no SNS call made.
+    pub fn default_origin(&self) -> Origin {
+        Origin::of_account(self.account())
+    }
+
+    fn index(&self) -> &Index {
+        self.directory.topics()
+    }
+
+    /// Whether the caller's key has a namespace. A key without a scope has all, and what nobody declares.
+    fn has_namespace(&self, namespace: Option<&str>) -> bool {
+        let scope = self.directory.scope();
+        scope.is_none_or(|scope| scope.namespaces().iter().any(|own| Some(own.as_str()) == namespace))
+    }
+
+    fn may_publish(&self, topic: &Topic) -> bool {
+        self.has_namespace(topic.namespace())
+            || topic.settings.publishers.iter().any(|namespace| self.has_namespace(Some(namespace)))
+    }
+
+    fn sees(&self, topic: &Topic) -> bool {
+        self.may_publish(topic)
+            || topic.settings.subscribers.iter().any(|namespace| self.has_namespace(Some(namespace)))
+    }
+}

@@ -1,0 +1,71 @@
+//! Why a call about topics was refused.
+
+use cmq_engine::limits::{FAN_OUT_BYTES_MAX, SUBSCRIPTIONS_MAX, TOPIC_SUBSCRIPTIONS_MAX, TOPICS_MAX};
+
+use crate::filter::FilterError;
+use crate::types::ServiceError;
+
+/// Why a call about topics was refused. Every protocol maps each of these to its own code and text.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TopicError {
+    /// For a reason that calls about queues can have too.
+    #[error(transparent)]
+    Service(#[from] ServiceError),
+    /// Engine version 1 still rules.
+    #[error(
+        "topics need engine version 2, which begins when all brokers have run this release for 24 hours (--upgrade-wait). To begin now, \
+         and give up the rollback, finish the upgrade: POST /api/v1/upgrade/finish, or the Broker annotation cmq.dev/finish-upgrade"
+    )]
+    EngineWaits,
+    /// No topic of this name.
+    #[error("topic {0} does not exist")]
+    TopicMissing(String),
+    /// A topic of this name exists.
+    #[error("topic {0} exists already")]
+    TopicExists(String),
+    /// The topic still has subscriptions.
+    #[error("topic {0} has subscriptions; unsubscribe them first")]
+    TopicInUse(String),
+    /// The topic has no such subscription.
+    #[error("the subscription does not exist")]
+    SubscriptionMissing,
+    /// As many topics as a Broker takes.
+    #[error("the limit of {TOPICS_MAX} topics is reached")]
+    TooManyTopics,
+    /// As many subscriptions as the topic or the Broker takes.
+    #[error(
+        "too many subscriptions: a broker takes {SUBSCRIPTIONS_MAX} and a topic {TOPIC_SUBSCRIPTIONS_MAX}, and their number times the \
+         topic's message size limit may be {mib} MiB",
+        mib = FAN_OUT_BYTES_MAX >> 20
+    )]
+    TooManySubscriptions,
+    /// An object owns it; the text names that object.
+    #[error("it is declared by {0}; change that object, or its file, instead")]
+    Declared(String),
+    /// The caller's key, or the broker's flags, do not allow it.
+    #[error("{0}")]
+    Forbidden(&'static str),
+    /// A change of this setting, which is fixed at creation.
+    #[error("{0} cannot be changed; delete it and create it again")]
+    Immutable(&'static str),
+    /// A name, a setting or a message is not valid.
+    #[error("{0}")]
+    Invalid(String),
+    /// The filter does not compile.
+    #[error(transparent)]
+    Filter(#[from] FilterError),
+    /// The broker cannot or may not push to the endpoint.
+    #[error("{0}")]
+    Endpoint(String),
+    /// The confirmation token was not made here, is of another topic, or has expired.
+    #[error("the token is invalid or has expired; subscribe again for a new one")]
+    TokenInvalid,
+    /// The message, or its envelope, is too large.
+    #[error("the message or its envelope has {size} bytes, and {limit} are allowed")]
+    MessageTooLarge {
+        /// Its bytes.
+        size: usize,
+        /// What is allowed.
+        limit: u32,
+    },
+}

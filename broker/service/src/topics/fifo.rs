@@ -1,0 +1,166 @@
+//! FIFO topics. A publish is one send to the topic's own queue, which orders and deduplicates; a dispatcher fans it out from there.
+//!
+//! Direct sends would not do: two FIFO targets are on different shards in general, and could see concurrent publishes in different orders.
+
+pub(super) mod record;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cmq_engine::attributes::{MAX_MESSAGE_BYTES, QueueId};
+use cmq_engine::head::BESIDE_BYTES_MAX;
+use cmq_replication::Received;
+use futures_util::future::join_all;
+use futures_util::{StreamExt, stream};
+use tokio::sync::watch;
+
+use super::consumer::{Consumer, Lease};
+use super::deliver::retryable;
+use super::publication::{Original, sequence_number};
+use super::publish::{Routed, runs, sends_at_once};
+use super::{GiveUpReason, Job, PublishId, Published, Rejection, Topic, TopicError};
+use crate::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
+use crate::uuid::Uuids;
+use crate::{Service, send};
+
+/// Bytes of a record: the largest message, and the subscriptions that get it.
+const RECORD_BYTES_MAX: u32 = *MAX_MESSAGE_BYTES.end() + BESIDE_BYTES_MAX as u32 / 2;
+
+impl Service {
+    /// Stores messages in the queue of their topic; those of one group in order, all or none.
+    pub(super) async fn append_to_fifo(
+        &self,
+        topic: &Topic,
+        messages: &[Routed],
+    ) -> Result<Vec<Result<Published, ServiceError>>, TopicError> {
+        let uuids = self.uuids()?;
+        let mut by_home: BTreeMap<_, (Vec<usize>, Vec<Outgoing>)> = BTreeMap::new();
+        for (at, Routed { original, subscriptions }) in messages.iter().enumerate() {
+            let body = record::encode(&original.message, subscriptions);
+            if body.len() > RECORD_BYTES_MAX as usize {
+                return Err(TopicError::MessageTooLarge { size: body.len(), limit: RECORD_BYTES_MAX });
+            }
+            let record = Outgoing { head: Some(Box::new(original.message.head())), ..Outgoing::text(body) };
+            let (positions, records) = by_home.entry(send::home(&topic.entry, &record)).or_default();
+            positions.push(at);
+            records.push(record);
+        }
+        let sends = by_home
+            .into_values()
+            .map(|(positions, records)| async move { (positions, self.store(&topic.entry, records).await) });
+        let mut outcomes = vec![Err(ServiceError::Unknown); messages.len()];
+        for (positions, stored) in join_all(sends).await {
+            for (nth, at) in positions.into_iter().enumerate() {
+                outcomes[at] =
+                    stored.as_ref().map_err(|error| retryable(error.clone())).map(|ids| Published {
+                        id: publish_id(&uuids, ids[nth]),
+                        sequence_number: Some(sequence_number(ids[nth])),
+                        matched: messages[at].subscriptions.len(),
+                    });
+            }
+        }
+        Ok(outcomes)
+    }
+}
+
+fn publish_id(uuids: &Uuids, message: MessageId) -> PublishId {
+    PublishId::parse(&uuids.of(message)).expect("it is a UUID")
+}
+
+/// The queue of a FIFO topic, for its dispatcher.
+#[derive(Clone, Debug)]
+pub(crate) struct FifoTopic(Consumer);
+
+/// The next messages of one message group. Their lease locks the group.
+#[derive(Debug)]
+pub(crate) struct FifoGroup {
+    lease: Lease,
+    messages: Vec<Routed>,
+    /// The subscriptions that lack some of them, each with how many of the messages it is through with.
+    waiting: Vec<(QueueId, usize)>,
+}
+
+impl FifoTopic {
+    /// It is closed when the sender of `open` is dropped.
+    pub(crate) fn new(service: Service, topic: QueueId, open: watch::Receiver<()>) -> Self {
+        Self(Consumer::new(service, topic, &Job::FanOut, open))
+    }
+
+    /// Waits for messages; None: it is closed.
+    pub(crate) async fn receive(&self) -> Option<Vec<FifoGroup>> {
+        let received = self.0.receive(BATCH_MESSAGES_MAX).await?;
+        let groups = received.chunk_by(|one, next| one.delivery.id.lane == next.delivery.id.lane);
+        Some(groups.filter_map(|group| self.read(group)).collect())
+    }
+
+    /// None: a message cannot be read. It stays, and holds up its group.
+    fn read(&self, group: &[Received]) -> Option<FifoGroup> {
+        let uuids = self.0.service().uuids().ok()?;
+        let mut messages = Vec::new();
+        for Received { shard, delivery, head, body } in group {
+            let (message, subscriptions) = record::decode(head, body)
+                .inspect_err(|error| tracing::error!(%error, "a message group of a FIFO topic is held up"))
+                .ok()?;
+            let source = MessageId::of(*shard, delivery.body);
+            let original = Original::new(publish_id(&uuids, source), message, delivery.sent_ms, Some(source));
+            messages.push(Routed { original, subscriptions });
+        }
+        let matched =
+            BTreeSet::from_iter(messages.iter().flat_map(|routed| routed.subscriptions.iter().copied()));
+        let waiting = matched.into_iter().map(|subscription| (subscription, 0)).collect();
+        Some(FifoGroup { lease: self.0.lease(group)?, messages, waiting })
+    }
+
+    /// Sends the group's messages to the subscriptions that lack them. Returns whether all have them now.
+    pub(crate) async fn fan_out(&self, group: &mut FifoGroup) -> bool {
+        // A subscription or queue that this broker has not heard of yet would pass for a deleted one.
+        if self.0.service().refresh().await.is_err() {
+            return false;
+        }
+        let messages = &group.messages[..];
+        let resume = |(subscription, done): (QueueId, usize)| async move {
+            (subscription, done + self.deliver(subscription, &messages[done..]).await)
+        };
+        let sends = stream::iter(group.waiting.clone()).map(resume).buffer_unordered(sends_at_once(messages));
+        group.waiting = sends.collect().await;
+        group.waiting.retain(|(_, done)| *done < messages.len());
+        group.waiting.is_empty()
+    }
+
+    /// Delivers in order, and returns how many of the messages the subscription is through with. An outbox would break the order.
+    async fn deliver(&self, subscription: QueueId, messages: &[Routed]) -> usize {
+        let service = self.0.service();
+        let Some(subscription) = service.index().subscription(subscription) else { return messages.len() };
+        let Some(topic) = service.index().topic_of(&subscription) else { return messages.len() };
+        for run in runs(messages) {
+            let matched = messages[run.clone()].iter().filter(|routed| routed.is_for(&subscription));
+            let mut copies = matched
+                .map(|routed| routed.original.copy_for(&topic, &subscription, service.signer()))
+                .collect();
+            let reason = match service.send_to_target(&subscription, &mut copies).await {
+                Ok(()) => continue,
+                Err(Rejection::Missing) => GiveUpReason::QueueMissing,
+                Err(Rejection::Full) => GiveUpReason::QueueFull,
+                Err(Rejection::Unavailable | Rejection::Unfit(_)) => return run.start,
+            };
+            if service.give_up(&subscription, &copies, reason).await.is_err() {
+                return run.start;
+            }
+        }
+        messages.len()
+    }
+
+    /// Sets the lease to end after `duration`. Returns false if it has ended already.
+    pub(crate) async fn hold(&self, group: &FifoGroup, duration: Duration) -> bool {
+        self.0.hide(&group.lease, duration).await
+    }
+
+    /// Deletes the messages, which unlocks their group.
+    pub(crate) async fn finish(&self, group: FifoGroup) {
+        self.0.delete(&group.lease).await;
+    }
+
+    pub(crate) async fn closed(&self) {
+        self.0.closed().await;
+    }
+}

@@ -1,0 +1,199 @@
+//! This broker's view of topics and subscriptions, kept in step with the catalogue by the driver's thread.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+
+use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::{CatalogueEvent, ObjectRef, QueueEntry, Role};
+use tokio::sync::watch;
+
+use super::activity::{Activity, Counters};
+use super::confirm::Tokens;
+use super::{Subscription, Topic};
+
+/// All topics and subscriptions, whatever the caller's scope.
+#[derive(Debug, Default)]
+pub(crate) struct Index {
+    tables: RwLock<Tables>,
+    changes: watch::Sender<()>,
+    totals: Arc<Counters>,
+}
+
+#[derive(Debug, Default)]
+struct Tables {
+    topics: HashMap<QueueId, Arc<Topic>>,
+    subscriptions: HashMap<QueueId, Arc<Subscription>>,
+    topic_ids: BTreeMap<String, QueueId>,
+    /// By the topic's id and their name.
+    by_topic: HashMap<QueueId, BTreeMap<String, Arc<Subscription>>>,
+    topic_owners: HashMap<ObjectRef, QueueId>,
+    subscription_owners: HashMap<ObjectRef, QueueId>,
+    /// None until the cluster is founded.
+    tokens: Option<Tokens>,
+}
+
+impl Index {
+    /// Takes what a change of the catalogue says of topics, and returns the rest.
+    pub(crate) fn apply(&self, event: CatalogueEvent) -> Option<CatalogueEvent> {
+        let mut tables = self.tables.write().unwrap_or_else(PoisonError::into_inner);
+        match event {
+            CatalogueEvent::Put(entry) if entry.role != Role::Queue => self.put(&mut tables, &entry),
+            CatalogueEvent::Removed(entry) if entry.role != Role::Queue => self.remove(&mut tables, entry.id),
+            CatalogueEvent::Reloaded(mut entries) => {
+                let hidden = entries.extract_if(.., |entry| entry.role != Role::Queue);
+                let hidden: HashMap<_, _> = hidden.map(|entry| (entry.id, entry)).collect();
+                let known = tables.topics.keys().chain(tables.subscriptions.keys()).copied();
+                for gone in Vec::from_iter(known.filter(|id| !hidden.contains_key(id))) {
+                    self.remove(&mut tables, gone);
+                }
+                hidden.values().for_each(|entry| self.put(&mut tables, entry));
+                return Some(CatalogueEvent::Reloaded(entries));
+            }
+            CatalogueEvent::HandleKey(key) => {
+                tables.tokens = Some(Tokens::new(key));
+                return Some(event);
+            }
+            other => return Some(other),
+        }
+        None
+    }
+
+    fn put(&self, tables: &mut Tables, entry: &Arc<QueueEntry>) {
+        let topic = tables.topics.get(&entry.id).map(|old| (&old.entry, &old.activity));
+        let old =
+            topic.or_else(|| tables.subscriptions.get(&entry.id).map(|old| (&old.entry, &old.activity)));
+        let activity =
+            old.map_or_else(|| Arc::new(Activity::new(self.totals.clone())), |(_, old)| old.clone());
+        if let Role::Subscription { health, .. } = &entry.role {
+            activity.set_health(health);
+        }
+        if old.is_some_and(|(old, _)| (old.revision, old.modified_ms) == (entry.revision, entry.modified_ms))
+        {
+            return;
+        }
+        tables.disown(entry.id);
+        if tables.insert(entry, activity).is_none() {
+            tracing::error!(entry = &*entry.name, "the settings of a topic or subscription cannot be read");
+        }
+        self.changes.send_replace(());
+    }
+
+    fn remove(&self, tables: &mut Tables, id: QueueId) {
+        tables.disown(id);
+        if let Some(topic) = tables.topics.remove(&id) {
+            tables.topic_ids.remove(&topic.name);
+            for subscription in tables.by_topic.remove(&id).unwrap_or_default().values() {
+                tables.disown(subscription.id);
+                tables.subscriptions.remove(&subscription.id);
+            }
+        } else if let Some(subscription) = tables.subscriptions.remove(&id)
+            && let Some(siblings) =
+                subscription.entry.role.topic().and_then(|id| tables.by_topic.get_mut(&id))
+        {
+            siblings.remove(&subscription.name);
+        }
+        self.changes.send_replace(());
+    }
+
+    /// Signals each change of settings, and none of health.
+    pub(super) fn changes(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+
+    /// What this broker has done since its start, also for topics that are gone.
+    pub(super) fn totals(&self) -> &Counters {
+        &self.totals
+    }
+
+    pub(super) fn tokens(&self) -> Option<Tokens> {
+        self.read().tokens.clone()
+    }
+
+    pub(super) fn topic(&self, name: &str) -> Option<Arc<Topic>> {
+        let tables = self.read();
+        tables.topics.get(tables.topic_ids.get(name)?).cloned()
+    }
+
+    /// In the order of names.
+    pub(super) fn topics(&self) -> Vec<Arc<Topic>> {
+        let tables = self.read();
+        tables.topic_ids.values().filter_map(|id| tables.topics.get(id)).cloned().collect()
+    }
+
+    pub(super) fn topic_declared_by(&self, owner: &ObjectRef) -> Option<Arc<Topic>> {
+        let tables = self.read();
+        tables.topics.get(tables.topic_owners.get(owner)?).cloned()
+    }
+
+    pub(super) fn subscription_declared_by(&self, owner: &ObjectRef) -> Option<Arc<Subscription>> {
+        let tables = self.read();
+        tables.subscriptions.get(tables.subscription_owners.get(owner)?).cloned()
+    }
+
+    pub(super) fn topic_of(&self, subscription: &Subscription) -> Option<Arc<Topic>> {
+        self.read().topics.get(&subscription.entry.role.topic()?).cloned()
+    }
+
+    pub(super) fn subscription(&self, id: QueueId) -> Option<Arc<Subscription>> {
+        self.read().subscriptions.get(&id).cloned()
+    }
+
+    pub(super) fn subscription_named(&self, topic: &Topic, name: &str) -> Option<Arc<Subscription>> {
+        self.read().by_topic.get(&topic.id)?.get(name).cloned()
+    }
+
+    /// In the order of names.
+    pub(super) fn subscriptions_of(&self, topic: &Topic) -> Vec<Arc<Subscription>> {
+        self.read().by_topic.get(&topic.id).map(|all| all.values().cloned().collect()).unwrap_or_default()
+    }
+
+    /// Those of all topics, in any order.
+    pub(super) fn subscriptions(&self) -> Vec<Arc<Subscription>> {
+        self.read().subscriptions.values().cloned().collect()
+    }
+
+    /// Whether this is the number of a topic or a subscription.
+    pub(crate) fn has(&self, id: QueueId) -> bool {
+        let tables = self.read();
+        tables.topics.contains_key(&id) || tables.subscriptions.contains_key(&id)
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Tables> {
+        self.tables.read().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Tables {
+    fn disown(&mut self, id: QueueId) {
+        if let Some(owner) = self.topics.get(&id).and_then(|topic| topic.owner.as_ref()) {
+            self.topic_owners.remove(owner);
+        }
+        if let Some(owner) = self.subscriptions.get(&id).and_then(|subscription| subscription.owner.as_ref())
+        {
+            self.subscription_owners.remove(owner);
+        }
+    }
+
+    /// None: the entry cannot be read.
+    fn insert(&mut self, entry: &Arc<QueueEntry>, activity: Arc<Activity>) -> Option<()> {
+        match &entry.role {
+            Role::Queue => {}
+            Role::Topic(settings) => {
+                let topic = Topic::read(entry, settings, activity)?;
+                self.topic_ids.insert(topic.name.clone(), topic.id);
+                self.topic_owners.extend(topic.owner.clone().map(|owner| (owner, topic.id)));
+                self.topics.insert(topic.id, Arc::new(topic));
+            }
+            Role::Subscription { topic, settings, .. } => {
+                let subscription = Arc::new(Subscription::read(entry, settings, activity)?);
+                self.by_topic
+                    .entry(*topic)
+                    .or_default()
+                    .insert(subscription.name.clone(), subscription.clone());
+                self.subscription_owners.extend(subscription.owner.clone().map(|owner| (owner, entry.id)));
+                self.subscriptions.insert(subscription.id, subscription);
+            }
+        }
+        Some(())
+    }
+}

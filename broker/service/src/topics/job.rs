@@ -1,0 +1,95 @@
+//! Which dispatcher each hidden queue needs.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use cmq_engine::attributes::QueueId;
+use tokio::sync::watch;
+
+use super::{Dialect, HttpTarget, Retry, RetryPhases, Subscription, Target, Topic};
+use crate::Service;
+
+/// What a dispatcher does with the messages of a hidden queue. It is replaced when this changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Job {
+    /// Copies those of a FIFO topic to its subscriptions.
+    FanOut,
+    /// Moves those of an outbox to the target queue.
+    Forward,
+    /// Pushes those of an outbox to the endpoint.
+    Push(Arc<PushSettings>),
+}
+
+/// All that pushes for one subscription depend on, with the defaults of its topic filled in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PushSettings {
+    /// The endpoint.
+    pub target: HttpTarget,
+    /// Whose headers a push has.
+    pub dialect: Dialect,
+    /// When a failed push is repeated.
+    pub retry: Retry,
+    /// Pushes a second, of all brokers together.
+    pub max_per_second: Option<u32>,
+    /// `Content-Type` of notifications; None: that of the dialect.
+    pub content_type: Option<String>,
+    /// Whether the subscription names a queue for what is given up.
+    pub has_dead_letter_queue: bool,
+    /// That of a declared subscription.
+    pub namespace: Option<String>,
+    /// ARN of the topic.
+    pub topic_arn: String,
+    /// ARN of the subscription.
+    pub subscription_arn: String,
+}
+
+impl PushSettings {
+    /// None: the target is a queue.
+    pub(super) fn of(topic: &Topic, subscription: &Subscription) -> Option<Self> {
+        let settings = &subscription.settings;
+        let Target::Http(target) = &settings.target else { return None };
+        let delivery = settings.effective_delivery(&topic.settings);
+        let default_retry = match settings.dialect {
+            Dialect::Sns => Retry::Phases(RetryPhases::default()),
+            Dialect::Cmq => Retry::ExponentialDecay,
+        };
+        Some(Self {
+            target: target.clone(),
+            dialect: settings.dialect,
+            retry: delivery.retry.unwrap_or(default_retry),
+            max_per_second: delivery.max_per_second,
+            content_type: delivery.content_type,
+            has_dead_letter_queue: settings.dead_letter_queue.is_some(),
+            namespace: subscription.namespace().map(Into::into),
+            topic_arn: subscription.topic_arn(),
+            subscription_arn: subscription.arn(),
+        })
+    }
+}
+
+impl Service {
+    /// The job of each hidden queue that has one, as far as this broker has heard.
+    pub(crate) fn jobs(&self) -> HashMap<QueueId, Job> {
+        let fifo_topics = self.index().topics().into_iter().filter(|topic| topic.settings.fifo.is_some());
+        let subscriptions = self.index().subscriptions().into_iter();
+        let outboxes =
+            subscriptions.filter_map(|subscription| Some((subscription.id, self.job_of(&subscription)?)));
+        fifo_topics.map(|topic| (topic.id, Job::FanOut)).chain(outboxes).collect()
+    }
+
+    /// Signals that [`Service::jobs`] may have changed.
+    pub(crate) fn job_changes(&self) -> watch::Receiver<()> {
+        self.index().changes()
+    }
+
+    pub(super) fn job_of(&self, subscription: &Subscription) -> Option<Job> {
+        if subscription.is_fifo() || subscription.settings.is_paused {
+            return None;
+        }
+        let topic = self.index().topic_of(subscription)?;
+        Some(
+            PushSettings::of(&topic, subscription)
+                .map_or(Job::Forward, |settings| Job::Push(Arc::new(settings))),
+        )
+    }
+}

@@ -1,0 +1,242 @@
+//! Creating, changing and deleting topics.
+//!
+//! Every change is a compare-and-set: the service checks the revision that it has read, and the catalogue takes the change only for that
+//! revision. A call that loses reads again.
+
+use std::sync::Arc;
+
+use cmq_engine::catalogue::{
+    CatalogueCommand, CatalogueRefusal, Labels, ObjectRef, QueueEntry, TOPICS_ENGINE_VERSION, TopicCommand,
+    TopicPut, TopicRefusal,
+};
+use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX};
+use cmq_replication::{Reply, Request};
+
+use super::entry::Draft;
+use super::faults::Fault;
+use super::{Topic, TopicError, TopicSettings, validate};
+use crate::types::ServiceError;
+use crate::{Service, failure, run_to_end};
+
+/// How often a call tries a compare-and-set.
+pub(super) const TRIES_MAX: usize = 32;
+/// What a call gets that lost every time.
+pub(super) const CONTENDED: TopicError =
+    TopicError::Service(ServiceError::Busy("others change the same topic or subscription"));
+
+/// What a deletion does if the topic has subscriptions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IfSubscribed {
+    /// The topic stays.
+    Refuse,
+    /// They go with it.
+    Unsubscribe,
+}
+
+/// What became of a compare-and-set.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[must_use]
+pub(super) enum Commit {
+    Done,
+    /// The entry is not what was read.
+    Conflict,
+}
+
+impl Service {
+    /// The topic of a name, with every change that any broker has acknowledged.
+    ///
+    /// # Errors
+    /// Topic missing, or the broker cannot take the call now.
+    pub async fn topic(&self, name: &str) -> Result<Arc<Topic>, TopicError> {
+        self.refresh().await?;
+        self.known_topic(name)
+    }
+
+    pub(super) fn known_topic(&self, name: &str) -> Result<Arc<Topic>, TopicError> {
+        let topic = self.index().topic(name).filter(|topic| self.sees(topic));
+        topic.ok_or_else(|| TopicError::TopicMissing(name.into()))
+    }
+
+    /// All topics, in the order of names.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn topics(&self) -> Result<Vec<Arc<Topic>>, TopicError> {
+        self.refresh().await?;
+        Ok(self.index().topics().into_iter().filter(|topic| self.sees(topic)).collect())
+    }
+
+    /// Creates a topic.
+    ///
+    /// # Errors
+    /// It exists, is not valid or not allowed, a limit, the upgrade is not finished, or the broker cannot take the call now.
+    pub async fn create_topic(
+        &self,
+        name: &str,
+        settings: TopicSettings,
+        labels: Labels,
+    ) -> Result<Arc<Topic>, TopicError> {
+        self.refresh().await?;
+        if self.known_topic(name).is_ok() {
+            return Err(TopicError::TopicExists(name.into()));
+        }
+        self.check_may_create()?;
+        if !self.has_topics().await? {
+            return Err(TopicError::EngineWaits);
+        }
+        match self.put_topic(name, None, Draft { settings, labels, owner: None }).await? {
+            Commit::Done => self.known_topic(name),
+            Commit::Conflict => Err(TopicError::TopicExists(name.into())),
+        }
+    }
+
+    /// Changes a topic. `edit` is called again if somebody else changed it meanwhile.
+    ///
+    /// # Errors
+    /// That of `edit`; topic missing, declared and not as edited, not valid, or the broker cannot take the call now.
+    pub async fn update_topic<E: From<TopicError>>(
+        &self,
+        name: &str,
+        edit: impl Fn(&mut TopicSettings, &mut Labels) -> Result<(), E>,
+    ) -> Result<(), E> {
+        for _ in 0..TRIES_MAX {
+            let topic = self.topic(name).await?;
+            let mut draft = topic.draft();
+            edit(&mut draft.settings, &mut draft.labels)?;
+            if draft != topic.draft() {
+                check_undeclared("Topic", topic.owner.as_ref())?;
+            }
+            if self.put_topic(name, Some(&topic), draft).await? == Commit::Done {
+                return Ok(());
+            }
+        }
+        Err(CONTENDED.into())
+    }
+
+    /// Deletes a topic with all that waits for delivery.
+    ///
+    /// # Errors
+    /// Topic missing, declared or in use, or the broker cannot take the call now.
+    pub async fn delete_topic(&self, name: &str, if_subscribed: IfSubscribed) -> Result<(), TopicError> {
+        for _ in 0..TRIES_MAX {
+            let topic = self.topic(name).await?;
+            check_undeclared("Topic", topic.owner.as_ref())?;
+            if self.delete_entry(&topic.entry, if_subscribed).await? == Commit::Done {
+                return Ok(());
+            }
+        }
+        Err(CONTENDED)
+    }
+
+    /// Whether the engine version that rules has topics. Until then a member may run a release that cannot decode their commands.
+    pub(super) async fn has_topics(&self) -> Result<bool, ServiceError> {
+        Ok(self.engine().await?.0 >= TOPICS_ENGINE_VERSION || Fault::CommandUnderOldEngine.is_active())
+    }
+
+    pub(super) fn check_may_create(&self) -> Result<(), TopicError> {
+        if self.directory.scope().is_some() {
+            return Err(TopicError::Forbidden(
+                "this access key may not create topics or subscriptions; declare them in one of its namespaces",
+            ));
+        }
+        if !self.inner.rules.creates_queues {
+            return Err(TopicError::Forbidden(
+                "this broker takes only declared topics and subscriptions (--api-queues deny)",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Creates a topic, or replaces `old`. Writes nothing if it is as drafted.
+    pub(super) async fn put_topic(
+        &self,
+        name: &str,
+        old: Option<&Topic>,
+        draft: Draft<TopicSettings>,
+    ) -> Result<Commit, TopicError> {
+        match old {
+            Some(old) if old.draft() == draft => return Ok(Commit::Done),
+            Some(old) if old.settings.fifo.is_some() != draft.settings.fifo.is_some() => {
+                return Err(TopicError::Immutable("the FIFO mode of a topic"));
+            }
+            Some(old) if old.settings.filter_type != draft.settings.filter_type => {
+                return Err(TopicError::Immutable("the filter type of a topic"));
+            }
+            _ => validate::topic(name, &draft.settings)?,
+        }
+        self.put_entry(draft.into_put(name, old)).await
+    }
+
+    pub(super) async fn put_entry(&self, put: TopicPut) -> Result<Commit, TopicError> {
+        let (name, verb) = (put.name.clone(), if put.revision.is_some() { "changed" } else { "created" });
+        self.commit(TopicCommand::Put(Box::new(put)), name, verb).await
+    }
+
+    pub(super) async fn delete_entry(
+        &self,
+        entry: &QueueEntry,
+        if_subscribed: IfSubscribed,
+    ) -> Result<Commit, TopicError> {
+        let cascades = if_subscribed == IfSubscribed::Unsubscribe;
+        let command = TopicCommand::Delete { id: entry.id, revision: entry.revision, cascades };
+        self.commit(command, entry.name.clone(), "deleted").await
+    }
+
+    /// Changes an entry and logs it. Both go on when the caller leaves.
+    async fn commit(
+        &self,
+        command: TopicCommand,
+        entry: Box<str>,
+        verb: &'static str,
+    ) -> Result<Commit, TopicError> {
+        // The catalogue would refuse it too, but only after it has been in the log.
+        if command.label_bytes() > LABELS_BYTES_MAX {
+            return Err(texts_too_long());
+        }
+        let node = self.inner.node.clone();
+        let change = async move {
+            let (kind, name) = entry.split_once(':').unwrap_or_default();
+            match node.request(Request::Catalogue(CatalogueCommand::Topic(command))).await {
+                Reply::Catalogue(Ok(_)) => {
+                    tracing::info!(name, "{kind} {verb}");
+                    Ok(Commit::Done)
+                }
+                Reply::Catalogue(Err(CatalogueRefusal::Changed | CatalogueRefusal::Missing)) => {
+                    Ok(Commit::Conflict)
+                }
+                Reply::Catalogue(Err(refusal)) => Err(refused(&refusal, name)),
+                other => Err(failure(other).into()),
+            }
+        };
+        run_to_end(change).await?
+    }
+}
+
+/// Refuses a client's change of what an object of this `kind` declares.
+pub(super) fn check_undeclared(kind: &str, owner: Option<&ObjectRef>) -> Result<(), TopicError> {
+    owner.map_or(Ok(()), |owner| {
+        Err(TopicError::Declared(format!("{kind} {}/{}", owner.namespace, owner.name)))
+    })
+}
+
+fn refused(refusal: &CatalogueRefusal, name: &str) -> TopicError {
+    match refusal {
+        CatalogueRefusal::Topic(TopicRefusal::EngineTooOld) => TopicError::EngineWaits,
+        CatalogueRefusal::Topic(TopicRefusal::TooManyTopics) => TopicError::TooManyTopics,
+        CatalogueRefusal::Topic(TopicRefusal::TooManySubscriptions) => TopicError::TooManySubscriptions,
+        CatalogueRefusal::Topic(TopicRefusal::HasSubscriptions) => TopicError::TopicInUse(name.into()),
+        CatalogueRefusal::KindIsFixed => {
+            TopicError::Immutable("the deduplication scope of a topic on several shards")
+        }
+        CatalogueRefusal::LabelsTooLarge => texts_too_long(),
+        other => ServiceError::internal(format!("unexpected refusal of a topic command, {other:?}")).into(),
+    }
+}
+
+fn texts_too_long() -> TopicError {
+    TopicError::Invalid(format!(
+        "filter, tags and other texts are too long: a topic or subscription may have {} KiB of them, and a broker {} MiB",
+        LABELS_BYTES_MAX >> 10,
+        LABELS_ALL_BYTES_MAX >> 20
+    ))
+}

@@ -1,0 +1,226 @@
+//! A message as it is published, and how it is rendered for each subscription.
+
+use std::fmt;
+use std::sync::{Mutex, PoisonError};
+
+use bytes::Bytes;
+use cmq_engine::attributes::MAX_MESSAGE_BYTES;
+use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, MessageHead};
+use uuid::{Builder, Uuid};
+
+use super::copy::MessageCopy;
+use super::{Format, MessageKind, PushMessage, Subscription, Target, Topic, TopicError};
+use crate::envelope::{CmqNotification, Notification, Signature, Signer};
+use crate::types::MessageId;
+
+/// Bytes of a message up to which its envelope is surely small enough, however much of it JSON escapes.
+const SURELY_FITS_BYTES: usize = 64 << 10;
+
+/// A message to publish.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Publication {
+    /// Not empty. Filters read this one.
+    pub body: Bytes,
+    /// Replaces the body for queues.
+    pub queue_body: Option<Bytes>,
+    /// Replaces the body for `http` endpoints.
+    pub http_body: Option<Bytes>,
+    /// Replaces the body for `https` endpoints.
+    pub https_body: Option<Bytes>,
+    /// Shown in SNS envelopes.
+    pub subject: Option<Box<str>>,
+    /// Attributes of SNS.
+    pub attributes: Vec<Attribute>,
+    /// Tags of CMQ.
+    pub tags: Vec<Box<str>>,
+    /// Routing key of CMQ; may be empty.
+    pub routing_key: Box<str>,
+    /// Message group; a FIFO topic needs one.
+    pub group: Option<Box<str>>,
+    /// For FIFO topics.
+    pub deduplication_id: Option<Box<str>>,
+    /// Becomes the `AWSTraceHeader` of the copies.
+    pub trace: Option<Box<str>>,
+}
+
+impl Publication {
+    /// Bytes that count against the limit of the topic: the largest body, and the attributes.
+    pub(super) fn size(&self) -> usize {
+        let others = [&self.queue_body, &self.http_body, &self.https_body].into_iter().flatten();
+        let body = others.map(Bytes::len).fold(self.body.len(), usize::max);
+        body + self.attributes.iter().map(Attribute::size).sum::<usize>()
+    }
+
+    /// What every copy carries beside its body and attributes.
+    pub(super) fn head(&self) -> MessageHead {
+        MessageHead {
+            group: self.group.clone(),
+            deduplication_id: self.deduplication_id.clone(),
+            trace: self.trace.clone(),
+            ..MessageHead::default()
+        }
+    }
+
+    fn body_for(&self, target: &Target) -> &Bytes {
+        let own = match target {
+            Target::Queue(_) => &self.queue_body,
+            Target::Http(http) if http.url.starts_with("https:") => &self.https_body,
+            Target::Http(_) => &self.http_body,
+        };
+        own.as_ref().filter(|own| !own.is_empty()).unwrap_or(&self.body)
+    }
+}
+
+/// A message that is published.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Published {
+    /// Subscribers find it in envelopes and push headers.
+    pub id: PublishId,
+    /// Of a FIFO topic: rises within a group.
+    pub sequence_number: Option<String>,
+    /// Subscriptions that get it.
+    pub matched: usize,
+}
+
+/// Names a published message in all its copies; displayed as a UUID.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct PublishId(Uuid);
+
+impl PublishId {
+    /// A new one.
+    pub fn random() -> Self {
+        let mut bytes = [0; 16];
+        getrandom::fill(&mut bytes).expect("the system gave random bytes when the broker started");
+        Self(Builder::from_random_bytes(bytes).into_uuid())
+    }
+
+    /// 63 bits of it, for CMQ.
+    pub fn number(self) -> u64 {
+        let (high, low) = self.0.as_u64_pair();
+        (high ^ low) >> 1
+    }
+
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        Uuid::try_parse(text).ok().map(Self)
+    }
+}
+
+impl fmt::Display for PublishId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.0, f)
+    }
+}
+
+/// Makes the copies of one message.
+#[derive(Debug)]
+pub(super) struct Original {
+    pub(super) id: PublishId,
+    pub(super) message: Publication,
+    timestamp_ms: u64,
+    /// The message in the queue of a FIFO topic.
+    source: Option<MessageId>,
+    /// By topic ARN and body, which most subscriptions have in common.
+    signatures: Mutex<Vec<(String, Bytes, Signature)>>,
+}
+
+impl Original {
+    pub(super) fn new(
+        id: PublishId,
+        message: Publication,
+        timestamp_ms: u64,
+        source: Option<MessageId>,
+    ) -> Self {
+        Self { id, message, timestamp_ms, source, signatures: Mutex::default() }
+    }
+
+    pub(super) fn copy_for(
+        &self,
+        topic: &Topic,
+        subscription: &Subscription,
+        signer: &Signer,
+    ) -> MessageCopy {
+        let (message, settings) = (&self.message, &subscription.settings);
+        let body = message.body_for(&settings.target);
+        let is_for_queue = matches!(settings.target, Target::Queue(_));
+        let has_few_attributes = message.attributes.len() <= ATTRIBUTES_MAX;
+        let is_unfit = settings.format == Format::Raw && is_for_queue && !has_few_attributes;
+        let mut head = message.head();
+        let (kind, body) = match settings.format {
+            Format::Raw if !is_unfit => {
+                if has_few_attributes {
+                    head.attributes.clone_from(&message.attributes);
+                }
+                (MessageKind::Raw, body.clone())
+            }
+            // Only an envelope can take all attributes of an unfit message to the dead-letter queue.
+            Format::Raw | Format::Sns => {
+                let is_signed =
+                    topic.settings.fifo.is_none() && (!is_for_queue || topic.settings.signs_for_queues);
+                (MessageKind::Envelope, self.sns_envelope(subscription, body, is_signed.then_some(signer)))
+            }
+            Format::Cmq => (MessageKind::Envelope, self.cmq_notification(subscription, body)),
+        };
+        let message = PushMessage { id: self.id, kind, body, tags: message.tags.clone() };
+        MessageCopy { message, head, source: self.source, is_unfit }
+    }
+
+    /// Refuses a message whose copy no queue could store.
+    pub(super) fn check_size(
+        &self,
+        topic: &Topic,
+        subscription: &Subscription,
+        signer: &Signer,
+    ) -> Result<(), TopicError> {
+        if self.message.size() <= SURELY_FITS_BYTES {
+            return Ok(());
+        }
+        let (size, limit) = (self.copy_for(topic, subscription, signer).size(), *MAX_MESSAGE_BYTES.end());
+        if size > limit as usize { Err(TopicError::MessageTooLarge { size, limit }) } else { Ok(()) }
+    }
+
+    fn sns_envelope(&self, subscription: &Subscription, body: &Bytes, signer: Option<&Signer>) -> Bytes {
+        let sequence_number = self.source.map(sequence_number);
+        let notification = Notification {
+            message_id: &self.id.to_string(),
+            sequence_number: sequence_number.as_deref(),
+            topic_arn: &subscription.topic_arn(),
+            subject: self.message.subject.as_deref(),
+            message: &String::from_utf8_lossy(body),
+            timestamp_ms: self.timestamp_ms,
+            attributes: &self.message.attributes,
+        };
+        let signature = signer.and_then(|signer| self.signature(&notification, body, signer));
+        notification
+            .render(&subscription.settings.origin.base_url, &subscription.arn(), signature.as_ref())
+            .into()
+    }
+
+    fn signature(&self, notification: &Notification<'_>, body: &Bytes, signer: &Signer) -> Option<Signature> {
+        let mut made = self.signatures.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((.., signature)) =
+            made.iter().find(|(arn, of, _)| arn == notification.topic_arn && of == body)
+        {
+            return Some(signature.clone());
+        }
+        let signature = notification.sign(signer)?;
+        made.push((notification.topic_arn.into(), body.clone(), signature.clone()));
+        Some(signature)
+    }
+
+    fn cmq_notification(&self, subscription: &Subscription, body: &[u8]) -> Bytes {
+        let notification = CmqNotification {
+            topic_owner: &subscription.settings.origin.account,
+            topic_name: &subscription.topic_name,
+            subscription_name: &subscription.name,
+            message_id: self.id.number(),
+            body: &String::from_utf8_lossy(body),
+            timestamp_ms: self.timestamp_ms,
+        };
+        notification.render().into()
+    }
+}
+
+/// Always twenty digits, so that the order as texts is that as numbers.
+pub(super) fn sequence_number(message: MessageId) -> String {
+    (10_u128.pow(19) + u128::from(message.0)).to_string()
+}

@@ -1,0 +1,210 @@
+//! A publish: match, render, and store a copy for each subscription before the response.
+
+use std::sync::Arc;
+
+use cmq_engine::attributes::QueueId;
+use cmq_engine::head::{BESIDE_BYTES_MAX, TAGS_MAX};
+use futures_util::{StreamExt, stream};
+
+use super::faults::Fault;
+use super::publication::Original;
+use super::validate::require;
+use super::{Publication, PublishId, Published, Subscription, Topic, TopicError};
+use crate::Service;
+use crate::filter::Candidate;
+use crate::send::content_id;
+use crate::types::{BATCH_MESSAGES_MAX, MessageId, ServiceError};
+
+/// Sends of one fan-out that are on their way at once.
+const SENDS_AT_ONCE: usize = 256;
+/// Bytes of the messages in them, about.
+const BYTES_AT_ONCE: usize = 4 << 20;
+/// Bytes of several messages that go in one send. Their envelopes still fit one log entry.
+const SEND_BYTES_MAX: usize = 128 << 10;
+
+/// A topic with the subscriptions that were in force when a publish began.
+#[derive(Debug)]
+pub struct Publisher {
+    /// Without a scope: topic and subscriber have both agreed to each copy.
+    service: Service,
+    topic: Arc<Topic>,
+    subscriptions: Vec<Arc<Subscription>>,
+}
+
+/// A message with the subscriptions that get it.
+#[derive(Debug)]
+pub(super) struct Routed {
+    pub(super) original: Original,
+    /// Sorted.
+    pub(super) subscriptions: Vec<QueueId>,
+}
+
+impl Routed {
+    pub(super) fn is_for(&self, subscription: &Subscription) -> bool {
+        self.subscriptions.binary_search(&subscription.id).is_ok()
+    }
+}
+
+impl Service {
+    /// Begins a publish.
+    ///
+    /// # Errors
+    /// Topic missing, the key may not publish, the rate of the topic, or the broker cannot take the call now.
+    pub async fn publisher(&self, topic: &str) -> Result<Publisher, TopicError> {
+        // Another broker may just have acknowledged a subscription.
+        if !Fault::StaleSubscriptions.is_active() {
+            self.refresh().await?;
+        }
+        let topic = self.known_topic(topic)?;
+        if !self.may_publish(&topic) {
+            return Err(TopicError::Forbidden(
+                "this access key may not publish to the topic; add its namespace to the Topic's publishers",
+            ));
+        }
+        if !self.inner.limiter.send(topic.id) {
+            return Err(ServiceError::QueueRate.into());
+        }
+        let mut subscriptions = self.index().subscriptions_of(&topic);
+        subscriptions.retain(|subscription| {
+            !subscription.settings.is_pending && topic.admits(subscription.namespace())
+        });
+        let service = Self { directory: self.directory.unscoped(), ..self.clone() };
+        Ok(Publisher { service, topic, subscriptions })
+    }
+}
+
+impl Publisher {
+    /// The topic.
+    pub fn topic(&self) -> &Topic {
+        &self.topic
+    }
+
+    /// Whether any subscription is in force.
+    pub fn has_subscriptions(&self) -> bool {
+        !self.subscriptions.is_empty()
+    }
+
+    /// Publishes up to [`BATCH_MESSAGES_MAX`] messages, and says of each what became of it. One that failed can be published again, and
+    /// may have reached some subscribers of a standard topic.
+    ///
+    /// # Errors
+    /// A message is not valid; then none is stored.
+    pub async fn publish(
+        self,
+        messages: Vec<Publication>,
+    ) -> Result<Vec<Result<Published, ServiceError>>, TopicError> {
+        require(messages.len() <= BATCH_MESSAGES_MAX, "a batch has too many messages")?;
+        let routed =
+            messages.into_iter().map(|message| self.route(message)).collect::<Result<Vec<_>, _>>()?;
+        let outcomes = match self.topic.settings.fifo {
+            Some(_) => self.service.append_to_fifo(&self.topic, &routed).await?,
+            None => self.fan_out(&routed).await,
+        };
+        self.topic.activity.published(outcomes.iter().flatten().count());
+        Ok(outcomes)
+    }
+
+    fn route(&self, mut message: Publication) -> Result<Routed, TopicError> {
+        if self.topic.settings.content_based_deduplication && message.deduplication_id.is_none() {
+            message.deduplication_id = Some(content_id(&message.body).into());
+        }
+        self.check(&message)?;
+        // A FIFO message has no number yet. Any other makes an envelope of the same size.
+        let source = self.topic.settings.fifo.map(|_| MessageId(0));
+        let original = Original::new(PublishId::random(), message, self.service.clock().0, source);
+        let subscriptions = self.matching(&original)?;
+        Ok(Routed { original, subscriptions })
+    }
+
+    fn matching(&self, original: &Original) -> Result<Vec<QueueId>, TopicError> {
+        let Publication { body, attributes, tags, routing_key, .. } = &original.message;
+        let candidate = Candidate::new(body, attributes, tags, routing_key);
+        let mut ids = Vec::new();
+        for subscription in self.subscriptions.iter().filter(|subscription| subscription.matches(&candidate))
+        {
+            original.check_size(&self.topic, subscription, self.service.signer())?;
+            ids.push(subscription.id);
+        }
+        ids.sort_unstable();
+        Ok(ids)
+    }
+
+    fn check(&self, message: &Publication) -> Result<(), TopicError> {
+        let (size, limit) = (message.size(), self.topic.settings.max_message_bytes);
+        if size > limit as usize {
+            return Err(TopicError::MessageTooLarge { size, limit });
+        }
+        require(!message.body.is_empty(), "the message is empty")?;
+        require(message.tags.len() <= TAGS_MAX, "the message has too many tags")?;
+        require(message.head().beside_bytes() <= BESIDE_BYTES_MAX, "the trace header is too long")?;
+        require(
+            self.topic.settings.fifo.is_none()
+                || message.group.is_some() && message.deduplication_id.is_some(),
+            "a FIFO topic needs a message group and a deduplication id, which only SNS can give",
+        )
+    }
+
+    async fn fan_out(&self, routed: &[Routed]) -> Vec<Result<Published, ServiceError>> {
+        let mut sends = Vec::new();
+        for run in runs(routed) {
+            for subscription in &self.subscriptions {
+                let matched = Vec::from_iter(run.clone().filter(|at| routed[*at].is_for(subscription)));
+                if !matched.is_empty() {
+                    sends.push((subscription.clone(), matched));
+                }
+            }
+        }
+        let send = |(subscription, matched): (Arc<Subscription>, Vec<usize>)| async move {
+            let copy =
+                |at: &usize| routed[*at].original.copy_for(&self.topic, &subscription, self.service.signer());
+            let copies = matched.iter().map(copy).collect();
+            (self.service.deliver(&subscription, copies).await, matched)
+        };
+        let published = |routed: &Routed| {
+            Ok(Published {
+                id: routed.original.id,
+                sequence_number: None,
+                matched: routed.subscriptions.len(),
+            })
+        };
+        let mut outcomes = Vec::from_iter(routed.iter().map(published));
+        let mut sends = stream::iter(sends).map(send).buffer_unordered(sends_at_once(routed));
+        while let Some((result, matched)) = sends.next().await {
+            if let Err(error) = result {
+                matched.into_iter().for_each(|at| outcomes[at] = Err(error.clone()));
+            }
+            if Fault::EarlyAcknowledgement.is_active() {
+                break;
+            }
+        }
+        outcomes
+    }
+}
+
+/// Splits messages into runs that go to a queue in one send: of one message group, and not too large.
+pub(super) fn runs(messages: &[Routed]) -> Vec<std::ops::Range<usize>> {
+    let mut runs: Vec<std::ops::Range<usize>> = Vec::new();
+    let mut bytes = 0;
+    for (at, routed) in messages.iter().enumerate() {
+        let message = &routed.original.message;
+        bytes += message.size();
+        match runs.last_mut() {
+            Some(run)
+                if bytes <= SEND_BYTES_MAX && messages[run.start].original.message.group == message.group =>
+            {
+                run.end += 1;
+            }
+            _ => {
+                runs.push(at..at + 1);
+                bytes = message.size();
+            }
+        }
+    }
+    runs
+}
+
+/// How many sends with copies of these messages may be on their way at once.
+pub(super) fn sends_at_once(messages: &[Routed]) -> usize {
+    let bytes: usize = messages.iter().map(|routed| routed.original.message.size()).sum();
+    (BYTES_AT_ONCE / bytes.max(1)).clamp(1, SENDS_AT_ONCE)
+}

@@ -1,0 +1,178 @@
+//! Creating, changing and deleting subscriptions.
+
+use std::sync::Arc;
+
+use cmq_engine::catalogue::Labels;
+
+use super::entry::Draft;
+use super::manage::{CONTENDED, Commit, TRIES_MAX, check_undeclared};
+use super::{IfSubscribed, Subscription, SubscriptionSettings, Target, Topic, TopicError, validate};
+use crate::Service;
+
+/// How a caller names a subscription of a topic.
+#[derive(Clone, Copy, Debug)]
+pub enum SubscriptionKey<'a> {
+    /// As CMQ does.
+    Name(&'a str),
+    /// By the last part of its ARN.
+    Uuid(&'a str),
+}
+
+/// What [`Service::subscribe`] found or made.
+#[derive(Clone, Debug)]
+pub struct Subscribed {
+    /// The subscription.
+    pub subscription: Arc<Subscription>,
+    /// False: it existed, and may have other settings than the call.
+    pub is_new: bool,
+}
+
+impl Service {
+    /// One subscription, with every change that any broker has acknowledged.
+    ///
+    /// # Errors
+    /// Topic or subscription missing, or the broker cannot take the call now.
+    pub async fn subscription(
+        &self,
+        topic: &str,
+        key: SubscriptionKey<'_>,
+    ) -> Result<Arc<Subscription>, TopicError> {
+        let topic = self.topic(topic).await?;
+        self.known_subscription(&topic, key)
+    }
+
+    /// The subscriptions of a topic, or of all, in the order of topics and names.
+    ///
+    /// # Errors
+    /// Topic missing, or the broker cannot take the call now.
+    pub async fn subscriptions(&self, topic: Option<&str>) -> Result<Vec<Arc<Subscription>>, TopicError> {
+        let topics = match topic {
+            Some(name) => vec![self.topic(name).await?],
+            None => self.topics().await?,
+        };
+        Ok(topics.iter().flat_map(|topic| self.visible_subscriptions(topic)).collect())
+    }
+
+    /// Creates a subscription, unless there is one of this name; without a name, one with this target. If it is pending, its endpoint is
+    /// asked to confirm it.
+    ///
+    /// # Errors
+    /// Topic missing, not valid or not allowed, a limit, or the broker cannot take the call now.
+    pub async fn subscribe(
+        &self,
+        topic: &str,
+        name: Option<&str>,
+        settings: SubscriptionSettings,
+        labels: Labels,
+    ) -> Result<Subscribed, TopicError> {
+        let is_wanted = |subscription: &Arc<Subscription>| match name {
+            Some(name) if subscription.owner.is_none() => subscription.name == name,
+            // The names of declared subscriptions are none that a client could choose.
+            _ => subscription.settings.target.endpoint() == settings.target.endpoint(),
+        };
+        let name = name.map_or_else(|| settings.default_name(), str::to_owned);
+        validate::name("subscription", &name)?;
+        let mut is_new = false;
+        for _ in 0..TRIES_MAX {
+            let topic = self.topic(topic).await?;
+            let found = self.visible_subscriptions(&topic).into_iter().find(is_wanted);
+            if let Some(subscription) = found {
+                if subscription.settings.is_pending {
+                    self.request_confirmation(&subscription).await?;
+                }
+                return Ok(Subscribed { subscription, is_new });
+            }
+            self.check_may_create()?;
+            let draft = Draft { settings: settings.clone(), labels: labels.clone(), owner: None };
+            is_new = self.put_subscription(&topic, &name, None, draft).await? == Commit::Done;
+        }
+        Err(CONTENDED)
+    }
+
+    /// Changes a subscription. `edit` is called again if somebody else changed it meanwhile.
+    ///
+    /// # Errors
+    /// That of `edit`; topic or subscription missing, declared and not as edited, not valid, or the broker cannot take the call now.
+    pub async fn update_subscription<E: From<TopicError>>(
+        &self,
+        topic: &str,
+        key: SubscriptionKey<'_>,
+        edit: impl Fn(&mut SubscriptionSettings, &mut Labels) -> Result<(), E>,
+    ) -> Result<(), E> {
+        for _ in 0..TRIES_MAX {
+            let topic = self.topic(topic).await?;
+            let old = self.known_subscription(&topic, key)?;
+            let mut draft = old.draft();
+            edit(&mut draft.settings, &mut draft.labels)?;
+            if draft != old.draft() {
+                check_undeclared("Subscription", old.owner.as_ref())?;
+            }
+            if self.put_subscription(&topic, &old.name, Some(&old), draft).await? == Commit::Done {
+                return Ok(());
+            }
+        }
+        Err(CONTENDED.into())
+    }
+
+    /// Deletes a subscription with its outbox.
+    ///
+    /// # Errors
+    /// Topic or subscription missing, it is declared, or the broker cannot take the call now.
+    pub async fn unsubscribe(&self, topic: &str, key: SubscriptionKey<'_>) -> Result<(), TopicError> {
+        for _ in 0..TRIES_MAX {
+            let topic = self.topic(topic).await?;
+            let subscription = self.known_subscription(&topic, key)?;
+            check_undeclared("Subscription", subscription.owner.as_ref())?;
+            if self.delete_entry(&subscription.entry, IfSubscribed::Refuse).await? == Commit::Done {
+                self.announce_unsubscription(&topic, &subscription);
+                return Ok(());
+            }
+        }
+        Err(CONTENDED)
+    }
+
+    /// Creates a subscription, or replaces `old`. Writes nothing if it is as drafted.
+    pub(super) async fn put_subscription(
+        &self,
+        topic: &Topic,
+        name: &str,
+        old: Option<&Subscription>,
+        draft: Draft<SubscriptionSettings>,
+    ) -> Result<Commit, TopicError> {
+        if old.is_some_and(|old| old.draft() == draft) {
+            return Ok(Commit::Done);
+        }
+        validate::subscription(&topic.settings, &draft.settings)?;
+        let has_new_target = old.is_none_or(|old| old.settings.target != draft.settings.target);
+        if has_new_target
+            && let Target::Http(http) = &draft.settings.target
+            && let Some(endpoints) = self.inner.topics.endpoints.get()
+        {
+            let namespace = draft.owner.as_ref().map(|owner| &*owner.namespace);
+            endpoints.check(http, namespace).map_err(TopicError::Endpoint)?;
+        }
+        let commit = self.put_entry(draft.into_put(topic, name, old)).await?;
+        if let Some(old) = old.filter(|_| has_new_target && commit == Commit::Done) {
+            old.activity.clear_failure();
+        }
+        Ok(commit)
+    }
+
+    fn known_subscription(
+        &self,
+        topic: &Topic,
+        key: SubscriptionKey<'_>,
+    ) -> Result<Arc<Subscription>, TopicError> {
+        let found = self.visible_subscriptions(topic).into_iter().find(|subscription| match key {
+            SubscriptionKey::Name(name) => subscription.name == name,
+            SubscriptionKey::Uuid(uuid) => subscription.uuid == uuid,
+        });
+        found.ok_or(TopicError::SubscriptionMissing)
+    }
+
+    pub(super) fn visible_subscriptions(&self, topic: &Topic) -> Vec<Arc<Subscription>> {
+        let mut subscriptions = self.index().subscriptions_of(topic);
+        subscriptions.retain(|subscription| self.has_namespace(subscription.namespace()));
+        subscriptions
+    }
+}

@@ -1,0 +1,92 @@
+//! Short forms of calls about topics, for tests.
+
+use std::time::Duration;
+
+use cmq_base::testing::{SOON, share};
+use cmq_engine::attributes::{self, QueueAttributes, QueueKind};
+use cmq_engine::catalogue::Labels;
+use cmq_engine::command::StaleHandle;
+use tokio::time::timeout;
+
+use super::{
+    DeduplicationScope, Dialect, HttpTarget, Publication, Published, SubscriptionSettings, Target,
+    TopicSettings, validate,
+};
+use crate::Service;
+use crate::types::{ReceivedMessage, ServiceError};
+
+/// Creates a topic, FIFO if its name says so.
+pub(crate) async fn topic(service: &Service, name: &str) {
+    let is_fifo = validate::is_fifo_name(name);
+    let settings = TopicSettings {
+        fifo: is_fifo.then_some(DeduplicationScope::Queue),
+        content_based_deduplication: is_fifo,
+        ..TopicSettings::default()
+    };
+    service.create_topic(name, settings, Labels::default()).await.unwrap();
+}
+
+/// Creates a queue with room for so many messages, FIFO if its name says so.
+pub(crate) async fn queue(service: &Service, name: &str, max_messages: u64) {
+    let fifo = QueueKind::Fifo { deduplication: attributes::DeduplicationScope::Queue };
+    let kind = if validate::is_fifo_name(name) { fifo } else { QueueKind::Standard };
+    let attributes =
+        QueueAttributes { kind, max_messages, max_message_bytes: 4_096, ..QueueAttributes::default() };
+    service.create_queue(name, attributes, Labels::default(), None).await.unwrap();
+}
+
+/// Makes a CMQ subscription that has the name of its target queue.
+pub(crate) async fn subscribe(
+    service: &Service,
+    topic: &str,
+    name: &str,
+    edit: impl FnOnce(&mut SubscriptionSettings),
+) {
+    let mut settings =
+        SubscriptionSettings::new(Dialect::Cmq, service.default_origin(), Target::Queue(name.into()));
+    edit(&mut settings);
+    assert!(service.subscribe(topic, Some(name), settings, Labels::default()).await.unwrap().is_new);
+}
+
+/// An endpoint for tests that push nothing.
+pub(crate) fn endpoint(path: &str) -> Target {
+    Target::Http(HttpTarget { url: format!("http://127.0.0.1:1/{path}"), ..HttpTarget::default() })
+}
+
+/// A message that standard and FIFO topics take.
+pub(crate) fn message(body: &str) -> Publication {
+    Publication { body: body.to_owned().into(), group: Some("group".into()), ..Publication::default() }
+}
+
+pub(crate) async fn publish(
+    service: &Service,
+    topic: &str,
+    message: Publication,
+) -> Result<Published, ServiceError> {
+    service.publisher(topic).await.unwrap().publish(vec![message]).await.unwrap().remove(0)
+}
+
+/// Receives and deletes until the queue is empty, and at least so many messages.
+pub(crate) async fn take(service: &Service, queue: &str, at_least: usize) -> Vec<ReceivedMessage> {
+    let mut taken = Vec::new();
+    let take_all = async {
+        loop {
+            let wait = Duration::from_secs((taken.len() < at_least).into());
+            let batch = service.receive(queue, 16, Some(wait), Some(SOON), &mut share()).await.unwrap();
+            if batch.is_empty() && wait.is_zero() {
+                return;
+            }
+            let handles = Vec::from_iter(batch.iter().map(|message| message.receipt_handle.as_str()));
+            service.delete(queue, &handles, StaleHandle::Refuse).await.unwrap();
+            taken.extend(batch);
+        }
+    };
+    timeout(SOON, take_all).await.expect("the messages arrive");
+    taken
+}
+
+/// The bodies of what [`take`] gets.
+pub(crate) async fn bodies(service: &Service, queue: &str, at_least: usize) -> Vec<String> {
+    let taken = take(service, queue, at_least).await;
+    taken.into_iter().map(|message| String::from_utf8(message.body.into()).unwrap()).collect()
+}

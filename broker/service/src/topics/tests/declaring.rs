@@ -1,0 +1,137 @@
+//! Declared topics and subscriptions, and the keys of teams.
+
+use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+
+use super::*;
+use crate::Scope;
+use crate::declare::{Leaving, Takeover, WantedQueue};
+
+fn object(namespace: &str) -> Value {
+    json!({"namespace": namespace, "name": "orders"})
+}
+
+/// The topic of `shop`, and the subscription of `billing` to it.
+fn orders() -> Value {
+    json!({
+        "topics": [{"object": object("shop"), "topicName": "orders", "publishers": ["web"], "subscribers": ["billing"]}],
+        "subscriptions": [{"object": object("billing"), "topic": object("shop"), "target": {"queue": "q"}}],
+    })
+}
+
+/// The codes of the problems, those of topics first.
+async fn declare(service: &Service, request: Value) -> Vec<String> {
+    let request = serde_json::from_value(request).unwrap();
+    let response = json!(service.declare_topics(Realm::Cluster, &request).await.unwrap());
+    let lists = ["topics", "subscriptions", "withdrawTopics", "withdrawSubscriptions"];
+    let outcomes = lists.into_iter().flat_map(|list| response[list].as_array().unwrap());
+    outcomes.filter_map(|outcome| Some(outcome["problem"]["code"].as_str()?.to_owned())).collect()
+}
+
+/// A node with [`orders`], whose target queue belongs to `queue_owner`.
+async fn start_declared(queue_owner: &str) -> (Service, TestNode) {
+    let (service, node) = start(1, "undeclared").await;
+    let queue = WantedQueue {
+        name: "q".into(),
+        owner: Owner { object: Realm::Cluster.object(queue_owner, "q"), deletion: DeletionPolicy::Delete },
+        attributes: Default::default(),
+        dead_letter: None,
+        takeover: Takeover::Nothing,
+    };
+    assert_eq!(service.declare(Realm::Cluster, &[queue], Leaving::Named(&[])).await.problems, []);
+    assert!(declare(&service, orders()).await.is_empty());
+    (service, node)
+}
+
+#[tokio::test]
+async fn an_unchanged_or_refused_declaration_writes_nothing() {
+    let (service, node) = start_declared("billing").await;
+    let hash = async || node.handle.query(|driver| driver.catalogue().unwrap().hash()).await.unwrap();
+    let before = hash().await;
+    assert!(declare(&service, orders()).await.is_empty());
+    for (list, field, value, code) in [
+        ("topics", "topicName", json!("renamed"), "immutable"),
+        ("topics", "filterType", json!("RoutingKey"), "immutable"),
+        ("topics", "maxMessageBytes", json!(1), "invalid"),
+        ("topics", "object", object("rival"), "name_taken"),
+        ("subscriptions", "topic", object("rival"), "topic_missing"),
+        ("subscriptions", "object", object("rival"), "namespace_not_allowed"),
+        ("subscriptions", "object", object("a.b"), "invalid"),
+        ("subscriptions", "target", json!({"http": {"url": "ftp://"}}), "endpoint_not_allowed"),
+    ] {
+        let mut request = orders();
+        request[list][0][field] = value;
+        assert_eq!(declare(&service, request).await, [code], "{list}.{field}");
+    }
+    let mut adoption = json!({"topics": [{"object": object("rival"), "topicName": "undeclared"}]});
+    assert_eq!(declare(&service, adoption.clone()).await, ["exists"]);
+    assert_eq!(hash().await, before);
+    adoption["topics"][0]["adopt"] = true.into();
+    assert!(declare(&service, adoption).await.is_empty());
+
+    let topics = json!({"withdrawTopics": [object("shop"), object("rival"), object("nobody")]});
+    for request in [topics, json!({"withdrawSubscriptions": [object("billing")]})] {
+        assert!(declare(&service, request).await.is_empty());
+    }
+    assert!(service.topics().await.unwrap().is_empty());
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_team_does_what_the_topic_lists_it_for() {
+    let (service, node) = start_declared("billing").await;
+    let [web, billing, rival] =
+        ["web", "billing", "rival"].map(|own| service.within(Arc::new(Scope::new(vec![own.into()]))));
+    for (team, seen) in [(&web, (1, 0)), (&billing, (1, 1)), (&rival, (0, 0))] {
+        assert_eq!((team.topics().await.unwrap().len(), team.subscriptions(None).await.unwrap().len()), seen);
+    }
+    assert!(matches!(rival.publisher("orders").await, Err(TopicError::TopicMissing(_))));
+    assert!(matches!(billing.publisher("orders").await, Err(TopicError::Forbidden(_))));
+    publish(&web, "orders", message("m")).await.unwrap();
+    assert_eq!(bodies(&billing, "q", 0).await, ["m"]);
+
+    let create =
+        async |team: &Service| team.create_topic("orders", Default::default(), Default::default()).await;
+    assert!(matches!(create(&web).await, Err(TopicError::TopicExists(_))));
+    assert!(matches!(create(&rival).await, Err(TopicError::Forbidden(_))));
+    let settings =
+        SubscriptionSettings::new(Dialect::Sns, service.default_origin(), Target::Queue("q".into()));
+    assert!(!billing.subscribe("orders", None, settings.clone(), Labels::default()).await.unwrap().is_new);
+    assert!(matches!(
+        web.subscribe("orders", None, settings, Labels::default()).await,
+        Err(TopicError::Forbidden(_))
+    ));
+    assert!(matches!(
+        web.delete_topic("orders", IfSubscribed::Unsubscribe).await,
+        Err(TopicError::Declared(_))
+    ));
+    let key = SubscriptionKey::Name("billing.orders");
+    assert!(matches!(billing.unsubscribe("orders", key).await, Err(TopicError::Declared(_))));
+
+    let set = async |team: &Service, label: &str| {
+        team.change_queue("q", Default::default(), vec![(label.into(), Some("{}".into()))]).await
+    };
+    assert!(matches!(set(&rival, "Policy").await, Err(ServiceError::QueueMissing(_))));
+    assert!(matches!(set(&billing, "other").await, Err(ServiceError::Declared(..))));
+    set(&billing, "Policy").await.unwrap();
+    assert_eq!(billing.find("q").await.unwrap().labels.get("Policy"), Some("{}"));
+
+    let mut revoked = orders();
+    revoked["topics"][0]["subscribers"] = json!([]);
+    assert_eq!(declare(&service, revoked).await, ["namespace_not_allowed"]);
+    assert_eq!(publish(&web, "orders", message("m")).await.unwrap().matched, 0);
+    assert_eq!(cause(&service, "orders", "billing.orders").await, Some(FailureCause::NamespaceNotAllowed));
+    node.end().await;
+}
+
+#[tokio::test]
+async fn the_queue_of_another_namespace_counts_as_missing() {
+    holds_unless(Fault::ForeignQueue, async || {
+        let (service, node) = start_declared("rival").await;
+        publish(&service, "orders", message("m")).await.unwrap();
+        let backlog = status(&service, "orders", "billing.orders").await.backlog;
+        let leaked = bodies(&service, "q", 0).await;
+        node.end().await;
+        backlog == 1 && leaked.is_empty()
+    })
+    .await;
+}

@@ -1,0 +1,105 @@
+//! Creating, changing and deleting by clients.
+
+use futures_util::future::join_all;
+
+use super::*;
+use crate::types::{IfInUse, Outgoing};
+
+#[tokio::test]
+async fn engine_version_1_gets_no_topic_command() {
+    holds_unless(Fault::CommandUnderOldEngine, async || {
+        let dir = tempfile::tempdir().unwrap();
+        let config = Config { engines: 1..=1, ..Config::standalone(1, (1, [7; 32])) };
+        let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
+        queue(&node.service, "q", ROOMY).await;
+        // The hash covers every command in the log, refused ones too.
+        let hash = async || node.handle.query(|driver| driver.catalogue().unwrap().hash()).await.unwrap();
+        let before = hash().await;
+        let refused = node.service.create_topic("t", TopicSettings::default(), Labels::default()).await;
+        assert_eq!(refused.unwrap_err(), TopicError::EngineWaits);
+        assert!(node.service.topics().await.unwrap().is_empty());
+        let is_untouched = hash().await == before;
+        node.end().await;
+        is_untouched
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn no_call_about_queues_reaches_a_hidden_one() {
+    let (service, node) = start(1, "t").await;
+    subscribe(&service, "t", "s", |_| ()).await;
+    assert_eq!(service.queue_count(), 0);
+    for name in ["topic:t", "subscription:t:s"] {
+        let missing = Err(ServiceError::QueueMissing(name.into()));
+        assert_eq!(service.send(name, vec![Outgoing::text("m")]).await.map(drop), missing);
+        assert_eq!(service.purge_queue(name).await, missing);
+        assert_eq!(service.delete_queue(name, IfInUse::Unbind).await, missing);
+    }
+    node.end().await;
+}
+
+#[tokio::test]
+async fn concurrent_calls_make_one_subscription_and_lose_no_change() {
+    let (service, node) = start(1, "t").await;
+    let settings =
+        SubscriptionSettings::new(Dialect::Sns, service.default_origin(), Target::Queue("q".into()));
+    let made =
+        join_all((0..5).map(|_| service.subscribe("t", None, settings.clone(), Labels::default()))).await;
+    assert_eq!(made.into_iter().map(Result::unwrap).filter(|made| made.is_new).count(), 1);
+    let tag = |number: u8| {
+        service.update_topic::<TopicError>("t", move |_, labels| {
+            *labels = labels.with(&[(number.to_string().into(), Some("tag".into()))]);
+            Ok(())
+        })
+    };
+    assert_eq!(join_all((0..5).map(tag)).await, vec![Ok(()); 5]);
+    assert_eq!(service.topic("t").await.unwrap().labels.iter().count(), 5);
+
+    assert_eq!(
+        service.delete_topic("t", IfSubscribed::Refuse).await,
+        Err(TopicError::TopicInUse("t".into()))
+    );
+    service.delete_topic("t", IfSubscribed::Unsubscribe).await.unwrap();
+    topic(&service, "t").await;
+    assert!(service.index().subscriptions().is_empty());
+    node.end().await;
+}
+
+#[tokio::test]
+async fn bad_settings_are_refused_with_what_is_wrong() {
+    let (service, node) = start(1, "t").await;
+    topic(&service, "t.fifo").await;
+    let to = |target| SubscriptionSettings::new(Dialect::Sns, service.default_origin(), target);
+    let filtered = |filter| SubscriptionSettings { filter, ..to(endpoint("")) };
+    for (topic, settings, says) in [
+        ("t", to(Target::Queue("q.fifo".into())), "needs a FIFO topic"),
+        ("t", to(Target::Queue("topic:t".into())), "the name of a queue"),
+        ("t", to(Target::Http(HttpTarget::default())), "must begin with http://"),
+        ("t", to(endpoint(&"x".repeat(50_000))), "48 KiB"),
+        ("t.fifo", to(endpoint("")), "only to queues"),
+        ("t", filtered(MessageFilter::BindingKeys(vec!["#".into()])), "filters by tags"),
+        ("t", filtered(MessageFilter::BodyPolicy("{".into())), "JSON"),
+    ] {
+        let error =
+            service.subscribe(topic, None, settings, Labels::default()).await.unwrap_err().to_string();
+        assert!(error.contains(says), "{error}");
+    }
+    assert!(service.subscriptions(None).await.unwrap().is_empty());
+    node.end().await;
+}
+
+#[test]
+fn stored_settings_stay_readable() {
+    let topic = r#"{"fifo":"MessageGroup","contentBasedDeduplication":true,"filterType":"RoutingKey","maxMessageBytes":2048,
+        "signsForQueues":true,"delivery":{"retry":"backoff"},"disablesOverrides":false,"publishers":["a"],"subscribers":[]}"#;
+    let topic: TopicSettings = serde_json::from_str(topic).unwrap();
+    assert_eq!(
+        (topic.fifo, topic.delivery.retry),
+        (Some(DeduplicationScope::MessageGroup), Some(Retry::Backoff))
+    );
+    let subscription = r#"{"dialect":"Sns","origin":{"region":"r","account":"1","baseUrl":"u"},"target":{"queue":"q"},"format":"Raw",
+        "filter":{"tags":["a"]},"delivery":{},"deadLetterQueue":"dead","isPaused":false,"isPending":false}"#;
+    let subscription: SubscriptionSettings = serde_json::from_str(subscription).unwrap();
+    assert_eq!(subscription.dead_letter_queue.as_deref(), Some("dead"));
+}

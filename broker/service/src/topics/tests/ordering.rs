@@ -1,0 +1,97 @@
+//! FIFO topics.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::*;
+
+#[tokio::test]
+async fn targets_agree_in_order_whichever_broker_is_asked() {
+    let nodes = TestNode::start_cluster(3, Rules::default()).await;
+    let _dispatchers = Vec::from_iter(nodes.iter().map(|node| dispatch::testing::start(&node.service)));
+    let service = &nodes[0].service;
+    topic(service, "t.fifo").await;
+    for name in ["a.fifo", "b.fifo"] {
+        queue(service, name, ROOMY).await;
+        subscribe(service, "t.fifo", name, |_| ()).await;
+    }
+    let publishes = nodes.iter().cycle().zip(0..60).map(|(node, number)| async move {
+        let body = format!("message {number}");
+        (publish(&node.service, "t.fifo", message(&body)).await.unwrap().sequence_number, body)
+    });
+    let mut published = join_all(publishes).await;
+    published.sort();
+    let in_order = Vec::from_iter(published.into_iter().map(|(_, body)| body));
+    assert_eq!(bodies(service, "a.fifo", 60).await, in_order);
+    assert_eq!(bodies(service, "b.fifo", 60).await, in_order);
+}
+
+#[tokio::test]
+async fn a_repeated_publish_or_fan_out_makes_no_duplicate() {
+    holds_unless(Fault::CopyWithoutHash, async || {
+        let (service, node) = start(3, "t.fifo").await;
+        for name in ["q.fifo", "standard"] {
+            queue(&service, name, ROOMY).await;
+            subscribe(&service, "t.fifo", name, |_| ()).await;
+        }
+        let first = publish(&service, "t.fifo", message("m")).await.unwrap();
+        assert_eq!(publish(&service, "t.fifo", message("m")).await, Ok(first));
+        let (_keep_open, open) = watch::channel(());
+        let topic = FifoTopic::new(service.clone(), service.topic("t.fifo").await.unwrap().id, open);
+        for _ in 0..2 {
+            let mut group = topic.receive().await.unwrap().remove(0);
+            assert!(topic.fan_out(&mut group).await);
+            topic.hold(&group, Duration::ZERO).await;
+        }
+        let (fifo, standard) = (take(&service, "q.fifo", 0).await, take(&service, "standard", 0).await);
+        assert_eq!((fifo[0].head.group.as_deref(), standard[0].head.group.as_deref()), (Some("group"), None));
+        node.end().await;
+        fifo.len() == 1 && standard.len() == 1
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_group_waits_for_a_full_queue_and_skips_later_subscribers() {
+    let (service, node) = start(1, "t.fifo").await;
+    for (name, room) in [("small.fifo", 3), ("large.fifo", ROOMY)] {
+        queue(&service, name, room).await;
+        subscribe(&service, "t.fifo", name, |_| ()).await;
+    }
+    service.send("small.fifo", vec![crate::types::Outgoing::text("0")]).await.unwrap();
+    for body in ["1", "2", "3"] {
+        publish(&service, "t.fifo", message(body)).await.unwrap();
+    }
+    queue(&service, "late.fifo", ROOMY).await;
+    subscribe(&service, "t.fifo", "late.fifo", |_| ()).await;
+
+    let _dispatchers = dispatch::testing::start(&service);
+    until("a second try", || service.index().totals().read().failed_tries >= 2).await;
+    assert_eq!(cause(&service, "t.fifo", "small.fifo").await, Some(FailureCause::QueueFull));
+    publish(&service, "t.fifo", message("4")).await.unwrap();
+    assert_eq!(status(&service, "t.fifo", "small.fifo").await.backlog, 4);
+    assert_eq!(bodies(&service, "small.fifo", 5).await, ["0", "1", "2", "3", "4"]);
+    assert_eq!(bodies(&service, "large.fifo", 4).await, ["1", "2", "3", "4"]);
+    assert_eq!(bodies(&service, "late.fifo", 1).await, ["4"]);
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_new_deduplication_scope_moves_no_group() {
+    let (service, node) = start(3, "t.fifo").await;
+    let homes = |topic: Arc<Topic>| [0, 1, 2].map(|group| topic.entry.home(Some(group)));
+    let before = homes(service.topic("t.fifo").await.unwrap());
+    let change = service.update_topic::<TopicError>("t.fifo", |settings, _| {
+        settings.fifo = Some(DeduplicationScope::MessageGroup);
+        Ok(())
+    });
+    change.await.unwrap();
+    assert_eq!(homes(service.topic("t.fifo").await.unwrap()), before);
+    let in_other_group = Publication { group: Some("other".into()), ..message("m") };
+    assert_ne!(
+        publish(&service, "t.fifo", message("m")).await,
+        publish(&service, "t.fifo", in_other_group).await
+    );
+    node.end().await;
+}
