@@ -12,7 +12,6 @@ step_chart() {
     PATH="$PWD/.venv/bin:$PATH" HELM="$HELM" charts/test
     .venv/bin/hadolint Dockerfile e2e/clients/python/Dockerfile
     members_are_in_the_build_context
-    leave_out "building images, which needs Docker and base images"
 }
 
 # Cargo builds nothing unless it can read every member of the workspace.

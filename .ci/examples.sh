@@ -5,7 +5,7 @@ step_examples() {
     local example
     need_broker
     for example in examples/*.yaml; do
-        # This file configures Prometheus, and monitoring.sh checks it.
-        [[ $example == examples/prometheus.yaml ]] || "$BROKER_PROGRAM" check "$example"
+        # These are no manifests; monitoring.sh and containers.sh check them.
+        [[ $example == examples/@(prometheus|compose).yaml ]] || "$BROKER_PROGRAM" check "$example"
     done
 }

@@ -1,0 +1,26 @@
+# One broker with the queues of quickstart.yaml. docs/containers.md explains it.
+#
+#   docker compose -f examples/compose.yaml up --wait
+#   docker compose -f examples/compose.yaml logs        # has the link to the console
+#
+# Give your own services AWS_ENDPOINT_URL_SQS=http://cmq:9324 and `depends_on: {cmq: {condition: service_healthy}}`.
+name: cmq
+services:
+  cmq:
+    image: cmq-broker:0.2.0
+    build:
+      context: ..
+      target: broker
+    environment:
+      CMQ_MANIFESTS: /etc/cmq/queues.yaml
+    ports:
+      # Calls are unsigned, so only this machine may connect.
+      - 127.0.0.1:9324:9324
+      - 127.0.0.1:9327:9327
+    volumes:
+      - data:/data
+      - ./quickstart.yaml:/etc/cmq/queues.yaml:ro
+    restart: unless-stopped
+    stop_grace_period: 50s
+volumes:
+  data:
