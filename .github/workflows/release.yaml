@@ -1,0 +1,65 @@
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    # The programs must not need a newer C library than the base image has. buildah needs the privileges.
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged
+    env:
+      STORAGE_DRIVER: vfs
+      BUILDAH_ISOLATION: chroot
+    steps:
+      - uses: actions/checkout@v5
+      - name: Compare the tag with the version
+        if: github.ref_type == 'tag'
+        run: |
+          grep -xF "appVersion: ${GITHUB_REF_NAME#v}" charts/cmq/Chart.yaml
+      - uses: azure/setup-helm@v4
+        with:
+          version: v4.3.0
+      - name: Install the tools
+        run: |
+          git config --global --add safe.directory "$PWD"
+          apt-get update && apt-get install --yes buildah python3-venv
+          rustup component add llvm-tools
+      - run: .ci/release/build ${REGISTRY:+--registry "$REGISTRY"}
+        env:
+          REGISTRY: ${{ vars.REGISTRY }}
+      - run: .ci/release/verify
+      - uses: actions/upload-artifact@v6
+        with:
+          name: ${{ matrix.runner }}
+          path: dist
+
+  draft:
+    if: github.ref_type == 'tag'
+    needs: build
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+      - name: Draft the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        working-directory: ubuntu-24.04
+        run: |
+          mv ../ubuntu-24.04-arm/*-arm64.* .
+          grep -F -e -arm64. ../ubuntu-24.04-arm/SHA256SUMS >>SHA256SUMS
+          sha256sum --check SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." ./*
