@@ -219,17 +219,20 @@ impl fmt::Debug for Secret {
 }
 
 /// Takes every signature whenever it was made, as often as it comes.
-#[cfg(any(test, feature = "fuzzing"))]
-pub(crate) const LENIENT: Policy =
+#[cfg(any(test, feature = "test-support"))]
+#[doc(hidden)]
+pub const LENIENT: Policy =
     Policy { at_values: AtValues::MayBeLeftOut, clock_skew_seconds: None, replay_guard: false };
 
-#[cfg(test)]
-pub(crate) fn keys_in(text: &str) -> Keys {
+#[cfg(any(test, feature = "test-support"))]
+#[doc(hidden)]
+pub fn keys_in(text: &str) -> Keys {
     file::parse("keys.yaml".as_ref(), text).unwrap()
 }
 
-#[cfg(any(test, feature = "fuzzing"))]
-pub(crate) fn keys_of<const N: usize>(keys: [(&str, &str); N]) -> Keys {
+#[cfg(any(test, feature = "test-support"))]
+#[doc(hidden)]
+pub fn keys_of<const N: usize>(keys: [(&str, &str); N]) -> Keys {
     let by_id = keys.into_iter().map(|(id, secret)| (id.to_owned(), Key::new(id, secret, None))).collect();
     Keys { by_id, fingerprint: 0 }
 }

@@ -1,6 +1,7 @@
 //! The port of probes, monitors and operators: `/livez`, `/readyz`, `/metrics`, and the admin API below `/api/v1/`.
 
-pub(crate) mod answer;
+#[doc(hidden)]
+pub mod answer;
 mod backup;
 mod broker;
 mod calls;

@@ -107,12 +107,12 @@ impl AnswerShare {
     }
 
     /// Takes it out, and leaves one with nothing set aside.
-    pub(super) fn take(&mut self) -> Self {
+    pub fn take(&mut self) -> Self {
         Self { memory: self.memory.clone(), bytes: mem::take(&mut self.bytes) }
     }
 
     /// Gives everything back.
-    pub(super) fn release(&mut self) {
+    pub fn release(&mut self) {
         if self.bytes > 0 {
             self.memory.give_back(mem::take(&mut self.bytes));
         }
@@ -120,13 +120,13 @@ impl AnswerShare {
 
     /// Sets memory aside for messages of `body_bytes` together, instead of what was set aside before. False: there is too
     /// little now.
-    pub(super) fn set_aside(&mut self, body_bytes: usize) -> bool {
+    pub fn set_aside(&mut self, body_bytes: usize) -> bool {
         let may_take = !self.memory.wait_list().has_precedence.load(Relaxed);
         self.replace(answer_bytes(body_bytes), |memory, bytes| may_take && memory.take(bytes))
     }
 
     /// As [`AnswerShare::set_aside`], but waits until there is enough.
-    pub(super) async fn wait_for(&mut self, body_bytes: usize) {
+    pub async fn wait_for(&mut self, body_bytes: usize) {
         let (bytes, memory) = (answer_bytes(body_bytes), self.memory.clone());
         let wait_list = memory.wait_list();
         loop {

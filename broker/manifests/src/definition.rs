@@ -65,7 +65,7 @@ impl Definition {
 
 impl Kind {
     /// Every kind.
-    pub(crate) const ALL: [Self; 4] = [Self::Queue, Self::Broker, Self::Topic, Self::Subscription];
+    pub const ALL: [Self; 4] = [Self::Queue, Self::Broker, Self::Topic, Self::Subscription];
 
     pub(super) fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == name)

@@ -20,7 +20,7 @@ pub struct Texts {
 
 impl Texts {
     /// Reads one file or pipe, which errors call `name`.
-    pub(crate) fn from_reader(name: &Path, reader: impl Read) -> Result<Self, ManifestError> {
+    pub fn from_reader(name: &Path, reader: impl Read) -> Result<Self, ManifestError> {
         let path = name.to_owned();
         match text::read(reader, FILE_BYTES_MAX) {
             Ok(text) => Ok(Self::of(name, text)),
@@ -46,7 +46,7 @@ impl Texts {
     }
 
     /// The paths that were read or skipped.
-    pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
+    pub fn paths(&self) -> impl Iterator<Item = &Path> {
         self.files.iter().map(|(file, _)| file.as_path()).chain(self.skipped.iter().map(Warning::file))
     }
 

@@ -13,7 +13,7 @@ use cmq_engine::catalogue::DeletionPolicy;
 pub use cmq_base::text::yaml::DEPTH_MAX;
 pub use error::{ManifestError, Problem, Warning};
 pub use files::{Texts, files, read};
-pub(crate) use queue::Queue;
+pub use queue::Queue;
 
 use definition::Kind;
 use object::{Broker, Declared, Object};
@@ -86,7 +86,7 @@ pub fn parse(texts: &Texts) -> Result<Manifests, ManifestError> {
 }
 
 /// As [`parse`], for reports that count the objects of valid files beside the problems of others.
-pub(crate) fn examine(texts: &Texts) -> (Manifests, Vec<Problem>) {
+pub fn examine(texts: &Texts) -> (Manifests, Vec<Problem>) {
     let mut manifests = Manifests { warnings: texts.skipped().to_vec(), ..Manifests::default() };
     let mut problems =
         Vec::from_iter(texts.files().iter().flat_map(|(file, text)| manifests.add(file, text)));
@@ -159,7 +159,7 @@ impl Manifests {
     }
 
     /// How many objects of a kind a file has.
-    pub(crate) fn count(&self, kind: Kind, file: &Path) -> usize {
+    pub fn count(&self, kind: Kind, file: &Path) -> usize {
         self.kinds.get(file).into_iter().flatten().filter(|found| **found == kind).count()
     }
 

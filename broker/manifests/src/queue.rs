@@ -15,7 +15,7 @@ const BROKER_NAME_LENGTH_MAX: usize = 45;
 
 /// An object of kind Queue that is right by itself. What it is to others is the caller's to work out.
 #[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Queue {
+pub struct Queue {
     metadata: Metadata,
     pub(super) spec: QueueSpec,
     /// It says more of its pods than that it has some, which means nothing to a broker that runs alone.
@@ -128,7 +128,7 @@ impl Queue {
     ///
     /// # Errors
     /// What the definition has against it.
-    pub(crate) fn read_spec(namespace: &str, name: &str, spec: Value) -> Result<Self, Vec<FieldError>> {
+    pub fn read_spec(namespace: &str, name: &str, spec: Value) -> Result<Self, Vec<FieldError>> {
         // In a call a null is more likely a bug of the caller than a wish to reset every attribute.
         if spec.is_null() {
             let path = super::field::FieldPath::of(["spec"]);
@@ -147,7 +147,7 @@ impl Queue {
     }
 
     /// The name by which clients call this queue.
-    pub(crate) fn wire_name(&self) -> &str {
+    pub fn wire_name(&self) -> &str {
         self.spec.queue_name.as_deref().unwrap_or(&self.metadata.name)
     }
 
@@ -156,7 +156,7 @@ impl Queue {
     }
 
     /// The attributes, except the dead-letter queue.
-    pub(crate) fn attributes(&self) -> QueueAttributes {
+    pub fn attributes(&self) -> QueueAttributes {
         let spec = &self.spec;
         QueueAttributes {
             kind: spec.fifo.map_or(QueueKind::Standard, |fifo| QueueKind::Fifo {
@@ -183,7 +183,7 @@ impl Queue {
     }
 
     /// What this object would change of a queue that exists, and may not.
-    pub(crate) fn changes(&self, existing: &Existing) -> Vec<FieldError> {
+    pub fn changes(&self, existing: &Existing) -> Vec<FieldError> {
         let same_name = *existing.name == *self.wire_name();
         let name = if same_name { self.spec.queue_name.as_deref() } else { Some(&*existing.name) };
         let before = fixed(name, existing.kind);
@@ -191,7 +191,7 @@ impl Queue {
     }
 
     /// Name of the object of the dead-letter queue, in the same namespace, and when messages move there.
-    pub(crate) fn dead_letter(&self) -> Option<(&str, DeadLetterRule)> {
+    pub fn dead_letter(&self) -> Option<(&str, DeadLetterRule)> {
         let dead_letter = self.spec.dead_letter.as_ref()?;
         let rule = match (dead_letter.max_receive_count, dead_letter.max_time_to_live_seconds) {
             (Some(count), _) => DeadLetterRule::MaxReceiveCount(count),
@@ -202,7 +202,7 @@ impl Queue {
     }
 
     /// What becomes of the queue when the object is gone.
-    pub(crate) fn deletion(&self) -> DeletionPolicy {
+    pub fn deletion(&self) -> DeletionPolicy {
         self.spec.deletion_policy
     }
 }

@@ -2,8 +2,8 @@
 
 pub mod limits;
 
-pub(crate) mod body;
-pub(crate) mod callers;
+pub mod body;
+pub mod callers;
 mod connection;
 mod stream;
 mod unread;
@@ -30,10 +30,10 @@ use connection::{Connection, Protocols};
 use limits::{ACCEPT_PAUSE, Limits};
 
 /// An answer: one chunk with its length announced.
-pub(crate) type Response = hyper::Response<Full<Bytes>>;
+pub type Response = hyper::Response<Full<Bytes>>;
 
 /// An answer that people read.
-pub(crate) fn text(status: StatusCode, text: impl Into<Bytes>) -> Response {
+pub fn text(status: StatusCode, text: impl Into<Bytes>) -> Response {
     const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
     let mut response = Response::new(Full::new(text.into()));
     *response.status_mut() = status;
@@ -52,7 +52,7 @@ fn last_words(status: StatusCode, text: &str) -> Vec<u8> {
 }
 
 /// What a port does with requests.
-pub(crate) trait Handler: Clone + Send + Sync + 'static {
+pub trait Handler: Clone + Send + Sync + 'static {
     /// What of a request decides how it is refused: clients of several protocols may share a port.
     type Form: Copy + Send + Sync + 'static;
     /// What its answers are made of.
@@ -85,7 +85,7 @@ pub(crate) trait Handler: Clone + Send + Sync + 'static {
 
 /// Serves a port until `stop` turns true or its sender is gone; then takes no more connections and lets calls in flight
 /// end, for as long as the limits allow. With `tls` nothing else is spoken.
-pub(crate) async fn serve<H: Handler>(
+pub async fn serve<H: Handler>(
     listener: TcpListener,
     handler: H,
     limits: Limits,

@@ -3,8 +3,9 @@
 mod files;
 mod peer;
 mod reload;
-#[cfg(test)]
-pub(crate) mod testing;
+#[cfg(any(test, feature = "test-support"))]
+#[doc(hidden)]
+pub mod testing;
 mod usable;
 
 use std::collections::BTreeSet;
@@ -29,7 +30,7 @@ use files::{Files, Part};
 use usable::Own;
 
 pub use files::{Error, FILE_BYTES_MAX};
-pub(crate) use peer::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates};
+pub use peer::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates};
 pub use reload::follow;
 
 /// What the peers of a port show.
@@ -92,12 +93,12 @@ impl Tls {
     }
 
     /// How the next connection is served.
-    pub(crate) fn config(&self) -> Arc<ServerConfig> {
+    pub fn config(&self) -> Arc<ServerConfig> {
         self.state().config.clone()
     }
 
     /// How the next connection to another broker is made. None: peers are anonymous.
-    pub(crate) fn client_config(&self) -> Option<Arc<ClientConfig>> {
+    pub fn client_config(&self) -> Option<Arc<ClientConfig>> {
         self.state().client.clone()
     }
 
@@ -107,7 +108,7 @@ impl Tls {
     }
 
     /// Ends when other files are in use than at this call.
-    pub(crate) fn replaced(&self) -> impl Future<Output = ()> {
+    pub fn replaced(&self) -> impl Future<Output = ()> {
         let mut state = self.shared.state.subscribe();
         async move { _ = state.changed().await }
     }
@@ -205,7 +206,7 @@ fn rejection(error: &rustls::Error) -> String {
 }
 
 /// The DNS names that a certificate is for; none where it cannot be read.
-pub(crate) fn dns_names(certificate: &[u8]) -> BTreeSet<String> {
+pub fn dns_names(certificate: &[u8]) -> BTreeSet<String> {
     let Ok((_, certificate)) = X509Certificate::from_der(certificate) else { return BTreeSet::new() };
     let names = certificate.subject_alternative_name().ok().flatten();
     let names = names.iter().flat_map(|names| &names.value.general_names);

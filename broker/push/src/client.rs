@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cmq_base::{text, wall_clock};
 use cmq_service::topics::{PushMessage, PushSettings};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::header::RETRY_AFTER;
@@ -26,7 +27,6 @@ use super::connector::Connector;
 use super::guard::Blocked;
 use super::headers::{self, Credentials};
 use super::{retry, url};
-use crate::{text, wall_clock};
 
 /// Time from the start of a push to its status line. Shorter than the lease of the message.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);

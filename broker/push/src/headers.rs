@@ -9,7 +9,7 @@ use sha2::Sha256;
 const SNS_AGENT: &str = "Amazon Simple Notification Service Agent";
 const CMQ_AGENT: &str = "Qcloud Notification Service Agent";
 /// Every `User-Agent` that a push can have.
-pub(crate) const USER_AGENTS: [&str; 2] = [SNS_AGENT, CMQ_AGENT];
+pub const USER_AGENTS: [&str; 2] = [SNS_AGENT, CMQ_AGENT];
 
 pub(super) fn of_protocol(settings: &PushSettings, message: &PushMessage) -> HeaderMap {
     let mut headers = HeaderMap::new();

@@ -27,7 +27,7 @@ use cmq_service::topics::{Endpoints, FailureCause, HttpTarget, Outbox, PushMessa
 use connector::Connector;
 use guard::Guard;
 use headers::Credentials;
-pub(crate) use headers::USER_AGENTS;
+pub use headers::USER_AGENTS;
 pub use options::PushOptions;
 use resolver::Resolver;
 
@@ -36,7 +36,7 @@ const REQUESTS_MAX: usize = 4_096;
 
 /// What the HTTP subscriptions of a broker share. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Pusher {
+pub struct Pusher {
     guard: Arc<Guard>,
     resolver: Resolver,
     requests: Arc<Semaphore>,
@@ -44,7 +44,7 @@ pub(crate) struct Pusher {
 
 impl Pusher {
     /// `is_local`: the broker runs alone, and only programs on its machine can subscribe.
-    pub(crate) fn new(options: PushOptions, is_local: bool) -> Self {
+    pub fn new(options: PushOptions, is_local: bool) -> Self {
         Self {
             guard: Arc::new(Guard::new(options, is_local)),
             resolver: Resolver::system(),
@@ -53,7 +53,7 @@ impl Pusher {
     }
 
     /// Delivers the messages of one subscription until its outbox is closed.
-    pub(crate) async fn deliver(self, outbox: Outbox, settings: PushSettings) {
+    pub async fn deliver(self, outbox: Outbox, settings: PushSettings) {
         match self.client(settings) {
             Ok(client) => delivery::run(outbox, client).await,
             Err(error) => {

@@ -51,7 +51,7 @@ impl Work {
     }
 
     /// Bytes of what a client may make large.
-    pub(crate) fn body_bytes(&self) -> usize {
+    pub fn body_bytes(&self) -> usize {
         match self {
             Self::Shard(_, bodies) => bodies.iter().map(Bytes::len).sum(),
             Self::Catalogue(command) => command.label_bytes(),

@@ -56,7 +56,7 @@ const TICKS_MAX: u64 = 3;
 /// Milliseconds after which rows that nobody waits for are written.
 const FLUSH_MS: u64 = 1_000;
 /// The usual `farewell_ms` of a node.
-pub(crate) const FAREWELL_MS: u64 = 30_000;
+pub const FAREWELL_MS: u64 = 30_000;
 /// Bytes of entries that one batch for the disk may have, about.
 pub(super) const BATCH_BYTES: usize = 64 << 20;
 /// Bytes of log that the shards of a node keep for members that are behind.

@@ -19,8 +19,10 @@ pub mod fitness;
 pub mod fuzzing;
 mod group;
 pub mod keys;
-pub(crate) mod log;
-mod machine;
+#[doc(hidden)]
+pub mod log;
+#[doc(hidden)]
+pub mod machine;
 pub mod offline;
 mod pages;
 pub mod pending;

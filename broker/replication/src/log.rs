@@ -36,7 +36,7 @@ const TRUNCATED_MAX: u64 = 65_536;
 
 /// What a replica has yet to do about the bodies from before it got its role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Chore {
+pub enum Chore {
     /// Delete them.
     Sweep,
     /// Fetch them from this one on.
@@ -45,13 +45,13 @@ pub(crate) enum Chore {
 
 /// Where a group is on this volume; written with every checkpoint.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Progress {
+pub struct Progress {
     /// The copy of the data that is valid.
     pub incarnation: u32,
     /// Copies from this one on to the valid one may have left rows behind.
     pub clean_from: u32,
     /// The entry that the rows of the state machine are at.
-    pub(crate) applied: (u64, u64),
+    pub applied: (u64, u64),
     /// The last entry whose header row is gone.
     pub truncated: (u64, u64),
     /// The members at the applied entry.
@@ -66,7 +66,7 @@ pub(crate) struct Progress {
 
 impl Progress {
     /// The row of this progress.
-    pub(crate) fn encode(&self) -> Bytes {
+    pub fn encode(&self) -> Bytes {
         let mut out = Writer::with_format(FORMAT);
         out.int(u64::from(self.incarnation)).int(u64::from(self.clean_from));
         out.int(self.applied.0).int(self.applied.1).int(self.truncated.0).int(self.truncated.1);
@@ -88,7 +88,7 @@ impl Progress {
         out.bytes.into()
     }
 
-    pub(crate) fn decode(row: &[u8]) -> Result<Self, cmq_engine::codec::DecodeError> {
+    pub fn decode(row: &[u8]) -> Result<Self, cmq_engine::codec::DecodeError> {
         let mut from = Reader::with_format(row, FORMAT, "the progress of a group")?;
         let (incarnation, clean_from) = (from.int32()?, from.int32()?);
         let (applied, truncated) = ((from.int()?, from.int()?), (from.int()?, from.int()?));
@@ -144,7 +144,7 @@ pub(crate) struct GroupLog {
     /// Their roles.
     pub(crate) roles: Roles,
     /// The newest applied entry, which is ahead of the checkpoint.
-    pub(crate) applied: (u64, u64),
+    pub applied: (u64, u64),
     /// Consecutive entries up to the last one. Earlier ones are read from the disk.
     window: VecDeque<Entry>,
     window_bytes: usize,

@@ -11,7 +11,7 @@ use super::GroupId;
 
 /// The state machine of a group.
 #[derive(Debug)]
-pub(crate) enum Machine {
+pub enum Machine {
     Catalogue(Box<Catalogue>),
     Shard(Box<Shard>),
 }
@@ -54,7 +54,7 @@ impl Machine {
         }
     }
 
-    pub(crate) fn capture(&self) -> Capture {
+    pub fn capture(&self) -> Capture {
         match self {
             Self::Catalogue(catalogue) => catalogue.export().into(),
             Self::Shard(shard) => shard.capture(),
@@ -75,7 +75,7 @@ impl Machine {
         }
     }
 
-    pub(crate) fn engine(&self) -> &EngineVersion {
+    pub fn engine(&self) -> &EngineVersion {
         match self {
             Self::Catalogue(catalogue) => catalogue.engine(),
             Self::Shard(shard) => shard.engine(),
@@ -96,21 +96,21 @@ impl Machine {
         }
     }
 
-    pub(crate) fn shard_mut(&mut self) -> Option<&mut Shard> {
+    pub fn shard_mut(&mut self) -> Option<&mut Shard> {
         match self {
             Self::Shard(shard) => Some(shard),
             Self::Catalogue(_) => None,
         }
     }
 
-    pub(crate) fn catalogue(&self) -> Option<&Catalogue> {
+    pub fn catalogue(&self) -> Option<&Catalogue> {
         match self {
             Self::Catalogue(catalogue) => Some(catalogue),
             Self::Shard(_) => None,
         }
     }
 
-    pub(crate) fn catalogue_mut(&mut self) -> Option<&mut Catalogue> {
+    pub fn catalogue_mut(&mut self) -> Option<&mut Catalogue> {
         match self {
             Self::Catalogue(catalogue) => Some(catalogue),
             Self::Shard(_) => None,

@@ -67,7 +67,8 @@ pub struct GroupImage {
     pub tail_bytes: u64,
     /// What cannot be used.
     pub damage_found: Vec<Damage>,
-    pub(crate) machine: Machine,
+    /// The state machine, for a repair to read and correct.
+    pub machine: Machine,
     closed: HashMap<ChunkKey, Bytes>,
     /// Bodies of finished messages, which may still be there.
     finished: Vec<BodyRef>,

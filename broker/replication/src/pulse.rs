@@ -59,7 +59,8 @@ impl Slots {
         Self(self.0 | 1_u16.unbounded_shl(Seat::slot_of(member).into()))
     }
 
-    pub(crate) fn has(self, member: NodeId) -> bool {
+    /// Whether the set contains this member.
+    pub fn has(self, member: NodeId) -> bool {
         self.with(member) == self
     }
 

@@ -45,7 +45,8 @@ pub struct Report {
 }
 
 impl Report {
-    pub(crate) fn encode(&self, out: &mut Writer) {
+    /// Writes the wire form.
+    pub fn encode(&self, out: &mut Writer) {
         put_tails(out.int(self.lineage).int(self.members_changed_ms).int(self.sole_voter), &self.own);
         put_tails(out, &self.yours);
         out.int(self.floors.len() as u64);
@@ -53,7 +54,8 @@ impl Report {
         out.u8(u8::from(self.asks)).u8(u8::from(self.accepts_loss));
     }
 
-    pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    /// Reads the wire form.
+    pub fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             lineage: from.int()?,
             members_changed_ms: from.int()?,

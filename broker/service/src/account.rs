@@ -34,7 +34,7 @@ impl AccountId {
 }
 
 /// The AWS partition that a region belongs to.
-pub(crate) fn partition(region: &str) -> &'static str {
+pub fn partition(region: &str) -> &'static str {
     PARTITIONS.iter().find(|(prefix, _)| region.starts_with(prefix)).map_or("aws", |(_, partition)| partition)
 }
 

@@ -7,7 +7,7 @@ use super::types::ServiceError;
 
 impl Service {
     /// Checks a queue that a CMQ client is about to create.
-    pub(crate) async fn check_cmq_creation(
+    pub async fn check_cmq_creation(
         &self,
         name: &str,
         dead_letter_queue: Option<&str>,
@@ -25,7 +25,7 @@ impl Service {
     }
 
     /// Checks a dead-letter queue that a CMQ client is about to give to an existing queue.
-    pub(crate) async fn check_cmq_binding(&self, name: &str, target: &str) -> Result<(), ServiceError> {
+    pub async fn check_cmq_binding(&self, name: &str, target: &str) -> Result<(), ServiceError> {
         let source = self.find_latest(name).await?;
         // The catalogue has more precise refusals for the other cases.
         let target =

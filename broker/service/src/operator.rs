@@ -305,7 +305,8 @@ impl Service {
 }
 
 impl SeenMessage {
-    pub(crate) fn new(shard: GroupId, view: MessageView, body: Option<LookedUp>) -> Self {
+    /// A message as the engine shows it, with its body if that was read.
+    pub fn new(shard: GroupId, view: MessageView, body: Option<LookedUp>) -> Self {
         Self {
             id: MessageId::of(shard, view.slot.body),
             reference: MessageRef { shard, delivery: view.id },

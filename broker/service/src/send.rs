@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cmq_base::hex;
-use cmq_engine::attributes::{DeduplicationScope, QueueKind, check_delay};
+use cmq_engine::attributes::{QueueKind, check_delay};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::NewMessage;
-use cmq_engine::faults::{self, Fault};
 use cmq_engine::head::BESIDE_BYTES_MAX;
 use cmq_replication::body::Message;
 pub use cmq_replication::deduplication::in_scope;

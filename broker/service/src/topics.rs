@@ -28,8 +28,9 @@ mod report;
 mod settings;
 mod status;
 mod subscribe;
-#[cfg(test)]
-pub(crate) mod testing;
+#[cfg(any(test, feature = "test-support"))]
+#[doc(hidden)]
+pub mod testing;
 #[cfg(test)]
 mod tests;
 mod validate;

@@ -370,7 +370,7 @@ async fn check_cluster(service: &Service, dir: &Path, wanted: u128) -> Result<()
     match service.founded().await {
         Ok(Some(found)) if found == wanted => Ok(()),
         Ok(Some(found)) => Err(Failure::OtherCluster { dir: dir.to_owned(), found, wanted }),
-        Ok(None) => Err(Failure::NoCluster { dir: dir.to_owned(), wanted }),
+        Ok(None) => Err(node::NodeError::NoCluster { dir: dir.to_owned(), wanted }.into()),
         Err(ServiceError::Stopping) => Err(Failure::NodeEnded),
         Err(error) => Err(Failure::UnknownCluster { dir: dir.to_owned(), error }),
     }

@@ -26,7 +26,7 @@ pub(super) fn read_error(what: &'static str, path: &Path, error: &io::Error) -> 
 }
 
 /// Writes a file so that after a crash it is there whole or not at all.
-pub(crate) fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
+pub fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
     let fail = |error: io::Error| io_error("write a file", path, &error);
     let temporary = path.with_extension("new");
     let mut file = File::create(&temporary).map_err(fail)?;

@@ -29,7 +29,7 @@ mod side_file;
 mod space;
 mod tables;
 
-pub(crate) use files::write_whole;
+pub use files::write_whole;
 pub use space::Room;
 
 pub use recent::ROW_BYTES;

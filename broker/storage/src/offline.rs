@@ -3,7 +3,7 @@
 //! The log is read where it is. fjall writes when it opens tables, so it is given a copy: tables, which never change, are links in
 //! it; everything else is small and copied. What cannot be read is told, never left out.
 
-pub(crate) mod format1;
+pub mod format1;
 mod fresh;
 mod image;
 mod survey;

@@ -16,7 +16,7 @@ use cmq_service::types::QueueDescription;
 use serde::Serialize;
 
 /// The counts of a queue, with the age of its oldest message at `now_ms`.
-pub(crate) fn message_counts(counts: &Counts, now_ms: u64) -> MessageCounts {
+pub fn message_counts(counts: &Counts, now_ms: u64) -> MessageCounts {
     MessageCounts {
         ready: counts.active,
         in_flight: counts.in_flight,
@@ -29,7 +29,7 @@ pub(crate) fn message_counts(counts: &Counts, now_ms: u64) -> MessageCounts {
 }
 
 /// How a queue orders messages.
-pub(crate) fn kind(attributes: &QueueAttributes) -> cmq_admin::QueueKind {
+pub fn kind(attributes: &QueueAttributes) -> cmq_admin::QueueKind {
     match attributes.kind {
         QueueKind::Standard => cmq_admin::QueueKind::Standard,
         QueueKind::Fifo { .. } => cmq_admin::QueueKind::Fifo,
@@ -37,7 +37,7 @@ pub(crate) fn kind(attributes: &QueueAttributes) -> cmq_admin::QueueKind {
 }
 
 /// The object that declares a queue.
-pub(crate) fn declared_by(object: ObjectRef) -> DeclaredBy {
+pub fn declared_by(object: ObjectRef) -> DeclaredBy {
     let realm = match object.realm {
         Realm::Manifests => cmq_admin::Realm::Manifests,
         Realm::Cluster => cmq_admin::Realm::Cluster,
@@ -82,7 +82,7 @@ pub(super) struct Queue {
 /// The attributes of a queue, except for its kind and its dead-letter queue.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Attributes {
+pub struct Attributes {
     delay_seconds: u32,
     visibility_timeout_seconds: u32,
     retry_backoff: Option<RetryBackoff>,
@@ -117,7 +117,7 @@ struct Groups {
 /// Where a queue sends messages that nobody can use, and when.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct DeadLetter {
+pub struct DeadLetter {
     queue: Option<String>,
     max_receive_count: Option<u32>,
     max_time_to_live_seconds: Option<u32>,
@@ -154,7 +154,7 @@ impl Queue {
 
 impl DeadLetter {
     /// `queue` is the name of the one that the attributes mean.
-    pub(crate) fn new(attributes: &QueueAttributes, queue: Option<String>) -> Option<Self> {
+    pub fn new(attributes: &QueueAttributes, queue: Option<String>) -> Option<Self> {
         let (max_receive_count, max_time_to_live_seconds) = match attributes.dead_letter?.rule {
             DeadLetterRule::MaxReceiveCount(count) => (Some(count), None),
             DeadLetterRule::MaxTimeToLiveSeconds(seconds) => (None, Some(seconds)),
@@ -164,7 +164,7 @@ impl DeadLetter {
 }
 
 impl Attributes {
-    pub(crate) fn new(attributes: &QueueAttributes) -> Self {
+    pub fn new(attributes: &QueueAttributes) -> Self {
         let deduplication_scope = match attributes.kind {
             QueueKind::Standard => None,
             QueueKind::Fifo { deduplication: DeduplicationScope::Queue } => Some("queue"),
@@ -203,7 +203,7 @@ pub(super) struct Messages {
 /// A message that somebody looks at.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Message {
+pub struct Message {
     id: String,
     #[serde(rename = "ref")]
     reference: String,
@@ -266,11 +266,7 @@ impl Messages {
 }
 
 impl Message {
-    pub(crate) fn new(
-        seen: SeenMessage,
-        part: BodyPart,
-        name_of: &impl Fn(QueueId) -> Option<String>,
-    ) -> Self {
+    pub fn new(seen: SeenMessage, part: BodyPart, name_of: &impl Fn(QueueId) -> Option<String>) -> Self {
         let view = &seen.view;
         let (visible_again_ms, due_ms) = match view.state {
             MessageState::Ready | MessageState::Deleted => (None, None),

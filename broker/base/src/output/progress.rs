@@ -45,6 +45,7 @@ impl Progress {
         Self { bytes, painter: thread.ok().map(|thread| (stop, thread)) }
     }
 
+    /// Counts bytes as done.
     pub fn add(&self, bytes: usize) {
         self.bytes.fetch_add(bytes as u64, Relaxed);
     }

@@ -37,6 +37,7 @@ pub fn budget(text: &str) -> Option<Budget> {
 #[derive(Debug, thiserror::Error)]
 #[error("more than {BUFFERED_NODES_MAX} values are written under `<<` or `?`")]
 pub struct BufferLimit {
+    /// The line of the error, counted from 1.
     pub line: u64,
 }
 

@@ -17,7 +17,7 @@ use super::limits::{BODY_WITHIN, DRAINED_BYTES_MAX};
 
 /// Why a body was not read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Error {
+pub enum Error {
     /// Larger than any call needs.
     #[error("the body is larger than {0} bytes")]
     TooLarge(usize),
@@ -40,7 +40,7 @@ impl From<UsedUp> for Error {
 
 /// Reads a body of up to `max` bytes that is there before `by`. One that came with the head is a slice of the connection's buffer, a longer
 /// one has memory of its own. The announced length is checked before anything is read. A body that is refused is [drained](drain).
-pub(crate) async fn read<B>(
+pub async fn read<B>(
     head: &Parts,
     body: &mut B,
     max: usize,
@@ -116,7 +116,7 @@ where
 
 /// Reads a refused body and forgets it: many clients look for an answer only after they have sent all, and would see a broken
 /// connection instead. Stops at `by`, and where that would be no small favour any more.
-pub(crate) async fn drain<B>(head: &Parts, body: &mut B, by: Instant, caller: &Caller)
+pub async fn drain<B>(head: &Parts, body: &mut B, by: Instant, caller: &Caller)
 where
     B: Body<Data = Bytes> + Unpin,
 {

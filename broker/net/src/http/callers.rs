@@ -25,8 +25,10 @@ const READS_ONE_IN: usize = 32;
 
 /// Something that a port has a bounded amount of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Resource {
+pub enum Resource {
+    /// Open connections.
     Connections,
+    /// Requests in progress.
     Calls,
     /// Memory for heads and bodies of requests, from their first byte until the call is answered.
     RequestBytes,
@@ -42,15 +44,15 @@ const RESOURCES: usize = 5;
 const UNREAD: [Resource; 2] = [Resource::AnswerBytes, Resource::StreamBytes];
 
 /// How much a port has of each [`Resource`], in their order.
-pub(crate) type Amounts = [usize; RESOURCES];
+pub type Amounts = [usize; RESOURCES];
 
 /// All of a resource is in use by callers who do not have to give way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct UsedUp;
+pub struct UsedUp;
 
 /// The callers of one port; cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Callers(Arc<Port>);
+pub struct Callers(Arc<Port>);
 
 #[derive(Debug)]
 struct Port {
@@ -75,14 +77,14 @@ struct Open {
 
 impl Callers {
     /// `closed` counts connections that gave way.
-    pub(crate) fn new(all: Amounts, closed: IntCounter) -> Self {
+    pub fn new(all: Amounts, closed: IntCounter) -> Self {
         let free = all.map(|amount| AtomicIsize::new(isize::try_from(amount).unwrap_or(isize::MAX)));
         let (receives, open) = Default::default();
         Self(Arc::new(Port { all, free, receives, started: Instant::now(), closed, open }))
     }
 
     /// Takes note of a new connection.
-    pub(crate) fn enter(&self, peer: IpAddr) -> Result<Entered, UsedUp> {
+    pub fn enter(&self, peer: IpAddr) -> Result<Entered, UsedUp> {
         let mut open = self.0.open();
         let number = open.next;
         open.next += 1;
@@ -127,14 +129,15 @@ impl Port {
 
 /// A connection for as long as it is served.
 #[derive(Debug)]
-pub(crate) struct Entered {
+pub struct Entered {
     caller: Caller,
     number: u64,
     _place: Taken,
 }
 
 impl Entered {
-    pub(crate) fn caller(&self) -> &Caller {
+    /// The account of this connection.
+    pub fn caller(&self) -> &Caller {
         &self.caller
     }
 }
@@ -148,7 +151,7 @@ impl Drop for Entered {
 
 /// Who calls on one connection; cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Caller(Arc<Account>);
+pub struct Caller(Arc<Account>);
 
 #[derive(Debug)]
 struct Account {
@@ -201,18 +204,18 @@ fn reaches(count: &AtomicUsize, more: usize, goal: usize) -> bool {
 
 impl Caller {
     /// The task that serves the connection: it is ended when the connection gives way.
-    pub(crate) fn is_served_by(&self, task: AbortHandle) {
+    pub fn is_served_by(&self, task: AbortHandle) {
         // Set once, by the accept loop.
         let _ = self.0.task.set(task);
     }
 
     /// The address that the connection comes from.
-    pub(crate) fn peer(&self) -> IpAddr {
+    pub fn peer(&self) -> IpAddr {
         self.0.peer
     }
 
     /// Takes some of a resource for this caller. Where it is used up, connections that have to give way are closed.
-    pub(crate) fn take(&self, resource: Resource, amount: usize) -> Result<Taken, UsedUp> {
+    pub fn take(&self, resource: Resource, amount: usize) -> Result<Taken, UsedUp> {
         let mut taken = Taken::new(self, resource, 0);
         taken.grow(amount)?;
         Ok(taken)
@@ -251,12 +254,12 @@ impl Caller {
     }
 
     /// For an answer with messages, which takes its memory before they are handed out.
-    pub(crate) fn answer_share(&self) -> AnswerShare {
+    pub fn answer_share(&self) -> AnswerShare {
         AnswerShare::new(self.0.clone())
     }
 
     /// Counts an answer until the client has read it. The memory that was set aside for it does; without any it is taken now.
-    pub(crate) fn hold_answer(&self, share: AnswerShare, answer: Bytes) -> Result<Bytes, UsedUp> {
+    pub fn hold_answer(&self, share: AnswerShare, answer: Bytes) -> Result<Bytes, UsedUp> {
         let set_aside = share.hand_over();
         if set_aside == 0 {
             return Ok(self.take(Resource::AnswerBytes, answer.len())?.hold(answer));
@@ -390,7 +393,7 @@ impl Drop for Account {
 
 /// Some of a resource; given back when dropped.
 #[derive(Debug)]
-pub(crate) struct Taken {
+pub struct Taken {
     caller: Caller,
     resource: Resource,
     amount: usize,
@@ -415,19 +418,19 @@ impl Taken {
     }
 
     /// Takes more of the same.
-    pub(crate) fn grow(&mut self, amount: usize) -> Result<(), UsedUp> {
+    pub fn grow(&mut self, amount: usize) -> Result<(), UsedUp> {
         self.caller.0.take(self.resource, amount)?;
         self.amount += amount;
         Ok(())
     }
 
     /// The same bytes, with the memory until the last of them is dropped.
-    pub(crate) fn hold(self, bytes: Bytes) -> Bytes {
+    pub fn hold(self, bytes: Bytes) -> Bytes {
         Bytes::from_owner(Held { bytes, _memory: self })
     }
 
     /// The client has sent all of it, and it is the broker's turn.
-    pub(crate) fn received(&mut self) {
+    pub fn received(&mut self) {
         if !std::mem::take(&mut self.is_clients) {
             return;
         }

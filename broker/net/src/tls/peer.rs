@@ -12,17 +12,17 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use super::{Tls, dns_names};
 
 /// The DNS name in a certificate that permits the admin API.
-pub(crate) const OPERATOR_NAME: &str = "operator.cmq.dev";
+pub const OPERATOR_NAME: &str = "operator.cmq.dev";
 /// The DNS name in a certificate that permits backups, and nothing else.
-pub(crate) const BACKUP_NAME: &str = "backup.cmq.dev";
+pub const BACKUP_NAME: &str = "backup.cmq.dev";
 
 /// The certificates that the peer of a connection showed, its own first; it has the key of that one.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PeerCertificates(pub(crate) Arc<[CertificateDer<'static>]>);
+pub struct PeerCertificates(pub Arc<[CertificateDer<'static>]>);
 
 /// Why a peer may not do what the operator may.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NotOperator {
+pub enum NotOperator {
     /// It showed no certificate.
     #[error("this call needs a client certificate, and the connection has none")]
     NoCertificate,
@@ -42,7 +42,7 @@ pub(crate) enum NotOperator {
 impl Tls {
     /// Whether a peer is the operator, by the authority as it is now: a connection from before a change counts no more
     /// than a new one.
-    pub(crate) fn check_operator(&self, peer: &PeerCertificates) -> Result<(), NotOperator> {
+    pub fn check_operator(&self, peer: &PeerCertificates) -> Result<(), NotOperator> {
         let parsed = ParsedCertificate::try_from(self.vouched_for(peer)?)
             .map_err(|error| NotOperator::NotVouchedFor(super::rejection(&error)))?;
         let name = ServerName::try_from(OPERATOR_NAME).expect("a well-formed name");
@@ -51,7 +51,7 @@ impl Tls {
 
     /// Whether a peer may have a backup: the operator, [`BACKUP_NAME`], and whoever has a certificate for all names that this broker's
     /// own is for. Others of the same authority have at most some of these names.
-    pub(crate) fn check_backup(&self, peer: &PeerCertificates) -> Result<(), NotOperator> {
+    pub fn check_backup(&self, peer: &PeerCertificates) -> Result<(), NotOperator> {
         let (shown, state) = (dns_names(self.vouched_for(peer)?), self.state());
         if shown.contains(BACKUP_NAME) || (!state.names.is_empty() && state.names.is_subset(&shown)) {
             return Ok(());
@@ -60,7 +60,7 @@ impl Tls {
     }
 
     /// Ends when the files in use have no authority that vouches for a peer.
-    pub(crate) async fn disowned(&self, peer: &PeerCertificates) {
+    pub async fn disowned(&self, peer: &PeerCertificates) {
         let mut state = self.shared.state.subscribe();
         while self.vouched_for(peer).is_ok() && state.changed().await.is_ok() {}
     }

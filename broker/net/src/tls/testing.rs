@@ -1,5 +1,7 @@
 //! Authorities and certificates for tests, and clients that use them.
 
+#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
+
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -20,20 +22,20 @@ use tokio_rustls::client::TlsStream;
 use super::{Files, OPERATOR_NAME, State, Tls};
 
 /// The name in the certificates of brokers.
-pub(crate) const BROKER_NAME: &str = "orders-cmq-0.orders-cmq-pods.shop.svc";
+pub const BROKER_NAME: &str = "orders-cmq-0.orders-cmq-pods.shop.svc";
 
-pub(crate) struct Authority {
+pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
-    pub(crate) pem: String,
+    pub pem: String,
 }
 
-pub(crate) struct Leaf {
-    pub(crate) pem: String,
-    pub(crate) key: String,
+pub struct Leaf {
+    pub pem: String,
+    pub key: String,
 }
 
 impl Authority {
-    pub(crate) fn new(name: &str) -> Self {
+    pub fn new(name: &str) -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
@@ -43,16 +45,16 @@ impl Authority {
         Self { issuer: Issuer::new(params, key), pem }
     }
 
-    pub(crate) fn leaf(&self, name: &str, usage: ExtendedKeyUsagePurpose) -> Leaf {
+    pub fn leaf(&self, name: &str, usage: ExtendedKeyUsagePurpose) -> Leaf {
         self.leaf_until(name, usage, 2_100)
     }
 
     /// A certificate that ends with the begin of a year.
-    pub(crate) fn leaf_until(&self, name: &str, usage: ExtendedKeyUsagePurpose, year: i32) -> Leaf {
+    pub fn leaf_until(&self, name: &str, usage: ExtendedKeyUsagePurpose, year: i32) -> Leaf {
         self.leaf_for(&[name], usage, year)
     }
 
-    pub(crate) fn leaf_for(&self, names: &[&str], usage: ExtendedKeyUsagePurpose, year: i32) -> Leaf {
+    pub fn leaf_for(&self, names: &[&str], usage: ExtendedKeyUsagePurpose, year: i32) -> Leaf {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         let mut params = CertificateParams::new(names).unwrap();
         params.extended_key_usages = vec![usage];
@@ -60,22 +62,22 @@ impl Authority {
         self.sign(&params)
     }
 
-    pub(crate) fn sign(&self, params: &CertificateParams) -> Leaf {
+    pub fn sign(&self, params: &CertificateParams) -> Leaf {
         let key = KeyPair::generate().unwrap();
         Leaf { pem: params.signed_by(&key, &self.issuer).unwrap().pem(), key: key.serialize_pem() }
     }
 
-    pub(crate) fn broker(&self) -> Leaf {
+    pub fn broker(&self) -> Leaf {
         self.leaf(BROKER_NAME, ExtendedKeyUsagePurpose::ServerAuth)
     }
 
-    pub(crate) fn operator(&self) -> Leaf {
+    pub fn operator(&self) -> Leaf {
         self.leaf(OPERATOR_NAME, ExtendedKeyUsagePurpose::ClientAuth)
     }
 }
 
 /// Writes the files of a TLS directory.
-pub(crate) fn write(dir: &Path, leaf: &Leaf, authorities: &[&Authority]) {
+pub fn write(dir: &Path, leaf: &Leaf, authorities: &[&Authority]) {
     std::fs::create_dir_all(dir).unwrap();
     let bundle: String = authorities.iter().map(|authority| authority.pem.as_str()).collect();
     for (name, text) in [("tls.crt", &leaf.pem), ("tls.key", &leaf.key), ("ca.crt", &bundle)] {
@@ -84,13 +86,13 @@ pub(crate) fn write(dir: &Path, leaf: &Leaf, authorities: &[&Authority]) {
 }
 
 /// Uses the files as they are now.
-pub(crate) fn reload(tls: &Tls) {
+pub fn reload(tls: &Tls) {
     let files = Files::read(&tls.shared.dir, tls.shared.peers).unwrap();
     tls.replace(State::new(&files, tls.shared.peers).unwrap());
 }
 
 /// A client that trusts these authorities and may have a certificate.
-pub(crate) fn client(authorities: &[&Authority], own: Option<&Leaf>, alpn: &[&str]) -> Arc<ClientConfig> {
+pub fn client(authorities: &[&Authority], own: Option<&Leaf>, alpn: &[&str]) -> Arc<ClientConfig> {
     let mut roots = RootCertStore::empty();
     for authority in authorities {
         roots.add(CertificateDer::from_pem_slice(authority.pem.as_bytes()).unwrap()).unwrap();
@@ -111,7 +113,7 @@ pub(crate) fn client(authorities: &[&Authority], own: Option<&Leaf>, alpn: &[&st
     Arc::new(config)
 }
 
-pub(crate) async fn connect(
+pub async fn connect(
     address: SocketAddr,
     client: &Arc<ClientConfig>,
 ) -> std::io::Result<TlsStream<TcpStream>> {
@@ -120,7 +122,7 @@ pub(crate) async fn connect(
 }
 
 /// One request on a connection of its own; the answer as text.
-pub(crate) async fn ask(
+pub async fn ask(
     address: SocketAddr,
     client: &Arc<ClientConfig>,
     method: &str,

@@ -42,7 +42,8 @@ pub struct ForceArgs {
 
 /// Why no new cluster was founded.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ForceError {
+#[expect(missing_docs, reason = "the message of each variant describes it")]
+pub enum ForceError {
     #[error("{}: no data of a cluster is there: choose the data directory of a member that has served", .0.display())]
     NoMember(PathBuf),
     #[error(
@@ -72,7 +73,7 @@ pub fn run(args: &ForceArgs) -> ExitCode {
 }
 
 /// The same before a broker starts, if `request` names its volume. The volume gets another id, so a request acts only once.
-pub(crate) fn before_start(dir: &Path, request: ForceNewCluster) -> Result<(), ForceError> {
+pub fn before_start(dir: &Path, request: ForceNewCluster) -> Result<(), ForceError> {
     if Survivor::read(dir)?.is_none_or(|survivor| survivor.volume() != request.volume) {
         tracing::info!("--force-new-cluster names another volume, and is ignored");
         return Ok(());

@@ -184,7 +184,7 @@ impl<R: Read> BlockReader<R> {
     }
 
     /// How many queues and messages were read, in words.
-    pub(crate) fn contents(&self) -> String {
+    pub fn contents(&self) -> String {
         self.contents.to_string()
     }
 

@@ -8,7 +8,7 @@ const SPANS: u64 = 32;
 
 /// Runs of entries, oldest first: the last entry of each, and its bytes. One that is cut off in part counts as a whole.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Spans(Vec<(u64, u64)>);
+pub struct Spans(Vec<(u64, u64)>);
 
 impl Spans {
     /// The entries behind `after`, up to `last`, have added so many bytes to a log that should have `bytes_max` at most.

@@ -367,15 +367,16 @@ impl Request {
     }
 }
 
-#[cfg(test)]
-mod tests {
+#[cfg(any(test, feature = "test-support"))]
+#[allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
+mod testing {
     use cmq_storage::budget::MemoryBudget;
     use cmq_storage::options::Options;
 
     use super::*;
 
     /// A handle of a node whose driver never takes anything.
-    fn handle(max: Share) -> NodeHandle {
+    pub(super) fn handle(max: Share) -> NodeHandle {
         let dir = tempfile::tempdir().unwrap();
         let options = Options::new(dir.path().join("data"), MemoryBudget::split(64 << 20).unwrap());
         let store = DiskStore::open(&options).unwrap();
@@ -385,15 +386,22 @@ mod tests {
 
     impl NodeHandle {
         /// For tests of what hands inputs to a node.
-        pub(crate) fn without_driver() -> Self {
+        pub fn without_driver() -> Self {
             handle(Share { requests: 1, bytes: 1 << 20 })
         }
 
         /// Takes what the driver would get.
-        pub(crate) fn take_inputs(&self) -> Vec<Input<Token>> {
+        pub fn take_inputs(&self) -> Vec<Input<Token>> {
             std::mem::take(&mut self.inbox.lock().inputs)
         }
     }
+}
+
+#[cfg(test)]
+mod tests {
+
+    use super::testing::handle;
+    use super::*;
 
     fn send(queue: u32, bytes: usize) -> Request {
         Request::Send {

@@ -84,7 +84,7 @@ impl Service {
     }
 
     /// As [`Service::delete_closed`], but the queues of these names wait.
-    pub(crate) async fn delete_closed_except(
+    pub async fn delete_closed_except(
         &self,
         realm: Realm,
         kept: &HashSet<Box<str>>,

@@ -13,7 +13,7 @@ use crate::types::ServiceError;
 
 impl Service {
     /// The counts of each queue, over all shards.
-    pub(crate) async fn counts_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<Counts>, ServiceError> {
+    pub async fn counts_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<Counts>, ServiceError> {
         let mut counts = Vec::with_capacity(queues.len());
         for page in queues.chunks(LOOK_QUEUES) {
             let ids = Vec::from_iter(page.iter().map(|queue| queue.id));
@@ -25,7 +25,7 @@ impl Service {
     }
 
     /// Makes declared queues refuse sends. Unlike a withdrawal, this keeps their deletion policy in the catalogue.
-    pub(crate) async fn close_declared(&self, queues: &[Arc<QueueEntry>]) -> Result<(), ServiceError> {
+    pub async fn close_declared(&self, queues: &[Arc<QueueEntry>]) -> Result<(), ServiceError> {
         let close = |queue: &Arc<QueueEntry>| {
             let policy = queue.attributes.dead_letter;
             Some(Step::Put {
@@ -48,7 +48,7 @@ impl Service {
     }
 
     /// Carries out the deletion policy of declared queues, unless they have changed since they were read.
-    pub(crate) async fn withdraw_declared(&self, queues: &[Arc<QueueEntry>]) -> Vec<Problem> {
+    pub async fn withdraw_declared(&self, queues: &[Arc<QueueEntry>]) -> Vec<Problem> {
         let withdraw = |queue: &Arc<QueueEntry>| {
             Some(Step::Withdraw {
                 entry: queue.clone(),

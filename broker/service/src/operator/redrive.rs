@@ -169,7 +169,7 @@ impl Service {
     }
 
     /// The name that the target of a redrive had. A caller with a scope gets none: a deleted queue may have been another team's.
-    pub(crate) fn former_target<'a>(&self, source: &'a QueueEntry, number: u64) -> Option<&'a str> {
+    pub fn former_target<'a>(&self, source: &'a QueueEntry, number: u64) -> Option<&'a str> {
         source.labels.redrive_target(number).filter(|_| self.directory.scope().is_none())
     }
 

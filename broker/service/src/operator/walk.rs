@@ -33,7 +33,8 @@ impl Service {
         self.messages_of(&entry, query).await
     }
 
-    pub(crate) async fn messages_of(
+    /// A page of the messages of any catalogue entry, an outbox included.
+    pub async fn messages_of(
         &self,
         entry: &QueueEntry,
         query: MessageQuery,

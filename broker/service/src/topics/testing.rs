@@ -1,5 +1,7 @@
 //! Short forms of calls about topics, for tests.
 
+#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
+
 use std::time::Duration;
 
 use cmq_base::testing::{SOON, share};
@@ -16,7 +18,7 @@ use crate::Service;
 use crate::types::{ReceivedMessage, ServiceError};
 
 /// Creates a topic, FIFO if its name says so.
-pub(crate) async fn topic(service: &Service, name: &str) {
+pub async fn topic(service: &Service, name: &str) {
     let is_fifo = validate::is_fifo_name(name);
     let settings = TopicSettings {
         fifo: is_fifo.then_some(DeduplicationScope::Queue),
@@ -27,7 +29,7 @@ pub(crate) async fn topic(service: &Service, name: &str) {
 }
 
 /// Creates a queue with room for so many messages, FIFO if its name says so.
-pub(crate) async fn queue(service: &Service, name: &str, max_messages: u64) {
+pub async fn queue(service: &Service, name: &str, max_messages: u64) {
     let fifo = QueueKind::Fifo { deduplication: attributes::DeduplicationScope::Queue };
     let kind = if validate::is_fifo_name(name) { fifo } else { QueueKind::Standard };
     let attributes =
@@ -36,7 +38,7 @@ pub(crate) async fn queue(service: &Service, name: &str, max_messages: u64) {
 }
 
 /// Makes a CMQ subscription that has the name of its target queue.
-pub(crate) async fn subscribe(
+pub async fn subscribe(
     service: &Service,
     topic: &str,
     name: &str,
@@ -49,16 +51,16 @@ pub(crate) async fn subscribe(
 }
 
 /// An endpoint for tests that push nothing.
-pub(crate) fn endpoint(path: &str) -> Target {
+pub fn endpoint(path: &str) -> Target {
     Target::Http(HttpTarget { url: format!("http://127.0.0.1:1/{path}"), ..HttpTarget::default() })
 }
 
 /// A message that standard and FIFO topics take.
-pub(crate) fn message(body: &str) -> Publication {
+pub fn message(body: &str) -> Publication {
     Publication { body: body.to_owned().into(), group: Some("group".into()), ..Publication::default() }
 }
 
-pub(crate) async fn publish(
+pub async fn publish(
     service: &Service,
     topic: &str,
     message: Publication,
@@ -67,7 +69,7 @@ pub(crate) async fn publish(
 }
 
 /// Receives and deletes until the queue is empty, and at least so many messages.
-pub(crate) async fn take(service: &Service, queue: &str, at_least: usize) -> Vec<ReceivedMessage> {
+pub async fn take(service: &Service, queue: &str, at_least: usize) -> Vec<ReceivedMessage> {
     let mut taken = Vec::new();
     let take_all = async {
         loop {
@@ -86,7 +88,7 @@ pub(crate) async fn take(service: &Service, queue: &str, at_least: usize) -> Vec
 }
 
 /// The bodies of what [`take`] gets.
-pub(crate) async fn bodies(service: &Service, queue: &str, at_least: usize) -> Vec<String> {
+pub async fn bodies(service: &Service, queue: &str, at_least: usize) -> Vec<String> {
     let taken = take(service, queue, at_least).await;
     taken.into_iter().map(|message| String::from_utf8(message.body.into()).unwrap()).collect()
 }

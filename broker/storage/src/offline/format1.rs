@@ -13,24 +13,24 @@ use super::database;
 use super::image::copy_folder;
 
 /// The file beside the database that names the newest synced batch.
-pub(crate) const SIDE_FILE: &str = "durable";
+pub const SIDE_FILE: &str = "durable";
 const SIDE_FILE_MAGIC: &[u8] = b"cmqdur\0\x01";
 const SLOT_SPACING: usize = 4096;
 /// The row that every commit overwrote: format u8, first batch u64, last batch u64, synced batch u64.
 const BATCH_KEY: &[u8] = b"\0cmq.batch";
 
 /// Whether `dir` is a volume of format 1. That includes one whose migration was interrupted.
-pub(crate) fn is_in(dir: &Path) -> bool {
+pub fn is_in(dir: &Path) -> bool {
     has_database(dir) || synced_batch(dir).is_some()
 }
 
 /// Whether the database in `dir` is of format 1.
-pub(crate) fn has_database(dir: &Path) -> bool {
+pub fn has_database(dir: &Path) -> bool {
     database(dir).join(FJALL_MARKER).exists()
 }
 
 /// Fails on a volume of format 1. Commands call this before they write anything, or judge what they find.
-pub(crate) fn refuse(dir: &Path) -> Result<(), StoreError> {
+pub fn refuse(dir: &Path) -> Result<(), StoreError> {
     if is_in(dir) { Err(StoreError::NeedsMigration(dir.display().to_string())) } else { Ok(()) }
 }
 
@@ -46,7 +46,7 @@ fn synced_batch(dir: &Path) -> Option<u64> {
 }
 
 /// Makes a working copy of the volume, because fjall writes to a database that it opens. Tables are immutable, and only linked.
-pub(crate) fn copy(dir: &Path, to: &Path) -> Result<(), StoreError> {
+pub fn copy(dir: &Path, to: &Path) -> Result<(), StoreError> {
     if !has_database(dir) || synced_batch(dir).is_none() {
         return Err(corrupt("the file `durable` or `db/version` is missing or unreadable"));
     }
@@ -56,12 +56,12 @@ pub(crate) fn copy(dir: &Path, to: &Path) -> Result<(), StoreError> {
 }
 
 /// Corruption in the volume that is being migrated.
-pub(crate) fn corrupt(detail: impl ToString) -> StoreError {
+pub fn corrupt(detail: impl ToString) -> StoreError {
     StoreError::Damaged { place: "the volume of format 1".into(), detail: detail.to_string() }
 }
 
 /// The rows of a working copy.
-pub(crate) struct Rows {
+pub struct Rows {
     log: Keyspace,
     state: Keyspace,
     meta: Keyspace,
@@ -70,7 +70,7 @@ pub(crate) struct Rows {
 
 impl Rows {
     /// Opens what [`copy`] made.
-    pub(crate) fn open(dir: &Path) -> Result<Self, StoreError> {
+    pub fn open(dir: &Path) -> Result<Self, StoreError> {
         // Without workers fjall compacts nothing, which would need room for one more copy.
         let db = Database::builder(database(dir)).worker_threads_unchecked(0).open().map_err(unreadable)?;
         let tree = |name| match db.keyspace_exists(name) {
@@ -87,12 +87,13 @@ impl Rows {
         }
     }
 
-    pub(crate) fn get(&self, tree: Tree, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+    /// The value of one row.
+    pub fn get(&self, tree: Tree, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         Ok(self.tree(tree).get(key).map_err(unreadable)?.map(Into::into))
     }
 
     /// Keys and values with `from <= key < to`, in ascending order.
-    pub(crate) fn scan(
+    pub fn scan(
         &self,
         tree: Tree,
         from: Bytes,
