@@ -1,44 +1,11 @@
 //! The bounds of every figure, name and collection in the resources, for the schema and the CEL rules.
 
-/// A closed range of numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Bounds<T> {
-    /// The least value allowed.
-    pub min: T,
-    /// The greatest value allowed.
-    pub max: T,
-}
+pub use cmq_admin::settings::{
+    Bounds, DELAY_SECONDS, MAX_DELAYED, MAX_IN_FLIGHT, MAX_MESSAGE_BYTES, MAX_MESSAGES, MAX_RECEIVE_COUNT,
+    MAX_TIME_TO_LIVE_SECONDS, POLLING_WAIT_SECONDS, RETENTION_SECONDS, RETRY_BACKOFF_SECONDS, REWIND_SECONDS,
+    VISIBILITY_TIMEOUT_SECONDS,
+};
 
-impl<T> Bounds<T> {
-    const fn new(min: T, max: T) -> Self {
-        Self { min, max }
-    }
-}
-
-/// Seconds that a message sent without a delay of its own stays hidden.
-pub const DELAY_SECONDS: Bounds<i32> = Bounds::new(0, 3_600);
-/// Seconds that a received message stays hidden from other receivers.
-pub const VISIBILITY_TIMEOUT_SECONDS: Bounds<i32> = Bounds::new(0, 43_200);
-/// Seconds that a message waits before it is tried again.
-pub const RETRY_BACKOFF_SECONDS: Bounds<i32> = Bounds::new(1, 43_200);
-/// Seconds after which a message is dropped.
-pub const RETENTION_SECONDS: Bounds<i32> = Bounds::new(60, 1_296_000);
-/// Seconds for which a deleted message can be brought back.
-pub const REWIND_SECONDS: Bounds<i32> = Bounds::new(0, 1_296_000);
-/// Seconds that a receive waits for a message when the call does not say.
-pub const POLLING_WAIT_SECONDS: Bounds<i32> = Bounds::new(0, 30);
-/// Bytes of one message.
-pub const MAX_MESSAGE_BYTES: Bounds<i32> = Bounds::new(1_024, 1_048_576);
-/// Messages that a queue holds.
-pub const MAX_MESSAGES: Bounds<i64> = Bounds::new(1_000_000, 1_000_000_000);
-/// Messages that are out under a lease at once.
-pub const MAX_IN_FLIGHT: Bounds<i32> = Bounds::new(1, 120_000);
-/// Messages that are hidden by a delay at once.
-pub const MAX_DELAYED: Bounds<i32> = Bounds::new(1, 120_000);
-/// Receives after which a message moves to the dead-letter queue.
-pub const MAX_RECEIVE_COUNT: Bounds<i32> = Bounds::new(1, 1_000);
-/// Seconds of age at which a message moves to the dead-letter queue.
-pub const MAX_TIME_TO_LIVE_SECONDS: Bounds<i32> = Bounds::new(300, 43_200);
 /// Sources that one dead-letter queue serves at most. Calls of the CMQ protocol take fewer.
 pub const DEAD_LETTER_SOURCES_MAX: usize = 1_000;
 

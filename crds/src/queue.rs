@@ -1,5 +1,6 @@
 //! `Queue`: one queue, and either the Broker it lives on or the pods of its own.
 
+use cmq_admin::QueueSettings;
 use kube::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -199,23 +200,38 @@ pub struct QueueSpec {
 impl Default for QueueSpec {
     /// The attributes of an object that sets none.
     fn default() -> Self {
+        // The pattern has no `..`, so a new setting does not compile until the resource has it.
+        let QueueSettings {
+            delay_seconds,
+            visibility_timeout_seconds,
+            retention_seconds,
+            rewind_seconds,
+            polling_wait_seconds,
+            max_message_bytes,
+            max_messages,
+            max_in_flight,
+            max_delayed,
+            paused,
+            retry_backoff: _,
+            groups: _,
+        } = QueueSettings::default();
         Self {
             broker_ref: None,
             broker: None,
             queue_name: None,
             deletion_policy: DeletionPolicy::default(),
-            delay_seconds: 0,
-            visibility_timeout_seconds: 30,
+            delay_seconds: delay_seconds.cast_signed(),
+            visibility_timeout_seconds: visibility_timeout_seconds.cast_signed(),
             retry_backoff: None,
-            retention_seconds: 345_600,
-            rewind_seconds: 0,
-            polling_wait_seconds: 0,
-            max_message_bytes: 1_048_576,
-            max_messages: 100_000_000,
-            max_in_flight: 120_000,
+            retention_seconds: retention_seconds.cast_signed(),
+            rewind_seconds: rewind_seconds.cast_signed(),
+            polling_wait_seconds: polling_wait_seconds.cast_signed(),
+            max_message_bytes: max_message_bytes.cast_signed(),
+            max_messages: max_messages.cast_signed(),
+            max_in_flight: max_in_flight.cast_signed(),
             groups: None,
-            max_delayed: 20_000,
-            paused: false,
+            max_delayed: max_delayed.cast_signed(),
+            paused,
             fifo: None,
             dead_letter: None,
             binding_secret_name: None,

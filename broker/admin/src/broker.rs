@@ -1,9 +1,10 @@
 //! `GET /api/v1/broker`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What a broker says of itself.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerInfo {
     /// Its version.
@@ -35,7 +36,7 @@ pub struct BrokerInfo {
 }
 
 /// A backup that was made to its end.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LastBackup {
     /// When its caller had all of it, Unix milliseconds.
@@ -45,7 +46,7 @@ pub struct LastBackup {
 }
 
 /// The engine version: a newer program raises it a day after all members run it, or on `POST /api/v1/upgrade/finish`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct EngineInfo {
     /// The one that rules.
@@ -55,7 +56,7 @@ pub struct EngineInfo {
 }
 
 /// What a newer engine version waits for.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct EngineWait {
     /// The newer version.
@@ -67,7 +68,7 @@ pub struct EngineWait {
 }
 
 /// The certificates that a broker has loaded, a port each; nothing where the port speaks plain HTTP.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct BrokerTls {
     /// Of the admin port.
@@ -77,7 +78,7 @@ pub struct BrokerTls {
 }
 
 /// A certificate in use.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LoadedCertificate {
     /// SHA-256 of the leaf's DER, hexadecimal.
@@ -86,4 +87,39 @@ pub struct LoadedCertificate {
     pub ca_sha256: Option<String>,
     /// When the leaf ends, Unix milliseconds.
     pub not_after_ms: i64,
+}
+
+/// The state of a broker, how clients connect to it, and what the caller may do.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct BrokerStatus {
+    /// Its state.
+    #[serde(flatten)]
+    pub info: BrokerInfo,
+    /// What people call it (`--name`).
+    pub name: String,
+    /// Where SDKs connect (`--client-url`).
+    pub client_url: String,
+    /// The account in queue URLs and ARNs.
+    pub account_id: String,
+    /// Whether the calls of clients must be signed.
+    pub signed: bool,
+    /// Whether this API shows what is in messages (`--admin-bodies`).
+    pub shows_bodies: bool,
+    /// Whether the caller may change anything (`--console-changes`).
+    pub allows_changes: bool,
+    /// Whether a queue can be created without a declaration (`--api-queues`).
+    pub creates_queues: bool,
+    /// The time of the clock that queues use.
+    pub now_ms: u64,
+}
+
+/// The clock that queues use.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Clock {
+    /// `system` or `manual`.
+    pub clock: String,
+    /// Its time.
+    pub now_ms: u64,
 }

@@ -1,9 +1,10 @@
 //! `POST /api/v1/declare`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Queues to declare and to withdraw; `S` is the spec of a Queue object, as a type or as text.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, bound(deserialize = "S: Deserialize<'de>"))]
 pub struct DeclareRequest<S> {
     /// Queues that should be as their objects say.
@@ -15,7 +16,7 @@ pub struct DeclareRequest<S> {
 }
 
 /// One Queue object.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeclaredQueue<S> {
     /// Namespace of the object.
@@ -30,7 +31,7 @@ pub struct DeclaredQueue<S> {
 }
 
 /// One Queue object that is being deleted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Withdrawal {
     /// Namespace of the object.
@@ -52,8 +53,7 @@ pub struct Withdrawal {
 }
 
 /// Where a deduplication id is unique.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum DeduplicationScope {
     /// In the whole queue. SQS: `queue`.
     #[default]
@@ -63,8 +63,7 @@ pub enum DeduplicationScope {
 }
 
 /// What becomes of a queue when its object is deleted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum DeletionPolicy {
     /// The queue and its messages stay, and clients may change or delete the queue.
     Retain,
@@ -76,7 +75,7 @@ pub enum DeletionPolicy {
 }
 
 /// What became of a [`DeclareRequest`]; objects that are in none of the lists were as they should be.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct DeclareAnswer {
     /// Queues that were changed.
@@ -90,7 +89,7 @@ pub struct DeclareAnswer {
 }
 
 /// A queue that a declare call changed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ChangedQueue {
     /// Namespace of the object.
@@ -104,7 +103,7 @@ pub struct ChangedQueue {
 }
 
 /// What a declare call did to a queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
     /// It was not there.
@@ -116,7 +115,7 @@ pub enum Change {
 }
 
 /// An object that could not be declared.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Problem {
     /// Namespace of the object.
@@ -136,7 +135,7 @@ pub struct Problem {
 }
 
 /// Kinds of problems of a declare call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ProblemCode {
     /// The spec is not valid.
@@ -169,7 +168,7 @@ pub enum ProblemCode {
 }
 
 /// What became of a withdrawal.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Withdrawn {
     /// Namespace of the object.
@@ -190,7 +189,7 @@ pub struct Withdrawn {
 }
 
 /// Where a withdrawal stands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WithdrawnState {
     /// The queue does not exist.
@@ -202,7 +201,7 @@ pub enum WithdrawnState {
 }
 
 /// What a withdrawal waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WaitReason {
     /// Messages are left.

@@ -3,16 +3,27 @@
 //! Requests are read strictly. Unknown fields of an answer are left alone, and unknown words are `Other`: a newer broker may say
 //! more.
 
+mod apply;
 mod broker;
+mod cluster;
 mod declare;
 mod force;
 mod keys;
 mod members;
+mod messages;
+mod operations;
 mod queues;
+pub mod settings;
 mod size;
+mod stats;
 pub mod topics;
+mod traffic;
 
-pub use broker::{BrokerInfo, BrokerTls, EngineInfo, EngineWait, LastBackup, LoadedCertificate};
+pub use apply::{AppliedObject, ApplyAction, ApplyRequest, ApplyResponse, FieldChange, ManifestFile};
+pub use broker::{
+    BrokerInfo, BrokerStatus, BrokerTls, Clock, EngineInfo, EngineWait, LastBackup, LoadedCertificate,
+};
+pub use cluster::{Cluster, ClusterMember, MemberHealth};
 pub use declare::{
     Change, ChangedQueue, DeclareAnswer, DeclareRequest, DeclaredQueue, DeduplicationScope, DeletionPolicy,
     Problem, ProblemCode, WaitReason, Withdrawal, Withdrawn, WithdrawnState,
@@ -20,9 +31,21 @@ pub use declare::{
 pub use force::ForceNewCluster;
 pub use keys::{ACCESS_KEYS_MAX, AccessKey, KEY_NAMESPACES_MAX, check_access_keys};
 pub use members::{Member, MemberStatus, MembersAnswer, MembersRequest};
-pub use queues::{DeclaredBy, MessageCounts, QueueKind, QueuePage, QueueRow, Realm};
+pub use messages::{Attribute, Body, GivenUp, Message, MessagePage, MessageState, Metadata};
+pub use operations::{MessageDone, QueueDone, Redrive, RedriveRequest, RedriveState, RewindRequest};
+pub use queues::{
+    DeadLetterPolicy, DeclaredBy, MessageCounts, QueueAttributes, QueueDetails, QueueKind, QueueList,
+    QueuePage, QueueRow, QueueSummary, Realm, ShardCounts,
+};
+pub use settings::QueueSettings;
 pub use size::byte_size;
+pub use stats::{Counters, History, Totals};
+pub use traffic::{
+    AcknowledgeRequest, AcknowledgeResponse, NewMessage, PublishRequest, PublishResponse, ReceiveRequest,
+    ReceiveResponse, ReceivedMessage, SendRequest, SendResponse, SendResult, Sent,
+};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The id of a cluster or a volume, which is written as 32 hexadecimal digits; None for any other text.
@@ -38,14 +61,14 @@ pub const QUEUES_PAGE_MAX: usize = 100;
 pub const BACKUP_NOT_PRUNED: u8 = 3;
 
 /// What comes with every status but 200.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorAnswer {
     /// The error.
     pub error: ErrorDetail,
 }
 
 /// Why a call was refused.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorDetail {
     /// What kind of error, for programs.
     pub code: String,

@@ -1,9 +1,10 @@
 //! `GET` and `PUT /api/v1/members`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The brokers that a cluster is to have, all of them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct MembersRequest<M = Member> {
     /// One at least is there already.
@@ -17,7 +18,7 @@ pub struct MembersRequest<M = Member> {
 }
 
 /// One broker of a cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Member {
     /// Its place, 1 to 9; no two have the same.
@@ -32,7 +33,7 @@ pub struct Member {
 }
 
 /// What a broker knows of its cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MembersAnswer {
     /// Number of this broker's own volume.
@@ -58,7 +59,7 @@ pub struct MembersAnswer {
 }
 
 /// How far a member is.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MemberStatus {
     /// Its place.

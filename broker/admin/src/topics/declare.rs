@@ -1,13 +1,15 @@
 //! `POST /api/v1/declare/topics`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FilterType, Format, MessageFilter, Retry, SubscriptionRow, Target, TopicRow};
 use crate::DeduplicationScope;
 
 /// Topics and subscriptions to declare and to withdraw. What it does not name is left alone.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
+#[schemars(rename = "DeclareTopicsRequest")]
 pub struct DeclareRequest {
     /// Topics that should be as their objects say.
     pub topics: Vec<DeclaredTopic>,
@@ -20,7 +22,7 @@ pub struct DeclareRequest {
 }
 
 /// A Topic or Subscription object.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ObjectName {
     /// Its namespace.
@@ -30,7 +32,7 @@ pub struct ObjectName {
 }
 
 /// One Topic object.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct DeclaredTopic {
     /// The owner.
@@ -54,7 +56,7 @@ pub struct DeclaredTopic {
 }
 
 /// One Subscription object. All but its topic can change, and the backlog stays.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct DeclaredSubscription {
     /// The owner.
@@ -81,8 +83,9 @@ pub struct DeclaredSubscription {
 }
 
 /// One outcome for each item of a [`DeclareRequest`], in the same order.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schemars(rename = "DeclareTopicsResponse")]
 pub struct DeclareResponse {
     /// Of the declared topics.
     pub topics: Vec<Outcome<TopicRow>>,
@@ -95,8 +98,9 @@ pub struct DeclareResponse {
 }
 
 /// What became of one item.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[schemars(rename = "OutcomeOf{T}")]
 pub enum Outcome<T> {
     /// It is as requested.
     Done(T),
@@ -105,7 +109,8 @@ pub enum Outcome<T> {
 }
 
 /// Why an item is not as requested.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "TopicProblem")]
 pub struct Problem {
     /// For programs.
     pub code: ProblemCode,
@@ -114,8 +119,9 @@ pub struct Problem {
 }
 
 /// Kinds of problems.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(rename = "TopicProblemCode")]
 pub enum ProblemCode {
     /// The upgrade to engine version 2 is not finished.
     EngineWaits,

@@ -2,10 +2,11 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What CMQ subscriptions of a topic filter by.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum FilterType {
     /// The tags of a message.
     #[default]
@@ -15,7 +16,7 @@ pub enum FilterType {
 }
 
 /// Where a subscription delivers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum Target {
     /// The queue with this name on the wire. It need not exist yet.
@@ -35,7 +36,7 @@ impl Target {
 }
 
 /// An endpoint that gets a POST for each message.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct HttpTarget {
     /// Begins with `http://` or `https://`.
@@ -51,7 +52,7 @@ pub struct HttpTarget {
 }
 
 /// A credential, which `Debug` does not show.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Secret(pub String);
 
 impl fmt::Debug for Secret {
@@ -61,7 +62,7 @@ impl fmt::Debug for Secret {
 }
 
 /// What a subscriber gets as the body.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Format {
     /// The message as it was published.
     #[default]
@@ -73,7 +74,7 @@ pub enum Format {
 }
 
 /// Which messages a subscription gets.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum MessageFilter {
     /// Every message.
@@ -90,7 +91,7 @@ pub enum MessageFilter {
 }
 
 /// When a failed push is repeated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum Retry {
     /// CMQ's `EXPONENTIAL_DECAY_RETRY`: after 1, 2, 4 … 512 seconds, 176 times.
@@ -102,7 +103,7 @@ pub enum Retry {
 }
 
 /// Retries in four phases: no delay, the least delay, back-off, the largest delay.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct RetryPhases {
     /// The least delay.
@@ -137,7 +138,7 @@ impl Default for RetryPhases {
 }
 
 /// The curve from the least to the largest delay.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum BackoffFunction {
     /// Equal steps.

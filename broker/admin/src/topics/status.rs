@@ -1,12 +1,13 @@
 //! `GET /api/v1/topics` and `GET /api/v1/subscriptions`. The status is replicated, so every broker reports the same.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FilterType, Format, MessageFilter};
 use crate::DeclaredBy;
 
 /// A page of topics in the order of names.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TopicPage {
     /// The topics.
     pub topics: Vec<TopicRow>,
@@ -15,7 +16,7 @@ pub struct TopicPage {
 }
 
 /// One topic.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicRow {
     /// Name on the wire.
@@ -37,7 +38,7 @@ pub struct TopicRow {
 }
 
 /// A page of subscriptions, by topic and name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SubscriptionPage {
     /// The subscriptions.
     pub subscriptions: Vec<SubscriptionRow>,
@@ -46,7 +47,7 @@ pub struct SubscriptionPage {
 }
 
 /// One subscription with its status.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SubscriptionRow {
     /// Name of the topic on the wire.
@@ -82,7 +83,7 @@ pub struct SubscriptionRow {
 }
 
 /// Why a subscription does not deliver.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Failure {
     /// For programs.
@@ -94,7 +95,7 @@ pub struct Failure {
 }
 
 /// Kinds of failures.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FailureCause {
     /// The target queue does not exist, is closed, or belongs to another namespace.
