@@ -1,0 +1,40 @@
+// The address holds the page, its filters and the open message: #/SECTION/NAME?PARAMETERS
+
+/** @import { Query } from "./api.js" */
+import { path, withQuery } from "./api.js";
+import { redraw, refresh } from "./screen.js";
+
+export function route() {
+  const [, section, name, query] = /^#\/([^/?]*)\/?([^?]*)\??(.*)/.exec(location.hash) ?? [];
+  // Names of queues and topics have no characters that need escaping.
+  return { section: section || "queues", name: name ?? "", params: Object.fromEntries(new URLSearchParams(query)) };
+}
+
+/** @param {string} name */
+export function queueHref(name) {
+  return path`#/queues/${name}`;
+}
+
+/** @param {string} name */
+export function topicHref(name) {
+  return path`#/topics/${name}`;
+}
+
+/**
+ * The current address with other parameters; null removes one.
+ * @param {Query} changes
+ */
+export function hrefWith(changes) {
+  const { section, name, params } = route();
+  return withQuery(name ? `#/${section}/${name}` : `#/${section}`, { ...params, ...changes });
+}
+
+/**
+ * Changes parameters without a new entry in the browser's history.
+ * @param {Query} changes
+ */
+export function setParams(changes) {
+  history.replaceState(null, "", hrefWith(changes));
+  redraw();
+  refresh();
+}

@@ -1,0 +1,80 @@
+/** @import { Activity, Counts, History } from "../types.js" */
+/** @typedef {{ atMs: number, backlog: number, ageMs: number, sent?: number, received?: number }} Point */
+
+/** A broker with a shorter history than this is charted from the console's own polls. */
+const LIVE_WINDOW_MS = 5 * 60_000;
+/** A rate is averaged over at least this time, if there are polls that old. */
+const RATE_WINDOW_MS = 5000;
+const MIN_RATE_WINDOW_MS = 1000;
+
+/** @param {Counts} counts */
+export function backlog({ ready, inFlight, delayed }) {
+  return ready + inFlight + delayed;
+}
+
+/** Backlog, age and rates per second over time, of one queue or of all. */
+export class Traffic {
+  /** @type {(Point & Pick<Activity, "counters">)[]} */
+  #polls = [];
+  /** @type {Point[]} */
+  #history = [];
+
+  /**
+   * @param {Activity} activity
+   * @param {number} atMs
+   * @param {History} [history]
+   */
+  record({ counts, counters }, atMs, history) {
+    if (history) this.#history = historyPoints(history);
+    // Counters start at zero when the broker restarts, so higher ones are not comparable.
+    this.#polls = this.#polls.filter(
+      (poll) =>
+        poll.atMs > atMs - LIVE_WINDOW_MS &&
+        poll.counters.sent <= counters.sent &&
+        poll.counters.received <= counters.received,
+    );
+    const base =
+      this.#polls.findLast((poll) => atMs - poll.atMs >= RATE_WINDOW_MS) ??
+      this.#polls.find((poll) => atMs - poll.atMs >= MIN_RATE_WINDOW_MS);
+    /** @param {"sent" | "received"} name */
+    const rate = (name) => base && ((counters[name] - base.counters[name]) * 1000) / (atMs - base.atMs);
+    this.#polls.push({
+      atMs,
+      counters,
+      backlog: backlog(counts),
+      ageMs: counts.oldestAgeMs ?? 0,
+      sent: rate("sent"),
+      received: rate("received"),
+    });
+    return this;
+  }
+
+  /** @returns {Point} */
+  get latest() {
+    return this.#polls[this.#polls.length - 1];
+  }
+
+  /**
+   * Oldest first.
+   * @returns {Point[]}
+   */
+  get points() {
+    const hasHistory = this.#history.some(({ atMs }) => atMs < this.latest.atMs - LIVE_WINDOW_MS);
+    const live = hasHistory ? [this.latest] : this.#polls;
+    return [...this.#history.filter(({ atMs }) => atMs < live[0].atMs), ...live];
+  }
+}
+
+/**
+ * @param {History} history
+ * @returns {Point[]}
+ */
+function historyPoints({ stepMs, endMs, backlog, oldestAgeSeconds, sent, received }) {
+  return backlog.map((count, index) => ({
+    atMs: endMs - (backlog.length - 1 - index) * stepMs,
+    backlog: count,
+    ageMs: oldestAgeSeconds[index] * 1000,
+    sent: (sent[index] * 1000) / stepMs,
+    received: (received[index] * 1000) / stepMs,
+  }));
+}

@@ -1,0 +1,130 @@
+// Actions on chosen messages. Each message is one atomic call, so stopping loses and duplicates nothing.
+
+/** @import { Broker, Message, Queue } from "../types.js" */
+/** @import { Job } from "../ui/dialog.js" */
+/** @typedef {{ broker: Broker, queue: Queue, onChange: () => void }} Scope */
+import { change, errorText, hasStatus, path } from "../core/api.js";
+import { bytes, number, plural } from "../core/format.js";
+import { html } from "../core/screen.js";
+import { openAction } from "../ui/dialog.js";
+import { save } from "../ui/save.js";
+import { currentFilters, isFiltered } from "./filters.js";
+import { Search } from "./search.js";
+
+// The browser holds an export, and the matches of a redrive, in memory.
+const MAX_EXPORT_BYTES = 256 * 1024 * 1024;
+const MAX_MATCHES = 100_000;
+
+const OPERATIONS = /** @type {const} */ ({
+  Delete: { method: "DELETE", suffix: "", done: "Deleted", effect: "No consumer will receive a deleted message." },
+  Return: {
+    method: "POST",
+    suffix: "/return",
+    done: "Returned",
+    effect: "The message becomes ready now. If a consumer still works on it, it may be processed twice.",
+  },
+  Redrive: {
+    method: "POST",
+    suffix: "/redrive",
+    done: "Moved",
+    effect: "Each message goes back to the queue that it came from. Its receive count and retention start again.",
+  },
+});
+
+/**
+ * @param {Scope} scope
+ * @param {keyof typeof OPERATIONS} verb
+ * @param {Message[]} messages
+ */
+export function openBatch(scope, verb, messages) {
+  openAction({
+    title: `${verb} ${plural(messages.length, "message")} of ${scope.queue.name} on ${scope.broker.name}`,
+    verb,
+    destructive: verb === "Delete",
+    view: () => html`<p>${OPERATIONS[verb].effect}</p>`,
+    run: (_, job) => runBatch(scope, verb, messages, job).finally(scope.onChange),
+  });
+}
+
+/** @param {Scope} scope */
+export function openRedriveMatches(scope) {
+  openAction({
+    title: `Redrive all matches in ${scope.queue.name} on ${scope.broker.name}`,
+    verb: "Redrive",
+    view: () =>
+      html`<p>
+        This includes matches that are not listed yet. ${OPERATIONS.Redrive.effect} Keep this page open meanwhile.
+      </p>`,
+    async run(_, job) {
+      // The search ends before the first move. Otherwise a message that fails again would be found again.
+      const search = new Search(scope.queue.name, { ...currentFilters(), limit: 100 });
+      const matches = [];
+      while (search.hasMore && !job.signal.aborted && matches.length < MAX_MATCHES) {
+        job.report(`Searching: ${number(matches.length)} found`);
+        matches.push(...(await search.next()));
+      }
+      const outcome = await runBatch(scope, "Redrive", matches, job).finally(scope.onChange);
+      return search.hasMore ? `${outcome} More may match: redrive again for the rest.` : outcome;
+    },
+  });
+}
+
+/**
+ * @param {Scope} scope
+ * @param {keyof typeof OPERATIONS} verb
+ * @param {Message[]} messages
+ * @param {Job} job
+ */
+async function runBatch({ queue }, verb, messages, { signal, report }) {
+  const { method, suffix, done } = OPERATIONS[verb];
+  let count = 0;
+  let refusal = "";
+  const progress = () => `${done} ${number(count)} of ${plural(messages.length, "message")}.`;
+  // Lists show the newest first, but a FIFO group must go back in the order of sending.
+  for (const { ref } of messages.toSorted((a, b) => a.sentMs - b.sentMs || Number(BigInt(a.id) - BigInt(b.id)))) {
+    if (signal.aborted) return `Stopped. ${progress()}`;
+    report(progress());
+    try {
+      await change(method, path`queues/${queue.name}/messages/${ref}` + suffix);
+      count += 1;
+    } catch (cause) {
+      refusal = errorText(cause);
+      // Skipping a message of a FIFO queue would let later ones overtake it.
+      if (!hasStatus(cause, 404, 409) || queue.kind === "fifo") break;
+    }
+  }
+  if (refusal) throw new Error(`${progress()} Last error: ${refusal}`);
+  return progress();
+}
+
+/** @param {Scope} scope */
+export function openExport({ broker, queue }) {
+  openAction({
+    title: `Export ${queue.name}`,
+    verb: "Export",
+    view: () =>
+      html`<p>
+        This saves ${isFiltered() ? "all matches" : "all messages"} as JSON Lines, up to ${bytes(MAX_EXPORT_BYTES)}.
+        They stay in the queue.
+      </p>`,
+    async run(_, { signal, report }) {
+      const search = new Search(queue.name, {
+        ...currentFilters(),
+        body: broker.showsBodies ? "full" : "none",
+        limit: 100,
+      });
+      const chunks = [];
+      let [count, size] = [0, 0];
+      while (search.hasMore && !signal.aborted && size < MAX_EXPORT_BYTES) {
+        report(`Read ${plural(count, "message")}.`);
+        const messages = await search.next();
+        const chunk = new Blob(messages.map((message) => `${JSON.stringify(message)}\n`));
+        chunks.push(chunk);
+        count += messages.length;
+        size += chunk.size;
+      }
+      save(`${queue.name}${search.hasMore ? "-partial" : ""}.jsonl`, chunks);
+      return `Exported ${search.hasMore ? "only the first " : ""}${plural(count, "message")}.`;
+    },
+  });
+}

@@ -1,0 +1,164 @@
+// The dialogs that send to a queue and publish to a topic.
+
+/** @import { Attribute, ErrorDetail, Message, Queue, Topic } from "../types.js" */
+import { ApiError, change, path } from "../core/api.js";
+import { plural } from "../core/format.js";
+import { html, redraw, repeat } from "../core/screen.js";
+import { openAction } from "../ui/dialog.js";
+import { field } from "../ui/form.js";
+import { icon } from "../ui/icons.js";
+import { button, iconButton, notice, when } from "../ui/widgets.js";
+
+export const EXAMPLE_BODY = '{"order": 1, "item": "espresso"}';
+
+/** `crypto.randomUUID` is missing on pages that come over plain HTTP from another machine. */
+export function randomId() {
+  return crypto.getRandomValues(new BigUint64Array(1))[0].toString(16);
+}
+
+/**
+ * Returns the id of the new message.
+ * @param {string} queueName
+ * @param {object} message
+ */
+export async function send(queueName, message) {
+  /** @type {{ results: ({ sent: { id: string } } | { error: ErrorDetail })[] }} */
+  const { results } = await change("POST", path`queues/${queueName}/messages`, { messages: [message] });
+  if ("error" in results[0]) throw new ApiError(results[0].error);
+  return results[0].sent.id;
+}
+
+/**
+ * @param {Queue} queue
+ * @param {() => void} onChange
+ * @param {Message} [original] The message to start from.
+ */
+export function openSend(queue, onChange, original) {
+  const draft = new Draft(original);
+  const isFifo = queue.kind === "fifo";
+  const suggestedId = randomId();
+  openAction({
+    title: original ? "Send a copy" : "Send a message",
+    verb: "Send",
+    view: () =>
+      html`${draft.view()}
+        <div class="fields">
+          ${field("Queue", "to", { value: original?.givenUp?.by ?? queue.name, required: true })}
+          ${field("Message group", "group", { value: original?.group, required: isFifo })}
+          ${isFifo ? field("Deduplication ID", "deduplicationId", { value: suggestedId }) : field("Delay (s)", "delay", { type: "number" })}
+        </div>
+        ${when(original, () => notice("info", `The original stays in ${queue.name}.`))}`,
+    async run({ to, group, deduplicationId, delay }) {
+      await send(to.trim(), {
+        ...draft.content,
+        group: group || undefined,
+        deduplicationId: deduplicationId || undefined,
+        delaySeconds: delay ? Number(delay) : undefined,
+      }).finally(onChange);
+      return `Sent to ${to}.`;
+    },
+  });
+}
+
+/** @param {Topic} topic */
+export function openPublish({ name, fifo, filterType }) {
+  const draft = new Draft();
+  const routing = fifo
+    ? [
+        field("Message group", "group", { required: true }),
+        field("Deduplication ID", "deduplicationId", { value: randomId() }),
+      ]
+    : filterType === "Tags"
+      ? field("Tags, separated by commas", "tags")
+      : field("Routing key", "routingKey");
+  openAction({
+    title: `Publish to ${name}`,
+    verb: "Publish",
+    view: () =>
+      html`${draft.view()}
+        <div class="fields">${field("Subject", "subject")}${routing}</div>`,
+    async run({ tags, ...options }) {
+      /** @type {{ matched: number }} */
+      const { matched } = await change("POST", path`topics/${name}/messages`, {
+        ...draft.content,
+        ...Object.fromEntries(Object.entries(options).filter(([, value]) => value)),
+        tags: tags ? tags.split(",").map((tag) => tag.trim()) : undefined,
+      });
+      return `Published to ${plural(matched, "subscription")}.`;
+    },
+  });
+}
+
+/** A body and its attributes. Form fields normalize line breaks, so a field is read only when it is edited. */
+class Draft {
+  #encoding;
+  #body;
+  /** @type {Set<Attribute>} */
+  #attributes;
+
+  /** @param {Message} [original] */
+  constructor(original) {
+    const [[encoding, value]] = Object.entries(original?.body ?? { text: EXAMPLE_BODY });
+    this.#encoding = encoding;
+    this.#body = { value };
+    this.#attributes = new Set(structuredClone(original?.attributes));
+  }
+
+  get content() {
+    return { body: { [this.#encoding]: this.#body.value }, attributes: [...this.#attributes] };
+  }
+
+  view() {
+    const add = () => {
+      this.#attributes.add({ name: "", type: "String", value: "" });
+      redraw();
+    };
+    return html`<label class="field"
+        >${this.#encoding === "base64" ? "Body, in base64" : "Body"}<textarea
+          rows="8"
+          required
+          spellcheck="false"
+          .value=${this.#body.value}
+          @input=${writeTo(this.#body, "value")}
+        ></textarea>
+      </label>
+      ${repeat(
+        this.#attributes,
+        (attribute) => attribute,
+        (attribute) => this.#attributeRow(attribute),
+      )}
+      <div>${button([icon("plus"), "Add attribute"], add, "link")}</div>`;
+  }
+
+  /** @param {Attribute} attribute */
+  #attributeRow(attribute) {
+    const remove = () => {
+      this.#attributes.delete(attribute);
+      redraw();
+    };
+    const inputs = /** @type {const} */ (["name", "type", "value"]).map(
+      (key) =>
+        html`<input
+          required
+          aria-label="Attribute ${key}"
+          placeholder=${key}
+          .value=${attribute[key]}
+          @input=${writeTo(attribute, key)}
+        />`,
+    );
+    return html`<div class="attribute">${inputs}${iconButton("close", "Remove attribute", remove)}</div>`;
+  }
+}
+
+/**
+ * An input listener that stores the field's value.
+ * @template {string} Key
+ * @param {Record<NoInfer<Key>, string>} model
+ * @param {Key} key
+ * @returns {(event: { target: HTMLInputElement }) => void}
+ */
+function writeTo(model, key) {
+  return ({ target }) => {
+    model[key] = target.value;
+  };
+}

@@ -1,0 +1,81 @@
+// The search form of a queue. Its parameters have the same names in the address and in the admin API.
+
+/** @import { Broker } from "../types.js" */
+/** @import { Values } from "../ui/form.js" */
+import { dateTime, parseDateTime, zone } from "../core/format.js";
+import { route, setParams } from "../core/route.js";
+import { html, redraw } from "../core/screen.js";
+import { field, select, withValues } from "../ui/form.js";
+import { icon } from "../ui/icons.js";
+import { button, when } from "../ui/widgets.js";
+
+export const STATES = { ready: "Ready", in_flight: "In flight", delayed: "Delayed" };
+const NAMES = ["contains", "state", "min_receives", "group", "id", "sent_after", "sent_before"];
+
+export function currentFilters() {
+  return Object.fromEntries(Object.entries(route().params).filter(([name, value]) => value && NAMES.includes(name)));
+}
+
+export function isFiltered() {
+  return Object.keys(currentFilters()).length > 0;
+}
+
+export class FilterForm {
+  #expanded = Object.keys(currentFilters()).some((name) => name !== "contains");
+
+  /** @param {Broker} broker */
+  view({ showsBodies, nowMs }) {
+    const { params } = route();
+    const toggle = () => {
+      this.#expanded = !this.#expanded;
+      redraw();
+    };
+    /**
+     * @param {string} label
+     * @param {string} name
+     */
+    const timeField = (label, name) =>
+      field(`${label} (${zone(nowMs)})`, name, {
+        type: "datetime-local",
+        value: params[name] && dateTime(Number(params[name])),
+      });
+    return html`<form class="filters" role="search" @submit=${withValues(apply)}>
+      <div class="actions">
+        <label class="search"
+          >${icon("search")}<input
+            type="search"
+            name="contains"
+            maxlength="256"
+            aria-label="Search in bodies"
+            placeholder=${showsBodies ? "Search in bodies" : "This broker hides bodies"}
+            ?disabled=${!showsBodies}
+            .value=${params.contains ?? ""}
+        /></label>
+        <button>Search</button
+        ><button type="button" aria-expanded=${this.#expanded} @click=${toggle}>${icon("sliders")}Filters</button
+        >${when(isFiltered(), () => button("Clear", clear, "quiet"))}
+      </div>
+      <div class="fields" ?hidden=${!this.#expanded}>
+        ${select("State", "state", { "": "Any", ...STATES }, params.state)}
+        ${field("Receives, at least", "min_receives", { type: "number", value: params.min_receives })}
+        ${field("Group", "group", { value: params.group })} ${field("Message ID", "id", { value: params.id })}
+        ${timeField("Sent since", "sent_after")} ${timeField("Sent before", "sent_before")}
+        ${select("Order", "order", { "": "Newest first", stored: "As stored" }, params.order)}
+      </div>
+    </form>`;
+  }
+}
+
+/** @param {Values} values */
+function apply({ id, sent_after, sent_before, ...others }) {
+  setParams({
+    ...others,
+    id: id.trim(),
+    sent_after: sent_after && parseDateTime(sent_after),
+    sent_before: sent_before && parseDateTime(sent_before),
+  });
+}
+
+function clear() {
+  setParams(Object.fromEntries(NAMES.map((name) => [name, null])));
+}

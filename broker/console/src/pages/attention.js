@@ -1,0 +1,85 @@
+// What an operator should look at first, among all queues and subscriptions.
+
+/** @import { QueueList, QueueSummary, SubscriptionPage } from "../types.js" */
+/** @typedef {{ tone: "bad" | "warning", name: string, href: string, text: string }} Finding */
+import { getCached } from "../core/api.js";
+import { duration, number, plural } from "../core/format.js";
+import { queueHref, topicHref } from "../core/route.js";
+import { html, nothing } from "../core/screen.js";
+import { backlog } from "../core/traffic.js";
+import { icon } from "../ui/icons.js";
+import { card } from "../ui/widgets.js";
+
+const STUCK_AFTER_MS = 15 * 60_000;
+const SHOWN_PER_KIND = 3;
+const CACHE_SECONDS = 10;
+
+/** @returns {Promise<Finding[]>} */
+export async function loadFindings() {
+  // One more than is shown reveals that there are others.
+  const limit = SHOWN_PER_KIND + 1;
+  /** @type {[QueueList, QueueList, SubscriptionPage]} */
+  const [dead, oldest, failing] = await Promise.all([
+    getCached(CACHE_SECONDS, "queues", { sort: "backlog", dead_letters: true, history: true, limit }),
+    getCached(CACHE_SECONDS, "queues", { sort: "age", limit: 100 }),
+    getCached(CACHE_SECONDS, "subscriptions", { failing: true, limit }),
+  ]);
+  /** @type {Finding[]} */
+  const failures = failing.subscriptions.map(({ topic, name, failure }) => ({
+    tone: "bad",
+    name: topic,
+    href: topicHref(topic),
+    text: `Delivery to ${name} fails: ${failure?.lastError}`,
+  }));
+  return [
+    ...shorten(
+      dead.queues.flatMap(deadLetters),
+      "Other queues have dead letters too",
+      "#/queues?sort=backlog&dead_letters=true",
+    ),
+    ...shorten(failures, "Other subscriptions fail too", "#/topics"),
+    ...shorten(oldest.queues.flatMap(slowConsumers), "Other queues are behind too", "#/queues?sort=age"),
+  ];
+}
+
+/**
+ * @param {Finding[]} findings
+ * @param {string} text
+ * @param {string} href Where the rest is listed.
+ */
+function shorten(findings, text, href) {
+  if (findings.length <= SHOWN_PER_KIND) return findings;
+  return [...findings.slice(0, SHOWN_PER_KIND), { tone: findings[0].tone, name: "More…", href, text }];
+}
+
+/**
+ * @param {QueueSummary} queue
+ * @returns {Finding[]}
+ */
+function deadLetters({ name, counts, history }) {
+  const count = backlog(counts);
+  const growth = count - (history?.backlog[0] ?? count);
+  const text = plural(count, "dead letter") + (growth > 0 ? `, up ${number(growth)} within the last hour` : "");
+  return count ? [{ tone: "bad", name, href: queueHref(name), text }] : [];
+}
+
+/**
+ * @param {QueueSummary} queue
+ * @returns {Finding[]}
+ */
+function slowConsumers({ name, counts, paused, isDeadLetterQueue }) {
+  if (isDeadLetterQueue || !counts.ready || (counts.oldestAgeMs ?? 0) < STUCK_AFTER_MS) return [];
+  const cause = paused ? "the queue is paused" : counts.inFlight ? "consumers are behind" : "nothing is in flight";
+  const text = `${plural(counts.ready, "message")} waiting for up to ${duration(counts.oldestAgeMs)}; ${cause}`;
+  return [{ tone: "warning", name, href: queueHref(name), text }];
+}
+
+/** @param {Finding[]} findings */
+export function attention(findings) {
+  if (!findings.length) return nothing;
+  const rows = findings.map(
+    ({ tone, name, href, text }) =>
+      html`<a class="finding ${tone}" href=${href}>${icon(tone)}<strong>${name}</strong><span>${text}</span></a>`,
+  );
+  return card("Needs attention", rows);
+}

@@ -1,0 +1,121 @@
+/** @import { Broker, History, QueueList, QueueSummary, Totals } from "../types.js" */
+/** @import { Column } from "../ui/table.js" */
+/** @import { Finding } from "./attention.js" */
+/** @typedef {QueueSummary & { traffic: Traffic }} Row */
+import { get, getCached } from "../core/api.js";
+import { duration, number, plural, rate } from "../core/format.js";
+import { queueHref, route, setParams } from "../core/route.js";
+import { html, nothing } from "../core/screen.js";
+import { backlog, Traffic } from "../core/traffic.js";
+import { openCreate } from "../queue/actions.js";
+import { manifest } from "../queue/manifest.js";
+import { sparkline, trafficCharts } from "../ui/chart.js";
+import { icon } from "../ui/icons.js";
+import { rowLink, table } from "../ui/table.js";
+import {
+  badge,
+  button,
+  codeBlock,
+  empty,
+  notice,
+  pageHeader,
+  pager,
+  searchBox,
+  segments,
+  when,
+} from "../ui/widgets.js";
+import { attention, loadFindings } from "./attention.js";
+
+const PAGE_SIZE = 50;
+
+/** @type {Column<Row>[]} */
+const COLUMNS = [
+  { title: "Name", style: "lead", sort: "name", cell: nameCell },
+  { title: "Ready", style: "numeric", sort: "backlog", cell: ({ counts }) => number(counts.ready) },
+  { title: "In flight", style: "numeric", cell: ({ counts }) => number(counts.inFlight) },
+  { title: "Delayed", style: "numeric wide", cell: ({ counts }) => number(counts.delayed) },
+  { title: "Oldest", style: "numeric", sort: "age", cell: ({ counts }) => duration(counts.oldestAgeMs) },
+  { title: "Sent", style: "numeric wide", cell: ({ traffic }) => rate(traffic.latest.sent) },
+  { title: "Received", style: "numeric wide", cell: ({ traffic }) => rate(traffic.latest.received) },
+  { title: "Backlog", style: "numeric wide", cell: ({ traffic }) => sparkline(traffic) },
+];
+
+/** The home page: totals, what needs attention, and one page of queues. */
+export class QueuesPage {
+  title = "Queues";
+  #traffic = new Traffic();
+  /** @type {{ totals: Totals, findings: Finding[], rows: Row[], cursor: string | null } | undefined} */
+  #data;
+
+  async load() {
+    const { search, sort, cursor, dead_letters } = route().params;
+    const query = { search: search?.trim(), sort, cursor, dead_letters, limit: PAGE_SIZE };
+    /** @type {[Totals, History, QueueList, QueueList, Finding[]]} */
+    const [totals, history, list, histories, findings] = await Promise.all([
+      get("totals"),
+      getCached(60, "history"),
+      get("queues", query),
+      getCached(60, "queues", { ...query, history: true }),
+      loadFindings(),
+    ]);
+    const rows = list.queues.map((queue) => {
+      const traffic = this.#data?.rows.find(({ name }) => name === queue.name)?.traffic ?? new Traffic();
+      const past = histories.queues.find(({ name }) => name === queue.name)?.history;
+      return { ...queue, traffic: traffic.record(queue, list.atMs, past) };
+    });
+    this.#traffic.record(totals, totals.atMs, history);
+    this.#data = { totals, findings, rows, cursor: list.cursor };
+  }
+
+  /** @param {Broker} broker */
+  view(broker) {
+    if (!this.#data) return nothing;
+    const { totals, findings, rows, cursor } = this.#data;
+    const mayCreate = broker.allowsChanges && broker.createsQueues;
+    if (!totals.queues) return noQueues(mayCreate);
+    const create = when(mayCreate, () => button([icon("plus"), "Create queue"], openCreate));
+    const isUnused = broker.allowsChanges && !totals.counters.sent && !backlog(totals.counts);
+    return html`${pageHeader("Queues", `${plural(totals.queues, "queue")} at ${broker.clientUrl}`, create)}
+      ${when(isUnused, () => welcome(rows))} ${trafficCharts(this.#traffic)} ${attention(findings)}
+      <section class="card" aria-label="Queues">
+        <header>${searchBox("Find a queue")}${kindFilter()}</header>
+        ${rows.length ? table(rows, ({ name }) => name, COLUMNS) : empty("No queue matches", "Search for any part of a name.")}
+        ${pager(cursor)}
+      </section>`;
+  }
+}
+
+/** @param {Row} queue */
+function nameCell({ name, kind, paused, isDeadLetterQueue }) {
+  return [
+    rowLink(queueHref(name), name),
+    when(kind === "fifo", () => badge("FIFO")),
+    when(isDeadLetterQueue, () => badge("Dead letters")),
+    when(paused, () => badge("Paused", "warning")),
+  ];
+}
+
+function kindFilter() {
+  const [all, dead] = ["All", "Dead letters"];
+  return segments([all, dead], route().params.dead_letters ? dead : all, (label) =>
+    setParams({ dead_letters: label === dead || null, cursor: null }),
+  );
+}
+
+/** @param {Row[]} rows */
+function welcome(rows) {
+  const queue = rows.find(({ isDeadLetterQueue }) => !isDeadLetterQueue);
+  return when(queue, ({ name }) =>
+    notice("info", html`All queues are empty. <a href=${queueHref(name)}>Send a first message to ${name}</a>`),
+  );
+}
+
+/** @param {boolean} mayCreate */
+function noQueues(mayCreate) {
+  const advice = html`A queue keeps messages until a consumer deletes them. To declare one, give this file to
+    <code>cmq apply -f</code> or <code>--manifests</code>.`;
+  return empty("No queues yet", advice, [
+    codeBlock("orders.yaml", manifest("Queue", { name: "orders" }, { visibilityTimeoutSeconds: 30 })),
+    when(mayCreate, () => button("Create orders", () => openCreate("orders"), "primary")),
+  ]);
+}

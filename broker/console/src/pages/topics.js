@@ -1,0 +1,63 @@
+/** @import { SubscriptionPage, TopicPage } from "../types.js" */
+import { get } from "../core/api.js";
+import { NONE, number } from "../core/format.js";
+import { route, topicHref } from "../core/route.js";
+import { html, nothing } from "../core/screen.js";
+import { manifest } from "../queue/manifest.js";
+import { rowLink, table } from "../ui/table.js";
+import { badge, codeBlock, empty, pageHeader, pager, searchBox, when } from "../ui/widgets.js";
+
+/** One page of topics. */
+export class TopicsPage {
+  title = "Topics";
+  /** @type {[TopicPage, SubscriptionPage] | undefined} */
+  #data;
+
+  async load() {
+    const { search, cursor } = route().params;
+    this.#data = await Promise.all([
+      get("topics", { search: search?.trim(), cursor, limit: 50 }),
+      get("subscriptions", { failing: true, limit: 100 }),
+    ]);
+  }
+
+  view() {
+    if (!this.#data) return nothing;
+    const [{ topics, cursor }, failing] = this.#data;
+    const list = table(topics, ({ name }) => name, [
+      {
+        title: "Name",
+        style: "lead",
+        cell: ({ name, fifo }) => [rowLink(topicHref(name), name), when(fifo, () => badge("FIFO"))],
+      },
+      { title: "Namespace", style: "wide", cell: ({ declaredBy }) => declaredBy?.namespace ?? NONE },
+      { title: "Delivery", cell: ({ name, subscriptions }) => (subscriptions ? delivery(name, failing) : NONE) },
+      { title: "Subscriptions", style: "numeric", cell: ({ subscriptions }) => number(subscriptions) },
+    ]);
+    return html`${pageHeader("Topics", "A topic copies each message to the queues and endpoints that subscribe to it.")}
+      <section class="card" aria-label="Topics">
+        <header>${searchBox("Find a topic")}</header>
+        ${topics.length ? list : noTopics()}${pager(cursor)}
+      </section>`;
+  }
+}
+
+/**
+ * @param {string} name
+ * @param {SubscriptionPage} failing
+ */
+function delivery(name, failing) {
+  if (failing.subscriptions.some(({ topic }) => topic === name)) return badge("Failing", "bad");
+  // With more failures than fit on a page, a topic that is not listed may fail too.
+  return failing.cursor ? NONE : badge("No failures", "good");
+}
+
+function noTopics() {
+  if (route().params.search) return empty("No topic matches", "Search for any part of a name.");
+  const example = manifest("Topic", { name: "order-events" }, { brokerRef: { name: "orders" } });
+  return empty(
+    "No topics yet",
+    "Create one with an SNS client, or add this to your manifests.",
+    codeBlock("topic.yaml", example),
+  );
+}

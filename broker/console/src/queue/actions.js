@@ -1,0 +1,86 @@
+// Dialogs that change a whole queue.
+
+/** @import { Broker, Queue } from "../types.js" */
+import { change, path } from "../core/api.js";
+import { dateTime, duration, number, parseDateTime, plural, zone } from "../core/format.js";
+import { queueHref } from "../core/route.js";
+import { html } from "../core/screen.js";
+import { backlog } from "../core/traffic.js";
+import { openAction } from "../ui/dialog.js";
+import { field } from "../ui/form.js";
+
+export function openCreate(suggestedName = "") {
+  openAction({
+    title: "Create a queue",
+    verb: "Create",
+    view: () =>
+      html`${field("Name", "name", { value: suggestedName, required: true })}
+        <p class="muted">A name that ends in <code>.fifo</code> makes a FIFO queue.</p>
+        <div class="fields">
+          ${field("Visibility timeout (s)", "timeout", { type: "number", value: 30, required: true })}
+          ${field("Dead-letter queue", "target", { placeholder: "None" })}
+          ${field("After receives", "receives", { type: "number", value: 5, required: true })}
+        </div>`,
+    async run({ name, timeout, target, receives }) {
+      /** @type {Queue} */
+      const queue = await change("PUT", path`queues/${name.trim()}`, {
+        visibilityTimeoutSeconds: Number(timeout),
+        deadLetter: target ? { queueRef: { name: target.trim() }, maxReceiveCount: Number(receives) } : undefined,
+      });
+      location.hash = queueHref(queue.name);
+      return `Created ${queue.name}.`;
+    },
+  });
+}
+
+/**
+ * @param {Broker} broker
+ * @param {() => Queue} current The counts in the dialog follow the polls.
+ * @param {() => void} onChange
+ */
+export function openPurge(broker, current, onChange) {
+  const { name } = current();
+  openAction({
+    title: `Purge ${name} on ${broker.name}`,
+    verb: "Purge",
+    destructive: true,
+    view() {
+      const { counts } = current();
+      return html`<p>
+          This deletes <strong>${plural(backlog(counts), "message")}</strong>, ${number(counts.inFlight)} of them in
+          flight. A rewind will not bring them back.
+        </p>
+        ${field(`Type ${name} to confirm`, "confirmation", { required: true })}`;
+    },
+    async run({ confirmation }) {
+      if (confirmation.trim() !== name) throw new Error(`Nothing was deleted: type ${name} to confirm.`);
+      await change("POST", path`queues/${name}/purge`).finally(onChange);
+      return `Purged ${name}.`;
+    },
+  });
+}
+
+/**
+ * @param {Broker} broker
+ * @param {Queue} queue
+ * @param {() => void} onChange
+ */
+export function openRewind(broker, { name, attributes }, onChange) {
+  const windowMs = attributes.rewindSeconds * 1000;
+  const suggested = dateTime(broker.nowMs - Math.min(windowMs / 2, 10 * 60_000));
+  openAction({
+    title: `Rewind ${name} on ${broker.name}`,
+    verb: "Rewind",
+    destructive: true,
+    view: () =>
+      html`<p>
+          Deleted messages come back, and consumers <strong>process them again</strong>. This queue can go back
+          ${duration(windowMs)}.
+        </p>
+        ${field(`Messages sent since (${zone(broker.nowMs)})`, "start", { type: "datetime-local", value: suggested, required: true })}`,
+    async run({ start }) {
+      await change("POST", path`queues/${name}/rewind`, { start: parseDateTime(start) / 1000 }).finally(onChange);
+      return `Rewound ${name}.`;
+    },
+  });
+}

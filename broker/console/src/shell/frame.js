@@ -1,0 +1,63 @@
+// What surrounds every page: the top bar, and notices about the broker.
+
+/** @import { Visit } from "./visit.js" */
+import { errorText, hasStatus } from "../core/api.js";
+import { duration } from "../core/format.js";
+import { route } from "../core/route.js";
+import { html, nothing, repeat } from "../core/screen.js";
+import { clusterProblems } from "../pages/cluster.js";
+import { openConnect } from "../queue/connect.js";
+import { icon } from "../ui/icons.js";
+import { badge, button, empty, iconButton, notice, when } from "../ui/widgets.js";
+import { login } from "./login.js";
+import { openPreferences } from "./preferences.js";
+
+const SECTIONS = { queues: "Queues", topics: "Topics", cluster: "Cluster", access: "Access" };
+
+/** @param {Visit} visit */
+export function frame(visit) {
+  if (hasStatus(visit.outcome.error, 401)) return login();
+  // The key gives each visit new elements, so that text typed on one page does not appear on the next.
+  return html`${topBar(visit)}
+    <main class="stack">${repeat([visit], (key) => key, content)}</main>`;
+}
+
+/** @param {Visit} visit */
+function topBar(visit) {
+  const broker = visit.context?.broker;
+  const links = Object.entries(SECTIONS).map(
+    ([section, label]) =>
+      html`<a href="#/${section}" aria-current=${section === route().section ? "page" : nothing}>${label}</a>`,
+  );
+  return html`<header class="top-bar">
+    <a class="brand" href="#/queues"
+      ><img src="src/logo.svg" alt="CMQ" width="26" height="26" /><span>${broker?.name ?? "CMQ"}</span></a
+    >
+    ${health(visit)} ${when(broker && !broker.allowsChanges, () => badge("Read-only"))}
+    <nav aria-label="Sections">${links}</nav>
+    <div class="actions">
+      ${when(broker, (broker) => button([icon("code"), "Connect"], () => openConnect(broker, visit.page.queue)))}
+      ${iconButton("sliders", "Preferences", openPreferences)}
+    </div>
+  </header>`;
+}
+
+/** @param {Visit} visit */
+function health({ context, outcome: { error } }) {
+  if (error && !hasStatus(error, 400, 404)) return badge("Unavailable", "bad");
+  if (!context) return nothing;
+  if (!context.broker.ready) return badge("Not ready", "bad");
+  return clusterProblems(context.cluster).length ? badge("Degraded", "warning") : badge("Serving", "good");
+}
+
+/** @param {Visit} visit */
+function content({ page, context, outcome: { error, loadedMs } }) {
+  if (hasStatus(error, 404)) return empty("Not found", errorText(error), html`<a href="#/queues">Show all queues</a>`);
+  const age = loadedMs ? `This page is ${duration(Date.now() - loadedMs)} old. ` : "";
+  const placeholder = error ? nothing : html`<p class="empty muted">Loading…</p>`;
+  return html`${when(error, () => notice("bad", `${errorText(error)}. ${age}Retrying…`))}
+    ${context && clusterProblems(context.cluster).map((problem) => notice("warning", problem))}
+    <div class=${error ? "stack stale" : "stack"}>
+      ${context && loadedMs ? page.view(context.broker, context.cluster) : placeholder}
+    </div>`;
+}

@@ -1,0 +1,222 @@
+// The parts of the admin API's responses that the console reads. /api/v1/openapi.json describes each field.
+
+export interface Broker {
+  name: string;
+  version: string;
+  clientUrl: string;
+  accountId: string;
+  nowMs: number;
+  ready: boolean;
+  takesSends: boolean;
+  signed: boolean;
+  showsBodies: boolean;
+  allowsChanges: boolean;
+  createsQueues: boolean;
+  engine: { version: number; waitsFor: { version: number } | null };
+  lastBackup: { completedMs: number } | null;
+}
+
+export interface Counts {
+  ready: number;
+  inFlight: number;
+  delayed: number;
+  oldestAgeMs: number | null;
+  lateWorkSeconds: number | null;
+}
+
+export interface Activity {
+  counts: Counts;
+  counters: { sent: number; received: number; deleted: number };
+}
+
+export interface Totals extends Activity {
+  queues: number;
+  atMs: number;
+}
+
+export interface History {
+  stepMs: number;
+  endMs: number;
+  backlog: number[];
+  oldestAgeSeconds: number[];
+  sent: number[];
+  received: number[];
+}
+
+export interface Declared {
+  name: string;
+  declaredBy: { namespace: string; name: string } | null;
+}
+
+export interface QueueSummary extends Declared, Activity {
+  kind: "standard" | "fifo";
+  paused: boolean;
+  isDeadLetterQueue: boolean;
+  history?: History;
+}
+
+export interface QueueList {
+  queues: QueueSummary[];
+  cursor: string | null;
+  atMs: number;
+}
+
+export interface Grant {
+  serviceAccount: string;
+  namespace: string;
+  rights: string[];
+}
+
+export interface Queue extends Declared, Activity {
+  kind: "standard" | "fifo";
+  atMs: number;
+  waitingHere: number;
+  attributes: {
+    visibilityTimeoutSeconds: number;
+    retentionSeconds: number;
+    rewindSeconds: number;
+    paused: boolean;
+    contentBasedDeduplication: boolean;
+    deduplicationScope: "queue" | "messageGroup" | null;
+  };
+  deadLetter: { queue: string | null; maxReceiveCount: number | null; maxTimeToLiveSeconds: number | null } | null;
+  deadLetterSources: string[];
+  grants?: Grant[];
+}
+
+export type Body = { text: string } | { base64: string } | { damaged: string };
+
+export interface Attribute {
+  name: string;
+  type: string;
+  value: string;
+}
+
+export interface Message {
+  id: string;
+  sqsId: string;
+  ref: string;
+  state: "ready" | "in_flight" | "delayed";
+  sentMs: number;
+  bytes: number;
+  receiveCount: number;
+  firstReceivedMs: number | null;
+  visibleAgainMs: number | null;
+  dueMs: number | null;
+  group: string | null;
+  givenUp?: { by: string | null; reason: "receive_count" | "time_to_live"; atMs: number };
+  body?: Body;
+  attributes?: Attribute[];
+  deduplicationId?: string;
+  traceHeader?: string;
+  sender?: string;
+}
+
+export interface MessagePage {
+  messages: Message[];
+  cursor: string | null;
+  lookedAt: number;
+  partial?: boolean;
+}
+
+export interface ReceivedMessage {
+  id: string;
+  receiptHandle: string;
+}
+
+export interface ErrorDetail {
+  code: string;
+  message: string;
+  allowed?: string;
+}
+
+export interface Redrive {
+  state: "none" | "running" | "done" | "stopped";
+  total: number;
+  moved: number;
+  kept: number;
+}
+
+export interface Topic extends Declared {
+  arn: string;
+  fifo: boolean;
+  filterType: "Tags" | "RoutingKey";
+  subscriptions: number;
+  grants?: Grant[];
+}
+
+export interface TopicPage {
+  topics: Topic[];
+  cursor: string | null;
+}
+
+export interface Subscription {
+  topic: string;
+  name: string;
+  endpoint: string;
+  filter: "all" | Record<string, string | string[]>;
+  deadLetterQueue: string | null;
+  pending: boolean;
+  paused: boolean;
+  backlog: number;
+  oldestAgeMs: number | null;
+  failure: { failingSinceMs: number; lastError: string } | null;
+  deadLettered: number;
+  dropped: number;
+}
+
+export interface SubscriptionPage {
+  subscriptions: Subscription[];
+  cursor: string | null;
+}
+
+export interface Member {
+  name: string;
+  zone: string | null;
+  answering: boolean;
+  reachable: boolean;
+  silentMs: number | null;
+  leadsCatalogue: boolean;
+  leadsShards: number[];
+  holds: number;
+  fills: number;
+  health: {
+    takesSends: boolean;
+    damaged: boolean;
+    lags: boolean;
+    freeBytes: number | null;
+    volumeBytes: number | null;
+  } | null;
+}
+
+export interface Cluster {
+  alone: boolean;
+  shards: number;
+  replicationFactor: number;
+  catalogueHasLeader: boolean;
+  leaderlessShards: number[];
+  settled: boolean;
+  members: Member[];
+}
+
+export interface Access {
+  open: boolean;
+  staticKeys: number;
+  issuer?: string;
+  audience?: string;
+  deny: string[];
+}
+
+export interface Decision {
+  allowed: boolean;
+  reason: string;
+}
+
+export interface Usage {
+  used: number;
+  limit: number | null;
+}
+
+export interface QuotaList {
+  namespaces: { namespace: string; queues: Usage; backlogBytes: Usage; sendsPerSecond: number | null }[];
+}
