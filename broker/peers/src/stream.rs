@@ -20,20 +20,25 @@ pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 /// Time after which a connection ends whose other side does not confirm what is sent.
+#[cfg(target_os = "linux")]
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// How often an idle connection asks whether the other side is there.
 const ASKED_EVERY: Duration = Duration::from_secs(1);
 /// Bytes that the system takes ahead of the network. The rest waits in the outbox, where heartbeats can pass it.
+#[cfg(target_os = "linux")]
 const UNSENT_BYTES: u32 = 128 << 10;
 
 /// Has the system end a connection to a machine that is gone. A process that stands still on a machine that runs keeps it.
 fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    socket2::SockRef::from(stream).set_tcp_notsent_lowat(UNSENT_BYTES)?;
     sockopt::set_socket_keepalive(stream, true)?;
     sockopt::set_tcp_keepidle(stream, ASKED_EVERY)?;
     sockopt::set_tcp_keepintvl(stream, ASKED_EVERY)?;
-    sockopt::set_tcp_user_timeout(stream, SILENCE_MAX.as_millis() as u32)?;
+    #[cfg(target_os = "linux")]
+    {
+        socket2::SockRef::from(stream).set_tcp_notsent_lowat(UNSENT_BYTES)?;
+        sockopt::set_tcp_user_timeout(stream, SILENCE_MAX.as_millis() as u32)?;
+    }
     Ok(())
 }
 

@@ -6,12 +6,15 @@ use super::failure::Failure;
 
 /// Descriptors that are not for clients: log and tables, the other ports, listeners, and what the runtime needs.
 pub const DESCRIPTORS_KEPT: usize = 1_024;
+/// `OPEN_MAX` of macOS, which reports no hard limit but may refuse a soft limit above this.
+const OPEN_MAX: u64 = 10_240;
 
 /// Raises the limit, for shells often allow 1,024 where the system allows many more. Gives the limit.
 pub(super) fn raise_limit() -> u64 {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let limit = getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
+    let current = limit.maximum.or(limit.current.map(|current| current.max(OPEN_MAX)));
+    let raised = Rlimit { current, maximum: limit.maximum };
     if let Err(error) = setrlimit(Resource::Nofile, raised) {
         tracing::warn!(%error, "cannot raise the limit of open files");
     }

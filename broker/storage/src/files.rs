@@ -5,11 +5,10 @@ use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{Advice, fadvise};
-
 use rustix::io::Errno;
 
 use super::StoreError;
+use super::page_cache::{Advice, advise};
 
 /// An error of the operating system, with the file it is about.
 pub(super) fn io_error(what: &'static str, path: &Path, error: &io::Error) -> StoreError {
@@ -54,7 +53,7 @@ pub(super) fn sync_and_uncache(file: &File, path: &Path) -> Result<(), StoreErro
 
 /// Takes what is synced of a file out of the page cache.
 pub(super) fn uncache(file: &File) -> io::Result<()> {
-    Ok(fadvise(file, 0, None, Advice::DontNeed)?)
+    advise(file, 0, Advice::DontNeed)
 }
 
 /// The lock of a data directory. It ends when this is dropped, or the process is killed.

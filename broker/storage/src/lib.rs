@@ -22,6 +22,7 @@ mod mover;
 pub mod offline;
 pub mod options;
 mod pace;
+mod page_cache;
 pub mod pressure;
 mod recent;
 mod scrub;

@@ -8,9 +8,8 @@ use std::fs::File;
 use std::io;
 use std::time::{Duration, Instant};
 
-use rustix::fs::{Advice, fadvise};
-
 use super::options::COMMIT_BYTES_MAX;
+use super::page_cache::{Advice, advise};
 
 /// Bytes that are synced together: about a millisecond of a disk.
 pub(super) const PIECE_BYTES: usize = 256 << 10;
@@ -76,7 +75,7 @@ impl<'a> Pace<'a> {
 /// only advice: the next sync reports a write that failed.
 fn start_writing(file: &File, bytes: usize) {
     if let Ok(metadata) = file.metadata() {
-        let _ = fadvise(file, metadata.len().saturating_sub(bytes as u64), None, Advice::DontNeed);
+        let _ = advise(file, metadata.len().saturating_sub(bytes as u64), Advice::DontNeed);
     }
 }
 

@@ -14,13 +14,14 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use cmq_base::checksum;
-use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate};
+use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
 
 use super::super::StoreError;
 use super::super::files::{io_error, read_error, sync_name};
 use super::super::options::skips_commit_sync;
 use super::super::pace::{PIECE_BYTES, Pace};
+use super::super::page_cache::{Advice, advise};
 use super::frame::{PAGE, Value};
 
 const MAGIC: [u8; 8] = *b"cmqlog\0\x01";
@@ -155,8 +156,8 @@ impl SegmentFile {
         // The kernel caches what was written or read ahead in large pieces, and would write a whole piece for each small frame in it.
         [Advice::DontNeed, Advice::Random]
             .into_iter()
-            .try_for_each(|advice| fadvise(&self.file, 0, None, advice))
-            .map_err(|error| io_error("begin a segment of the log", &self.path, &error.into()))?;
+            .try_for_each(|advice| advise(&self.file, 0, advice))
+            .map_err(|error| io_error("begin a segment of the log", &self.path, &error))?;
         let segment = Segment { file: self, header };
         let mut page = header.encode().to_vec();
         page.resize(PAGE, 0);
