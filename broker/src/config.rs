@@ -27,6 +27,7 @@ use cmq_service::{AccountId, Rates, Rules, Waits};
 use cmq_storage::budget::MEMORY_BYTES_MIN;
 
 use crate::declare::GRACE_DEFAULT;
+use crate::health::HealthArgs;
 
 pub use help::command;
 
@@ -77,6 +78,8 @@ pub enum Action {
     Restore(RestoreArgs),
     /// Converts a data directory of format 1, and keeps the old data.
     Migrate(MigrateArgs),
+    /// Exits with 0 if the broker on this machine is ready, otherwise with 1.
+    Health(HealthArgs),
 }
 
 /// Form of the report of a check.
@@ -139,7 +142,7 @@ pub struct Config {
     /// Whether clients may create queues.
     #[arg(long, env = "CMQ_API_QUEUES", value_enum, value_name = "allow|deny", default_value = "allow")]
     pub api_queues: ApiQueues,
-    /// File, or directory of files, with the queues to create: the same files that a cluster takes. Changes take effect
+    /// File, or directory of files, with the queues to create: the same files that Kubernetes takes. Changes take effect
     /// without a restart.
     #[arg(long, env = "CMQ_MANIFESTS", value_name = "PATH")]
     pub manifests: Option<PathBuf>,
@@ -250,7 +253,7 @@ pub enum ApiQueues {
 }
 
 /// Reads where to listen.
-fn address(text: &str) -> Result<SocketAddr, String> {
+pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {
     let numeric = text.strip_prefix("localhost:").map(|port| format!("127.0.0.1:{port}"));
     numeric.as_deref().unwrap_or(text).parse().map_err(|_| {
         "allowed: an IP address and a port, such as 127.0.0.1:9324, or 0.0.0.0:9324 for every address of this machine"

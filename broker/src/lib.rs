@@ -8,10 +8,12 @@
 mod build_info;
 pub mod check;
 pub mod config;
+pub mod container;
 pub mod declare;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
+pub mod health;
 pub mod server;
 
 pub use cmq_access as access;

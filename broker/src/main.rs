@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::FromArgMatches;
 use cmq_broker::config::{self, Action, Cli};
-use cmq_broker::{backup, check, inspect, migrate, repair, restore, server};
+use cmq_broker::{backup, check, container, health, inspect, migrate, repair, restore, server};
 use rustix::fs::Mode;
 use rustix::process::umask;
 
@@ -13,7 +13,8 @@ use rustix::process::umask;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let cli = Cli::from_arg_matches(&config::command().get_matches()).unwrap_or_else(|error| error.exit());
+    let matches = container::with_defaults(config::command()).get_matches();
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     // The files have all messages, which are not for every user of the machine.
     umask(umask(Mode::RWXO) | Mode::RWXO);
     match cli.command {
@@ -24,6 +25,7 @@ fn main() -> ExitCode {
         Some(Action::Backup(args)) => backup::run(&args),
         Some(Action::Restore(args)) => restore::run(&args),
         Some(Action::Migrate(args)) => migrate::run(&args),
+        Some(Action::Health(args)) => health::run(&args),
         None => server::run(cli.serve),
     }
 }

@@ -147,6 +147,7 @@ async fn serve(
         () = signals.heard() => return Ok(()),
     };
     say_what_is_open(&config);
+    crate::container::warn_of_mistakes(&config);
     parts.sign_with(inputs.signing_key, &service);
     let putting_off = parts.put_off_while_recovering(&ports.client, &inputs.client_tls)?;
     let declared = tokio::select! {

@@ -68,3 +68,24 @@ fn the_text_log_is_escaped_and_sighup_does_not_stop_the_broker() {
     assert!(broker.wait().unwrap().success());
     assert!(serves.contains(r"data_dir=a\nb"), "{serves}");
 }
+
+#[test]
+fn health_succeeds_only_while_the_broker_is_ready() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut broker = spawn(dir.path(), "--client-addr 127.0.0.1:0 --admin-addr 127.0.0.1:0 --log-format json");
+    let mut log = BufReader::new(broker.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let serves = log.find(|line| line.contains("cmq-broker serves")).unwrap();
+    let serves: serde_json::Value = serde_json::from_str(&serves).unwrap();
+    let health = |port: &str| {
+        let arguments = format!("health --admin-addr {}", serves[port].as_str().unwrap());
+        spawn(dir.path(), &arguments).wait_with_output().unwrap()
+    };
+    let becomes_ready = (0..1_000).any(|_| health("admin").status.success());
+    let wrong_port = health("client");
+    broker.kill().unwrap();
+    broker.wait().unwrap();
+    let stopped = health("admin");
+    assert!(becomes_ready);
+    assert_eq!([wrong_port.status.code(), stopped.status.code()], [Some(1); 2]);
+    assert!(stopped.stdout.starts_with(b"not ready: no response from 127.0.0.1:"), "{stopped:?}");
+}
