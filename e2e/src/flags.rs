@@ -42,7 +42,7 @@ pub(crate) struct Flags {
     /// Shell command that cuts the power of node $NODE.
     #[arg(long, value_name = "CMD", requires = "node_start")]
     pub(crate) node_stop: Option<String>,
-    /// Shell command that starts node $NODE again.
+    /// Shell command that starts node $NODE again. It must first connect a node that was isolated, which cannot boot without an address.
     #[arg(long, value_name = "CMD")]
     pub(crate) node_start: Option<String>,
     /// Shell command that takes node $NODE off the network.

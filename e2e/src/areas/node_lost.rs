@@ -40,6 +40,7 @@ pub(super) fn replaced(scene: &Scene<'_>) -> Result<()> {
     let replaced = lost.and_then(|_| replace(scene, &load, &node));
     // Whatever was seen, other areas need the node: each step is tried, and only then the first failure counts.
     let started = command::on_node(start, &node);
+    // `start` connects the node before it boots. This is for a node that was isolated, but failed to stop.
     let rejoined = command::on_node(rejoin, &node);
     let untainted = command::output("kubectl", &["taint", "node", &node, &format!("{TAINT}-")]);
     let ready = wait_for_node(&node);
