@@ -44,7 +44,9 @@ pub(crate) fn warn_of_mistakes(config: &Config) {
         );
     }
     if config.data_dir.canonicalize().is_ok_and(|dir| !is_on_volume(&dir, &mounts())) {
-        tracing::warn!("the data is not on a volume, and is deleted with the container: mount one at {VOLUME}");
+        tracing::warn!(
+            "the data is not on a volume, and is deleted with the container: mount one at {VOLUME}"
+        );
     }
 }
 

@@ -72,7 +72,8 @@ fn the_text_log_is_escaped_and_sighup_does_not_stop_the_broker() {
 #[test]
 fn health_succeeds_only_while_the_broker_is_ready() {
     let dir = tempfile::tempdir().unwrap();
-    let mut broker = spawn(dir.path(), "--client-addr 127.0.0.1:0 --admin-addr 127.0.0.1:0 --log-format json");
+    let mut broker =
+        spawn(dir.path(), "--client-addr 127.0.0.1:0 --admin-addr 127.0.0.1:0 --log-format json");
     let mut log = BufReader::new(broker.stderr.take().unwrap()).lines().map(Result::unwrap);
     let serves = log.find(|line| line.contains("cmq-broker serves")).unwrap();
     let serves: serde_json::Value = serde_json::from_str(&serves).unwrap();
