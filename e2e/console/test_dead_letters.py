@@ -1,0 +1,74 @@
+from harness import dead_letter_policy
+from playwright.sync_api import expect
+
+
+def fifo_dead_letters(broker, **groups):
+    broker.call("PUT", "queues/dead.fifo")
+    broker.call("PUT", "queues/jobs.fifo", deadLetter=dead_letter_policy("dead.fifo"))
+    for group, bodies in groups.items():
+        broker.send("jobs.fifo", *bodies, group=group)
+    broker.fail_all("jobs.fifo")
+
+
+def test_redrive_one_selected_matching_and_all(broker, console):
+    broker.send("orders", "apple", "banana", "cherry 1", "cherry 2", "date")
+    broker.fail_all("orders")
+    console.open(broker)
+    console.follow("5 dead letters")
+    console.follow("apple")
+    expect(console.detail).to_contain_text("orders: received too often")
+    console.click("Redrive")
+    console.confirm("Redrive")
+    expect(console.rows).to_have_count(4)
+    console.rows.filter(has_text="banana").get_by_role("checkbox").check()
+    console.click("Redrive selected")
+    console.confirm("Redrive")
+    assert broker.bodies("orders") == ["apple", "banana"]
+    console.search("cherry")
+    console.click("Redrive matches")
+    console.confirm("Redrive")
+    assert broker.bodies("orders-dead") == ["date"]
+    console.click("Redrive all")
+    console.confirm("Redrive")
+    console.shows("Last redrive finished: 1 of 1 moved")
+    assert [message["receiveCount"] for message in broker.messages("orders")] == [0] * 5
+
+
+def test_redrive_stopped_halfway(broker, console):
+    fifo_dead_letters(broker, a=["a1", "a2", "a3"], b=["b1", "b2", "b3"])
+    # The redrive waits for the group that has a message in flight.
+    broker.receive("dead.fifo", waitSeconds=20, visibilitySeconds=600)
+    console.open(broker, "queues/dead.fifo")
+    console.click("Redrive all")
+    console.confirm("Redrive")
+    console.shows("Redrive running: 3 of 5 moved")
+    console.click("Stop")
+    console.shows("Last redrive stopped: 3 of 5 moved")
+    expect(console.rows).to_have_count(3)
+    assert sorted(broker.bodies("jobs.fifo") + broker.bodies("dead.fifo")) == ["a1", "a2", "a3", "b1", "b2", "b3"]
+
+
+def test_redrive_of_matches_stopped_halfway(broker, console):
+    broker.send("orders", "m1", "m2", "m3")
+    broker.fail_all("orders")
+    held = []
+    console.page.route("**/messages/*/redrive", lambda route: held.append(route))
+    console.open(broker, "queues/orders-dead?contains=m")
+    console.click("Redrive matches")
+    with console.page.expect_request("**/messages/*/redrive"):
+        console.click("Redrive")
+    console.confirm("Stop")
+    held[0].continue_()
+    console.shows("Stopped. Moved 1 of 3 messages.")
+    assert (broker.bodies("orders"), broker.bodies("orders-dead")) == (["m1"], ["m2", "m3"])
+
+
+def test_selected_fifo_messages_keep_their_order(broker, console):
+    fifo_dead_letters(broker, a=["job 1", "job 2", "job 3"])
+    console.open(broker, "queues/dead.fifo")
+    for body in ["job 3", "job 1", "job 2"]:
+        console.rows.filter(has_text=body).get_by_role("checkbox").check()
+    console.click("Redrive selected")
+    console.confirm("Redrive")
+    received = broker.receive("jobs.fifo", max=3, waitSeconds=20)
+    assert [message["body"]["text"] for message in received] == ["job 1", "job 2", "job 3"]

@@ -1,0 +1,98 @@
+import base64
+import json
+import re
+
+from playwright.sync_api import expect
+
+
+def test_browsing_changes_nothing(broker, console):
+    broker.send("orders", *(f"order {index:02}" for index in range(70)))
+    before = broker.messages("orders")
+    console.open(broker, "queues/orders")
+    expect(console.rows).to_have_count(50)
+    console.click("Load more")
+    expect(console.rows).to_have_count(70)
+    console.search("order 4")
+    expect(console.rows).to_have_count(10)
+    console.follow("order 42")
+    console.page.reload()
+    expect(console.body).to_have_text("order 42")
+    console.click("Export")
+    exported = [json.loads(line)["body"]["text"] for line in console.download("Export").splitlines()]
+    assert sorted(exported) == [f"order 4{digit}" for digit in range(10)]
+    assert broker.messages("orders") == before
+
+
+def test_polls_move_no_rows_and_keep_typed_text(broker, console):
+    broker.send("orders", "first")
+    console.open(broker, "queues/orders")
+    console.field("Search in bodies").fill("half a wor")
+    broker.send("orders", "second")
+    console.shows("1 newer")
+    expect(console.rows).to_have_count(1)
+    expect(console.field("Search in bodies")).to_have_value("half a wor")
+    expect(console.field("Search in bodies")).to_be_focused()
+    console.click("Refresh (1 newer)")
+    expect(console.rows).to_contain_text(["second", "first"])
+
+
+def test_json_base64_binary_and_large_bodies(broker, console):
+    large = "€" * 300_000
+    encoded = base64.b64encode("grüß dich".encode()).decode()
+    broker.send("orders", r'{"id":9007199254740993,"id":1.10,"s":"a,\"{","e":[]}', encoded, {"base64": "/wBB"}, large)
+    console.open(broker, "queues/orders")
+    console.follow("9007199254740993")
+    assert console.body.inner_text() == '{\n  "id": 9007199254740993,\n  "id": 1.10,\n  "s": "a,\\"{",\n  "e": []\n}'
+    console.follow(encoded)
+    console.click("Decode base64")
+    expect(console.body).to_have_text("grüß dich")
+    console.follow("(binary)")
+    expect(console.body).to_have_text("0000 ff 00 41 ..A")
+    assert console.download("Save") == b"\xff\x00A"
+    console.rows.filter(has_text="€").click()
+    console.shows("Only the first 64 KiB")
+    assert console.body.inner_text() == large[: 65536 // 3]
+    assert console.download("Save") == large.encode()
+
+
+def test_send_again_keeps_what_is_not_edited(broker, console):
+    attributes = [{"name": "note", "type": "String", "value": "two\nlines"}]
+    broker.send("orders", "line\r\nbreak", attributes=attributes)
+    console.open(broker, "queues/orders")
+    console.follow("break")
+    expect(console.detail).to_contain_text("two lines")
+    console.click("Send again")
+    console.click("Add attribute")
+    console.field("Attribute name").fill("retry")
+    console.field("Attribute value").fill("yes")
+    console.confirm("Send")
+    assert broker.bodies("orders") == ["line\r\nbreak"] * 2
+    copy = max(broker.messages("orders"), key=lambda message: message["sentMs"])
+    assert copy["attributes"] == [*attributes, {"name": "retry", "type": "String", "value": "yes"}]
+
+
+def test_send_filter_return_and_delete(broker, console):
+    broker.send("orders", "keep")
+    console.open(broker, "queues/orders")
+    console.click("Send message")
+    console.field("Body").fill("later")
+    console.field("Delay (s)").fill("600")
+    console.confirm("Send")
+    expect(console.rows).to_have_count(2)
+    console.click("Filters")
+    console.field("State").select_option("Delayed")
+    console.field("Sent since (UTC+05:30)").fill("2020-01-01T05:30")
+    console.click("Search")
+    expect(console.page).to_have_url(re.compile("sent_after=1577836800000"))
+    expect(console.rows).to_have_count(1)
+    console.follow("later")
+    console.click("Return")
+    console.shows("may be processed twice")
+    console.confirm("Return")
+    console.shows("No message matches")
+    console.click("Clear")
+    expect(console.field("State")).to_have_value("")
+    console.follow("later")
+    console.click("Delete")
+    console.confirm("Delete")
+    assert broker.bodies("orders") == ["keep"]

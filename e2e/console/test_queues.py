@@ -1,0 +1,91 @@
+import re
+import subprocess
+
+from harness import PROGRAM, ROOT, resource
+from playwright.sync_api import expect
+
+
+def test_first_minute(start, console):
+    broker = start(manifests=ROOT / "examples/quickstart.yaml")
+    console.page.goto(broker.url)
+    console.follow("Send a first message to orders")
+    console.click("Send it")
+    expect(console.rows).to_contain_text(["espresso"])
+    console.click("Receive it")
+    console.shows(re.compile(r"The consumer has \d+ s to delete it"))
+    broker.call("POST", f"queues/orders/messages/{broker.messages('orders')[0]['ref']}/return")
+    console.shows("It is back")
+    console.click("Receive it")
+    console.click("Delete it")
+    console.shows("Sent, received, done")
+    expect(console.rows).to_have_count(0)
+    assert broker.messages("orders") == []
+
+
+def test_create_a_queue_and_copy_its_manifest(start, console, tmp_path):
+    console.allow_errors("status of 400")
+    console.open(start())
+    console.click("Create orders")
+    console.field("Name").fill("no spaces")
+    console.click("Create")
+    expect(console.dialog.get_by_role("alert")).to_contain_text("name", ignore_case=True)
+    console.field("Name").fill("My_Orders.fifo")
+    console.field("Visibility timeout (s)").fill("45")
+    console.confirm("Create")
+    console.follow("Settings and grants")
+    manifest = console.region("Settings").locator("pre").inner_text()
+    assert "visibilityTimeoutSeconds: 45" in manifest and "queueName: My_Orders.fifo" in manifest
+    (tmp_path / "queue.yaml").write_text(manifest)
+    subprocess.run([PROGRAM, "check", tmp_path / "queue.yaml"], check=True)
+
+
+def test_ten_thousand_queues(start, console):
+    broker = start()
+    broker.apply(*(resource("Queue", f"q-{index:04}") for index in range(10_000)))
+    broker.send("q-7777", "stuck")
+    console.open(broker)
+    console.shows("10,000 queues")
+    expect(console.rows).to_have_count(50)
+    console.follow("Next page")
+    expect(console.rows.first).to_contain_text("q-0050")
+    console.follow("Ready")
+    expect(console.rows.first).to_contain_text("q-7777")
+    console.field("Find a queue").press_sequentially("9998")
+    expect(console.rows).to_have_text([re.compile("q-9998")])
+    expect(console.field("Find a queue")).to_be_focused()
+
+
+def test_purge_names_the_damage_and_needs_the_name(broker, console):
+    broker.send("orders", "a", "b", "c")
+    broker.receive("orders", waitSeconds=20)
+    console.open(broker, "queues/orders")
+    console.click("Purge")
+    console.shows("Purge orders on shop/main")
+    console.shows("This deletes 3 messages, 1 of them in flight")
+    console.field("Type orders to confirm").fill("order")
+    console.click("Purge")
+    console.shows("Nothing was deleted")
+    assert broker.bodies("orders") == ["a", "b", "c"]
+    console.field("Type orders to confirm").fill("orders")
+    console.confirm("Purge")
+    console.shows("No messages")
+    assert broker.bodies("orders") == []
+
+
+def test_rewind(broker, console):
+    broker.call("PUT", "queues/events", rewindSeconds=3600)
+    broker.send("events", "once more")
+    broker.consume("events", waitSeconds=20)
+    console.open(broker, "queues/events")
+    console.shows("No messages")
+    console.click("Rewind")
+    console.confirm("Rewind")
+    expect(console.rows).to_contain_text(["once more"])
+
+
+def test_unknown_queue(broker, console):
+    console.allow_errors("status of 404")
+    console.open(broker, "queues/missing")
+    console.shows("Not found")
+    console.follow("Show all queues")
+    expect(console.rows).to_have_count(2)
