@@ -26,6 +26,8 @@ pub const MAX_MESSAGES: RangeInclusive<u64> = 1_000_000..=1_000_000_000;
 pub const MAX_IN_FLIGHT: RangeInclusive<u32> = 1..=120_000;
 /// Messages that are hidden by a delay at once.
 pub const MAX_DELAYED: RangeInclusive<u32> = 1..=120_000;
+/// The highest `max_delayed` of release 0.1.0, which gave it to every queue of an SQS client. From engine version 2 on it means no limit.
+pub const FORMER_MAX_DELAYED: u32 = 120_000;
 /// Receives after which a message moves to the dead-letter queue.
 pub const MAX_RECEIVE_COUNT: RangeInclusive<u32> = 1..=1_000;
 /// Seconds of age at which an undeleted message moves to the dead-letter queue.

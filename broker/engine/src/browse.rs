@@ -81,7 +81,7 @@ pub struct MessageView {
     pub slot: Slot,
     /// State.
     pub state: MessageState,
-    /// Message group.
+    /// Message group. None also in a [shared lane](crate::shared_lanes), where only the head of the message has it.
     pub group: Option<Box<str>>,
 }
 

@@ -1,146 +1,58 @@
 //! The deduplication window: ids that were seen a short while ago, and which message they named.
+//!
+//! Engine version 1 keeps a row for each id, and later versions a ring of blocks. Nothing is converted when the version is raised: the
+//! table empties as its ids expire.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap, HashMap};
+mod ring;
+mod table;
 
-use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
-use crate::limits::{DEDUPLICATION_SLACK_MS, DEDUPLICATION_WINDOW_MS};
-use crate::maps::shrink;
+use crate::limits::DEDUPLICATION_WINDOW_MS;
+use crate::memory::{ID_BYTES, ID_ROW_BYTES};
 use crate::message::{BodyRef, QueueEpoch};
-use crate::row::{Dirty, RowKey};
-
-const FORMAT: u8 = 1;
-
-/// Ids forgotten with each new one, so that the table shrinks without a walk.
-const FORGET_PER_INSERT: usize = 2;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Seen {
-    expires_ms: u64,
-    body: BodyRef,
-}
-
-impl Seen {
-    fn row(&self) -> Vec<u8> {
-        let mut out = Writer::with_format(FORMAT);
-        out.int(self.expires_ms).int(self.body.packed());
-        out.bytes
-    }
-}
-
-/// A copy of the ids of a queue. A heap is made much faster than a sorted list, and leaves the sorting to its reader.
-#[derive(Debug)]
-pub(crate) struct Ids(BinaryHeap<Reverse<(u128, Seen)>>);
-
-impl Ids {
-    /// Takes the smallest id, with its row.
-    pub(crate) fn next_row(&mut self) -> Option<(u128, Vec<u8>)> {
-        self.0.pop().map(|Reverse((hash, seen))| (hash, seen.row()))
-    }
-}
+use crate::queue::Context;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Deduplication {
-    seen: HashMap<u128, Seen>,
-    by_expiry: BTreeSet<(u64, u128)>,
+    pub(crate) table: table::Table,
+    pub(crate) ring: ring::Ring,
 }
 
 impl Deduplication {
     pub(crate) fn len(&self) -> usize {
-        self.seen.len()
+        self.table.len() + self.ring.len()
     }
 
-    /// Whether an id takes room already, inside its window or not.
-    pub(crate) fn has(&self, hash: u128) -> bool {
-        self.seen.contains_key(&hash)
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.table.len() * ID_ROW_BYTES + self.ring.len() * ID_BYTES
     }
 
     /// When the first ids should be forgotten.
     pub(crate) fn next_due_ms(&self) -> Option<u64> {
-        self.by_expiry.first().map(|(expires_ms, _)| expires_ms.saturating_add(DEDUPLICATION_SLACK_MS))
+        self.table.next_due_ms().into_iter().chain(self.ring.next_due_ms()).min()
     }
 
     /// The message that had this id, if that was inside the window.
     pub(crate) fn find(&self, hash: u128, stamp_ms: u64) -> Option<BodyRef> {
         let margin_ms =
             if faults::is_active(Fault::ShortDeduplication) { DEDUPLICATION_WINDOW_MS / 2 } else { 0 };
-        self.seen
-            .get(&hash)
-            .filter(|seen| seen.expires_ms.saturating_sub(margin_ms) > stamp_ms)
-            .map(|seen| seen.body)
+        let stamp_ms = stamp_ms.saturating_add(margin_ms);
+        self.ring.find(hash, stamp_ms).or_else(|| self.table.find(hash, stamp_ms))
     }
 
-    pub(crate) fn insert(
-        &mut self,
-        hash: u128,
-        body: BodyRef,
-        stamp_ms: u64,
-        queue: QueueEpoch,
-        dirty: &mut Dirty,
-    ) {
-        self.forget(stamp_ms, FORGET_PER_INSERT, queue, dirty);
-        let seen = Seen { expires_ms: stamp_ms.saturating_add(DEDUPLICATION_WINDOW_MS), body };
-        if let Some(old) = self.seen.insert(hash, seen) {
-            self.by_expiry.remove(&(old.expires_ms, hash));
+    pub(crate) fn insert(&mut self, hash: u128, body: BodyRef, queue: QueueEpoch, context: &mut Context<'_>) {
+        if context.engine.has_memory_budget() {
+            self.ring.insert(hash, body, context.stamp_ms, queue, context.dirty);
+        } else {
+            self.table.insert(hash, body, context.stamp_ms, queue, context.dirty);
         }
-        self.by_expiry.insert((seen.expires_ms, hash));
-        dirty.mark(RowKey::Deduplication(queue, hash));
     }
 
-    /// Forgets up to `limit` ids whose window has ended; answers how many.
-    pub(crate) fn forget(
-        &mut self,
-        stamp_ms: u64,
-        limit: usize,
-        queue: QueueEpoch,
-        dirty: &mut Dirty,
-    ) -> usize {
-        for forgotten in 0..limit {
-            let Some((expires_ms, hash)) = self.by_expiry.first().copied() else { return forgotten };
-            if expires_ms > stamp_ms {
-                return forgotten;
-            }
-            self.by_expiry.pop_first();
-            self.seen.remove(&hash);
-            shrink(&mut self.seen);
-            dirty.mark(RowKey::Deduplication(queue, hash));
+    /// Forgets ids whose window has ended at `stamp_ms`, as far as the steps go.
+    pub(crate) fn forget(&mut self, stamp_ms: u64, queue: QueueEpoch, context: &mut Context<'_>) {
+        context.steps -= self.table.forget(stamp_ms, context.steps, queue, context.dirty);
+        while context.steps > 0 && self.ring.forget_block(stamp_ms, queue, context.dirty) {
+            context.steps = context.steps.saturating_sub(ring::BLOCK_STEPS);
         }
-        limit
-    }
-
-    pub(crate) fn row(&self, hash: u128) -> Option<Vec<u8>> {
-        self.seen.get(&hash).map(Seen::row)
-    }
-
-    pub(crate) fn copy(&self) -> Ids {
-        Ids(self.seen.iter().map(|(hash, seen)| Reverse((*hash, *seen))).collect())
-    }
-
-    pub(crate) fn restore(&mut self, hash: u128, row: &[u8]) -> Result<(), DecodeError> {
-        let mut from = Reader::with_format(row, FORMAT, "a deduplication row")?;
-        let expires_ms = from.int()?;
-        let body = BodyRef::checked(from.int()?).ok_or_else(|| from.error())?;
-        from.end()?;
-        let seen = Seen { expires_ms, body };
-        self.seen.insert(hash, seen);
-        self.by_expiry.insert((seen.expires_ms, hash));
-        Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::attributes::QueueId;
-
-    #[test]
-    fn the_memory_of_a_burst_is_given_back() {
-        let (mut ids, mut dirty) = (Deduplication::default(), Dirty::default());
-        let queue = QueueEpoch { queue: QueueId(0), epoch: 0 };
-        (0..10_000)
-            .for_each(|hash| ids.insert(hash, BodyRef { index: 1, position: 0 }, 0, queue, &mut dirty));
-        assert_eq!(ids.forget(DEDUPLICATION_WINDOW_MS, 20_000, queue, &mut dirty), 10_000);
-        assert!(ids.seen.capacity() < 200, "{}", ids.seen.capacity());
     }
 }

@@ -161,6 +161,7 @@ faults! {
 #[cfg(feature = "test-faults")]
 thread_local! {
     static ACTIVE: std::cell::Cell<Option<Fault>> = const { std::cell::Cell::new(None) };
+    static IS_SCALED_DOWN: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
 }
 
 /// Switches one bug on for this thread, or all off.
@@ -180,4 +181,22 @@ pub fn is_active(fault: Fault) -> bool {
 #[inline(always)]
 pub const fn is_active(_: Fault) -> bool {
     false
+}
+
+/// Makes thresholds so low on this thread that a few messages reach them. All replicas of a shard must have the same setting.
+#[cfg(feature = "test-faults")]
+pub fn scale_down(is_scaled_down: bool) {
+    IS_SCALED_DOWN.set(is_scaled_down);
+}
+
+/// A threshold: the `real` one, or the `small` one after [`scale_down`].
+#[cfg(feature = "test-faults")]
+pub(crate) fn scaled(real: usize, small: usize) -> usize {
+    if IS_SCALED_DOWN.get() { small } else { real }
+}
+
+/// A threshold: always the `real` one, in a build without the feature.
+#[cfg(not(feature = "test-faults"))]
+pub(crate) const fn scaled(real: usize, _small: usize) -> usize {
+    real
 }

@@ -7,21 +7,25 @@
 //! queue keeps its delayed messages without a group in a lane of their own, where none is fresh. The message at `fresh` is not
 //! finished, and only in a FIFO queue it can be delayed.
 
+mod delays;
+mod listing;
 mod open;
+mod records;
 mod rows;
 mod salvage;
+mod small_map;
 mod untouched;
 
-use std::cmp::Ordering;
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+pub(crate) use listing::{Listing, OptionalStamp};
 use open::OpenChunk;
+use records::Records;
 
 use crate::chunk::{Chunk, ChunkKey, NamedPages};
 use crate::faults::{self, Fault};
 use crate::limits::CHUNK_MESSAGES;
+use crate::memory::{GROUP_BYTES, RECORD_TABLES_BYTES};
 use crate::message::{LaneId, QueueEpoch, Slot};
 
 /// Why a message has state of its own.
@@ -52,10 +56,6 @@ pub(crate) struct Record {
 impl Record {
     pub(crate) fn new(slot: Slot, state: State) -> Self {
         Self { slot, state, generation: 0 }
-    }
-
-    fn is_waiting(&self) -> bool {
-        matches!(self.state, State::Waiting { .. })
     }
 
     pub(crate) fn is_returned(&self) -> bool {
@@ -154,26 +154,14 @@ pub(crate) struct Lane {
     pub(crate) tail: u64,
     /// The slots of the open chunk from `fresh` on; the last one has the sequence `tail - 1`.
     open: OpenChunk,
-    pub(crate) records: BTreeMap<u64, Record>,
-    /// Those that came back, except the parked ones.
-    returned: BTreeSet<u64>,
-    parked: BTreeSet<Turn>,
-    pub(crate) in_flight: u32,
-    /// Those of them that wait after a lease, and that nobody works on.
-    waiting: u32,
+    pub(crate) records: Records,
     /// When the first untouched message was sent, or a stamp before it where its page was not at hand.
     pub(crate) fresh_sent_ms: u64,
-    /// The timer that is set for the age of the oldest untouched message.
-    pub(crate) age_timer_ms: Option<u64>,
-    /// The entry of this lane in the queue's table of oldest messages.
-    pub(crate) listed_oldest_ms: Option<u64>,
-    /// What this lane adds to the queue's count of leased messages.
-    pub(crate) counted_leased: u32,
     /// A redrive takes what stands before this place; 0: none does.
     pub(crate) leaves_before: u64,
-    /// When it became ready, or was served last; decides whose turn it is.
+    /// When it became ready, or was served last; decides whose turn it is. Must not change while the lane is listed as ready.
     pub(crate) ticket: u64,
-    pub(crate) ready: Option<ReadyKey>,
+    pub(crate) listing: Listing,
 }
 
 impl Lane {
@@ -190,6 +178,15 @@ impl Lane {
     /// Whether its messages are stored: neither deleted nor given up.
     pub(crate) fn is_stored(&self) -> bool {
         matches!(self.role, Role::Live | Role::Rewound { .. })
+    }
+
+    /// The memory of a message group, without its single records. A queue has few other lanes, and they are not counted.
+    pub(crate) fn memory_bytes(&self) -> u16 {
+        let Some(name) = self.group.as_deref().filter(|_| !self.is_drained()) else { return 0 };
+        let tables = if self.records.is_empty() { 0 } else { RECORD_TABLES_BYTES };
+        let bytes =
+            GROUP_BYTES + name.len().next_multiple_of(16) + self.open.encoded_bytes() * 3 / 2 + tables;
+        bytes.try_into().unwrap_or(u16::MAX)
     }
 
     /// Whether it has something to hand out.
@@ -210,7 +207,7 @@ impl Lane {
     /// [`crate::shard::Counts::oldest_ms`].
     pub(crate) fn oldest_ms(&self) -> Option<u64> {
         let fresh_ms = self.has_fresh().then_some(self.fresh_sent_ms);
-        let record_ms = self.records.first_key_value().map(|(_, record)| record.slot.sent_ms);
+        let record_ms = self.records.first().map(|(_, record)| record.slot.sent_ms);
         [fresh_ms, record_ms].into_iter().flatten().min()
     }
 
@@ -225,27 +222,17 @@ impl Lane {
         (sequence, self.close_chunk())
     }
 
-    /// Hides a message that was just appended, which holds up those behind it.
-    pub(crate) fn delay(&mut self, sequence: u64, slot: Slot, due_ms: u64) {
-        self.records.insert(sequence, Record::new(slot, State::Delayed { due_ms }));
-    }
-
-    /// Appends a hidden message to a lane where none is ever fresh: it needs no place in a chunk. Answers its sequence.
-    pub(crate) fn push_delayed(&mut self, slot: Slot, due_ms: u64) -> u64 {
-        let sequence = self.tail;
+    /// Takes the next sequence of a lane where no message is fresh, for one that has a record and needs no place in a chunk.
+    pub(crate) fn skip_slot(&mut self) -> u64 {
         self.tail += 1;
         self.fresh = self.tail;
-        self.delay(sequence, slot, due_ms);
-        sequence
+        self.tail - 1
     }
 
-    /// Appends a message that waits again to a lane where none is fresh: it needs no place in a chunk. Answers its sequence.
+    /// Appends a message that waits again to a lane where none is fresh. Answers its sequence.
     pub(crate) fn push_returned(&mut self, slot: Slot) -> u64 {
-        let sequence = self.tail;
-        self.tail += 1;
-        self.fresh = self.tail;
-        self.records.insert(sequence, Record::new(slot, State::Returned { behind: 0 }));
-        self.returned.insert(sequence);
+        let sequence = self.skip_slot();
+        self.records.set(sequence, Record::new(slot, State::Returned { behind: 0 }));
         sequence
     }
 
@@ -256,12 +243,7 @@ impl Lane {
 
     /// Most lanes have no record from `fresh` on, and their last record says so without a search.
     fn state_at_fresh(&self) -> Option<State> {
-        let (last, record) = self.records.last_key_value()?;
-        match last.cmp(&self.fresh) {
-            Ordering::Less => None,
-            Ordering::Equal => Some(record.state),
-            Ordering::Greater => self.records.get(&self.fresh).map(|record| record.state),
-        }
+        self.records.may_reach(self.fresh).then(|| self.records.get(self.fresh))?.map(|record| record.state)
     }
 
     /// Closes the open chunk if it is full; answers its number and row.
@@ -335,94 +317,63 @@ impl Lane {
     pub(crate) fn lease_fresh(&mut self, slot: Slot, stamp_ms: u64, until_ms: u64) -> Record {
         let mut record = Record::new(slot, State::Returned { behind: 0 });
         record.lease(stamp_ms, until_ms);
-        self.records.insert(self.fresh, record);
-        self.in_flight += 1;
+        self.records.set(self.fresh, record);
         record
     }
 
     /// Leases a message that came back.
     pub(crate) fn lease_returned(&mut self, sequence: u64, stamp_ms: u64, until_ms: u64) -> Option<Record> {
-        let record = self.records.get_mut(&sequence)?;
-        let before = *record;
+        let mut record = self.records.get(sequence)?;
         record.lease(stamp_ms, until_ms);
-        let leased = *record;
-        self.unlist(sequence, &before);
-        self.in_flight += 1;
-        Some(leased)
+        self.records.set(sequence, record);
+        Some(record)
     }
 
     /// Makes a message ready where it stands, and says whether it keeps its record. A delayed one that `fresh` has not passed is then as
     /// if it was never delayed. With `parks` it waits for all that the lane has now.
     pub(crate) fn give_back(&mut self, sequence: u64, parks: bool) -> bool {
-        let Some(record) = self.records.get_mut(&sequence) else { return false };
+        let Some(record) = self.records.get(sequence) else { return false };
         match record.state {
-            State::Leased { .. } | State::Waiting { .. } => {
-                self.waiting -= u32::from(record.is_waiting());
-                self.in_flight -= 1;
-            }
-            State::Delayed { .. } if sequence < self.fresh => {}
-            State::Delayed { .. } => {
-                self.records.remove(&sequence);
+            State::Delayed { .. } if sequence >= self.fresh => {
+                self.records.remove(sequence);
                 return false;
             }
-            State::Returned { .. } | State::Finished => return true,
+            State::Leased { .. } | State::Waiting { .. } | State::Delayed { .. } => {
+                self.set_state(sequence, State::Returned { behind: if parks { self.tail } else { 0 } });
+            }
+            State::Returned { .. } | State::Finished => {}
         }
-        record.state = State::Returned { behind: if parks { self.tail } else { 0 } };
-        let record = *record;
-        self.list(sequence, &record);
         true
-    }
-
-    /// Puts a message that came back in line.
-    fn list(&mut self, sequence: u64, record: &Record) {
-        match record.turn(sequence) {
-            Some(turn) => self.parked.insert(turn),
-            None => self.returned.insert(sequence),
-        };
-    }
-
-    /// Takes a message out of the line, and says whether it was there.
-    fn unlist(&mut self, sequence: u64, record: &Record) -> bool {
-        match record.turn(sequence) {
-            Some(turn) => self.parked.remove(&turn),
-            None => self.returned.remove(&sequence),
-        }
     }
 
     /// Hides a message that was handed out until another time, also when its lease has ended.
     pub(crate) fn hide(&mut self, sequence: u64, since_ms: u64, until_ms: u64) {
-        let Some(record) = self.records.get_mut(&sequence) else { return };
-        let before = *record;
-        record.state = State::Leased { since_ms, until_ms };
-        self.in_flight += u32::from(self.unlist(sequence, &before));
-        self.waiting -= u32::from(before.is_waiting());
+        self.set_state(sequence, State::Leased { since_ms, until_ms });
     }
 
     /// Lets a message wait whose lease has ended. It still counts as in flight.
     pub(crate) fn let_wait(&mut self, sequence: u64, until_ms: u64) {
-        if let Some(record) = self.records.get_mut(&sequence) {
-            self.waiting += u32::from(!record.is_waiting());
-            record.state = State::Waiting { until_ms };
-        }
+        self.set_state(sequence, State::Waiting { until_ms });
     }
 
-    /// Messages that receivers have now.
-    pub(crate) fn leased(&self) -> u32 {
-        self.in_flight - self.waiting
+    fn set_state(&mut self, sequence: u64, state: State) {
+        if let Some(record) = self.records.get(sequence) {
+            self.records.set(sequence, Record { state, ..record });
+        }
     }
 
     /// How many messages wait in memory after a lease, without the parked ones.
     pub(crate) fn returned(&self) -> usize {
-        self.returned.len()
+        self.records.returned().len()
     }
 
     pub(crate) fn parked(&self) -> usize {
-        self.parked.len()
+        self.records.parked().len()
     }
 
     /// Whether it goes before all other lanes: a rewind brought it back, and it has a message ready that is not parked.
     pub(crate) fn goes_first(&self) -> bool {
-        matches!(self.role, Role::Rewound { .. }) && (self.has_fresh() || !self.returned.is_empty())
+        matches!(self.role, Role::Rewound { .. }) && (self.has_fresh() || !self.records.returned().is_empty())
     }
 
     /// Moves `fresh` over the first message that was never handed out, whose slot is `slot`, and over finished ones. In a
@@ -450,32 +401,23 @@ impl Lane {
     }
 
     fn forget_finished_head(&mut self) -> bool {
-        self.is_head_finished() && self.records.remove(&self.fresh).is_some()
+        self.is_head_finished() && self.records.remove(self.fresh).is_some()
     }
 
     fn step_fresh(&mut self) {
         if self.fresh == self.open_first() {
-            self.open.pop_front();
+            self.open.drop_front();
         }
         self.fresh += 1;
     }
 
     /// Finishes a message that has a record; answers the record. [`Lane::pass_fresh`] must follow where it is at `fresh`.
     pub(crate) fn finish(&mut self, sequence: u64) -> Option<Record> {
-        let Entry::Occupied(mut record) = self.records.entry(sequence) else { return None };
-        let finished = *record.get();
-        self.waiting -= u32::from(finished.is_waiting());
-        match finished.state {
-            State::Leased { .. } | State::Waiting { .. } => self.in_flight -= 1,
-            State::Returned { .. } | State::Delayed { .. } => {}
-            State::Finished => return None,
-        }
         if sequence < self.fresh {
-            record.remove();
-        } else {
-            record.get_mut().state = State::Finished;
+            return self.records.remove(sequence);
         }
-        self.unlist(sequence, &finished);
+        let finished = self.records.get(sequence).filter(|record| record.state != State::Finished)?;
+        self.set_state(sequence, State::Finished);
         Some(finished)
     }
 
@@ -484,8 +426,8 @@ impl Lane {
         if is_fifo {
             return self.strict_head(leased_now);
         }
-        let parked = self.parked.first().filter(|turn| turn.behind <= self.fresh);
-        match self.returned.first().or(parked.map(|turn| &turn.sequence)) {
+        let parked = self.records.parked().first().filter(|turn| turn.behind <= self.fresh);
+        match self.records.returned().first().or(parked.map(|turn| &turn.sequence)) {
             Some(sequence) => Head::Returned(*sequence),
             None if self.has_fresh() => Head::Fresh,
             None => Head::None,
@@ -494,22 +436,22 @@ impl Lane {
 
     /// The first by its sequence of those that can be handed out, whoever's turn it is.
     pub(crate) fn first_ready(&self, is_fifo: bool) -> Head {
-        let Some(parked) = self.parked.iter().map(|turn| turn.sequence).min() else {
+        let Some(parked) = self.records.parked().iter().map(|turn| turn.sequence).min() else {
             return self.head(is_fifo, 0);
         };
-        Head::Returned(self.returned.first().map_or(parked, |first| parked.min(*first)))
+        Head::Returned(self.records.returned().first().map_or(parked, |first| parked.min(*first)))
     }
 
     /// The head of a FIFO lane: nothing behind a message that is out or delayed.
     fn strict_head(&self, leased_now: u32) -> Head {
         let leased_now = if faults::is_active(Fault::GroupUnlocked) { u32::MAX } else { leased_now };
-        match self.returned.first() {
+        match self.records.returned().first() {
             Some(sequence) => {
                 // All before the first that came back are out. It looks at one more than may be.
-                let is_behind = self.records.range(..sequence).nth(leased_now as usize).is_some();
+                let is_behind = self.records.range(0..*sequence).nth(leased_now as usize).is_some();
                 if is_behind { Head::None } else { Head::Returned(*sequence) }
             }
-            None if self.in_flight > leased_now => Head::None,
+            None if self.records.in_flight() > leased_now => Head::None,
             None if self.has_fresh() && !self.is_held_up() => Head::Fresh,
             None => Head::None,
         }
@@ -525,15 +467,15 @@ impl Lane {
     /// Gives up the untouched messages of the open chunk, for the clean-up of a removed queue.
     pub(crate) fn abandon_open(&mut self) -> Vec<Slot> {
         let first = self.open_first();
-        let mut open = std::mem::take(&mut self.open);
+        let open = std::mem::take(&mut self.open);
         self.fresh = self.tail;
-        self.abandon((first..).zip(std::iter::from_fn(|| open.pop_front())).collect())
+        self.abandon((first..).zip(open.slots()).collect())
     }
 
     /// Those of the slots whose messages have no record: records are freed by themselves, unless they are of finished
     /// messages and only waited for `fresh` to pass.
     fn abandon(&mut self, mut slots: Vec<(u64, Slot)>) -> Vec<Slot> {
-        slots.retain(|(sequence, _)| match self.records.get(sequence) {
+        slots.retain(|&(sequence, _)| match self.records.get(sequence) {
             None => true,
             Some(record) => {
                 if record.state == State::Finished {

@@ -14,7 +14,7 @@ pub const RECEIVE_BYTES_MAX: u32 = 1 << 20;
 pub const SHARDS_MAX: u16 = (1 << 9) - 1;
 /// Changes of the members whose stamps the catalogue keeps. They tell a broker that was away from one of another history.
 pub const MEMBER_CHANGES_MAX: usize = 64;
-/// Messages of one shard that are in flight or delayed; about 150 bytes of memory each. They end by themselves. A queue may
+/// Messages of one shard that are in flight; in engine version 1, delayed ones count too. They end by themselves. A queue may
 /// have as many as it leaves free, so that a quiet one finds room beside any number of busy ones.
 pub const HIDDEN_MAX: usize = 1_000_000;
 /// So many more may be in flight. Delays can take days, and those of many queues could leave receives no room.
@@ -35,9 +35,15 @@ pub const OUT_MAX: usize = RECORDS_CROWDED / 2;
 /// Messages of a queue on one shard that have state in memory and are not delayed, at which no more are parked. They may stay parked
 /// as long as a backlog lasts, and must not make the shard crowded.
 pub const PARKED_RECORDS_MAX: usize = OUT_MAX / 2;
-/// Message groups of one shard that hold messages; about 500 bytes of memory each. Shared like [`HIDDEN_MAX`].
+/// Message groups of a standard queue on one shard that get a lane of their own. A lane takes up to 5 KiB with its open chunk.
+pub const OWN_LANES_MAX: usize = 20_000;
+/// Lanes that all further groups of a standard queue share.
+pub const SHARED_LANES: usize = 1_024;
+/// Lanes that a redrive marks at once. Each is a row of the next checkpoint.
+pub const REDRIVE_LANES_MAX: usize = 4_096;
+/// Message groups of one shard that hold messages, in engine version 1. Shared like [`HIDDEN_MAX`].
 pub const LANES_MAX: usize = 250_000;
-/// Deduplication ids of one shard that are inside their window; about 100 bytes of memory each. Shared like [`HIDDEN_MAX`].
+/// Deduplication ids of one shard that are inside their window, in engine version 1. Shared like [`HIDDEN_MAX`].
 pub const DEDUPLICATION_IDS_MAX: usize = 2_000_000;
 /// Deduplication ids of a shard from which on those of messages that follow others are not added: the rest is for clients.
 pub const FOLLOWER_IDS_MAX: usize = DEDUPLICATION_IDS_MAX / 4;

@@ -23,6 +23,8 @@ pub enum Refusal {
     ShardFull,
     /// The queue takes no messages any more: it goes when it is empty.
     QueueClosed,
+    /// The send does not fit into the memory budget. Only admission says so, never applying.
+    MemoryFull,
 }
 
 /// One message that was handed out.

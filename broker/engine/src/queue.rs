@@ -7,6 +7,7 @@ mod delete;
 mod due;
 mod follow;
 mod kept;
+mod lanes;
 mod operate;
 mod receive;
 mod redrive;
@@ -14,11 +15,12 @@ mod remains;
 mod rows;
 mod salvage;
 mod send;
+mod stored_bytes;
 mod tables;
 mod visibility;
 mod work;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use crate::attributes::{DeadLetterPolicy, QueueAttributes, QueueId, QueueKind};
 use crate::catalogue::{Redrive, Rewind};
@@ -27,14 +29,17 @@ use crate::deduplication::Deduplication;
 use crate::faults::{self, Fault};
 use crate::lane::{Head, Lane, ReadyKey};
 use crate::limits::{LANES_TOUCHED_MAX, OUT_MAX, PRIORITY_MAX, RECEIVES_IN_FRONT};
-use crate::message::{DEFAULT_LANE, LaneId, QueueEpoch, Slot};
+use crate::memory::{DELAY_BYTES, RECORD_BYTES, TIMER_BYTES};
+use crate::message::{BodyRef, DEFAULT_LANE, LaneId, QueueEpoch, Slot};
 use crate::outcome::{Effects, Totals};
 use crate::row::Dirty;
 use crate::shard::Sizes;
 use crate::version::EngineVersion;
 
 use attempts::Attempt;
+use lanes::Lanes;
 use redrive::Task;
+pub(crate) use rows::capture_contents;
 pub(crate) use send::Load;
 pub(crate) use tables::relist;
 use work::Work;
@@ -110,22 +115,22 @@ pub(crate) struct Context<'a> {
     pub(crate) steps: usize,
     /// Whether the shard has so much state in memory that nothing may be added which does not end by itself.
     pub(crate) is_crowded: bool,
+    /// The first body that counts toward the stored bytes of its queue; None: none does.
+    pub(crate) counted_from: Option<BodyRef>,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Queue {
     pub(crate) epoch: QueueEpoch,
     pub(crate) attributes: QueueAttributes,
-    /// Boxed, for most queues have one and a tree node has room for eleven.
-    lanes: BTreeMap<LaneId, Box<Lane>>,
-    groups: HashMap<Box<str>, LaneId>,
+    lanes: Lanes,
     next_lane: u64,
     next_ticket: u64,
     /// Whether the shard has the dead-letter queue.
     has_dead_letter_queue: bool,
     /// Lanes that have something to hand out, in the order in which they are served.
     ready: BTreeSet<ReadyKey>,
-    /// When delays and leases end, and when messages that came back are too old.
+    /// When delays and leases end, and when messages that came back are too old. Packed delays have only the earliest of each chunk here.
     timers: BTreeSet<(u64, LaneId, u64)>,
     /// When the oldest untouched message of each lane is too old.
     age_timers: BTreeSet<(u64, LaneId)>,
@@ -151,9 +156,14 @@ pub(crate) struct Queue {
     delayed: u64,
     records: usize,
     holes: usize,
+    stored_bytes: u64,
+    /// The sum of [`Lane::memory_bytes`].
+    group_bytes: usize,
     /// The entry of this queue in the shard's table of what is due next.
     pub(crate) registered_due_ms: Option<u64>,
     pub(crate) totals: Totals,
+    /// What this replica applied while its shard did not count.
+    pub(crate) uncounted: Totals,
     /// How long consumers take, where some are late.
     work: Option<Box<Work>>,
 }
@@ -163,8 +173,7 @@ impl Queue {
         Self {
             epoch,
             attributes,
-            lanes: BTreeMap::from([(DEFAULT_LANE, Box::default())]),
-            groups: HashMap::new(),
+            lanes: Lanes::from_iter([(DEFAULT_LANE, Lane::default())]),
             next_lane: DELAYED_LANE.0 + 1,
             next_ticket: 0,
             has_dead_letter_queue: false,
@@ -186,15 +195,18 @@ impl Queue {
             delayed: 0,
             records: 0,
             holes: 0,
+            stored_bytes: 0,
+            group_bytes: 0,
             registered_due_ms: None,
             totals: Totals::default(),
+            uncounted: Totals::default(),
             work: None,
         }
     }
 
     /// Goes on with what was counted before a purge.
     pub(crate) fn inherit(&mut self, purged: &Self) {
-        (self.totals, self.redrive) = (purged.totals, purged.redrive);
+        (self.totals, self.uncounted, self.redrive) = (purged.totals, purged.uncounted, purged.redrive);
     }
 
     /// Takes rewinds and redrives as done: they were of what was there before.
@@ -237,6 +249,11 @@ impl Queue {
             lanes: self.lanes.len(),
             deduplication_ids: self.deduplication.len(),
             removed_queues: 0,
+            memory_bytes: self.group_bytes
+                + self.delayed as usize * DELAY_BYTES
+                + (self.records - self.delayed as usize) * RECORD_BYTES
+                + self.timers.len() * TIMER_BYTES
+                + self.deduplication.memory_bytes(),
         }
     }
 
@@ -252,9 +269,9 @@ impl Queue {
             (id, Head::Returned(*sequence))
         };
         let lane = self.lanes.get(id)?;
-        let record = if let Head::Returned(sequence) = head { lane.records.get(&sequence) } else { None };
+        let record = if let Head::Returned(sequence) = head { lane.records.get(sequence) } else { None };
         // A lease that has ended makes its lane go first only if the message is not parked then.
-        let is_rewound = self.rewound.contains(id) && record.is_none_or(|record| !self.parks(record));
+        let is_rewound = self.rewound.contains(id) && record.is_none_or(|record| !self.parks(&record));
         let is_first = self.is_fifo() || lane.goes_first() || is_rewound;
         let rank = if is_first { 0 } else { rank_of(*id) };
         let mut ranks = self.ready.iter().map(|(rank, ..)| rank);
@@ -263,7 +280,7 @@ impl Queue {
         Some(Next {
             rank,
             sent_ms: record.map_or(lane.fresh_sent_ms, |record| record.slot.sent_ms),
-            takes_turns: !self.groups.is_empty() || has_equal_lanes || has_failed,
+            takes_turns: self.lanes.groups() > 0 || has_equal_lanes || has_failed,
         })
     }
 
@@ -298,7 +315,7 @@ impl Queue {
     /// rewind brought back.
     fn has_ready_without_group(&self) -> bool {
         let mut others = self.lanes.range(..=DELAYED_LANE).chain(self.lanes.range(LaneId(self.next_lane)..));
-        !self.rewound.is_empty() || others.any(|(_, lane)| lane.ready.is_some())
+        !self.rewound.is_empty() || others.any(|(_, lane)| lane.listing.rank.is_some())
     }
 
     /// Whether a delay or a lease, or the time of a message that came back, has ended and waits to be handled.
@@ -327,7 +344,7 @@ impl Queue {
     /// Whether the message group of a lane has fewer messages out than it may.
     fn may_lease(&self, lane: &Lane) -> bool {
         let limit = self.attributes.group_max_in_flight.filter(|_| lane.group.is_some());
-        limit.is_none_or(|limit| lane.leased() < limit) || faults::is_active(Fault::GroupUnlimited)
+        limit.is_none_or(|limit| lane.records.leased() < limit) || faults::is_active(Fault::GroupUnlimited)
     }
 
     /// Whether others may be handed out because a message is not out any more.
@@ -344,7 +361,8 @@ impl Queue {
     pub(crate) fn next_due_ms(&self) -> Option<u64> {
         let timer = self.timers.first().map(|timer| timer.0);
         let age = self.age_timers.first().map(|timer| timer.0);
-        let redrive = (!self.leaving.is_empty()).then(|| self.redrive.due_ms());
+        let redrive =
+            (!self.leaving.is_empty() || self.redrive.has_unmarked()).then(|| self.redrive.due_ms());
         [timer, age, redrive, self.deduplication.next_due_ms()].into_iter().flatten().min()
     }
 

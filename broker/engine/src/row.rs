@@ -21,12 +21,18 @@ pub enum RowKey {
     Records(QueueEpoch, LaneId, u64),
     /// One deduplication id; lives for the window.
     Deduplication(QueueEpoch, u128),
+    /// A block of deduplication ids, from engine version 2 on; lives for the window of its last id.
+    DeduplicationBlock(QueueEpoch, u64),
     /// A closed chunk, immutable; lives until all its messages were handed out. Not read by a restore.
     Chunk(ChunkKey),
 }
 
 /// First byte of a [`RowKey::Chunk`]. Rows below it are what a restore reads.
 pub const CHUNK_KIND: u8 = 6;
+/// Begins a [`RowKey::DeduplicationBlock`]. No kind is free below [`CHUNK_KIND`], so blocks sort behind the single ids of kind 5, whose
+/// keys are longer.
+const BLOCK_PREFIX: [u8; 5] = [5, 0xff, 0xff, 0xff, 0xff];
+const BLOCK_KEY_BYTES: usize = BLOCK_PREFIX.len() + 16;
 
 impl RowKey {
     /// The same row of a shard, if its queue were so many epochs further.
@@ -36,6 +42,7 @@ impl RowKey {
         | Self::Lane(of, _)
         | Self::Records(of, ..)
         | Self::Deduplication(of, _)
+        | Self::DeduplicationBlock(of, _)
         | Self::Chunk(ChunkKey { queue: of, .. }) = &mut self
         {
             of.epoch = of.epoch.saturating_add(epochs);
@@ -45,29 +52,33 @@ impl RowKey {
 
     /// The key's bytes, to be put behind the prefix of a group.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        fn queue(out: &mut Vec<u8>, kind: u8, queue: &QueueEpoch) {
-            out.push(kind);
+        fn queue(out: &mut Vec<u8>, prefix: &[u8], queue: &QueueEpoch) {
+            out.extend_from_slice(prefix);
             out.extend_from_slice(&queue.queue.0.to_be_bytes());
             out.extend_from_slice(&queue.epoch.to_be_bytes());
         }
         match self {
             Self::Machine => out.push(1),
-            Self::Queue(epoch) => queue(out, 2, epoch),
+            Self::Queue(epoch) => queue(out, &[2], epoch),
             Self::Lane(epoch, lane) => {
-                queue(out, 3, epoch);
+                queue(out, &[3], epoch);
                 out.extend_from_slice(&lane.0.to_be_bytes());
             }
             Self::Records(epoch, lane, number) => {
-                queue(out, 4, epoch);
+                queue(out, &[4], epoch);
                 out.extend_from_slice(&lane.0.to_be_bytes());
                 out.extend_from_slice(&number.to_be_bytes());
             }
             Self::Deduplication(epoch, hash) => {
-                queue(out, 5, epoch);
+                queue(out, &[5], epoch);
                 out.extend_from_slice(&hash.to_be_bytes());
             }
+            Self::DeduplicationBlock(epoch, number) => {
+                queue(out, &BLOCK_PREFIX, epoch);
+                out.extend_from_slice(&number.to_be_bytes());
+            }
             Self::Chunk(key) => {
-                queue(out, CHUNK_KIND, &key.queue);
+                queue(out, &[CHUNK_KIND], &key.queue);
                 out.extend_from_slice(&key.lane.0.to_be_bytes());
                 out.extend_from_slice(&key.number.to_be_bytes());
             }
@@ -82,6 +93,7 @@ impl RowKey {
             Self::Lane(epoch, lane) => (2, epoch.queue, lane.0),
             Self::Records(epoch, lane, number) => (3, epoch.queue, lane.0.wrapping_add(*number)),
             Self::Deduplication(epoch, hash) => (4, epoch.queue, *hash as u64),
+            Self::DeduplicationBlock(epoch, number) => (4, epoch.queue, *number),
             Self::Chunk(key) => (5, key.queue.queue, key.lane.0.wrapping_add(key.number)),
         };
         (kind + 5 * u64::from(queue.0)).wrapping_add(number.wrapping_mul(7)) as usize
@@ -93,7 +105,8 @@ impl RowKey {
     /// When they are none.
     pub fn decode(key: &[u8]) -> Result<Self, DecodeError> {
         let mut from = Reader::new(key, "a row key");
-        let kind = from.u8()?;
+        let is_block = key.len() == BLOCK_KEY_BYTES && key.starts_with(&BLOCK_PREFIX);
+        let kind = from.take(if is_block { BLOCK_PREFIX.len() } else { 1 })?[0];
         if kind == 1 {
             return from.end().map(|()| Self::Machine);
         }
@@ -104,6 +117,7 @@ impl RowKey {
             2 => Self::Queue(queue),
             3 => Self::Lane(queue, LaneId(number()?)),
             4 => Self::Records(queue, LaneId(number()?), number()?),
+            5 if is_block => Self::DeduplicationBlock(queue, number()?),
             5 => Self::Deduplication(queue, u128::from(number()?) << 64 | u128::from(number()?)),
             CHUNK_KIND => Self::Chunk(ChunkKey { queue, lane: LaneId(number()?), number: number()? }),
             _ => return Err(from.error()),

@@ -5,6 +5,7 @@
 //! does the rest with those pages. What else happens to be in memory never changes an outcome.
 
 mod browse;
+mod budget;
 mod follow;
 mod headroom;
 mod queues;
@@ -31,6 +32,7 @@ use crate::row::{Dirty, RowKey};
 use crate::version::EngineVersion;
 
 pub use crate::queue::{Next, RedriveProgress};
+pub use budget::Admission;
 pub use headroom::Headroom;
 pub use stray::Stray;
 pub use view::{Counts, Sizes};
@@ -47,6 +49,8 @@ pub struct Shard {
     engine: EngineVersion,
     stamp_ms: u64,
     hash: u64,
+    /// The first body that counts toward [`Counts::bytes`]. None: counting begins with the next command of engine version 2.
+    counted_from: Option<BodyRef>,
     /// Each dead-letter queue with the queues whose messages it takes. Follows from the attributes.
     sources: BTreeSet<(QueueId, QueueId)>,
     sizes: Sizes,
@@ -121,6 +125,7 @@ impl Shard {
             let aged = self.on_queue(id, &Pages::default(), |queue, context| {
                 queue.end_timers(context);
                 queue.forget_deduplication(context);
+                queue.continue_redrive(context);
                 let lanes = queue.aged_lanes(context.stamp_ms, lanes_left);
                 pages.extend(lanes.iter().flat_map(|lane| queue.lane_pages(*lane)));
                 lanes
@@ -140,6 +145,10 @@ impl Shard {
     /// When a page that was named and is needed is missing, or the bodies are more than an entry has: going on would
     /// make this replica differ from the others.
     pub fn apply(&mut self, command: &Command, first_body: BodyRef, pages: &Pages) -> (Outcome, Effects) {
+        if self.counted_from.is_none() && self.engine.has_memory_budget() {
+            self.counted_from = Some(first_body);
+            self.queues.values_mut().for_each(|queue| queue.reset_stored_bytes(&mut self.dirty));
+        }
         let outcome = match command {
             Command::Catalogue { revision, is_complete, changes } => {
                 self.take_catalogue(*revision, *is_complete, changes);
@@ -258,26 +267,32 @@ impl Shard {
     }
 
     fn refusal_of(&self, queue: &Queue, load: &Load) -> Option<Refusal> {
+        let has_room = self.engine.has_memory_budget() || self.is_within_counts(queue, load);
+        if has_room { queue.refuses(load, &self.engine) } else { Some(Refusal::ShardFull) }
+    }
+
+    /// The limits of engine version 1.
+    fn is_within_counts(&self, queue: &Queue, load: &Load) -> bool {
         let (own, all) = (queue.sizes(), &self.sizes);
         // Dead letters are never refused, so their groups count for the queue that makes them.
         let dead_letters = queue.dead_letter_queue().and_then(|id| self.queues.get(&id));
         let lanes = own.lanes + dead_letters.map_or(0, |queue| queue.sizes().lanes);
-        let has_room = fits(load.delayed as usize, own.hidden, all.hidden, HIDDEN_MAX)
+        fits(load.delayed as usize, own.hidden, all.hidden, HIDDEN_MAX)
             && fits(load.groups, lanes, all.lanes, LANES_MAX)
             && fits(
                 load.deduplication_ids,
                 own.deduplication_ids,
                 all.deduplication_ids,
                 DEDUPLICATION_IDS_MAX,
-            );
-        if has_room { queue.refuses(load) } else { Some(Refusal::ShardFull) }
+            )
     }
 
     /// Whether one more message of a queue may be in flight. Those that are end by themselves; what waits
     /// after that is not counted, or nobody could make room by receiving it. Nor do its delayed ones count as its share.
     fn may_hide(&self, queue: QueueId) -> bool {
         let (_, in_flight, _) = self.queues.get(&queue).map(Queue::counts).unwrap_or_default();
-        fits(1, in_flight as usize, self.sizes.hidden, HIDDEN_MAX + IN_FLIGHT_RESERVE)
+        let budgeted = if self.engine.has_memory_budget() { self.sizes.delayed } else { 0 };
+        fits(1, in_flight as usize, self.sizes.hidden - budgeted, HIDDEN_MAX + IN_FLIGHT_RESERVE)
     }
 
     /// Runs an operation on one queue and brings the tables over all queues in line.
@@ -299,6 +314,7 @@ impl Shard {
             moves: &mut self.prepared.moves,
             steps: self.prepared.steps_left,
             is_crowded: self.sizes.records.saturating_sub(self.sizes.delayed) >= RECORDS_CROWDED,
+            counted_from: self.counted_from,
         };
         let result = operation(queue, &mut context);
         self.prepared.steps_left = context.steps;
@@ -306,6 +322,7 @@ impl Shard {
         if self.is_counting {
             self.totals += queue.totals.since(totals);
         } else {
+            queue.uncounted += queue.totals.since(totals);
             queue.totals = totals;
         }
         let due_ms = queue.next_due_ms();
@@ -337,7 +354,7 @@ impl Shard {
     /// Takes messages that queues gave up into their dead-letter queues. Limits of the target do not hold here: a
     /// message that is refused by both would be lost.
     fn finish_moves(&mut self) {
-        for message in std::mem::take(&mut self.prepared.moves) {
+        for mut message in std::mem::take(&mut self.prepared.moves) {
             let (from, to, body) = (message.source, message.target, message.slot.body);
             // A single one was checked before it was taken out.
             if let Cause::RedriveAll { to_sources_only } = message.cause {
@@ -359,11 +376,28 @@ impl Shard {
                     continue;
                 }
             }
+            message.group = self.shared_lane_for(&message).or(message.group);
             let adopted =
                 self.on_queue(to, &Pages::default(), |queue, context| queue.adopt(&message, context));
             adopted.expect("a queue keeps its messages until the shard knows its dead-letter queue");
             self.prepared.effects.moved.push(Moved { from, to, body });
         }
+    }
+
+    /// The shared lane that a message takes in its target. It keeps its exact group if redrives can bring it to a queue that limits groups.
+    fn shared_lane_for(&self, message: &Move) -> Option<Box<str>> {
+        let name =
+            self.queues.get(&message.target)?.shared_lane_for(message.group.as_deref(), &self.engine)?;
+        let first = if message.cause == Cause::DeadLetter { message.source } else { message.target };
+        let mut upstream = vec![first];
+        while let Some(id) = upstream.pop() {
+            if !self.queues.get(&id).is_none_or(Queue::may_share_lanes) {
+                return None;
+            }
+            // A queue has one dead-letter queue, so a cycle can only lead back to the first.
+            upstream.extend(self.sources_of(id).filter(|source| *source != first));
+        }
+        Some(name)
     }
 }
 

@@ -19,6 +19,9 @@ pub const ENGINE_VERSIONS: RangeInclusive<u32> = 1..=2;
 /// The first version that may be sent [`crate::attributes::AttributesPatch::deduplication_scope`].
 pub const SQS_RULES_SINCE: u32 = 2;
 
+/// The first version whose state is limited by a memory budget, and not by counts.
+pub const MEMORY_BUDGET_SINCE: u32 = 2;
+
 /// The version that rules a state machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EngineVersion {
@@ -52,6 +55,12 @@ impl EngineVersion {
     /// their dead-letter queue, names that differ in case, and a changeable deduplication scope.
     pub(crate) fn has_sqs_rules(&self) -> bool {
         self.number >= SQS_RULES_SINCE
+    }
+
+    /// Whether brokers limit delays, groups and deduplication ids by their memory, so that applying refuses none. With that come blocks
+    /// of ids, tombstones of delays, shared lanes, redrives in batches, and the count of stored bytes.
+    pub(crate) fn has_memory_budget(&self) -> bool {
+        self.number >= MEMORY_BUDGET_SINCE
     }
 
     /// Moves on to a newer version; an older one changes nothing.

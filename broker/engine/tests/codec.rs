@@ -285,6 +285,7 @@ fn row_key() -> impl Strategy<Value = RowKey> {
             1 => RowKey::Queue(queue),
             2 => RowKey::Lane(queue, lane),
             3 => RowKey::Records(queue, lane, number),
+            4 if number % 2 == 0 => RowKey::DeduplicationBlock(queue, lane.0),
             4 => RowKey::Deduplication(queue, u128::from(lane.0) << 64 | u128::from(number)),
             _ => RowKey::Chunk(ChunkKey { queue, lane, number }),
         }

@@ -403,6 +403,7 @@ pub fn row_name(key: &RowKey) -> String {
             format!("records of chunk {number} of lane {} of {}", lane.0, queue(epoch))
         }
         RowKey::Deduplication(epoch, _) => format!("a deduplication id of {}", queue(epoch)),
+        RowKey::DeduplicationBlock(epoch, _) => format!("a block of deduplication ids of {}", queue(epoch)),
         RowKey::Chunk(key) => chunk_name(key),
     }
 }

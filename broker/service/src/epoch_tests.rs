@@ -51,7 +51,7 @@ impl Service {
     }
 
     async fn counts(&self) -> Counts {
-        Counts { oldest_ms: None, ..self.describe_queue("q").await.unwrap().counts }
+        Counts { oldest_ms: None, bytes: 0, ..self.describe_queue("q").await.unwrap().counts }
     }
 }
 

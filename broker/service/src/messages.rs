@@ -233,6 +233,8 @@ fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {
         Refusal::DelayTooLong => {
             ServiceError::DelayTooLong(DelayError::NotBelowRetention(queue.attributes.retention_seconds))
         }
-        Refusal::ShardFull => ServiceError::Busy("a shard holds as much state as it may"),
+        Refusal::ShardFull | Refusal::MemoryFull => {
+            ServiceError::Busy("a shard holds as much state as it may")
+        }
     }
 }

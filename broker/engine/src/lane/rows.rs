@@ -1,7 +1,7 @@
 //! The rows of a lane: one for the lane itself with its open chunk, and one for the records of each chunk's messages.
 
 use super::open::OpenChunk;
-use super::{Lane, Record, Role, State};
+use super::{Lane, Record, Records, Role, State};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
 use crate::limits::{CHUNK_MESSAGES, SEQUENCE_MAX};
@@ -47,6 +47,9 @@ impl Lane {
             .int(self.leaves_before)
             .int(self.ticket);
         self.open.encode(self.open_first(), &mut out);
+        if let Some((due_ms, sequence)) = self.records.watermark() {
+            out.int(due_ms).int(sequence);
+        }
         out.bytes
     }
 
@@ -67,7 +70,11 @@ impl Lane {
         let is_dense = first.checked_add(open.len() as u64) == Some(lane.tail);
         // The open chunk is trimmed up to `fresh`; what is fresh below it lies in whole chunks.
         let fits = lane.fresh == first || lane.fresh < first && first.is_multiple_of(CHUNK_MESSAGES);
-        if lane.tail > SEQUENCE_MAX || !is_dense || !fits {
+        if !from.is_empty() {
+            lane.records = Records::with_watermark((from.int()?, from.int()?));
+        }
+        let is_watermark_ahead = lane.records.watermark().is_some_and(|(_, sequence)| sequence >= lane.tail);
+        if lane.tail > SEQUENCE_MAX || !is_dense || !fits || is_watermark_ahead {
             return Err(from.error());
         }
         from.end()?;
@@ -75,15 +82,20 @@ impl Lane {
         Ok(lane)
     }
 
+    /// The number of the first chunk from `number` on that has records.
+    pub(crate) fn next_records_row(&self, number: u64) -> Option<u64> {
+        let (sequence, _) = self.records.range(number.checked_mul(CHUNK_MESSAGES)?..u64::MAX).next()?;
+        Some(sequence / CHUNK_MESSAGES)
+    }
+
     /// The row of the records of one chunk; None when there are none.
     pub(crate) fn encode_records(&self, number: u64) -> Option<Vec<u8>> {
-        let first = number.checked_mul(CHUNK_MESSAGES)?;
-        let mut records = self.records.range(first..first.saturating_add(CHUNK_MESSAGES)).peekable();
+        let mut records = self.records.row(number).peekable();
         records.peek()?;
         let mut out = Writer::with_format(RECORDS_FORMAT);
         let mut base = Slot::ZERO;
         for (sequence, record) in records {
-            out.int(*sequence);
+            out.int(sequence);
             record.slot.encode(&base, &mut out);
             base = record.slot;
             match record.state {
@@ -103,6 +115,23 @@ impl Lane {
 
     /// Reads the row of the records of one chunk into this lane.
     pub(crate) fn restore_records(&mut self, number: u64, row: &[u8]) -> Result<(), DecodeError> {
+        let mut records = Vec::new();
+        // A repair keeps the records before the corruption.
+        let decoded = self.decode_records(number, row, &mut records);
+        if self.records.restore(number, records.into_iter()) {
+            decoded
+        } else {
+            Err(DecodeError { what: "a records row" })
+        }
+    }
+
+    /// Appends the records of a row to `records`, up to the first that is corrupt or does not fit this lane.
+    pub(super) fn decode_records(
+        &self,
+        number: u64,
+        row: &[u8],
+        records: &mut Vec<(u64, Record)>,
+    ) -> Result<(), DecodeError> {
         let mut from = Reader::with_format(row, RECORDS_FORMAT, "a records row")?;
         let mut base = Slot::ZERO;
         while !from.is_empty() {
@@ -129,17 +158,10 @@ impl Lane {
                 State::Finished => sequence >= self.fresh,
                 State::Delayed { .. } => true,
             };
-            if !is_in_place || !is_possible || self.records.insert(sequence, record).is_some() {
+            if !is_in_place || !is_possible {
                 return Err(from.error());
             }
-            match state {
-                State::Returned { .. } => self.list(sequence, &record),
-                State::Leased { .. } | State::Waiting { .. } => {
-                    self.in_flight += 1;
-                    self.waiting += u32::from(record.is_waiting());
-                }
-                State::Delayed { .. } | State::Finished => {}
-            }
+            records.push((sequence, record));
         }
         Ok(())
     }

@@ -34,6 +34,6 @@ impl Lane {
 
     /// Finishes an untouched message above `fresh`, whose slot is `slot`: a record remembers it until `fresh` passes.
     pub(crate) fn finish_untouched(&mut self, sequence: u64, slot: Slot) {
-        self.records.insert(sequence, Record::new(slot, State::Finished));
+        self.records.set(sequence, Record::new(slot, State::Finished));
     }
 }

@@ -63,7 +63,7 @@ impl Queue {
     /// Whether all messages of an attempt are out as it left them.
     fn holds(&self, attempt: &Attempt, stamp_ms: u64) -> bool {
         let is_out = |(lane, sequence, generation): &(LaneId, u64, u32)| {
-            let record = self.lanes.get(lane).and_then(|lane| lane.records.get(sequence));
+            let record = self.lanes.get(lane).and_then(|lane| lane.records.get(*sequence));
             record.is_some_and(|record| {
                 let is_latest = record.generation == *generation;
                 is_latest
@@ -88,7 +88,7 @@ impl Queue {
         let old_until_ms = attempt.until_ms;
         let mut deliveries = Vec::with_capacity(attempt.messages.len());
         for (id, sequence, _) in &attempt.messages {
-            let record = *self.lanes.get(id)?.records.get(sequence)?;
+            let record = self.lanes.get(id)?.records.get(*sequence)?;
             deliveries.push(delivery(self.epoch, *id, *sequence, &record, until_ms));
         }
         let bytes: u32 = deliveries.iter().map(|delivery| delivery.bytes).sum();

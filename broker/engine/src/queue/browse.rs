@@ -8,6 +8,7 @@ use crate::chunk::{ChunkKey, Pages};
 use crate::lane::{Lane, Record, Role, State};
 use crate::limits::CHUNK_MESSAGES;
 use crate::message::{DEFAULT_LANE, DeliveryId, LaneId, Slot};
+use crate::shared_lanes;
 
 /// A step of a walk under way.
 struct Walk<'a> {
@@ -26,8 +27,12 @@ struct Here<'a> {
 }
 
 impl Queue {
+    pub(crate) fn lane_end(&self, id: LaneId) -> Option<u64> {
+        self.lanes.get(&id).map(|lane| lane.tail)
+    }
+
     pub(crate) fn lane_of_group(&self, group: &str) -> Option<LaneId> {
-        self.groups.get(group).copied()
+        self.lanes.of_group(group)
     }
 
     /// See [`crate::shard::Shard::browse`].
@@ -62,7 +67,7 @@ impl Queue {
     fn may_hold(&self, id: LaneId, lane: &Lane, visited: Visited) -> bool {
         lane.is_stored()
             && (visited.ready
-                || visited.in_flight && lane.in_flight > 0
+                || visited.in_flight && lane.records.in_flight() > 0
                 || visited.delayed && (self.is_fifo() || !matches!(id, DEFAULT_LANE | AGAIN_LANE)))
             || visited.deleted && matches!(lane.role, Role::Kept { .. })
     }
@@ -72,7 +77,7 @@ impl Queue {
         let Some(lane) = self.lanes.get(&chunk.lane) else { return Vec::new() };
         let sequences = lane.fresh.max(chunk.number * CHUNK_MESSAGES)..(chunk.number + 1) * CHUNK_MESSAGES;
         let waits =
-            |sequence: &u64| lane.records.get(sequence).is_none_or(|record| record.state != State::Finished);
+            |sequence: &u64| lane.records.get(*sequence).is_none_or(|record| record.state != State::Finished);
         sequences.filter(waits).collect()
     }
 }
@@ -117,8 +122,8 @@ impl Walk<'_> {
             return ControlFlow::Continue(());
         }
         for (sequence, record) in here.lane.records.range(first..end) {
-            self.look(Place { lane: here.id, sequence: *sequence })?;
-            self.record(here, *sequence, record);
+            self.look(Place { lane: here.id, sequence })?;
+            self.record(here, sequence, record);
         }
         ControlFlow::Continue(())
     }
@@ -127,7 +132,7 @@ impl Walk<'_> {
     fn slots(&mut self, here: Here<'_>, slots: impl Iterator<Item = (u64, Option<Slot>)>) -> ControlFlow<()> {
         for (sequence, slot) in slots {
             self.look(Place { lane: here.id, sequence })?;
-            match (here.lane.records.get(&sequence), slot) {
+            match (here.lane.records.get(sequence), slot) {
                 (Some(record), _) => self.record(here, sequence, record),
                 (None, Some(slot)) => {
                     self.visit(here, sequence, Record::new(slot, State::Returned { behind: 0 }))
@@ -138,7 +143,7 @@ impl Walk<'_> {
         ControlFlow::Continue(())
     }
 
-    fn record(&mut self, here: Here<'_>, sequence: u64, record: &Record) {
+    fn record(&mut self, here: Here<'_>, sequence: u64, record: Record) {
         let is_visited = match record.state {
             State::Returned { .. } => self.visited.ready,
             State::Leased { .. } | State::Waiting { .. } => self.visited.in_flight,
@@ -146,7 +151,7 @@ impl Walk<'_> {
             State::Finished => false,
         };
         if is_visited {
-            self.visit(here, sequence, *record);
+            self.visit(here, sequence, record);
         }
     }
 
@@ -165,7 +170,7 @@ impl Walk<'_> {
             id: DeliveryId { queue, lane: here.id, sequence, generation: record.generation },
             slot: record.slot,
             state,
-            group: here.lane.group.clone(),
+            group: here.lane.group.clone().filter(|name| !shared_lanes::is_shared(name)),
         };
         if (self.accept)(&view) {
             self.out.found.push(view);

@@ -4,10 +4,8 @@ use super::{Context, Queue};
 use crate::command::StaleHandle;
 use crate::faults::{self, Fault};
 use crate::lane::{Record, State};
-use crate::limits::CHUNK_MESSAGES;
 use crate::message::{DeliveryId, LaneId};
 use crate::outcome::Deleted;
-use crate::row::RowKey;
 
 impl Queue {
     /// Finishes the message of a delivery.
@@ -43,7 +41,7 @@ impl Queue {
         if stale == StaleHandle::Refuse || self.is_fifo() || !context.engine.has_sqs_rules() {
             return *id;
         }
-        match self.lanes.get(&id.lane).and_then(|lane| lane.records.get(&id.sequence)) {
+        match self.lanes.get(&id.lane).and_then(|lane| lane.records.get(id.sequence)) {
             Some(record) if (1..record.generation).contains(&id.generation) => {
                 DeliveryId { generation: record.generation, ..*id }
             }
@@ -64,7 +62,7 @@ impl Queue {
         let Some(lane) = self.lanes.get(&id.lane) else {
             return Err(if self.is_lane(id.lane) { Deleted::Gone } else { Deleted::Unknown });
         };
-        let Some(record) = lane.records.get(&id.sequence).copied() else {
+        let Some(record) = lane.records.get(id.sequence) else {
             return Err(if id.sequence < lane.fresh { Deleted::Gone } else { Deleted::Unknown });
         };
         if id.generation == 0 || id.generation > record.generation {
@@ -97,10 +95,7 @@ impl Queue {
             State::Delayed { .. } => self.delayed -= 1,
             State::Returned { .. } | State::Finished => {}
         }
-        if let Some(due_ms) = self.timer_ms(&record, role) {
-            self.timers.remove(&(due_ms, id, sequence));
-        }
-        context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
+        self.end_state(id, sequence, &record, role, context);
         if is_head {
             self.pass_fresh(id, &record.slot, context);
         }

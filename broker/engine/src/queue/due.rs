@@ -17,8 +17,13 @@ impl Queue {
             && due_ms <= context.stamp_ms + margin_ms
         {
             context.steps -= 1;
+            if context.engine.has_memory_budget()
+                && let Some(lane) = self.lanes.get_mut(&id)
+            {
+                lane.records.retire_delay(sequence);
+            }
             let lane = &self.lanes[&id];
-            let record = lane.records[&sequence];
+            let record = lane.records.get(sequence).expect("a timer belongs to a record");
             if !self.ages().is_too_old(&record.slot, lane.role, context.stamp_ms) {
                 self.end_lease(id, sequence, context);
             } else if self.is_fifo() && self.moves_by_age() && !record.is_returned() {
@@ -37,7 +42,7 @@ impl Queue {
     /// receive would move it to the dead-letter queue. The lane has to be settled afterwards.
     pub(super) fn end_lease(&mut self, id: LaneId, sequence: u64, context: &mut Context<'_>) {
         let Some(lane) = self.lanes.get(&id) else { return };
-        let (role, Some(record)) = (lane.role, lane.records.get(&sequence).copied()) else { return };
+        let (role, Some(record)) = (lane.role, lane.records.get(sequence)) else { return };
         let backoff = self.attributes.retry_backoff.filter(|_| !faults::is_active(Fault::BackoffIgnored));
         match (backoff, record.state) {
             (Some(backoff), State::Leased { until_ms, .. }) if !self.is_received_too_often(&record.slot) => {
@@ -68,12 +73,15 @@ impl Queue {
     /// Lets no message wait longer for its retry than if its lease ended now. The tables have to be rebuilt afterwards.
     pub(super) fn shorten_waits(&mut self, context: &mut Context<'_>) {
         let backoff = self.attributes.retry_backoff;
-        for (id, lane) in &mut self.lanes {
-            for (sequence, record) in &mut lane.records {
-                let State::Waiting { until_ms } = &mut record.state else { continue };
+        for (id, lane) in self.lanes.iter_mut() {
+            let shortened = |(sequence, record): (u64, &Record)| {
+                let State::Waiting { until_ms } = record.state else { return None };
                 let wait_ms = backoff.map_or(0, |backoff| backoff.after(record.slot.receive_count));
-                *until_ms = context.stamp_ms.saturating_add(wait_ms).min(*until_ms);
-                context.dirty.mark(RowKey::Records(self.epoch, *id, sequence / CHUNK_MESSAGES));
+                Some((sequence, context.stamp_ms.saturating_add(wait_ms).min(until_ms)))
+            };
+            for (sequence, until_ms) in Vec::from_iter(lane.records.unpacked().filter_map(shortened)) {
+                lane.let_wait(sequence, until_ms);
+                context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
             }
         }
     }
@@ -88,7 +96,7 @@ impl Queue {
     /// One that has failed often is parked: it keeps its place too, but its turn comes last.
     pub(super) fn make_ready(&mut self, id: LaneId, sequence: u64, context: &mut Context<'_>) {
         let (is_fifo, moves_by_age) = (self.is_fifo(), self.moves_by_age());
-        let Some(record) = self.lanes.get(&id).and_then(|lane| lane.records.get(&sequence)).copied() else {
+        let Some(record) = self.lanes.get(&id).and_then(|lane| lane.records.get(sequence)) else {
             return;
         };
         let parks = self.parks(&record);
@@ -125,9 +133,7 @@ impl Queue {
             return self.put_behind(id, if is_plain { AGAIN_LANE } else { id }, record.slot, context);
         }
         let has_record = lane.give_back(sequence, parks);
-        if let Some(due_ms) = self.timer_ms(&record, role) {
-            self.timers.remove(&(due_ms, id, sequence));
-        }
+        self.end_state(id, sequence, &record, role, context);
         if is_leased {
             self.in_flight -= 1;
         } else {
@@ -137,6 +143,27 @@ impl Queue {
             self.timers.insert((self.ages().due_ms(record.slot.sent_ms, role), id, sequence));
         } else {
             self.records -= 1;
+        }
+    }
+
+    /// Removes the timer of a record that was just replaced or removed, and marks its row if that has changed.
+    pub(super) fn end_state(
+        &mut self,
+        id: LaneId,
+        sequence: u64,
+        old: &Record,
+        role: Role,
+        context: &mut Context<'_>,
+    ) {
+        if let Some(due_ms) = self.timer_ms(old, role) {
+            self.timers.remove(&(due_ms, id, sequence));
+        }
+        if matches!(old.state, State::Delayed { .. }) {
+            let records = &self.lanes[&id].records;
+            self.timers.extend(records.delay_timer(sequence).map(|(due_ms, next)| (due_ms, id, next)));
+            if records.is_tombstone(sequence) {
+                return;
+            }
         }
         context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
     }
@@ -162,7 +189,7 @@ impl Queue {
     /// Puts a message behind all others of a lane as one that came back, with a timer for its age. Behind untouched ones it
     /// has to be as they are.
     fn append_returned(&mut self, id: LaneId, slot: Slot, context: &mut Context<'_>) {
-        let lane = self.lanes.entry(id).or_default();
+        let lane = self.lanes.get_or_create(id);
         if lane.has_fresh() {
             self.append(id, slot, context);
             return;
@@ -182,8 +209,7 @@ impl Queue {
 
     /// Forgets deduplication ids outside their window, as far as the steps go.
     pub(crate) fn forget_deduplication(&mut self, context: &mut Context<'_>) {
-        context.steps -=
-            self.deduplication.forget(context.stamp_ms, context.steps, self.epoch, context.dirty);
+        self.deduplication.forget(context.stamp_ms, self.epoch, context);
     }
 
     /// Lanes at whose head something may have to go by now, by a redrive or by its age.
@@ -224,7 +250,7 @@ impl Queue {
         match role {
             Role::Kept { .. } | Role::Dropped => {
                 self.rewindable -= u64::from(role != Role::Dropped);
-                context.effects.dead_bodies.push(slot.body);
+                self.free_body(slot, context);
             }
             Role::Rewound { .. } if role.puts_back(slot) => {
                 self.stored -= 1;
@@ -243,7 +269,7 @@ impl Queue {
         if is_retained && self.moves_by_age() {
             self.dead_letter(id, slot, DeadLetterReason::TimeToLive, context);
         } else {
-            context.effects.dead_bodies.push(slot.body);
+            self.free_body(&slot, context);
             self.totals.expired += 1;
         }
     }
@@ -272,6 +298,7 @@ impl Queue {
             Some(DeadLetter { source: told, reason, moved_ms: context.stamp_ms, earlier_receives });
         let sent_ms = if self.is_fifo() { context.stamp_ms } else { slot.sent_ms };
         let slot = Slot { dead_letter, sent_ms, ..slot };
+        self.count_out(&slot, context);
         context.moves.push(Move {
             source,
             target: policy.queue,

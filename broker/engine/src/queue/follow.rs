@@ -36,7 +36,7 @@ impl Queue {
         let outcome = self.send(std::slice::from_ref(message), body, context);
         if let (Outcome::Sent(sent), Some(id)) = (&outcome, id) {
             sent.iter().for_each(|body| {
-                self.deduplication.insert(id, *body, context.stamp_ms, self.epoch, context.dirty);
+                self.deduplication.insert(id, *body, self.epoch, context);
             });
         }
         outcome

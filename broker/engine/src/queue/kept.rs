@@ -23,7 +23,7 @@ impl Queue {
     /// Keeps a deleted message if rewinding reaches it; else nothing needs its body any more.
     pub(super) fn let_go(&mut self, slot: Slot, context: &mut Context<'_>) {
         if !self.ages().is_in_reach(&slot, context.stamp_ms) {
-            context.effects.dead_bodies.push(slot.body);
+            self.free_body(&slot, context);
             return;
         }
         let id = self.segment_for(slot.sent_ms, context);
@@ -62,7 +62,7 @@ impl Queue {
         }
         let id = LaneId(self.next_lane);
         self.next_lane += 1;
-        self.lanes.insert(id, Box::new(Lane::segment(sent_ms)));
+        self.lanes.insert(id, Lane::segment(sent_ms));
         self.segments.insert(sent_ms, id);
         context.dirty.mark(RowKey::Queue(self.epoch));
         id

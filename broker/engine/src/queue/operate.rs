@@ -24,8 +24,7 @@ impl Queue {
         if message.sequence == lane.fresh {
             return self.lane_pages(message.lane).collect();
         }
-        let number =
-            lane.chunk_of(message.sequence).filter(|_| !lane.records.contains_key(&message.sequence));
+        let number = lane.chunk_of(message.sequence).filter(|_| !lane.records.contains(message.sequence));
         number.map(|number| ChunkKey { queue: self.epoch, lane: message.lane, number }).into_iter().collect()
     }
 
@@ -50,7 +49,7 @@ impl Queue {
     /// The slot of a message that a receive may find.
     pub(crate) fn ready_slot(&self, message: &DeliveryId, pages: &NamedPages<'_>) -> Result<Slot, Handled> {
         let lane = self.stored_lane(message).ok_or(Handled::Missing)?;
-        match lane.records.get(&message.sequence) {
+        match lane.records.get(message.sequence) {
             Some(record) => match record.state {
                 State::Returned { .. } => Ok(record.slot),
                 State::Finished => Err(Handled::Missing),
@@ -102,7 +101,7 @@ impl Queue {
         const MISSING: Outcome = Outcome::Handled(Handled::Missing);
         let (id, sequence) = (message.lane, message.sequence);
         let lane = self.stored_lane(message).ok_or(MISSING)?;
-        match lane.records.get(&sequence) {
+        match lane.records.get(sequence) {
             Some(record) if record.state == State::Finished => Err(MISSING),
             Some(_) if faults::is_active(Fault::RemovedComesBack) => Err(Outcome::Handled(Handled::Done)),
             Some(record) => {
@@ -140,7 +139,7 @@ impl Queue {
     pub(crate) fn return_early(&mut self, message: &DeliveryId, context: &mut Context<'_>) -> Handled {
         let (id, sequence) = (message.lane, message.sequence);
         let Some(lane) = self.stored_lane(message) else { return Handled::Missing };
-        let Some(record) = lane.records.get(&sequence).copied() else {
+        let Some(record) = lane.records.get(sequence) else {
             let is_untouched = (lane.fresh..lane.tail).contains(&sequence);
             return if is_untouched { Handled::Unsuited } else { Handled::Missing };
         };

@@ -123,6 +123,12 @@ impl Queue {
         match lane.head(is_fifo, leased_now) {
             Head::None => Taken::Nothing,
             Head::Returned(sequence) => self.take_returned(id, sequence, answer, context),
+            // A FIFO message stays in memory after its lease, so failing consumers would pile up a whole batch for each group.
+            Head::Fresh
+                if is_fifo && leased_now > 0 && context.is_crowded && context.engine.has_memory_budget() =>
+            {
+                Taken::Nothing
+            }
             Head::Fresh => match lane.fresh_slot(self.epoch, id, &context.pages) {
                 Some(slot) => {
                     let role = lane.role;
@@ -141,7 +147,8 @@ impl Queue {
         context: &mut Context<'_>,
     ) -> Taken {
         let lane = &self.lanes[&id];
-        let (record, role) = (lane.records[&sequence], lane.role);
+        let (record, role) =
+            (lane.records.get(sequence).expect("a returned message has a record"), lane.role);
         let is_too_old = self.ages().is_too_old(&record.slot, role, context.stamp_ms);
         if is_too_old || self.is_received_too_often(&record.slot) {
             if context.steps == 0 {

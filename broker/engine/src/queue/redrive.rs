@@ -2,12 +2,17 @@
 //!
 //! Each lane remembers up to which place its messages have to go. They go from its head, as those that grow too old do. What
 //! cannot go, for nobody knows its source or that takes no messages, is put behind all others, and so is not met again.
+//!
+//! From engine version 2 on, very many lanes are marked in batches, so that no command rewrites them all. A lane then gives what it holds
+//! when its batch begins.
 
 use super::{Cause, Context, Move, Queue, priority_of};
 use crate::attributes::QueueId;
 use crate::catalogue::Redrive;
 use crate::codec::{DecodeError, Reader, Writer};
+use crate::faults::scaled;
 use crate::lane::{Head, Lane};
+use crate::limits::REDRIVE_LANES_MAX;
 use crate::message::{LaneId, Slot};
 use crate::row::RowKey;
 
@@ -82,6 +87,8 @@ pub(super) struct Task {
     open_us: u64,
     /// Lanes that have messages to give. Follows from the lanes.
     pub(super) lanes: usize,
+    /// Start and end of the numbers of the lanes that wait for a later batch.
+    pub(super) unmarked: (u64, u64),
 }
 
 impl Task {
@@ -101,7 +108,19 @@ impl Task {
 
     /// The one of this number, with nothing left to do. If it is this one, its counts stay.
     pub(super) fn passed(self, number: u64) -> Self {
-        if number == self.number { Self { lanes: 0, ..self } } else { Self { number, ..Self::default() } }
+        if number == self.number {
+            Self { lanes: 0, unmarked: (0, 0), ..self }
+        } else {
+            Self { number, ..Self::default() }
+        }
+    }
+
+    pub(super) fn has_unmarked(&self) -> bool {
+        self.unmarked.0 < self.unmarked.1
+    }
+
+    fn is_running(&self) -> bool {
+        self.lanes > 0 || self.has_unmarked()
     }
 
     /// When the next messages go.
@@ -145,21 +164,21 @@ impl Task {
             kept: from.int()?,
             pause_us: from.int()?,
             open_us: from.int()?,
-            lanes: 0,
+            ..Self::default()
         })
     }
 }
 
 impl Queue {
     pub(crate) fn redrive_progress(&self) -> RedriveProgress {
-        let Task { number, total, moved, kept, lanes, .. } = self.redrive;
-        RedriveProgress { number, total, moved, kept, is_running: lanes > 0, shards: 1 }
+        let Task { number, total, moved, kept, .. } = self.redrive;
+        RedriveProgress { number, total, moved, kept, is_running: self.redrive.is_running(), shards: 1 }
     }
 
     /// Begins a redrive that was not begun yet, or stops it.
     pub(crate) fn take_redrive(&mut self, order: &Redrive, context: &mut Context<'_>) {
         let is_new = order.number > self.redrive.number;
-        let ends_it = order.is_stopped && self.redrive.lanes > 0;
+        let ends_it = order.is_stopped && self.redrive.is_running();
         if !is_new && !ends_it {
             return;
         }
@@ -167,17 +186,45 @@ impl Queue {
             let total = if order.is_stopped { 0 } else { self.stored - self.in_flight - self.delayed };
             self.redrive = Task { total, ..self.redrive.followed_by(order, context.stamp_ms) };
         }
-        for id in Vec::from_iter(self.lanes.keys().copied()) {
-            if let Some(lane) = self.lanes.get_mut(&id) {
-                let was_leaving = lane.leaves_before > 0;
-                let has_some = lane.is_stored() && (lane.has_fresh() || lane.returned() + lane.parked() > 0);
-                lane.leaves_before = if has_some && !order.is_stopped { lane.tail } else { 0 };
-                let is_leaving = lane.leaves_before > 0;
-                self.redrive.lanes = self.redrive.lanes + usize::from(is_leaving) - usize::from(was_leaving);
-                if was_leaving || is_leaving {
-                    self.settle(id, context);
-                }
-            }
+        let is_batched = context.engine.has_memory_budget() && !order.is_stopped;
+        let (first, end) = if is_batched { self.after_batch(0, self.next_lane) } else { (0, 0) };
+        self.redrive.unmarked = (first, end);
+        let leaves = |id: LaneId| !order.is_stopped && !(first..end).contains(&id.0);
+        let changed = self.lanes.iter().filter(|(id, lane)| leaves(**id) || lane.leaves_before > 0);
+        for id in Vec::from_iter(changed.map(|(id, _)| *id)) {
+            self.mark_lane(id, leaves(id), context);
+        }
+    }
+
+    /// Marks the next batch of lanes, if the earlier ones have nothing to give now.
+    pub(crate) fn continue_redrive(&mut self, context: &mut Context<'_>) {
+        if !self.redrive.has_unmarked() || !self.leaving.is_empty() {
+            return;
+        }
+        let (first, end) = self.redrive.unmarked;
+        self.redrive.unmarked = self.after_batch(first, end);
+        let batch = self.lanes.range(LaneId(first)..LaneId(end)).take(batch_lanes());
+        for id in Vec::from_iter(batch.map(|(id, _)| *id)) {
+            self.mark_lane(id, true, context);
+        }
+        context.dirty.mark(RowKey::Queue(self.epoch));
+    }
+
+    /// What is left of a range of lane numbers after one batch.
+    fn after_batch(&self, first: u64, end: u64) -> (u64, u64) {
+        self.lanes.range(LaneId(first)..LaneId(end)).nth(batch_lanes()).map_or((0, 0), |(id, _)| (id.0, end))
+    }
+
+    /// Says whether the messages that a lane has now are to leave.
+    fn mark_lane(&mut self, id: LaneId, leaves: bool, context: &mut Context<'_>) {
+        let Some(lane) = self.lanes.get_mut(&id) else { return };
+        let was_leaving = lane.leaves_before > 0;
+        let has_some = lane.is_stored() && (lane.has_fresh() || lane.returned() + lane.parked() > 0);
+        lane.leaves_before = if has_some && leaves { lane.tail } else { 0 };
+        let is_leaving = lane.leaves_before > 0;
+        self.redrive.lanes = self.redrive.lanes + usize::from(is_leaving) - usize::from(was_leaving);
+        if was_leaving || is_leaving {
+            self.settle(id, context);
         }
     }
 
@@ -239,6 +286,7 @@ impl Queue {
         let (source, priority) = (self.epoch.queue, priority_of(id));
         // One without a target must not pass those before it that their target refuses.
         let target = self.redrive_target(&slot, target).unwrap_or(source);
+        self.count_out(&slot, context);
         context.moves.push(Move { source, target, group, priority, slot, cause });
     }
 
@@ -259,6 +307,7 @@ impl Queue {
         context: &mut Context<'_>,
     ) {
         let id = self.lane_of(group, priority, context);
+        self.count_in(&slot, context);
         self.append(id, slot, context);
         self.settle(id, context);
         self.redrive.kept += 1;
@@ -286,13 +335,17 @@ impl Queue {
     }
 }
 
+fn batch_lanes() -> usize {
+    scaled(REDRIVE_LANES_MAX, 2)
+}
+
 impl Lane {
     /// The next message that has to leave: the first in its lane. None also when its page is not at hand, or
     /// others of its group are out.
     fn leaving_head(&self, is_fifo: bool, fresh: impl Fn(&Self) -> Option<Slot>) -> Option<(u64, Slot)> {
         match self.first_ready(is_fifo) {
             Head::Returned(sequence) if sequence < self.leaves_before => {
-                Some((sequence, self.records.get(&sequence)?.slot))
+                Some((sequence, self.records.get(sequence)?.slot))
             }
             Head::Fresh if self.fresh < self.leaves_before => Some((self.fresh, fresh(self)?)),
             Head::None | Head::Returned(_) | Head::Fresh => None,
@@ -302,7 +355,7 @@ impl Lane {
     /// Whether nothing has to leave any more. What is out now stays.
     fn has_given_all(&self, is_fifo: bool) -> bool {
         match self.first_ready(is_fifo) {
-            Head::None => !is_fifo || self.in_flight == 0 && !self.is_held_up(),
+            Head::None => !is_fifo || self.records.in_flight() == 0 && !self.is_held_up(),
             Head::Returned(sequence) => sequence >= self.leaves_before,
             Head::Fresh => self.fresh >= self.leaves_before,
         }

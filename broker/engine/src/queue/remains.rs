@@ -9,7 +9,7 @@ use crate::row::RowKey;
 impl Queue {
     /// The chunk page that the next step needs.
     pub(crate) fn remains_page(&self) -> Option<ChunkKey> {
-        let (id, lane) = self.lanes.first_key_value()?;
+        let (id, lane) = self.lanes.iter().next()?;
         lane.fresh_chunk().map(|number| ChunkKey { queue: self.epoch, lane: *id, number })
     }
 
@@ -17,12 +17,10 @@ impl Queue {
     /// whether more is left. Without the page that it needs it does nothing.
     pub(crate) fn clean_up(&mut self, context: &mut Context<'_>) -> bool {
         let page = self.remains_page();
-        let Some(mut entry) = self.lanes.first_entry() else {
-            self.deduplication.forget(u64::MAX, context.steps, self.epoch, context.dirty);
+        let Some((id, lane)) = self.lanes.iter_mut().next() else {
+            self.deduplication.forget(u64::MAX, self.epoch, context);
             return self.deduplication.len() > 0;
         };
-        let id = *entry.key();
-        let lane = entry.get_mut();
         context.dirty.mark(RowKey::Lane(self.epoch, id));
         if let Some(key) = page {
             let Some(chunk) = context.pages.get(&key) else { return true };
@@ -36,8 +34,9 @@ impl Queue {
         let freed = lane.abandon_open();
         context.effects.dead_bodies.extend(freed.iter().map(|slot| slot.body));
         while context.steps > 0
-            && let Some((sequence, record)) = lane.records.pop_first()
+            && let Some((sequence, record)) = lane.records.first()
         {
+            lane.records.remove(sequence);
             context.steps -= 1;
             context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
             if record.state != State::Finished {
@@ -45,7 +44,7 @@ impl Queue {
             }
         }
         if lane.records.is_empty() {
-            entry.remove();
+            self.lanes.remove(&id);
         }
         true
     }

@@ -1,22 +1,29 @@
 //! The rows of a queue: its attributes and counters, its lanes, records and deduplication ids.
 
-use super::Queue;
+use std::sync::Arc;
+
 use super::attempts::Attempt;
 use super::redrive::Task;
+use super::{Lanes, Queue};
 use crate::attributes::QueueAttributes;
 use crate::chunk::ChunkKey;
 use crate::codec::{DecodeError, Reader, Writer};
-use crate::deduplication::Ids;
 use crate::lane::Lane;
-use crate::limits::{ATTEMPTS_MAX, CHUNK_MESSAGES};
+use crate::limits::ATTEMPTS_MAX;
 use crate::message::{LaneId, QueueEpoch};
 use crate::row::RowKey;
 
 const FORMAT: u8 = 2;
+/// Begins with the stored bytes and the lanes that a redrive has yet to mark. Engine version 1 has neither, so it never writes this.
+const EXTENDED_FORMAT: u8 = 3;
 
 impl Queue {
     pub(crate) fn encode(&self, is_removed: bool) -> Vec<u8> {
-        let mut out = Writer::with_format(FORMAT);
+        let mut out = Writer::default();
+        match (self.stored_bytes, self.redrive.unmarked) {
+            (0, (0, 0)) => out.u8(FORMAT),
+            (bytes, (first, end)) => out.u8(EXTENDED_FORMAT).int(bytes).int(first).int(end),
+        };
         out.flag(is_removed).int(self.next_lane).int(self.next_ticket).int(self.rewinds_done);
         self.redrive.encode(&mut out);
         self.attributes.encode(&mut out);
@@ -30,30 +37,34 @@ impl Queue {
     /// Reads a queue row; answers whether the queue is removed and only waits for its clean-up. Its lanes come from rows
     /// of their own.
     pub(crate) fn decode(epoch: QueueEpoch, row: &[u8]) -> Result<(Self, bool), DecodeError> {
-        let mut from = Reader::with_format(row, FORMAT, "a queue row")?;
+        let mut from = Reader::new(row, "a queue row");
+        let (stored_bytes, unmarked) = match from.u8()? {
+            FORMAT => (0, (0, 0)),
+            EXTENDED_FORMAT => (from.int()?, (from.int()?, from.int()?)),
+            _ => return Err(from.error()),
+        };
         let is_removed = from.flag()?;
         let (next_lane, next_ticket, rewinds_done) = (from.int()?, from.int()?, from.int()?);
         let redrive = Task::decode(&mut from)?;
         let mut queue = Self::new(epoch, QueueAttributes::decode(&mut from)?);
         queue.redrive = redrive;
+        (queue.stored_bytes, queue.redrive.unmarked) = (stored_bytes, unmarked);
         if !from.is_empty() {
             queue.attempts = from.list(ATTEMPTS_MAX, Attempt::decode)?.into();
         }
         from.end()?;
-        queue.lanes.clear();
+        queue.lanes = Lanes::default();
         (queue.next_lane, queue.next_ticket, queue.rewinds_done) = (next_lane, next_ticket, rewinds_done);
         Ok((queue, is_removed))
     }
 
     pub(crate) fn restore_lane(&mut self, id: LaneId, row: &[u8]) -> Result<(), DecodeError> {
         let lane = Lane::decode(row)?;
-        let is_new = match &lane.group {
-            Some(group) => self.groups.insert(group.clone(), id).is_none(),
-            None => true,
-        };
-        if !is_new || !self.is_lane(id) || self.lanes.insert(id, Box::new(lane)).is_some() {
+        let is_new = lane.group.as_deref().is_none_or(|group| self.lanes.of_group(group).is_none());
+        if !is_new || !self.is_lane(id) || self.lanes.get(&id).is_some() {
             return Err(DecodeError { what: "a lane row that fits its queue" });
         }
+        self.lanes.insert(id, lane);
         Ok(())
     }
 
@@ -73,7 +84,18 @@ impl Queue {
     }
 
     pub(crate) fn restore_deduplication(&mut self, hash: u128, row: &[u8]) -> Result<(), DecodeError> {
-        self.deduplication.restore(hash, row)
+        self.deduplication.table.restore(hash, row)
+    }
+
+    pub(crate) fn restore_deduplication_block(&mut self, number: u64, row: &[u8]) -> Result<(), DecodeError> {
+        self.deduplication.ring.restore(number, row)
+    }
+
+    /// Builds the tables that follow from the rows.
+    pub(crate) fn finish_restore(&mut self, has_dead_letter_queue: bool) {
+        self.has_dead_letter_queue = has_dead_letter_queue;
+        self.deduplication.ring.build_index();
+        self.index_all();
     }
 
     /// The row of a lane, its records or a deduplication id; None when it is gone.
@@ -81,28 +103,36 @@ impl Queue {
         match key {
             RowKey::Lane(_, id) => self.lanes.get(id).map(|lane| lane.encode()),
             RowKey::Records(_, id, number) => self.lanes.get(id)?.encode_records(*number),
-            RowKey::Deduplication(_, hash) => self.deduplication.row(*hash),
+            RowKey::Deduplication(_, hash) => self.deduplication.table.row(*hash),
+            RowKey::DeduplicationBlock(_, number) => self.deduplication.ring.row(*number),
             RowKey::Machine | RowKey::Queue(_) | RowKey::Chunk(_) => None,
         }
     }
+}
 
-    /// The keys of all rows of this queue except for closed chunks and deduplication ids.
-    pub(crate) fn row_keys(&self) -> Vec<RowKey> {
-        let mut keys = vec![RowKey::Queue(self.epoch)];
-        for (id, lane) in &self.lanes {
-            keys.push(RowKey::Lane(self.epoch, *id));
-            let first_from = |number: u64| {
-                let (sequence, _) = lane.records.range(number.checked_mul(CHUNK_MESSAGES)?..).next()?;
-                Some(sequence / CHUNK_MESSAGES)
-            };
-            let numbers = std::iter::successors(first_from(0), |number| first_from(number + 1));
-            keys.extend(numbers.map(|number| RowKey::Records(self.epoch, *id, number)));
+/// The rows of the lanes, records and deduplication ids of some queues as they are now, in the order of their keys if the queues are
+/// sorted. The rows are encoded when they are read.
+pub(crate) fn capture_contents(queues: &[&Queue]) -> impl Iterator<Item = (RowKey, Vec<u8>)> + use<> {
+    let (mut lanes, mut with_records, mut ids, mut id_blocks) =
+        (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for queue in queues {
+        for (id, lane) in queue.lanes.iter() {
+            lanes.push((queue.epoch, *id, Arc::clone(lane)));
+            if !lane.records.is_empty() {
+                with_records.push((queue.epoch, *id, Arc::clone(lane)));
+            }
         }
-        keys
+        ids.push(queue.deduplication.table.capture(queue.epoch));
+        id_blocks.push(queue.deduplication.ring.capture(queue.epoch));
     }
-
-    /// A copy of its deduplication ids.
-    pub(crate) fn ids(&self) -> Ids {
-        self.deduplication.copy()
-    }
+    let records = with_records.into_iter().flat_map(|(epoch, id, lane)| {
+        let mut next = 0;
+        std::iter::from_fn(move || {
+            let number = lane.next_records_row(next)?;
+            next = number + 1;
+            Some((RowKey::Records(epoch, id, number), lane.encode_records(number)?))
+        })
+    });
+    let lanes = lanes.into_iter().map(|(epoch, id, lane)| (RowKey::Lane(epoch, id), lane.encode()));
+    lanes.chain(records).chain(ids.into_iter().flatten()).chain(id_blocks.into_iter().flatten())
 }

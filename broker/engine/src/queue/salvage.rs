@@ -1,6 +1,6 @@
 //! A queue as a tool sees it that works on a volume nobody serves.
 
-use super::{Context, Queue};
+use super::{Context, Lanes, Queue};
 use crate::attributes::QueueAttributes;
 use crate::catalogue::{OrderNumbers, Redrive, Rewind};
 use crate::lane::Role;
@@ -15,7 +15,7 @@ impl Queue {
     /// used twice.
     pub(crate) fn without_row(epoch: QueueEpoch, attributes: QueueAttributes) -> Self {
         let mut queue = Self::new(epoch, attributes);
-        queue.lanes.clear();
+        queue.lanes = Lanes::default();
         (queue.next_lane, queue.next_ticket) = (COUNTERS_RESTART, COUNTERS_RESTART);
         queue
     }
@@ -37,8 +37,8 @@ impl Queue {
 
     /// Makes the lane of messages without a group, should its row be lost.
     pub(crate) fn ensure_default_lane(&mut self) -> bool {
-        let is_lost = !self.lanes.contains_key(&DEFAULT_LANE);
-        self.lanes.entry(DEFAULT_LANE).or_default();
+        let is_lost = self.lanes.get(&DEFAULT_LANE).is_none();
+        self.lanes.get_or_create(DEFAULT_LANE);
         is_lost
     }
 
@@ -59,15 +59,13 @@ impl Queue {
     /// Puts the head of each lane right, and ends lanes without messages. Tables over the lanes stay as they were.
     pub(crate) fn mend_lanes(&mut self) {
         let is_fifo = self.is_fifo();
-        self.lanes.retain(|_, lane| {
-            lane.mend_head(is_fifo);
-            !lane.is_drained() || lane.group.is_none() && lane.role == Role::Live
-        });
+        self.lanes.iter_mut().for_each(|(_, lane)| lane.mend_head(is_fifo));
+        self.lanes.extract(|lane| lane.is_drained() && (lane.group.is_some() || lane.role != Role::Live));
     }
 
     /// Takes out the lanes that only wait to be freed, as the remains of a queue. Tables over the lanes stay as they were.
     pub(crate) fn take_dropped(&mut self) -> Self {
-        let lanes = self.lanes.extract_if(.., |_, lane| lane.role == Role::Dropped).collect();
+        let lanes = self.lanes.extract(|lane| lane.role == Role::Dropped);
         Self { lanes, ..Self::new(self.epoch, self.attributes.clone()) }
     }
 
@@ -75,7 +73,9 @@ impl Queue {
     pub(crate) fn take_stray(&mut self, stray: &Stray, context: &mut Context<'_>) {
         let delay_ms = stray.delay_ms.unwrap_or(u64::from(self.attributes.delay_seconds) * 1_000);
         let left_ms = stray.slot.sent_ms.saturating_add(delay_ms).saturating_sub(context.stamp_ms);
-        let id = self.store(stray.slot, (stray.group.as_deref(), stray.priority), left_ms, context);
+        let shared = self.shared_lane_for(stray.group.as_deref(), context.engine);
+        let group = shared.as_deref().or(stray.group.as_deref());
+        let id = self.store(stray.slot, (group, stray.priority), left_ms, context);
         self.settle(id, context);
     }
 }

@@ -1,14 +1,18 @@
 //! The beginning of a message's life in a queue: it is sent, or given up by another queue.
 
-use super::{Cause, Context, DELAYED_LANE, Move, Queue, priority_lane};
+use super::{Cause, Context, DELAYED_LANE, Move, Queue, priority_lane, relist};
+use crate::attributes::FORMER_MAX_DELAYED;
 use crate::chunk::ChunkKey;
 use crate::command::NewMessage;
-use crate::faults::{self, Fault};
-use crate::lane::Lane;
-use crate::limits::CHUNK_MESSAGES;
+use crate::faults::{self, Fault, scaled};
+use crate::lane::{Lane, Record, State};
+use crate::limits::{CHUNK_MESSAGES, OWN_LANES_MAX};
+use crate::memory::{DELAY_BYTES, GROUP_BYTES, ID_BYTES, SLOT_BYTES};
 use crate::message::{BodyRef, DEFAULT_LANE, LaneId, Slot};
 use crate::outcome::{Outcome, Refusal};
 use crate::row::RowKey;
+use crate::shared_lanes;
+use crate::version::EngineVersion;
 
 /// What a list of messages adds at most to what is counted.
 #[derive(Clone, Copy, Debug, Default)]
@@ -20,6 +24,7 @@ pub(crate) struct Load {
     pub(crate) longest_delay_ms: u64,
     pub(crate) groups: usize,
     pub(crate) deduplication_ids: usize,
+    pub(crate) memory_bytes: usize,
 }
 
 impl Queue {
@@ -34,16 +39,24 @@ impl Queue {
             }
             load.messages += 1;
             load.delayed += u64::from(delay_ms > 0);
-            load.groups +=
-                usize::from(message.group.as_ref().is_some_and(|group| !self.groups.contains_key(group)));
+            if let Some(group) = &message.group {
+                let is_new = self.lanes.of_group(group).is_none();
+                load.groups += usize::from(is_new);
+                load.memory_bytes += SLOT_BYTES + if is_new { GROUP_BYTES + group.len() } else { 0 };
+            }
             load.deduplication_ids +=
-                usize::from(message.deduplication.is_some_and(|hash| !self.deduplication.has(hash)));
+                usize::from(message.deduplication.is_some_and(|hash| !self.deduplication.table.has(hash)));
         }
+        load.memory_bytes += load.delayed as usize * DELAY_BYTES + load.deduplication_ids * ID_BYTES;
         load
     }
 
     /// Whether the limits of the queue refuse a send, and why.
-    pub(crate) fn refuses(&self, load: &Load) -> Option<Refusal> {
+    pub(crate) fn refuses(&self, load: &Load, engine: &EngineVersion) -> Option<Refusal> {
+        let max_delayed = match self.attributes.max_delayed {
+            FORMER_MAX_DELAYED if engine.has_memory_budget() => u64::MAX,
+            max_delayed => max_delayed.into(),
+        };
         if load.longest_delay_ms >= u64::from(self.attributes.retention_seconds) * 1_000 {
             Some(Refusal::DelayTooLong)
         } else if self.attributes.closed && load.messages > 0 && !faults::is_active(Fault::ClosedTakes) {
@@ -52,7 +65,7 @@ impl Queue {
             && self.stored + load.messages - load.replaced > self.attributes.max_messages
         {
             Some(Refusal::HeapFull)
-        } else if load.delayed > 0 && self.delayed + load.delayed > u64::from(self.attributes.max_delayed) {
+        } else if load.delayed > 0 && self.delayed + load.delayed > max_delayed {
             Some(Refusal::TooManyDelayed)
         } else {
             None
@@ -82,12 +95,13 @@ impl Queue {
                     sent.push(original);
                     continue;
                 }
-                self.deduplication.insert(hash, body, context.stamp_ms, self.epoch, context.dirty);
+                self.deduplication.insert(hash, body, self.epoch, context);
             }
             let slot = Slot::new(body, message.bytes, context.stamp_ms);
+            let shared = self.shared_lane_for(message.group.as_deref(), context.engine);
             let id = self.store(
                 slot,
-                (message.group.as_deref(), message.priority),
+                (shared.as_deref().or(message.group.as_deref()), message.priority),
                 self.delay_ms(message),
                 context,
             );
@@ -128,34 +142,58 @@ impl Queue {
         delay_ms: u64,
         context: &mut Context<'_>,
     ) -> LaneId {
+        self.count_in(&slot, context);
         let id = self.lane_of(group, priority, context);
         if delay_ms == 0 {
             self.append(id, slot, context);
             return id;
         }
-        let due_ms = context.stamp_ms.saturating_add(delay_ms);
         let (id, sequence) = if self.is_fifo() || id != DEFAULT_LANE {
-            let sequence = self.append(id, slot, context);
-            let lane = self.lanes.entry(id).or_default();
-            lane.delay(sequence, slot, due_ms);
-            if lane.fresh == sequence && !self.is_fifo() {
-                self.pass_fresh(id, &slot, context);
-            }
-            (id, sequence)
+            (id, self.append(id, slot, context))
         } else {
             self.stored += 1;
-            (DELAYED_LANE, self.lanes.entry(DELAYED_LANE).or_default().push_delayed(slot, due_ms))
+            (DELAYED_LANE, self.lanes.get_or_create(DELAYED_LANE).skip_slot())
         };
-        self.delayed += 1;
-        self.records += 1;
-        self.timers.insert((due_ms, id, sequence));
+        self.delay(id, sequence, slot, context.stamp_ms.saturating_add(delay_ms));
+        if self.lanes[&id].fresh == sequence && !self.is_fifo() {
+            self.pass_fresh(id, &slot, context);
+        }
         context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
         id
     }
 
+    /// Hides the newest message of a lane until `due_ms`.
+    fn delay(&mut self, id: LaneId, sequence: u64, slot: Slot, due_ms: u64) {
+        let records = &mut self.lanes.get_or_create(id).records;
+        // The watermark is in the past, unless a repair has set the time of the shard back.
+        let due_ms = records.watermark().map_or(due_ms, |(ended_ms, _)| due_ms.max(ended_ms));
+        let mut timer = records.delay_timer(sequence);
+        if records.push_delayed(sequence, Record::new(slot, State::Delayed { due_ms })) {
+            let earliest = records.delay_timer(sequence);
+            relist(&mut self.timers, &mut timer, earliest, |(due_ms, sequence)| (due_ms, id, sequence));
+        } else {
+            self.timers.insert((due_ms, id, sequence));
+        }
+        self.delayed += 1;
+        self.records += 1;
+    }
+
+    /// Whether its groups only serve fairness, and so need not be told apart exactly.
+    pub(crate) fn may_share_lanes(&self) -> bool {
+        !self.locks_groups()
+    }
+
+    /// The name of the shared lane for a message of `group`, if that group gets no lane of its own.
+    pub(crate) fn shared_lane_for(&self, group: Option<&str>, engine: &EngineVersion) -> Option<Box<str>> {
+        let shares = engine.has_memory_budget()
+            && self.may_share_lanes()
+            && self.lanes.groups() >= scaled(OWN_LANES_MAX, 2);
+        group.filter(|group| shares && self.lanes.of_group(group).is_none()).map(shared_lanes::name_for)
+    }
+
     /// Puts a message behind all others of a lane, which has to be settled afterwards; answers its sequence.
     pub(super) fn append(&mut self, id: LaneId, slot: Slot, context: &mut Context<'_>) -> u64 {
-        let (sequence, closed) = self.lanes.entry(id).or_default().push(slot);
+        let (sequence, closed) = self.lanes.get_or_create(id).push(slot);
         if let Some((number, row)) = closed {
             context.effects.closed_chunks.push((ChunkKey { queue: self.epoch, lane: id, number }, row));
         }
@@ -167,13 +205,12 @@ impl Queue {
         let Some(group) = group else {
             return if priority == 0 || self.is_fifo() { DEFAULT_LANE } else { priority_lane(priority) };
         };
-        if let Some(id) = self.groups.get(group) {
-            return *id;
+        if let Some(id) = self.lanes.of_group(group) {
+            return id;
         }
         let id = LaneId(self.next_lane);
         self.next_lane += 1;
-        self.groups.insert(group.into(), id);
-        self.lanes.insert(id, Box::new(Lane::new(Some(group.into()))));
+        self.lanes.insert(id, Lane::new(Some(group.into())));
         context.dirty.mark(RowKey::Queue(self.epoch));
         id
     }

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use super::{Queue, rank_of};
 use crate::attributes::QueueAttributes;
 use crate::faults::{self, Fault};
-use crate::lane::{Role, State};
-use crate::maps::shrink;
+use crate::lane::{Lane, Listing, OptionalStamp, ReadyKey, Role, State};
 use crate::message::LaneId;
 use crate::queue::Context;
 use crate::row::RowKey;
@@ -23,7 +22,8 @@ impl Queue {
         }
         let is_ready = lane.is_ready(is_fifo) && may_lease;
         // Those that go first have the times of their segments as tickets.
-        if is_ready && !lane.goes_first() && lane.ready.is_none_or(|(rank, ..)| rank == 0) {
+        if is_ready && !lane.goes_first() && lane.listing.rank.is_none_or(|rank| rank == 0) {
+            leave_line(&mut self.ready, id, lane);
             lane.ticket = self.next_ticket;
             self.next_ticket += 1;
             context.dirty.mark(RowKey::Queue(self.epoch));
@@ -36,10 +36,6 @@ impl Queue {
         }
         let lane = &self.lanes[&id];
         if lane.is_drained() && (lane.group.is_some() || lane.role != Role::Live) {
-            if let Some(group) = &lane.group {
-                self.groups.remove(group);
-                shrink(&mut self.groups);
-            }
             if let Role::Kept { start_ms, .. } = lane.role {
                 self.segments.remove(&start_ms);
             }
@@ -51,38 +47,47 @@ impl Queue {
     /// Takes a lane that was served out of the line, unless no other one waits. Settling it must follow, and puts it at the end.
     pub(super) fn end_turn(&mut self, id: LaneId) {
         if self.ready.len() > 1
-            && let Some(key) = self.lanes.get_mut(&id).and_then(|lane| lane.ready.take())
+            && let Some(lane) = self.lanes.get_mut(&id)
         {
-            self.ready.remove(&key);
+            leave_line(&mut self.ready, id, lane);
+        }
+    }
+
+    /// What the tables should hold of a lane.
+    fn listing(&self, id: LaneId, lane: &Lane, is_ready: bool) -> Listing {
+        // What is delayed goes when it would come out, and so does what waits behind it.
+        let due_ms = if self.is_fifo() && lane.is_held_up() { None } else { self.ages().head_due_ms(lane) };
+        let rank = if lane.goes_first() {
+            0
+        } else if self.is_fifo() || faults::is_active(Fault::PriorityIgnored) {
+            1
+        } else {
+            rank_of(id)
+        };
+        Listing {
+            rank: is_ready.then_some(rank),
+            age_timer: OptionalStamp::new(due_ms),
+            oldest: OptionalStamp::new(lane.oldest_ms().filter(|_| lane.is_stored())),
+            leased: lane.records.leased(),
+            memory_bytes: lane.memory_bytes(),
         }
     }
 
     /// Puts a lane where it belongs in the tables of what is ready and of what grows old.
     fn index_lane(&mut self, id: LaneId, is_ready: bool) {
-        let is_fifo = self.is_fifo();
-        let ages = self.ages();
+        let (is_fifo, new) = (self.is_fifo(), self.listing(id, &self.lanes[&id], is_ready));
         let Some(lane) = self.lanes.get_mut(&id) else { return };
-        self.leased = self.leased + lane.leased() - lane.counted_leased;
-        lane.counted_leased = lane.leased();
+        let mut old = std::mem::replace(&mut lane.listing, new);
+        self.leased = self.leased + new.leased - old.leased;
+        self.group_bytes = self.group_bytes + usize::from(new.memory_bytes) - usize::from(old.memory_bytes);
         if lane.can_leave(is_fifo) {
             self.leaving.insert(id);
         } else {
             self.leaving.remove(&id);
         }
-        // What is delayed goes when it would come out, and so does what waits behind it.
-        let due_ms = if is_fifo && lane.is_held_up() { None } else { ages.head_due_ms(lane) };
-        let rank = if lane.goes_first() {
-            0
-        } else if is_fifo || faults::is_active(Fault::PriorityIgnored) {
-            1
-        } else {
-            rank_of(id)
-        };
-        let key = is_ready.then_some((rank, lane.ticket, id));
-        relist(&mut self.ready, &mut lane.ready, key, |key| key);
-        relist(&mut self.age_timers, &mut lane.age_timer_ms, due_ms, |due_ms| (due_ms, id));
-        let oldest_ms = lane.oldest_ms().filter(|_| lane.is_stored());
-        relist(&mut self.oldest, &mut lane.listed_oldest_ms, oldest_ms, |sent_ms| (sent_ms, id));
+        relist(&mut self.ready, &mut old.rank, new.rank, |rank| (rank, lane.ticket, id));
+        relist(&mut self.age_timers, &mut old.age_timer.ms(), new.age_timer.ms(), |due_ms| (due_ms, id));
+        relist(&mut self.oldest, &mut old.oldest.ms(), new.oldest.ms(), |sent_ms| (sent_ms, id));
     }
 
     /// Takes new attributes. They hold for every message from now on, except for the delays and leases that run. What hangs
@@ -113,48 +118,83 @@ impl Queue {
         }
     }
 
-    /// Rebuilds every table that follows from the lanes.
-    pub(crate) fn index_all(&mut self) {
-        self.timers.clear();
+    /// Rebuilds every table that follows from the lanes. The large ones are built in bulk, which is several times faster than inserting.
+    pub(super) fn index_all(&mut self) {
         self.segments.clear();
         self.rewound.clear();
-        (self.stored, self.in_flight, self.delayed, self.rewindable) = (0, 0, 0, 0);
-        (self.records, self.holes, self.redrive.lanes) = (0, 0, 0);
-        let is_fifo = self.is_fifo();
-        let ids: Vec<LaneId> = self.lanes.keys().copied().collect();
-        for id in ids {
-            let lane = &self.lanes[&id];
-            match lane.role {
-                Role::Live => self.stored += lane.tail - lane.fresh,
-                Role::Kept { start_ms, .. } => {
-                    self.rewindable += lane.tail - lane.fresh;
-                    self.segments.insert(start_ms, id);
-                }
-                Role::Dropped => {}
-                Role::Rewound { .. } => {
-                    self.stored += lane.tail - lane.fresh;
-                    self.rewound.insert(id);
-                }
+        self.leaving.clear();
+        (self.stored, self.in_flight, self.leased, self.delayed, self.rewindable) = (0, 0, 0, 0, 0);
+        (self.records, self.holes, self.group_bytes, self.redrive.lanes) = (0, 0, 0, 0);
+        let (mut timers, mut age_timers) = (Vec::new(), Vec::new());
+        // A change of attributes rarely moves a lane in these two tables, so they only get the differences.
+        let (mut ready, mut oldest) = (Vec::new(), Vec::new());
+        let mut lanes = std::mem::take(&mut self.lanes);
+        for (id, lane) in lanes.iter_mut() {
+            let new = self.listing(id, lane, lane.is_ready(self.is_fifo()) && self.may_lease(lane));
+            if lane.listing.rank != new.rank {
+                leave_line(&mut self.ready, id, lane);
+                ready.extend(new.rank.map(|rank| (rank, lane.ticket, id)));
             }
-            self.redrive.lanes += usize::from(lane.leaves_before > 0);
-            self.records += lane.records.len();
-            self.in_flight += u64::from(lane.in_flight);
-            for (sequence, record) in &lane.records {
-                let is_finished = record.state == State::Finished;
-                self.holes += usize::from(is_finished);
-                match (*sequence < lane.fresh, is_finished) {
-                    (true, false) => self.stored += 1,
-                    // It was counted with the untouched ones.
-                    (false, true) => self.stored -= 1,
-                    _ => {}
-                }
-                self.delayed += u64::from(matches!(record.state, State::Delayed { .. }));
-                self.timers.extend(self.timer_ms(record, lane.role).map(|due_ms| (due_ms, id, *sequence)));
+            if lane.listing.oldest.ms() != new.oldest.ms() {
+                relist(&mut self.oldest, &mut lane.listing.oldest.ms(), None, |sent_ms| (sent_ms, id));
+                oldest.extend(new.oldest.ms().map(|sent_ms| (sent_ms, id)));
             }
-            let is_ready = lane.is_ready(is_fifo) && self.may_lease(lane);
-            self.index_lane(id, is_ready);
+            lane.listing = new;
+            age_timers.extend(new.age_timer.ms().map(|due_ms| (due_ms, id)));
+            timers.extend(lane.records.delay_timers().map(|(due_ms, sequence)| (due_ms, id, sequence)));
+            for (sequence, record) in lane.records.unpacked() {
+                timers.extend(self.timer_ms(record, lane.role).map(|due_ms| (due_ms, id, sequence)));
+            }
+            self.count_lane(id, lane);
+        }
+        self.lanes = lanes;
+        self.timers = BTreeSet::from_iter(timers);
+        self.age_timers = BTreeSet::from_iter(age_timers);
+        self.ready.append(&mut BTreeSet::from_iter(ready));
+        self.oldest.append(&mut BTreeSet::from_iter(oldest));
+    }
+
+    /// Adds a lane to the sums and the small tables.
+    fn count_lane(&mut self, id: LaneId, lane: &Lane) {
+        match lane.role {
+            Role::Live => self.stored += lane.tail - lane.fresh,
+            Role::Kept { start_ms, .. } => {
+                self.rewindable += lane.tail - lane.fresh;
+                self.segments.insert(start_ms, id);
+            }
+            Role::Dropped => {}
+            Role::Rewound { .. } => {
+                self.stored += lane.tail - lane.fresh;
+                self.rewound.insert(id);
+            }
+        }
+        if lane.can_leave(self.is_fifo()) {
+            self.leaving.insert(id);
+        }
+        self.redrive.lanes += usize::from(lane.leaves_before > 0);
+        self.group_bytes += usize::from(lane.listing.memory_bytes);
+        self.records += lane.records.len();
+        self.in_flight += u64::from(lane.records.in_flight());
+        self.leased += lane.records.leased();
+        self.delayed += lane.records.packed_len() as u64;
+        self.stored += lane.records.packed_before(lane.fresh) as u64;
+        for (sequence, record) in lane.records.unpacked() {
+            let is_finished = record.state == State::Finished;
+            self.holes += usize::from(is_finished);
+            match (sequence < lane.fresh, is_finished) {
+                (true, false) => self.stored += 1,
+                // It was counted with the untouched ones.
+                (false, true) => self.stored -= 1,
+                _ => {}
+            }
+            self.delayed += u64::from(matches!(record.state, State::Delayed { .. }));
         }
     }
+}
+
+/// Takes a lane out of the table of those that are ready.
+fn leave_line(ready: &mut BTreeSet<ReadyKey>, id: LaneId, lane: &mut Lane) {
+    relist(ready, &mut lane.listing.rank, None, |rank| (rank, lane.ticket, id));
 }
 
 /// Moves something in a table from the place where it is `listed` to a `new` one; None: it is not in the table.

@@ -25,7 +25,7 @@ impl Queue {
         let message = &self.acts_on(message, stale, context);
         let (id, sequence) = (message.lane, message.sequence);
         let Some(lane) = self.stored_lane(message) else { return VisibilityChange::Missing };
-        let Some(record) = lane.records.get(&sequence).copied() else { return VisibilityChange::Missing };
+        let Some(record) = lane.records.get(sequence) else { return VisibilityChange::Missing };
         let role = lane.role;
         let is_latest = message.generation == record.generation && message.generation > 0;
         let has_place = self.may_lease(lane) && self.leased < self.attributes.max_in_flight;

@@ -97,7 +97,7 @@ impl Queue {
 
     /// Notes the same of a message whose lease had ended, so that its receiver could not finish it.
     pub(crate) fn note_refused(&mut self, id: &DeliveryId, verdict: Deleted, stamp_ms: u64) {
-        let record = self.lanes.get(&id.lane).and_then(|lane| lane.records.get(&id.sequence).copied());
+        let record = self.lanes.get(&id.lane).and_then(|lane| lane.records.get(id.sequence));
         if let Some(record) = record.filter(|_| verdict == Deleted::Stale) {
             self.note_work(id, &record, stamp_ms);
         }

@@ -22,6 +22,11 @@ impl Shard {
         Some(self.queues.get(&queue)?.browse(from, visited, bounds, pages, accept))
     }
 
+    /// The sequence that the next message of a lane gets.
+    pub fn lane_end(&self, queue: QueueId, lane: LaneId) -> Option<u64> {
+        self.queues.get(&queue)?.lane_end(lane)
+    }
+
     /// The lane of a message group, where it has messages.
     pub fn lane_of_group(&self, queue: QueueId, group: &str) -> Option<LaneId> {
         self.queues.get(&queue)?.lane_of_group(group)

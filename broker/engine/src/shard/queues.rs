@@ -87,11 +87,15 @@ impl Shard {
         }
         let target = self.queues.get(&id).and_then(Queue::dead_letter_queue);
         self.sources.extend(target.map(|target| (target, id)));
-        let sources = self.sources.range((id, QueueId(0))..=(id, QueueId(u32::MAX)));
-        for source in Vec::from_iter(sources.map(|(_, source)| *source).chain([id])) {
+        for source in Vec::from_iter(self.sources_of(id).chain([id])) {
             let is_known = self.knows_dead_letter_queue(source);
             self.on_queue(source, &Pages::default(), |queue, _| queue.know_dead_letter_queue(is_known));
         }
+    }
+
+    /// The queues whose dead letters go to this one.
+    pub(super) fn sources_of(&self, id: QueueId) -> impl Iterator<Item = QueueId> {
+        self.sources.range((id, QueueId(0))..=(id, QueueId(u32::MAX))).map(|(_, source)| *source)
     }
 
     pub(super) fn knows_dead_letter_queue(&self, id: QueueId) -> bool {
@@ -135,6 +139,7 @@ impl Shard {
             moves: &mut Vec::new(),
             steps: STEPS_MAX,
             is_crowded: false,
+            counted_from: None,
         };
         if !entry.get_mut().clean_up(&mut context) {
             self.dirty.mark(RowKey::Queue(*entry.key()));

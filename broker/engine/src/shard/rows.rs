@@ -6,8 +6,8 @@ use crate::capture::Capture;
 use crate::chunk::{ChunkKey, Pages};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
-use crate::message::QueueEpoch;
-use crate::queue::Queue;
+use crate::message::{BodyRef, QueueEpoch};
+use crate::queue::{Queue, capture_contents};
 use crate::row::RowKey;
 use crate::version::EngineVersion;
 
@@ -40,11 +40,11 @@ impl Shard {
 
     /// The same for a shard that serves, which must not be held up for long.
     pub fn capture(&self) -> Capture {
-        let queues = self.queues.values().chain(self.removed.values());
-        let keys = queues.clone().flat_map(Queue::row_keys).chain([RowKey::Machine]);
-        let mut rows: Vec<_> = keys.filter_map(|key| Some((key, self.row(&key)?))).collect();
-        rows.sort_unstable_by_key(|(key, _)| *key);
-        Capture::new(rows, queues.map(|queue| (queue.epoch, queue.ids())).collect())
+        let mut queues = Vec::from_iter(self.queues.values().chain(self.removed.values()));
+        queues.sort_unstable_by_key(|queue| queue.epoch);
+        let keys = [RowKey::Machine].into_iter().chain(queues.iter().map(|queue| RowKey::Queue(queue.epoch)));
+        let rows = Vec::from_iter(keys.filter_map(|key| Some((key, self.row(&key)?))));
+        Capture::new(rows.into_iter().chain(capture_contents(&queues)))
     }
 
     fn row(&self, key: &RowKey) -> Option<Vec<u8>> {
@@ -56,6 +56,9 @@ impl Shard {
                     false => &self.engine,
                 };
                 engine.encode(&mut out).int(self.revision).int(self.stamp_ms).int(self.hash);
+                if let Some(body) = self.counted_from {
+                    out.int(body.index).int(body.position.into());
+                }
                 return Some(out.bytes);
             }
             // Chunk rows are only marked when they are not needed any more.
@@ -63,7 +66,8 @@ impl Shard {
             RowKey::Queue(epoch)
             | RowKey::Lane(epoch, _)
             | RowKey::Records(epoch, ..)
-            | RowKey::Deduplication(epoch, _) => *epoch,
+            | RowKey::Deduplication(epoch, _)
+            | RowKey::DeduplicationBlock(epoch, _) => *epoch,
         };
         let live = self.queues.get(&epoch.queue).filter(|queue| queue.epoch == epoch);
         let is_removed = live.is_none();
@@ -85,6 +89,9 @@ impl Shard {
                 let mut from = Reader::with_format(row, FORMAT, "the row of a shard")?;
                 self.engine = EngineVersion::decode(&mut from)?;
                 (self.revision, self.stamp_ms, self.hash) = (from.int()?, from.int()?, from.int()?);
+                if !from.is_empty() {
+                    self.counted_from = Some(BodyRef { index: from.int()?, position: from.int16()? });
+                }
                 from.end()?;
             }
             RowKey::Queue(epoch) => {
@@ -101,6 +108,9 @@ impl Shard {
             }
             RowKey::Deduplication(epoch, hash) => {
                 self.restored(epoch).ok_or(ORPHAN)?.restore_deduplication(*hash, row)?;
+            }
+            RowKey::DeduplicationBlock(epoch, number) => {
+                self.restored(epoch).ok_or(ORPHAN)?.restore_deduplication_block(*number, row)?;
             }
             RowKey::Chunk(_) => {}
         }
@@ -137,10 +147,7 @@ impl Shard {
         let ids: Vec<QueueId> = self.queues.keys().copied().collect();
         for id in ids {
             let is_known = self.knows_dead_letter_queue(id);
-            self.on_queue(id, &Pages::default(), |queue, _| {
-                queue.know_dead_letter_queue(is_known);
-                queue.index_all();
-            });
+            self.on_queue(id, &Pages::default(), |queue, _| queue.finish_restore(is_known));
         }
     }
 }

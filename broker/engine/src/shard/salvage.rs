@@ -49,6 +49,7 @@ impl Shard {
     /// Ends messages that cannot be handed out any more; of deleted ones that a rewind could bring back, all of the same
     /// segment. Only the rows of the shard are right afterwards: restore them into another one.
     pub fn give_up(&mut self, queue: QueueId, lane: LaneId, sequences: &[u64]) {
+        self.counted_from = None;
         if let Some(queue) = self.queues.get_mut(&queue) {
             queue.give_up(lane, sequences);
         }
@@ -99,6 +100,7 @@ impl Shard {
     /// # Panics
     /// When the shard does not have that queue.
     pub fn adopt(&mut self, stray: &Stray) -> Effects {
+        self.counted_from = None;
         self.stamp_ms = self.stamp_ms.max(stray.slot.sent_ms);
         let take =
             |id| self.on_queue(id, &Pages::default(), |queue, context| queue.take_stray(stray, context));
@@ -108,6 +110,7 @@ impl Shard {
 
     /// Takes a queue whose own row is lost. Its lanes are restored after it.
     pub fn restore_without_row(&mut self, epoch: QueueEpoch, attributes: QueueAttributes) {
+        self.counted_from = None;
         self.queues.insert(epoch.queue, Queue::without_row(epoch, attributes));
     }
 

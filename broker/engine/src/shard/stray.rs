@@ -53,7 +53,10 @@ impl Stray {
                 let slots = |chunk: Chunk| Vec::from_iter(chunk.slots().iter().map(|slot| (*slot, 0)));
                 (key.queue, key.lane, Chunk::decode(row).map(slots).unwrap_or_default())
             }
-            RowKey::Machine | RowKey::Queue(_) | RowKey::Deduplication(..) => return Vec::new(),
+            RowKey::Machine
+            | RowKey::Queue(_)
+            | RowKey::Deduplication(..)
+            | RowKey::DeduplicationBlock(..) => return Vec::new(),
         };
         let (queue, priority) = (Some(epoch.queue), priority_of(lane));
         let stray = |(slot, delay_ms)| Self {

@@ -20,6 +20,8 @@ pub struct Counts {
     pub delayed: u64,
     /// Deleted, and within reach of a rewind.
     pub rewindable: u64,
+    /// Bytes of the bodies of all these. Messages that engine version 1 stored are not counted, nor those from before a repair.
+    pub bytes: u64,
     /// About when the oldest message that is not finished was sent: the oldest among the first of each message group. An
     /// older one may stand behind these where it came by another way than a send: as a dead letter, by a rewind, or after a
     /// delay or a lease that ended. For a moment the stamp may be that of the message that was first before.
@@ -34,19 +36,20 @@ pub struct Counts {
 pub struct Sizes {
     /// Messages with state of their own: in flight, delayed, returned, or removed from the middle of a backlog.
     pub records: usize,
-    /// Messages in flight or delayed, at most [`HIDDEN_MAX`](crate::limits::HIDDEN_MAX) and
-    /// [`IN_FLIGHT_RESERVE`](crate::limits::IN_FLIGHT_RESERVE) together.
+    /// Messages in flight or delayed.
     pub hidden: usize,
     /// Those of them that are delayed.
     pub delayed: usize,
     /// Messages that were removed from the middle of a backlog, at most [`HOLES_MAX`](crate::limits::HOLES_MAX).
     pub holes: usize,
-    /// Message groups that hold messages, and one lane a queue; at most [`LANES_MAX`](crate::limits::LANES_MAX).
+    /// Message groups that hold messages, and one lane a queue.
     pub lanes: usize,
-    /// Deduplication ids, at most [`DEDUPLICATION_IDS_MAX`](crate::limits::DEDUPLICATION_IDS_MAX).
+    /// Deduplication ids.
     pub deduplication_ids: usize,
     /// Deleted queues that are not freed yet.
     pub removed_queues: usize,
+    /// What records, groups and deduplication ids take together, [estimated](crate::memory).
+    pub memory_bytes: usize,
 }
 
 impl Sizes {
@@ -59,6 +62,7 @@ impl Sizes {
             lanes: each(self.lanes, other.lanes),
             deduplication_ids: each(self.deduplication_ids, other.deduplication_ids),
             removed_queues: each(self.removed_queues, other.removed_queues),
+            memory_bytes: each(self.memory_bytes, other.memory_bytes),
         }
     }
 
@@ -80,6 +84,7 @@ impl Counts {
             in_flight: self.in_flight + other.in_flight,
             delayed: self.delayed + other.delayed,
             rewindable: self.rewindable + other.rewindable,
+            bytes: self.bytes + other.bytes,
             oldest_ms: [self.oldest_ms, other.oldest_ms].into_iter().flatten().min(),
             late_work_s: self.late_work_s.max(other.late_work_s),
         }
@@ -163,7 +168,15 @@ impl Shard {
         let oldest_ms = if stored == 0 { None } else { queue.oldest_ms() };
         let (active, rewindable) = (stored - in_flight - delayed, queue.rewindable());
         let late_work_s = queue.late_work_s(self.stamp_ms);
-        Some(Counts { active, in_flight, delayed, rewindable, oldest_ms, late_work_s })
+        Some(Counts {
+            active,
+            in_flight,
+            delayed,
+            rewindable,
+            bytes: queue.stored_bytes(),
+            oldest_ms,
+            late_work_s,
+        })
     }
 
     /// Bodies that its messages need, also the deleted ones that a rewind can bring back. More may wait to be freed.
@@ -181,6 +194,14 @@ impl Shard {
         self.queues.get(&queue).map(|queue| queue.totals)
     }
 
+    /// What this replica applied to a queue since the process started, whether it was counting or not.
+    pub fn replica_totals(&self, queue: QueueId) -> Option<Totals> {
+        let queue = self.queues.get(&queue)?;
+        let mut totals = queue.totals;
+        totals += queue.uncounted;
+        Some(totals)
+    }
+
     /// What happened on all queues since the process started, those that are gone included.
     pub fn all_totals(&self) -> Totals {
         self.totals
@@ -196,7 +217,8 @@ impl Shard {
     pub fn inherit_totals(&mut self, replaced: &Self) {
         self.totals = replaced.totals;
         for (id, queue) in &mut self.queues {
-            queue.totals = replaced.totals(*id).unwrap_or_default();
+            (queue.totals, queue.uncounted) =
+                replaced.queues.get(id).map(|old| (old.totals, old.uncounted)).unwrap_or_default();
         }
     }
 

@@ -18,8 +18,7 @@ fn config(cases: u32) -> ProptestConfig {
     ProptestConfig { cases: wanted.unwrap_or(cases), failure_persistence: None, ..ProptestConfig::default() }
 }
 
-fn check(ops: &[workload::Op], outlives_everything: bool) {
-    let mut world = World::new();
+fn check(mut world: World, ops: &[workload::Op], outlives_everything: bool) {
     for op in ops {
         world.run(op);
     }
@@ -36,7 +35,28 @@ proptest! {
 
     #[test]
     fn shard_agrees_with_the_model(ops in workload::ops(), outlives_everything: bool) {
-        check(&ops, outlives_everything);
+        check(World::new(), &ops, outlives_everything);
+    }
+}
+
+#[cfg(feature = "test-faults")]
+proptest! {
+    #![proptest_config(config(300))]
+
+    /// Groups share lanes, redrives go in batches, blocks of ids fill, and tombstones stay.
+    #[test]
+    fn shard_agrees_with_the_model_beyond_its_thresholds(mut ops in workload::ops(), outlives_everything: bool) {
+        for op in &mut ops {
+            // A limit that is set later holds for a shared lane as a whole, which the model cannot foretell.
+            if let workload::Op::Put { attributes, .. } = op {
+                attributes.group_max_in_flight = None;
+            }
+        }
+        let mut world = World::new();
+        world.model.is_scaled_down = true;
+        cmq_engine::faults::scale_down(true);
+        check(world, &ops, outlives_everything);
+        cmq_engine::faults::scale_down(false);
     }
 }
 
@@ -69,7 +89,7 @@ fn each_fault_is_found() {
         let config = ProptestConfig { max_shrink_iters: 0, ..config(1_000) };
         let run =
             TestRunner::new(config).run(&(workload::ops(), any::<bool>()), |(ops, outlives_everything)| {
-                check(&ops, outlives_everything);
+                check(World::new(), &ops, outlives_everything);
                 Ok(())
             });
         activate(None);

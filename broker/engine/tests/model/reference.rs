@@ -187,6 +187,9 @@ struct Queue {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Model {
     pub(crate) is_version_2: bool,
+    pub(crate) raised_at: Option<BodyRef>,
+    /// Whether a few groups are enough to share lanes.
+    pub(crate) is_scaled_down: bool,
     queues: BTreeMap<QueueId, Queue>,
     /// Each delivery with its message.
     handles: Vec<(DeliveryId, BodyRef)>,
@@ -347,6 +350,11 @@ impl Model {
 
     pub(crate) fn live_bodies(&self) -> usize {
         self.live.len()
+    }
+
+    /// Whether groups of standard queues may be in shared lanes. They have no order and no name there.
+    fn shares_lanes(&self) -> bool {
+        self.is_scaled_down && self.is_version_2
     }
 
     /// Checks that exactly `expected` died.

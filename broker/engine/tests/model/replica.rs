@@ -146,13 +146,16 @@ fn encoded(shard: &Shard) -> BTreeMap<Vec<u8>, Vec<u8>> {
         key.encode(&mut bytes);
         (bytes, row)
     };
-    shard.export().into_iter().map(encode).collect()
+    let rows = Vec::from_iter(shard.export().into_iter().map(encode));
+    assert!(rows.is_sorted());
+    rows.into_iter().collect()
 }
 
 /// Checks that two shards have the same state.
 pub(crate) fn assert_same(one: &Shard, other: &Shard) {
     assert_eq!(one.hash(), other.hash());
     assert_eq!(one.next_due_ms(), other.next_due_ms());
+    assert_eq!(one.sizes(), other.sizes());
     assert!(one.queues().eq(other.queues()));
     // How long consumers take is no part of it.
     let counts =

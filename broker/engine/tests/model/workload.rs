@@ -264,11 +264,13 @@ fn messages(is_large: bool) -> impl Strategy<Value = Vec<NewMessage>> {
     // Every how many messages is delayed, or is not; in a FIFO queue it holds up those behind it.
     let delay_every = prop_oneof![Just(1_usize), 2_usize..9, 100_usize..2_000];
     let ids = prop_oneof![3 => Just(None), 1 => (1_u128..400).prop_map(Some), 1 => (1_000_u128..90_000).prop_map(Some)];
-    (count, groups, delay, (delay_every, any::<[bool; 2]>()), ids, 0_usize..1_000).prop_map(
-        |(count, groups, delay_ms, (delay_every, [is_rare, is_urgent]), ids, salt)| {
+    (count, groups, delay, (delay_every, any::<[bool; 3]>()), ids, 0_usize..1_000).prop_map(
+        |(count, groups, delay_ms, (delay_every, [is_rare, is_urgent, is_scattered]), ids, salt)| {
             let message = |at: usize| NewMessage {
                 bytes: (at as u32 * 37) % 1_000,
-                delay_ms: delay_ms.filter(|_| at.is_multiple_of(delay_every) == is_rare),
+                delay_ms: delay_ms
+                    .filter(|_| at.is_multiple_of(delay_every) == is_rare)
+                    .map(|ms| if is_scattered { ms / (1 + (at * 5 + salt) as u64 % 23) } else { ms }),
                 group: (groups > 0).then(|| format!("group {}", (at * 7 + salt) % groups).into()),
                 deduplication: ids.map(|ids| (at as u128 * 31 + salt as u128) % ids),
                 has_head: false,

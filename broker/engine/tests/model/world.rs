@@ -104,6 +104,7 @@ impl World {
             }
             Command::Raise(version) => {
                 assert_eq!(effects, Effects::default());
+                self.model.raised_at.get_or_insert(first_body);
                 self.model.is_version_2 |= version.number >= 2;
             }
             Command::Catalogue { changes, is_complete, .. } => {
@@ -365,11 +366,14 @@ impl World {
             let late_work_s = self.replica.shard.counts(queue).and_then(|counts| counts.late_work_s);
             assert_eq!(self.replica.shard.counts(queue), Some(Counts { late_work_s, ..Counts::default() }));
         }
+        assert_eq!(self.replica.shard.sizes().memory_bytes, 0);
         let epochs = self.replica.shard.queues().filter_map(|queue| self.replica.shard.epoch(queue));
         let epochs: Vec<QueueEpoch> = epochs.collect();
         for (key, _) in self.replica.shard.export() {
             match key {
-                RowKey::Records(epoch, ..) | RowKey::Deduplication(epoch, _) => {
+                RowKey::Records(epoch, ..)
+                | RowKey::Deduplication(epoch, _)
+                | RowKey::DeduplicationBlock(epoch, _) => {
                     assert!(!epochs.contains(&epoch), "{key:?} is left");
                 }
                 // Lanes without a group stay.

@@ -25,6 +25,7 @@ enum Reason {
     TooManyDelayed,
     DelayTooLong,
     ShardFull,
+    MemoryFull,
     QueueClosed,
     DiskFull,
     NoLeader,
@@ -34,13 +35,14 @@ enum Reason {
     Stopping,
 }
 
-const REASONS: [&str; 13] = [
+const REASONS: [&str; 14] = [
     "queue_missing",
     "heap_full",
     "too_many_in_flight",
     "too_many_delayed",
     "delay_too_long",
     "shard_full",
+    "memory_full",
     "queue_closed",
     "disk_full",
     "no_leader",
@@ -60,6 +62,7 @@ impl Reason {
                 Refusal::TooManyDelayed => Self::TooManyDelayed,
                 Refusal::DelayTooLong => Self::DelayTooLong,
                 Refusal::ShardFull => Self::ShardFull,
+                Refusal::MemoryFull => Self::MemoryFull,
                 Refusal::QueueClosed => Self::QueueClosed,
             },
             Reply::DiskFull => Self::DiskFull,

@@ -27,6 +27,10 @@ impl Model {
             assert_eq!(stored, messages);
         }
         assert!(stored >= messages);
+        let bodies = queue.messages.iter().map(|message| (message.body, message.bytes));
+        let bodies = bodies.chain(queue.kept.iter().map(|kept| (kept.body, kept.bytes)));
+        let counted = bodies.filter(|(body, _)| self.raised_at.is_some_and(|raise| *body > raise));
+        assert_eq!(counts.bytes, counted.map(|(_, bytes)| u64::from(bytes)).sum::<u64>());
         let leased = |message: &Message| matches!(message.state, State::Leased(_));
         let delayed = |message: &Message| matches!(message.state, State::Delayed(_));
         for (counted, is_it) in

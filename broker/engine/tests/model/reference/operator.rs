@@ -26,7 +26,11 @@ impl Model {
             assert_eq!(*known, view.slot.body, "another message stands at {:?}", view.id);
             self.stands.insert(view.slot.body, (view.id.queue, place(&view.id)));
             let message = queue.messages.iter().find(|message| message.body == view.slot.body);
-            message.expect("what is seen is there").check_view(view, now);
+            message.expect("what is seen is there").check_view(
+                view,
+                self.shares_lanes() && !queue.is_fifo(),
+                now,
+            );
         }
     }
 
@@ -106,7 +110,7 @@ impl Model {
 }
 
 impl Message {
-    fn check_view(&self, view: &MessageView, now: u64) {
+    fn check_view(&self, view: &MessageView, may_share: bool, now: u64) {
         let state = match self.state {
             State::Ready => MessageState::Ready,
             State::Delayed(due_ms) => MessageState::Delayed { due_ms },
@@ -124,7 +128,7 @@ impl Message {
             Line::Group(group) => Some(group.as_str()),
             Line::Ungrouped | Line::Delayed | Line::Urgent(_) | Line::Rewound => None,
         };
-        assert_eq!(view.group.as_deref(), group);
+        assert_eq!(view.group.as_deref(), group.filter(|_| !may_share || view.group.is_some()));
         assert_eq!((view.slot.bytes, view.slot.sent_ms), (self.bytes, self.sent_ms));
         let slot = view.slot;
         assert_eq!(

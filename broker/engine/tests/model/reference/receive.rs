@@ -39,6 +39,7 @@ impl Model {
         {
             return self.adopt(moved);
         }
+        let shares_lanes = self.shares_lanes();
         let queue = self.queues.get_mut(&id).expect("it was there above");
         let is_leased = |message: &Message| message.is_leased(now);
         let room = u64::from(queue.attributes.max_in_flight).saturating_sub(queue.count(is_leased));
@@ -53,7 +54,9 @@ impl Model {
         assert!(next_bytes == 0 || deliveries.len() < most && bytes + next_bytes > u64::from(max_bytes));
         let mut leased = BTreeSet::new();
         for (at, delivery) in deliveries.iter().enumerate() {
-            if is_exact {
+            let may_share =
+                shares_lanes && !queue.is_fifo() && matches!(queue.find(delivery).line, Line::Group(_));
+            if is_exact && !may_share {
                 queue.check_turn(delivery, &leased, deliveries.get(at + 1), now);
             }
             queue.hand_out(delivery, now, now + visibility_ms);

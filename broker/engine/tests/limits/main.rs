@@ -1,5 +1,7 @@
 //! The bounds of a shard: what is beyond them is refused, what does not add to them goes on, and room comes back.
 
+mod version_2;
+
 use std::sync::Arc;
 
 use cmq_engine::attributes::{
