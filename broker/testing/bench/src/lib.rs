@@ -10,6 +10,7 @@
 //! wire protocol.
 
 pub mod cmq;
+pub mod contender;
 pub mod floor;
 pub mod json;
 pub mod load;
@@ -18,6 +19,8 @@ pub mod noise;
 pub mod rabbitmq;
 pub mod report;
 pub mod scenario;
+pub mod signer;
 pub mod sqs;
 pub mod stats;
+pub mod tls;
 pub mod work;

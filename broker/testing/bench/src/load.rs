@@ -118,7 +118,7 @@ pub(crate) async fn repeat<U: AsyncFnMut() -> Result<u64> + 'static>(
 }
 
 /// What was done and used during `work`.
-async fn measured(
+pub(crate) async fn measured(
     done: &Cell<u64>,
     usage: impl Fn() -> Result<Usage>,
     work: impl Future<Output = Result<()>>,
@@ -205,7 +205,7 @@ async fn join_all(mut tasks: JoinSet<Result<()>>, what: String, limit: Duration)
 }
 
 /// The result of a task; a panic in it goes on here.
-pub(crate) fn flatten(ended: std::result::Result<Result<()>, tokio::task::JoinError>) -> Result<()> {
+pub(crate) fn flatten<T>(ended: std::result::Result<Result<T>, tokio::task::JoinError>) -> Result<T> {
     match ended {
         Ok(result) => result,
         Err(failed) if failed.is_panic() => std::panic::resume_unwind(failed.into_panic()),

@@ -1,21 +1,25 @@
 //! The same load on one node of RabbitMQ: a durable quorum queue, and persistent messages that are confirmed one by one.
 
+mod confirms;
+pub mod contender;
+mod nodes;
+
 use std::net::SocketAddr;
 
-use amqprs::callbacks::ChannelCallback;
 use amqprs::channel::{
-    BasicAckArguments, BasicGetArguments, BasicPublishArguments, Channel, ConfirmSelectArguments,
-    ExchangeDeclareArguments, QueueBindArguments, QueueDeclareArguments, QueueDeleteArguments,
+    BasicAckArguments, BasicGetArguments, BasicPublishArguments, Channel, ExchangeDeclareArguments,
+    QueueBindArguments, QueueDeclareArguments, QueueDeleteArguments,
 };
 use amqprs::connection::{Connection, OpenConnectionArguments};
-use amqprs::{Ack, BasicProperties, Cancel, CloseChannel, FieldTable, Nack, Return};
+use amqprs::{BasicProperties, FieldTable};
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Usage;
-use tokio::sync::mpsc;
 
 use crate::cmq;
 use crate::load::{Plan, Round, repeat};
 use crate::work::EMPTY_RECEIVES_MAX;
+use confirms::Confirms;
+pub use nodes::Nodes;
 
 const QUEUE: &str = "cmq-bench";
 const FAN_OUT_EXCHANGE: &str = "cmq-bench-fan-out";
@@ -83,7 +87,7 @@ async fn load(
     let (mut opened, mut units) = (Vec::new(), Vec::new());
     for seed in 0..plan.connections as u64 {
         let (connection, channel) = open(address).await?;
-        let mut confirms = confirms(&channel).await.map_err(failed)?;
+        let mut confirms = Confirms::select(&channel).await?;
         opened.push((connection, channel.clone()));
         let body = cmq::body(bytes, seed).into_bytes();
         units.push(async move || -> Result<u64> {
@@ -131,29 +135,13 @@ async fn create_queue(channel: &Channel, name: &str) -> AmqpResult<()> {
     channel.queue_declare(queue).await.map(drop)
 }
 
-/// Switches confirms on; gives for each message whether the node took it.
-async fn confirms(channel: &Channel) -> AmqpResult<mpsc::Receiver<bool>> {
-    let (sender, receiver) = mpsc::channel(1);
-    channel.register_callback(Confirms(sender)).await?;
-    channel.confirm_select(ConfirmSelectArguments::default()).await?;
-    Ok(receiver)
-}
-
-async fn send(
-    channel: &Channel,
-    confirms: &mut mpsc::Receiver<bool>,
-    exchange: &str,
-    body: Vec<u8>,
-) -> Result<()> {
+async fn send(channel: &Channel, confirms: &mut Confirms, exchange: &str, body: Vec<u8>) -> Result<()> {
     let persistent = BasicProperties::default().with_persistence(true).finish();
     channel
         .basic_publish(persistent, body, BasicPublishArguments::new(exchange, QUEUE))
         .await
         .map_err(failed)?;
-    match confirms.recv().await {
-        Some(true) => Ok(()),
-        _ => Err(Error::refused("basic.publish", b"RabbitMQ did not confirm the message: see its log")),
-    }
+    confirms.wait_for(1).await
 }
 
 /// Gets a message and acknowledges it. AMQP has no answer to that, so RabbitMQ has one wait less than a broker.
@@ -171,33 +159,4 @@ async fn consume(channel: &Channel) -> Result<()> {
 
 fn failed(error: amqprs::error::Error) -> Error {
     Error::Server(format!("a call to RabbitMQ failed: {error}"))
-}
-
-/// Passes confirms on to the sender who waits for them.
-struct Confirms(mpsc::Sender<bool>);
-
-#[async_trait::async_trait]
-impl ChannelCallback for Confirms {
-    async fn publish_ack(&mut self, _: &Channel, _: Ack) {
-        let _gone = self.0.send(true).await;
-    }
-
-    async fn publish_nack(&mut self, _: &Channel, _: Nack) {
-        let _gone = self.0.send(false).await;
-    }
-
-    async fn publish_return(&mut self, _: &Channel, _: Return, _: BasicProperties, _: Vec<u8>) {}
-
-    async fn close(&mut self, _: &Channel, _: CloseChannel) -> AmqpResult<()> {
-        let _gone = self.0.try_send(false);
-        Ok(())
-    }
-
-    async fn cancel(&mut self, _: &Channel, _: Cancel) -> AmqpResult<()> {
-        Ok(())
-    }
-
-    async fn flow(&mut self, _: &Channel, active: bool) -> AmqpResult<bool> {
-        Ok(active)
-    }
 }

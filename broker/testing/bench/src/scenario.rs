@@ -7,6 +7,7 @@ pub mod fifo;
 pub mod noisy;
 pub mod open;
 pub mod pairs;
+pub mod peers;
 pub mod protocols;
 pub mod queues;
 pub mod release;

@@ -3,6 +3,7 @@
 use cmq_harness::error::{Error, Result};
 use cmq_harness::http::{self, Connection};
 use memchr::memmem;
+use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::cmq;
 
@@ -24,17 +25,10 @@ pub enum Form {
 /// values. Names and values must be escaped already, as in [`cmq::form`].
 #[must_use]
 pub fn request(form: Form, action: &str, queue: &str, name: &str, values: &[&str]) -> Vec<u8> {
-    let numbered = || values.iter().enumerate();
     match form {
         Form::Json => {
-            let (action, rest) = if let [value] = values {
-                (action.to_owned(), format!(r#""{name}":"{value}""#))
-            } else {
-                let entries: Vec<String> =
-                    numbered().map(|(id, value)| format!(r#"{{"Id":"{id}","{name}":"{value}"}}"#)).collect();
-                (format!("{action}Batch"), format!(r#""Entries":[{}]"#, entries.join(",")))
-            };
-            json_request(&action, &format!(r#"{{"QueueUrl":"http://localhost{QUEUES}{queue}",{rest}}}"#))
+            let (action, parameters) = json_call(action, queue, name, values);
+            json_request(&action, &parameters)
         }
         Form::Query => {
             let body = if let [value] = values {
@@ -44,7 +38,7 @@ pub fn request(form: Form, action: &str, queue: &str, name: &str, values: &[&str
                     let entry = format!("{action}BatchRequestEntry.{}", id + 1);
                     format!("&{entry}.Id={id}&{entry}.{name}={value}")
                 };
-                let entries: String = numbered().map(entry).collect();
+                let entries: String = values.iter().enumerate().map(entry).collect();
                 format!("Action={action}Batch&Version=2012-11-05{entries}")
             };
             http::post(&format!("{QUEUES}{queue}"), cmq::FORM, body.as_bytes())
@@ -52,12 +46,28 @@ pub fn request(form: Form, action: &str, queue: &str, name: &str, values: &[&str
     }
 }
 
+/// The action and the JSON parameters of a [`request`].
+#[must_use]
+pub fn json_call(action: &str, queue: &str, name: &str, values: &[&str]) -> (String, String) {
+    let (action, rest) = if let [value] = values {
+        (action.to_owned(), format!(r#""{name}":"{value}""#))
+    } else {
+        let entries: Vec<String> = values
+            .iter()
+            .enumerate()
+            .map(|(id, value)| format!(r#"{{"Id":"{id}","{name}":"{value}"}}"#))
+            .collect();
+        (format!("{action}Batch"), format!(r#""Entries":[{}]"#, entries.join(",")))
+    };
+    (action, format!(r#"{{"QueueUrl":"http://localhost{QUEUES}{queue}",{rest}}}"#))
+}
+
 /// Makes a call that must succeed, with every entry of a batch, and gives its answer.
 ///
 /// # Errors
 /// The connection fails, the call is refused, or an entry of it is.
 pub async fn call<'a>(
-    connection: &'a mut Connection,
+    connection: &'a mut Connection<impl AsyncRead + AsyncWrite + Unpin>,
     action: &'static str,
     request: &[u8],
 ) -> Result<&'a [u8]> {

@@ -8,7 +8,7 @@ mod head;
 use std::io::Write as _;
 use std::net::SocketAddr;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::error::{Error, Result};
@@ -21,8 +21,8 @@ const ANSWER_BYTES_MAX: usize = 16 << 20;
 const BUFFER_BYTES: usize = 2048;
 
 /// A keep-alive connection.
-pub struct Connection {
-    stream: TcpStream,
+pub struct Connection<S = TcpStream> {
+    stream: S,
     buffer: Vec<u8>,
     is_over: bool,
 }
@@ -62,7 +62,14 @@ impl Connection {
         let failed = || Error::io(format!("cannot connect to {address}"));
         let stream = TcpStream::connect(address).await.map_err(failed())?;
         stream.set_nodelay(true).map_err(failed())?;
-        Ok(Connection { stream, buffer: vec![0; BUFFER_BYTES], is_over: false })
+        Ok(Connection::over(stream))
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+    /// Speaks HTTP on a stream that is connected, such as one with TLS.
+    pub fn over(stream: S) -> Self {
+        Connection { stream, buffer: vec![0; BUFFER_BYTES], is_over: false }
     }
 
     /// Sends one whole request (see [`post`]) and reads its answer.
@@ -71,6 +78,7 @@ impl Connection {
     /// The connection fails or closes, or the answer is not of the form this client knows.
     pub async fn exchange(&mut self, request: &[u8]) -> Result<Answer<'_>> {
         self.stream.write_all(request).await.map_err(Error::io("cannot send a request"))?;
+        self.stream.flush().await.map_err(Error::io("cannot send a request"))?;
         let mut filled = 0;
         let head = loop {
             filled += self.fill(filled).await?;

@@ -90,6 +90,18 @@ impl Server {
         Ok(self.started.elapsed())
     }
 
+    /// Waits until a server of another make accepts clients at `address`.
+    ///
+    /// # Errors
+    /// As [`Server::ready`].
+    pub async fn listening(&mut self, address: SocketAddr) -> Result<()> {
+        self.client = address;
+        while Connection::open(address).await.is_err() {
+            self.wait_on("does not listen").await?;
+        }
+        Ok(())
+    }
+
     async fn wait_on(&mut self, what: &str) -> Result<()> {
         if let Some(status) = self.ended() {
             self.end_is_known = true;

@@ -13,7 +13,7 @@ use cmq_bench::report::Section;
 use cmq_bench::scenario::pairs::{self, Kind};
 use cmq_bench::scenario::soak::{self, Soak};
 use cmq_bench::scenario::{
-    Bench, abuse, backlog, cluster, fifo, noisy, open, protocols, queues, release, topics, waiters,
+    Bench, abuse, backlog, cluster, fifo, noisy, open, peers, protocols, queues, release, topics, waiters,
 };
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Program;
@@ -105,6 +105,14 @@ enum Command {
     Noisy(NoisyOptions),
     /// Three brokers that answer as one against one that runs alone: sends and cycles, with 64 and with 256 connections
     Cluster,
+    /// Beside Redis and RabbitMQ, which it starts from the PATH: one server each, then three
+    Peers {
+        /// Where to draw the rates of single servers, as SVG
+        #[arg(long, value_name = "FILE")]
+        chart: Option<PathBuf>,
+    },
+    /// SQS with signatures, TLS, JSON bodies and attributes, against plain SQS
+    Production,
     /// The same load on one broker by CMQ, by SQS in JSON and by SQS in the Query form
     Protocols,
     /// Fan-out to queues, pushes beside a dead endpoint, and idle subscriptions
@@ -115,7 +123,7 @@ enum Command {
     Release,
     /// The comparisons with the floor and with --last-release, with --gate: what a change of speed must pass
     Gates,
-    /// Everything except the soak, with the facts of the machine: the tables of docs/performance.md
+    /// Every scenario that has gates, except the soak
     All,
 }
 
@@ -219,6 +227,11 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
         Command::Idle => show(&queues::measure_idle(bench).await?),
         Command::Soak(soak) => soak::measure(bench, &soak.shape()).await?.iter().for_each(show),
         Command::Cluster => show(&cluster::measure(bench, options.rabbitmq).await?),
+        Command::Peers { chart } => {
+            peers::single_servers(bench, chart.as_deref()).await?.iter().for_each(&mut show);
+            peers::clusters(bench).await?.iter().for_each(show);
+        }
+        Command::Production => peers::production(bench).await?.iter().for_each(show),
         Command::Protocols => show(&protocols::measure(bench).await?),
         Command::Topics => show(&topics::measure(bench, options.rabbitmq).await?),
         Command::Abuse => show(&abuse::measure(bench).await?),

@@ -1,0 +1,175 @@
+//! The broker by SQS: plain, and as production uses it.
+
+use std::net::SocketAddr;
+
+use cmq_harness::error::Result;
+use cmq_harness::http::Connection;
+use cmq_harness::process::Server;
+use serde_json::{Value, json};
+use tokio::net::TcpStream;
+use tokio_rustls::client::TlsStream;
+
+use super::{Client, Load, MESSAGE_BYTES, Sample, run};
+use crate::cmq;
+use crate::load::Plan;
+use crate::signer::{Credentials, Payload, Signer};
+use crate::sqs::{self, Form};
+use crate::tls::Certificate;
+use crate::work::{Batch, Consume, Protocol, Send, Work};
+
+const SQS: Protocol = Protocol::Sqs(Form::Json);
+
+/// A round without TLS, signatures and attributes, and with bodies that need no escaping.
+///
+/// # Errors
+/// A request fails.
+pub async fn plain_round(brokers: &[Server], load: Load, plan: Plan) -> Result<Sample> {
+    let queue = unused_name();
+    let mut owner = Connection::open(brokers[0].client).await?;
+    owner.call(&sqs::json_request("CreateQueue", &json!({"QueueName": queue}).to_string())).await?;
+    let batch = Batch { messages: load.batch(), bytes: MESSAGE_BYTES };
+    let mut clients = Vec::new();
+    for (seed, broker) in (0..plan.connections as u64).zip(brokers.iter().cycle()) {
+        clients.push(PlainClient {
+            connection: Connection::open(broker.client).await?,
+            send: Send::of(cmq::body, SQS, &queue, batch, seed),
+            consume: Consume::by(SQS, &queue, batch.messages),
+        });
+    }
+    let sample = run(clients, load, plan, brokers).await?;
+    owner.call(&sqs::json_request("DeleteQueue", &json!({"QueueUrl": url(&queue)}).to_string())).await?;
+    Ok(sample)
+}
+
+/// A round with [`ProductionClient`]s.
+///
+/// # Errors
+/// A request fails.
+pub async fn production_round(
+    brokers: &[Server],
+    tls: &Certificate,
+    credentials: &Credentials,
+    load: Load,
+    plan: Plan,
+) -> Result<Sample> {
+    let queue = unused_name();
+    let connect = |broker: &Server| ProductionClient::connect(broker.client, tls, credentials, &queue, load);
+    let mut owner = connect(&brokers[0]).await?;
+    owner.call("CreateQueue", json!({"QueueName": queue}).to_string()).await?;
+    let mut clients = Vec::new();
+    for broker in brokers.iter().cycle().take(plan.connections) {
+        clients.push(connect(broker).await?);
+    }
+    let sample = run(clients, load, plan, brokers).await?;
+    owner.call("DeleteQueue", json!({"QueueUrl": url(&queue)}).to_string()).await?;
+    Ok(sample)
+}
+
+/// The name of a deleted queue may be blocked for a while.
+fn unused_name() -> String {
+    format!("peers-{}", fastrand::u32(..))
+}
+
+fn url(queue: &str) -> String {
+    format!("http://localhost/000000000000/{queue}")
+}
+
+struct PlainClient {
+    connection: Connection,
+    send: Send,
+    consume: Consume,
+}
+
+impl Client for PlainClient {
+    async fn send(&mut self) -> Result<()> {
+        self.send.run(&mut self.connection).await.map(drop)
+    }
+
+    async fn consume(&mut self) -> Result<u64> {
+        self.consume.run(&mut self.connection).await
+    }
+}
+
+/// Signs each request, speaks TLS, sends JSON bodies with three attributes, and receives all attributes.
+pub struct ProductionClient {
+    connection: Connection<TlsStream<TcpStream>>,
+    signer: Signer,
+    queue: String,
+    send_action: &'static str,
+    send: Payload,
+    receive: Payload,
+}
+
+impl ProductionClient {
+    /// Connects, and prepares the requests of `load`.
+    ///
+    /// # Errors
+    /// The broker refuses the connection.
+    pub async fn connect(
+        address: SocketAddr,
+        tls: &Certificate,
+        credentials: &Credentials,
+        queue: &str,
+        load: Load,
+    ) -> Result<Self> {
+        let (send_action, send) = match load.batch() {
+            1 => ("SendMessage", message("QueueUrl", &url(queue))),
+            batch => {
+                let entries: Vec<Value> = (0..batch).map(|id| message("Id", &id.to_string())).collect();
+                ("SendMessageBatch", json!({"QueueUrl": url(queue), "Entries": entries}))
+            }
+        };
+        let receive = json!({
+            "QueueUrl": url(queue),
+            "MaxNumberOfMessages": load.batch(),
+            "MessageAttributeNames": ["All"],
+            "MessageSystemAttributeNames": ["All"],
+        });
+        Ok(Self {
+            connection: tls.connect(address).await?,
+            signer: Signer::new(credentials),
+            queue: queue.to_owned(),
+            send_action,
+            send: send.to_string().into(),
+            receive: receive.to_string().into(),
+        })
+    }
+
+    async fn call(&mut self, action: &str, parameters: String) -> Result<()> {
+        let request = self.signer.request(action, &parameters.into());
+        sqs::call(&mut self.connection, "a signed request", &request).await.map(drop)
+    }
+}
+
+impl Client for ProductionClient {
+    async fn send(&mut self) -> Result<()> {
+        let request = self.signer.request(self.send_action, &self.send);
+        sqs::call(&mut self.connection, self.send_action, &request).await.map(drop)
+    }
+
+    async fn consume(&mut self) -> Result<u64> {
+        let response = self.connection.call(&self.signer.request("ReceiveMessage", &self.receive)).await?;
+        let handles = sqs::handles(Form::Json, response);
+        let messages = handles.len() as u64;
+        if messages > 0 {
+            let (action, parameters) =
+                sqs::json_call("DeleteMessage", &self.queue, "ReceiptHandle", &handles);
+            self.call(&action, parameters).await?;
+        }
+        Ok(messages)
+    }
+}
+
+/// The parameters of one message, and one more.
+fn message(name: &str, value: &str) -> Value {
+    let seed = fastrand::u64(..);
+    json!({
+        name: value,
+        "MessageBody": cmq::json_body(MESSAGE_BYTES, seed),
+        "MessageAttributes": {
+            "event": {"DataType": "String", "StringValue": "order.paid"},
+            "tenant": {"DataType": "Number", "StringValue": "4711"},
+            "traceparent": {"DataType": "String", "StringValue": format!("00-{seed:032x}-{seed:016x}-01")},
+        },
+    })
+}

@@ -1,0 +1,109 @@
+//! RabbitMQ under the loads of [`crate::contender`].
+
+use amqprs::BasicProperties;
+use amqprs::channel::{
+    BasicAckArguments, BasicConsumeArguments, BasicPublishArguments, BasicQosArguments, Channel,
+    ConsumerMessage, QueueDeclareArguments, QueueDeleteArguments,
+};
+use amqprs::connection::{Connection, OpenConnectionArguments};
+use amqprs::tls::TlsAdaptor;
+use cmq_harness::error::{Error, Result};
+use tokio::sync::mpsc;
+
+use super::confirms::Confirms;
+use super::{DIRECT, GUEST, Nodes, QUEUE, close, connect, consume, create_queue, failed, open};
+use crate::cmq;
+use crate::contender::{Client, Load, MESSAGE_BYTES, Sample, run};
+use crate::load::Plan;
+use crate::tls::{Certificate, HOST};
+
+/// Runs one round on a new quorum queue, with the connections spread over the nodes.
+///
+/// # Errors
+/// A call fails, or a message is not confirmed.
+pub async fn round(nodes: &Nodes, tls: Option<&Certificate>, load: Load, plan: Plan) -> Result<Sample> {
+    let (own_connection, own) = open(nodes.servers()[0].client).await?;
+    create_queue(&own, QUEUE).await.map_err(failed)?;
+    let (mut opened, mut clients) = (Vec::new(), Vec::new());
+    for number in 0..plan.connections {
+        let node = number % nodes.servers().len();
+        let connection = match tls {
+            Some(tls) => connect_by_tls(nodes.tls_addresses()[node].port(), tls).await?,
+            None => connect(nodes.servers()[node].client).await?,
+        };
+        let channel = connection.open_channel(None).await.map_err(failed)?;
+        // A node that has not joined the cluster would confirm messages that reach no queue.
+        channel
+            .queue_declare(QueueDeclareArguments::new(QUEUE).passive(true).finish())
+            .await
+            .map_err(failed)?;
+        opened.push((connection, channel.clone()));
+        clients.push(QuorumClient {
+            confirms: Confirms::select(&channel).await?,
+            channel,
+            batch: load.batch() as u16,
+            body: cmq::body(MESSAGE_BYTES, number as u64).into_bytes(),
+            deliveries: None,
+        });
+    }
+    let sample = run(clients, load, plan, nodes.servers()).await?;
+    for (connection, channel) in opened {
+        close(connection, channel).await.map_err(failed)?;
+    }
+    own.queue_delete(QueueDeleteArguments::new(QUEUE)).await.map_err(failed)?;
+    close(own_connection, own).await.map_err(failed)?;
+    Ok(sample)
+}
+
+async fn connect_by_tls(port: u16, tls: &Certificate) -> Result<Connection> {
+    let mut arguments = OpenConnectionArguments::new("127.0.0.1", port, GUEST, GUEST);
+    arguments.tls_adaptor(TlsAdaptor::new(tls.connector(), HOST.to_owned()));
+    Connection::open(&arguments).await.map_err(failed)
+}
+
+struct QuorumClient {
+    channel: Channel,
+    confirms: Confirms,
+    batch: u16,
+    body: Vec<u8>,
+    /// Set by the first batch that is consumed: a consumer would take from the backlog while it is sent.
+    deliveries: Option<mpsc::UnboundedReceiver<ConsumerMessage>>,
+}
+
+impl QuorumClient {
+    async fn subscribe(&self) -> Result<mpsc::UnboundedReceiver<ConsumerMessage>> {
+        self.channel.basic_qos(BasicQosArguments::new(0, self.batch, false)).await.map_err(failed)?;
+        Ok(self.channel.basic_consume_rx(BasicConsumeArguments::new(QUEUE, "")).await.map_err(failed)?.1)
+    }
+}
+
+impl Client for QuorumClient {
+    async fn send(&mut self) -> Result<()> {
+        for _ in 0..self.batch {
+            let persistent = BasicProperties::default().with_persistence(true).finish();
+            let target = BasicPublishArguments::new(DIRECT, QUEUE);
+            self.channel.basic_publish(persistent, self.body.clone(), target).await.map_err(failed)?;
+        }
+        self.confirms.wait_for(self.batch.into()).await
+    }
+
+    async fn consume(&mut self) -> Result<u64> {
+        if self.batch == 1 {
+            return consume(&self.channel).await.map(|()| 1);
+        }
+        let mut deliveries = match self.deliveries.take() {
+            Some(deliveries) => deliveries,
+            None => self.subscribe().await?,
+        };
+        let mut tag = 0;
+        for _ in 0..self.batch {
+            let delivery = deliveries.recv().await.and_then(|message| message.deliver);
+            tag = delivery
+                .ok_or_else(|| Error::refused("basic.consume", b"the channel closed"))?
+                .delivery_tag();
+        }
+        self.deliveries = Some(deliveries);
+        self.channel.basic_ack(BasicAckArguments::new(tag, true)).await.map_err(failed)?;
+        Ok(self.batch.into())
+    }
+}
