@@ -158,6 +158,8 @@ pub enum ProblemCode {
     Wait,
     /// The broker holds as many queues as it may.
     TooManyQueues,
+    /// It has grants, and the upgrade to engine version 2 is not finished.
+    EngineWaits,
     /// Try again.
     Busy,
     /// Damage or a bug; the broker's log has more.

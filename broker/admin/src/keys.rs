@@ -22,12 +22,14 @@ pub struct AccessKey {
     /// `SecretKey` of CMQ, secret access key of SQS.
     pub secret: String,
     /// The key reaches only the queues that objects of these namespaces declare. None: every queue.
-    #[serde(default, deserialize_with = "namespaces")]
+    #[serde(default, deserialize_with = "present")]
     pub namespaces: Option<Vec<String>>,
 }
 
-/// A field without a value is an empty list: who deletes the last line of a list does not mean "every queue".
-fn namespaces<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Vec<String>>, D::Error> {
+/// A field without a value is empty, not absent: who deletes the last line of a list does not mean "every queue".
+pub(crate) fn present<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    from: D,
+) -> Result<Option<T>, D::Error> {
     Ok(Some(Option::deserialize(from)?.unwrap_or_default()))
 }
 
@@ -36,7 +38,11 @@ fn namespaces<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Vec<String>>,
 /// # Errors
 /// With what is wrong, for people; never shows a part of a key, for other teams may read it.
 pub fn check_access_keys(keys: &[AccessKey]) -> Result<(), String> {
-    if keys.is_empty() {
+    check_all(keys.iter())
+}
+
+pub(crate) fn check_all<'a>(keys: impl ExactSizeIterator<Item = &'a AccessKey>) -> Result<(), String> {
+    if keys.len() == 0 {
         return Err("the list is empty, so nobody could call".into());
     }
     if keys.len() > ACCESS_KEYS_MAX {
@@ -69,7 +75,7 @@ pub fn check_access_keys(keys: &[AccessKey]) -> Result<(), String> {
     Ok(())
 }
 
-fn is_namespace(name: &str) -> bool {
+pub(crate) fn is_namespace(name: &str) -> bool {
     (1..=NAMESPACE_CHARS_MAX).contains(&name.len())
         && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
 }

@@ -3,6 +3,7 @@
 //! Requests are read strictly. Unknown fields of an answer are left alone, and unknown words are `Other`: a newer broker may say
 //! more.
 
+pub mod access;
 mod apply;
 mod broker;
 mod cluster;

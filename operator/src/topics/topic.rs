@@ -95,6 +95,7 @@ fn declaration(topic: &Topic) -> DeclaredTopic {
         max_message_bytes: u32::try_from(spec.max_message_bytes).ok(),
         publishers: spec.publishers.clone(),
         subscribers: spec.subscribers.clone(),
+        grants: Vec::new(),
     }
 }
 

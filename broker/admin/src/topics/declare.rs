@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{FilterType, Format, MessageFilter, Retry, SubscriptionRow, Target, TopicRow};
 use crate::DeduplicationScope;
+use crate::access::Grant;
 
 /// Topics and subscriptions to declare and to withdraw. What it does not name is left alone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -53,6 +54,9 @@ pub struct DeclaredTopic {
     pub publishers: Vec<String>,
     /// Other namespaces that may declare subscriptions.
     pub subscribers: Vec<String>,
+    /// The rights of ServiceAccounts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub grants: Vec<Grant>,
 }
 
 /// One Subscription object. All but its topic can change, and the backlog stays.

@@ -1,6 +1,7 @@
 //! The specs of Topic and Subscription, after their CRDs have validated them and filled in the defaults.
 
 use cmq_admin::DeduplicationScope;
+use cmq_admin::access::Grant;
 use cmq_admin::topics::{DeclaredTopic, FilterType, Format, MessageFilter, ObjectName, Retry};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -29,6 +30,8 @@ pub(crate) struct Topic {
     publishers: Vec<String>,
     #[serde(default)]
     subscribers: Vec<String>,
+    #[serde(default)]
+    grants: Vec<Grant>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -115,7 +118,7 @@ impl Object<Topic> {
     }
 
     pub(super) fn admits_subscriber(&self, namespace: &str) -> bool {
-        self.namespace == namespace || self.content.subscribers.iter().any(|name| name == namespace)
+        self.namespace == namespace || self.content.subscribers.iter().any(|name| name == namespace) || self.content.grants.iter().any(|grant| grant.admits_subscriptions_of(namespace))
     }
 
     pub(super) fn declaration(&self) -> DeclaredTopic {
@@ -131,6 +134,7 @@ impl Object<Topic> {
             max_message_bytes: Some(spec.max_message_bytes),
             publishers: spec.publishers.clone(),
             subscribers: spec.subscribers.clone(),
+            grants: spec.grants.clone(),
         }
     }
 }

@@ -1,0 +1,98 @@
+//! Grants, as Queues and Topics state them.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use super::Subject;
+
+/// The most grants that one Queue or Topic may have.
+pub const GRANTS_MAX: usize = 64;
+
+/// The rights of a ServiceAccount.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(!deny_unknown_fields))]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Grant {
+    /// Name of the ServiceAccount, or `*` for all in the namespace.
+    #[cfg_attr(
+        feature = "schemars",
+        schemars(length(min = 1, max = 253), pattern(r"^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$"))
+    )]
+    pub service_account: String,
+    /// Namespace of the ServiceAccount. Default: that of this object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(
+        feature = "schemars",
+        schemars(length(min = 1, max = 63), pattern(r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))
+    )]
+    pub namespace: Option<String>,
+    /// What it may do: `view`, `send`, `receive`, `manage`. Each right includes `view`, and no other.
+    #[cfg_attr(feature = "schemars", schemars(length(max = 4)))]
+    pub rights: Vec<Right>,
+}
+
+impl Grant {
+    /// Who gets the rights, if the grant stands in an object of `own_namespace`.
+    ///
+    /// # Errors
+    /// A name is not valid.
+    pub fn subject(&self, own_namespace: &str) -> Result<Subject, &'static str> {
+        format!("{}/{}", self.namespace.as_deref().unwrap_or(own_namespace), self.service_account).parse()
+    }
+
+    /// Whether this grant of a Topic lets another namespace declare Subscriptions.
+    pub fn admits_subscriptions_of(&self, namespace: &str) -> bool {
+        self.service_account == "*"
+            && self.namespace.as_deref() == Some(namespace)
+            && self.rights.contains(&Right::Receive)
+    }
+}
+
+/// What a grant allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum Right {
+    /// List, and read attributes and tags.
+    View,
+    /// Send to a queue, or publish to a topic.
+    Send,
+    /// Receive, delete, and change visibility. On a topic, granted to `*`: declare Subscriptions.
+    Receive,
+    /// Purge, rewind and move messages. On a topic: subscribe and unsubscribe by calls.
+    Manage,
+}
+
+impl Right {
+    /// Every right.
+    pub const ALL: [Self; 4] = [Self::View, Self::Send, Self::Receive, Self::Manage];
+
+    /// The name in a grant.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::View => "view",
+            Self::Send => "send",
+            Self::Receive => "receive",
+            Self::Manage => "manage",
+        }
+    }
+}
+
+impl fmt::Display for Right {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl FromStr for Right {
+    type Err = &'static str;
+
+    fn from_str(name: &str) -> Result<Self, Self::Err> {
+        Self::ALL
+            .into_iter()
+            .find(|right| right.name() == name)
+            .ok_or("a right is view, send, receive or manage")
+    }
+}

@@ -1,0 +1,55 @@
+//! The files in the directory of `--identity`.
+
+use serde::{Deserialize, Serialize};
+
+/// The file that holds an [`Issuer`].
+pub const ISSUER_FILE: &str = "issuer.yaml";
+/// The file with the random bytes from which temporary keys are derived.
+pub const SIGNING_KEY_FILE: &str = "signing.key";
+/// The least size of [`SIGNING_KEY_FILE`].
+pub const SIGNING_KEY_BYTES: usize = 32;
+/// The most public keys that an issuer may have.
+pub const ISSUER_KEYS_MAX: usize = 64;
+
+/// Whose tokens a broker exchanges for temporary keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Issuer {
+    /// What the claim `iss` must be.
+    pub issuer: String,
+    /// What the claim `aud` must contain.
+    pub audience: String,
+    /// The member `keys` of the issuer's JWKS.
+    pub keys: Vec<Jwk>,
+}
+
+/// A public key as in RFC 7517, with numbers in Base64url. Absent members are empty, and unknown ones are ignored.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Jwk {
+    /// The id by which tokens select the key.
+    pub kid: String,
+    /// `RSA` or `EC`.
+    pub kty: String,
+    /// `sig` for a key that verifies signatures.
+    #[serde(rename = "use", skip_serializing_if = "String::is_empty")]
+    pub usage: String,
+    /// The only algorithm that the key is for.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub alg: String,
+    /// RSA: the modulus.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub n: String,
+    /// RSA: the exponent.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub e: String,
+    /// EC: the curve.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub crv: String,
+    /// EC: the first coordinate.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub x: String,
+    /// EC: the second coordinate.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub y: String,
+}
