@@ -29,7 +29,7 @@ use crate::limits::{HOME_SLOTS, LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX, QUEUES_M
 use crate::message::QueueEpoch;
 use crate::outcome::Digest;
 use crate::row::{Dirty, RowKey};
-use crate::version::EngineVersion;
+use crate::version::{EngineVersion, GRANTS_SINCE};
 
 pub use change::{Change, PastRedrive, Redrive, Rewind};
 pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, PutMode};
@@ -357,7 +357,10 @@ impl Catalogue {
             *policy = DeadLetterPolicy { queue: target?, rule: policy.rule };
         }
         let labels = match &existing {
-            Some(existing) if *mode == PutMode::Declare => existing.labels.without_detached_dead_letter(),
+            Some(existing) if *mode == PutMode::Declare => {
+                let grants = labels.grants().filter(|_| self.engine.number >= GRANTS_SINCE);
+                existing.labels.without_detached_dead_letter().with_grants(grants)
+            }
             Some(existing) if existing.attributes.kind != attributes.kind => labels.pinned(),
             _ => labels.clone(),
         };
@@ -515,7 +518,10 @@ impl Catalogue {
             DeletionPolicy::DeleteIfEmpty => {
                 (entry.attributes.closed, entry.owner) = (true, Some(owner.clone()));
             }
-            DeletionPolicy::Retain => (entry.attributes.closed, entry.owner) = (false, None),
+            DeletionPolicy::Retain => {
+                (entry.attributes.closed, entry.owner) = (false, None);
+                entry.labels = entry.labels.with_grants(None);
+            }
         }
         self.store_with_owner(QueueEntry { modified_ms: self.stamp_ms, ..entry })
     }

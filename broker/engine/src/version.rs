@@ -22,6 +22,9 @@ pub const SQS_RULES_SINCE: u32 = 2;
 /// The first version whose state is limited by a memory budget, and not by counts.
 pub const MEMORY_BUDGET_SINCE: u32 = 2;
 
+/// The first version whose declarations may carry [`crate::catalogue::Labels::grants`].
+pub const GRANTS_SINCE: u32 = 2;
+
 /// The version that rules a state machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EngineVersion {

@@ -6,6 +6,7 @@ use cmq_engine::catalogue::{
     Owner, PutMode, Realm,
 };
 use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX};
+use cmq_engine::version::{EngineVersion, GRANTS_SINCE};
 
 type Changes<'a> = &'a [(&'a str, Option<&'a str>)];
 
@@ -135,4 +136,27 @@ fn a_change_that_names_a_revision_is_refused_at_another() {
     *revision = catalogue.queues().next().map(|queue| queue.revision);
     assert_eq!(catalogue.apply(&change, 2).0, DONE);
     assert_eq!(catalogue.apply(&change, 3).0, Err(CatalogueRefusal::Changed));
+}
+
+#[test]
+fn grants_follow_the_declaration() {
+    let mut catalogue = Catalogue::default();
+    let mut check = |command: CatalogueCommand, grants: Option<&str>| {
+        catalogue.apply(&command, 0).0.unwrap();
+        assert_eq!(labels_of(&restored(&catalogue), "q"), labels(&[("tag", "kept")]).with_grants(grants));
+    };
+    let declare = |grants| put("q", PutMode::Declare, Labels::default().with_grants(grants));
+    let withdraw = |deletion| CatalogueCommand::Withdraw {
+        name: "q".into(),
+        owner: Owner { object: Realm::Manifests.object("default", "q"), deletion },
+        revision: u64::MAX,
+    };
+    check(put("q", PutMode::Create, labels(&[("tag", "kept")])), None);
+    check(declare(Some("too early")), None);
+    check(CatalogueCommand::Raise(EngineVersion { number: GRANTS_SINCE, program: "test".into() }), None);
+    for grants in [Some("a"), None, Some("b")] {
+        check(declare(grants), grants);
+    }
+    check(withdraw(DeletionPolicy::DeleteIfEmpty), Some("b"));
+    check(withdraw(DeletionPolicy::Retain), None);
 }

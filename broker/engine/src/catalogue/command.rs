@@ -57,7 +57,7 @@ pub enum CatalogueCommand {
         mode: PutMode,
         /// All attributes; the id in the dead-letter policy is ignored.
         attributes: QueueAttributes,
-        /// All labels; [`PutMode::Declare`] leaves a queue those that it has.
+        /// All labels; [`PutMode::Declare`] leaves a queue those that it has, except its grants.
         labels: Labels,
         /// Name of the dead-letter queue, where the attributes have a policy.
         dead_letter_queue: Option<Box<str>>,

@@ -9,12 +9,24 @@ use crate::limits::REDRIVES_MAX;
 
 /// `count N QUEUE` or `age N QUEUE`.
 const DETACHED: &str = "engine:detached-dead-letter";
+const GRANTS: &str = "engine:grants";
 const PINNED: &str = "engine:pinned";
 
 impl Labels {
     /// The labels that clients have set.
     pub fn of_clients(&self) -> impl Iterator<Item = (&str, &str)> {
         self.iter().filter(|(name, _)| !name.starts_with("engine:"))
+    }
+
+    /// The grants that came with the owner's declaration, in the service's encoding.
+    pub fn grants(&self) -> Option<&str> {
+        self.get(GRANTS)
+    }
+
+    /// These labels with other grants, or without any.
+    #[must_use]
+    pub fn with_grants(&self, grants: Option<&str>) -> Self {
+        self.with(&[(GRANTS.into(), grants.map(Into::into))])
     }
 
     /// The dead-letter queue that was deleted, by name, and the rule that applies again when a queue of that name is created.

@@ -118,7 +118,9 @@ impl Object<Topic> {
     }
 
     pub(super) fn admits_subscriber(&self, namespace: &str) -> bool {
-        self.namespace == namespace || self.content.subscribers.iter().any(|name| name == namespace) || self.content.grants.iter().any(|grant| grant.admits_subscriptions_of(namespace))
+        self.namespace == namespace
+            || self.content.subscribers.iter().any(|name| name == namespace)
+            || self.content.grants.iter().any(|grant| grant.admits_subscriptions_of(namespace))
     }
 
     pub(super) fn declaration(&self) -> DeclaredTopic {
