@@ -1,5 +1,6 @@
 //! Flags and environment of the process.
 
+mod access;
 mod help;
 
 use std::net::SocketAddr;
@@ -29,6 +30,7 @@ use cmq_storage::budget::MEMORY_BYTES_MIN;
 use crate::declare::GRACE_DEFAULT;
 use crate::health::HealthArgs;
 
+pub use access::{AccessOptions, AuditLevel};
 pub use help::command;
 
 /// Queues with series of their own in `/metrics`: about 1 MB of page.
@@ -160,6 +162,9 @@ pub struct Config {
     /// without a restart. Default: signatures are not checked.
     #[arg(long, env = "CMQ_ACCESS_KEYS", value_name = "FILE")]
     pub access_keys: Option<PathBuf>,
+    /// Identities and the audit log.
+    #[command(flatten)]
+    pub access: AccessOptions,
     /// Seconds by which the Timestamp of a signed call may differ from the broker's clock. 0: the time is not checked.
     #[arg(long, env = "CMQ_CLOCK_SKEW", value_name = "SECONDS", default_value_t = 300,
           value_parser = whole(0..=CLOCK_SKEW_SECONDS_MAX))]

@@ -321,6 +321,7 @@ fn wanted(queues: Vec<DeclaredQueue>) -> Vec<WantedQueue> {
         attributes: queue.attributes,
         dead_letter: queue.dead_letter.map(|(target, rule)| (owner_of(target), rule)),
         takeover: Takeover::Realm,
+        grants: queue.grants,
     };
     queues.into_iter().map(wanted).collect()
 }

@@ -3,6 +3,7 @@
 //! `serve` is the order of things: what a person may have got wrong, ports, probes, the other brokers, the volume,
 //! declared queues, clients. It ends in the reverse order.
 
+mod access;
 mod descriptors;
 mod failure;
 mod log_fields;
@@ -15,7 +16,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use cmq_access::{self as access, Access};
+use cmq_access::Access;
+use cmq_access::audit::Audit;
 use cmq_metrics::Metrics;
 use cmq_net::tls::{self, Tls};
 use cmq_peers as peers;
@@ -28,6 +30,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::config::{Config, LogFormat, QueueClock};
 use crate::declare::Loaded;
+use access::AccessFiles;
 use failure::Failure;
 use log_fields::EscapedFields;
 use parts::{Parts, join};
@@ -132,7 +135,8 @@ async fn serve(
     metrics: Metrics,
     signals: &mut Signals,
 ) -> Result<(), Failure> {
-    let inputs = Inputs::read(&config)?;
+    let (audit, _audit_writer) = access::start_audit(&config, &metrics.access)?;
+    let inputs = Inputs::read(&config, audit)?;
     // A member of a cluster writes to its volume before it opens the store.
     format1::refuse(&config.data_dir)?;
     let connections = descriptors::connections(descriptors)?;
@@ -148,6 +152,7 @@ async fn serve(
     };
     say_what_is_open(&config);
     crate::container::warn_of_mistakes(&config);
+    parts.enforce(inputs.access_files, &service);
     parts.sign_with(inputs.signing_key, &service);
     let putting_off = parts.put_off_while_recovering(&ports.client, &inputs.client_tls)?;
     let declared = tokio::select! {
@@ -172,6 +177,7 @@ async fn serve(
 struct Inputs {
     manifests: Option<Loaded>,
     access: Access,
+    access_files: AccessFiles,
     signing_key: Option<SigningKey>,
     client_tls: Option<Tls>,
     admin_tls: Option<Tls>,
@@ -179,7 +185,7 @@ struct Inputs {
 }
 
 impl Inputs {
-    fn read(config: &Config) -> Result<Self, Failure> {
+    fn read(config: &Config, audit: Audit) -> Result<Self, Failure> {
         if config.clock == QueueClock::Manual && !config.is_alone() {
             return Err(Failure::ClockOfMany);
         }
@@ -188,12 +194,11 @@ impl Inputs {
         }
         let tls = |dir: &Option<PathBuf>, peers| dir.as_deref().map(|dir| Tls::open(dir, peers)).transpose();
         let manifests = config.manifests.as_deref().map(Loaded::read).transpose()?;
+        let access_files = AccessFiles::read(config, audit)?;
         Ok(Self {
             manifests: manifests.map(|loaded| loaded.with_grace(Duration::from_secs(config.manifests_grace))),
-            access: match &config.access_keys {
-                Some(path) => Access::signed(access::read(path)?, config.access_policy()),
-                None => Access::open(),
-            },
+            access: access_files.access(),
+            access_files,
             signing_key: match (config.sns_signing_key.clone(), config.sns_signing_cert.clone()) {
                 (Some(key), Some(certificates)) => Some(SigningKey::read(&KeyFiles { key, certificates })?),
                 _ => None,
@@ -244,7 +249,7 @@ fn say_what_is_open(config: &Config) {
     if config.clock == QueueClock::Manual {
         tracing::warn!("the time of queues stands still until it is turned (--clock manual)");
     }
-    if config.access_keys.is_none() {
+    if config.access_keys.is_none() && config.access.identity.is_none() {
         tracing::warn!(
             "signatures are not checked: anybody who reaches the client port may call (--access-keys)"
         );

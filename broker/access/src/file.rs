@@ -4,8 +4,9 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use cmq_admin::{AccessKey, check_access_keys};
+use cmq_admin::access::{StaticKey, check_static_keys};
 use cmq_base::text::{self, yaml};
+use cmq_service::Scope;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::{Key, Keys};
@@ -72,17 +73,16 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Keys, Error> {
     yaml::check_buffering(text)
         .map_err(|limit| Error::Form { path: path(), cause: format!("{limit} at line {}", limit.line) })?;
     let options = serde_saphyr::options! { with_snippet: false, budget: yaml::budget(text) };
-    let lists: Vec<Vec<AccessKey>> =
+    let lists: Vec<Vec<StaticKey>> =
         serde_saphyr::from_multiple_with_options(&yaml::join_json_stream(text), options)
             .map_err(|cause| Error::Form { path: path(), cause: explain(&cause, text) })?;
     let keys = Vec::from_iter(lists.into_iter().flatten());
-    check_access_keys(&keys).map_err(|problem| Error::Keys { path: path(), problem })?;
-    let key = |AccessKey { id, secret, namespaces }| {
-        let key = Key::new(&id, &secret, namespaces);
-        (id, key)
-    };
-    let by_id = keys.into_iter().map(key).collect();
-    Ok(Keys { by_id, fingerprint: fingerprint(text) })
+    check_static_keys(&keys).map_err(|problem| Error::Keys { path: path(), problem })?;
+    let keys = keys.into_iter().map(|StaticKey { key, service_account }| {
+        let scope = service_account.map(Scope::of_identity).or(key.namespaces.map(Scope::new));
+        Key::new(&key.id, &key.secret, scope)
+    });
+    Ok(Keys::new(keys, fingerprint(text)))
 }
 
 /// Names no field of the file: a missing space or quote turns a secret into the name of one.
@@ -140,7 +140,10 @@ mod tests {
         }
         check("- id: a\n  secret: *abc", Err("begins with ! or * at line 2; allowed: such text in quotes"));
         check("- id: a", Err("missing field `secret`"));
-        check("- id: a\n  secret: b\n  region: c", Err("expected one of id, secret, namespaces at line 3"));
+        check(
+            "- id: a\n  secret: b\n  region: c",
+            Err("expected one of id, secret, namespaces, serviceAccount at line 3"),
+        );
         check("- id: a\n  id: b\n  secret: c", Err("not a list"));
         check("- id: a\n  secret: ''", Err("key 1: secret must have 1 to 256 characters"));
         check(
@@ -157,6 +160,15 @@ mod tests {
         check("- id: [\n", Err("not a list"));
         let many: String = (0..=KEYS_MAX).map(|key| format!("- {{id: k{key}, secret: s}}\n")).collect();
         check(&many, Err("more than 10000 keys"));
+    }
+
+    #[test]
+    fn a_malformed_service_account_is_no_key_for_everything() {
+        check("- {id: a, secret: b, serviceAccount: shop/web}", Ok(1));
+        for account in ["", "null", "''", "web", "shop/*"] {
+            check(&format!("- id: a\n  secret: b\n  serviceAccount: {account}\n"), Err("NAMESPACE/NAME"));
+        }
+        check("- {id: a, secret: b, serviceAccount: shop/web, namespaces: []}", Err("not both"));
     }
 
     #[test]

@@ -1,13 +1,16 @@
-//! The file of access keys.
+//! The file of access keys, and tokens.
 
 use std::path::Path;
 
 use cmq_base::fuzzing::{Target, texts_as_seeds};
 
-use super::{KEYS_MAX, file};
+use super::{KEYS_MAX, exchange, file};
 
-pub const TARGETS: &[Target] =
-    &[Target { name: "access_keys", run: access_keys, seeds: || texts_as_seeds(&FILES) }];
+pub const TARGETS: &[Target] = &[
+    Target { name: "access_keys", run: access_keys, seeds: || texts_as_seeds(&FILES) },
+    exchange::fuzzing::TOKEN,
+    exchange::fuzzing::SESSION,
+];
 
 const FILES: [&str; 3] = [
     "- id: AKIDa\n  secret: one\n- id: other\n  secret: 'two # three'\n",

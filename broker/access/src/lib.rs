@@ -1,29 +1,29 @@
 //! Who may call: the access keys of a broker, and what a signed call must be.
 
+pub mod audit;
+pub mod exchange;
 mod file;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
+mod keys;
 mod known_forms;
 mod reload;
 mod replay;
+pub mod settings;
+#[cfg(test)]
+mod testing;
 
-use std::collections::HashMap;
-use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
-use hmac::{Hmac, Mac};
-use sha1::Sha1;
-use sha2::Sha256;
-use xxhash_rust::xxh3::xxh3_64;
-
 pub use file::{Error, read};
+pub use keys::{Key, Keys, Secret};
 pub use known_forms::{FORMS_MAX, KnownForms, TRIAL_BYTES_MAX};
 pub use reload::follow;
 pub use replay::{GuardFigures, Repeated, SIGNATURES_MAX, Signed};
 
-use cmq_service::Scope;
-
+use audit::Audit;
+use exchange::Exchange;
 use replay::ReplayGuard;
 
 /// Key ids at most that one broker knows.
@@ -58,6 +58,7 @@ pub enum AtValues {
 #[derive(Clone, Debug, Default)]
 pub struct Access {
     guarded: Option<Arc<Guarded>>,
+    audit: Audit,
 }
 
 #[derive(Debug)]
@@ -70,14 +71,26 @@ struct Guarded {
 impl Access {
     /// Everybody may call; signatures are not looked at.
     pub fn open() -> Self {
-        Self { guarded: None }
+        Self::default()
     }
 
     /// Only calls signed with one of these keys.
     pub fn signed(keys: Keys, policy: Policy) -> Self {
         let window = policy.clock_skew_seconds.filter(|_| policy.replay_guard);
         let replay = window.map(|window| Mutex::new(ReplayGuard::new(window)));
-        Self { guarded: Some(Arc::new(Guarded { keys: RwLock::new(Arc::new(keys)), policy, replay })) }
+        let guarded = Guarded { keys: RwLock::new(Arc::new(keys)), policy, replay };
+        Self { guarded: Some(Arc::new(guarded)), audit: Audit::default() }
+    }
+
+    /// The same, with an audit log.
+    #[must_use]
+    pub fn with_audit(self, audit: Audit) -> Self {
+        Self { audit, ..self }
+    }
+
+    /// Where calls are recorded.
+    pub fn audit(&self) -> &Audit {
+        &self.audit
     }
 
     /// Whether everybody may call.
@@ -99,6 +112,13 @@ impl Access {
         *place = Arc::new(keys);
     }
 
+    /// Sets whose tokens are exchanged, and so which temporary keys are valid. An open broker exchanges none.
+    pub fn set_exchange(&self, exchange: Exchange) {
+        let Some(guarded) = &self.guarded else { return };
+        let mut keys = guarded.keys.write().unwrap_or_else(PoisonError::into_inner);
+        *keys = Arc::new(keys.with_exchange(exchange));
+    }
+
     /// Takes note of a call that must not be made twice. `now_s` is the Unix time in seconds.
     ///
     /// # Errors
@@ -117,107 +137,6 @@ impl Access {
     }
 }
 
-/// The keys of a broker, by id.
-#[derive(Debug)]
-pub struct Keys {
-    by_id: HashMap<String, Key>,
-    /// Of the text that they were read from.
-    fingerprint: u128,
-}
-
-impl Keys {
-    /// How many there are.
-    pub fn count(&self) -> usize {
-        self.by_id.len()
-    }
-
-    /// The key of an id.
-    pub fn find(&self, id: &str) -> Option<&Key> {
-        self.by_id.get(id)
-    }
-
-    /// A key that stays goes on with what was learned of its clients. Its scope lasts as long as nothing of the key changes.
-    fn succeed(&mut self, before: &Self) {
-        for (id, old) in &before.by_id {
-            let mut key = self.by_id.get_mut(id);
-            if let Some(key) = &mut key {
-                key.known_forms = old.known_forms.clone();
-            }
-            let Some(scope) = &old.scope else { continue };
-            match key.filter(|key| key.is_like(old)) {
-                Some(key) => key.scope = Some(scope.clone()),
-                None => scope.revoke(),
-            }
-        }
-    }
-}
-
-/// One access key.
-#[derive(Debug)]
-pub struct Key {
-    /// What its calls are signed with.
-    pub secret: Secret,
-    /// How its clients sign.
-    pub known_forms: Arc<KnownForms>,
-    /// Stands for the id where a number is enough.
-    pub tag: u64,
-    /// The queues that it reaches; None: all.
-    pub scope: Option<Arc<Scope>>,
-}
-
-impl Key {
-    fn new(id: &str, secret: &str, namespaces: Option<Vec<String>>) -> Self {
-        let scope = namespaces.map(|namespaces| Arc::new(Scope::new(namespaces)));
-        Self { secret: Secret::new(secret), known_forms: Arc::default(), tag: xxh3_64(id.as_bytes()), scope }
-    }
-
-    /// Whether both have the same secret and the same namespaces.
-    fn is_like(&self, other: &Self) -> bool {
-        self.scope.as_deref().map(Scope::namespaces) == other.scope.as_deref().map(Scope::namespaces)
-            && self.secret.hmac_sha256().finalize() == other.secret.hmac_sha256().finalize()
-    }
-}
-
-/// A secret key, made ready for signing.
-pub struct Secret {
-    sha1: Hmac<Sha1>,
-    sha256: Hmac<Sha256>,
-    aws4: Hmac<Sha256>,
-}
-
-impl Secret {
-    fn new(key: &str) -> Self {
-        const ANY: &str = "HMAC takes keys of any length";
-        Self {
-            sha1: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
-            sha256: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
-            aws4: Hmac::new_from_slice(["AWS4", key].concat().as_bytes()).expect(ANY),
-        }
-    }
-
-    /// A fresh HMAC-SHA1 under this key.
-    pub fn hmac_sha1(&self) -> Hmac<Sha1> {
-        self.sha1.clone()
-    }
-
-    /// A fresh HMAC-SHA256 under this key.
-    pub fn hmac_sha256(&self) -> Hmac<Sha256> {
-        self.sha256.clone()
-    }
-
-    /// A fresh HMAC-SHA256 from which the keys of AWS Signature Version 4 are derived.
-    pub fn hmac_aws4(&self) -> Hmac<Sha256> {
-        self.aws4.clone()
-    }
-}
-
-impl fmt::Debug for Secret {
-    /// Never shows the key.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Secret(…)")
-    }
-}
-
 /// Takes every signature whenever it was made, as often as it comes.
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
@@ -233,6 +152,5 @@ pub fn keys_in(text: &str) -> Keys {
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub fn keys_of<const N: usize>(keys: [(&str, &str); N]) -> Keys {
-    let by_id = keys.into_iter().map(|(id, secret)| (id.to_owned(), Key::new(id, secret, None))).collect();
-    Keys { by_id, fingerprint: 0 }
+    Keys::new(keys.into_iter().map(|(id, secret)| Key::new(id, secret, None)), 0)
 }

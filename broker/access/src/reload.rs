@@ -15,7 +15,7 @@ pub async fn follow(access: Access, path: PathBuf, metrics: AccessMetrics, stop:
     metrics.file.took(keys.count());
     let (files, text) = (path.clone(), path.clone());
     let mut follower = Follower::new(
-        keys.fingerprint,
+        keys.fingerprint(),
         move || Ok(vec![files.clone()]),
         move || file::text(&text),
         |text: &String| file::fingerprint(text),

@@ -1,5 +1,6 @@
 //! The port that queue clients call.
 
+mod audit;
 mod early;
 mod health;
 mod refusal;
@@ -32,7 +33,9 @@ use tokio::time::Instant;
 use super::cmq::{self, Parameters};
 use super::pages;
 use super::route::{self, Protocol};
+use super::sqs::assume_role::{self, TokenService};
 use super::{sns, sqs};
+use audit::Audited;
 use refusal::Refusal;
 
 pub use early::put_off;
@@ -56,12 +59,14 @@ pub async fn serve(
     let sqs_actions = sqs::ACTIONS.iter().copied();
     let sns_actions = sns::ACTIONS.iter().copied();
     let port = Port(Arc::new(Shared {
+        tokens: TokenService::new(access.clone(), service.clone()),
         service,
         access,
         is_tls: tls.is_some(),
         cmq_calls: CallMetrics::new(metrics.registry(), "cmq", cmq_actions, cmq::outer_codes()),
         sqs_calls: CallMetrics::new(metrics.registry(), "sqs", sqs_actions, sqs::outcome_codes()),
         sns_calls: CallMetrics::new(metrics.registry(), "sns", sns_actions, sns::outcome_codes()),
+        sts_calls: CallMetrics::new(metrics.registry(), "sts", [assume_role::ACTION], sqs::outcome_codes()),
         ids: RequestIds::new(),
     }));
     http::serve(listener, port, limits, metrics.client_port.clone(), tls, stop).await;
@@ -77,6 +82,8 @@ struct Shared {
     cmq_calls: CallMetrics,
     sqs_calls: CallMetrics,
     sns_calls: CallMetrics,
+    sts_calls: CallMetrics,
+    tokens: TokenService,
     ids: RequestIds,
 }
 
@@ -107,21 +114,26 @@ impl Handler for Port {
                 Read::Cmq(request, _) => request.brings_messages(),
                 Read::Sqs(request, _) => request.brings_messages(),
                 Read::Sns(request, _) => request.brings_messages(),
-                Read::Refused(_) | Read::Certificate(_) | Read::Nowhere => false,
+                Read::Answered(_) | Read::Certificate(_) | Read::Nowhere => false,
             };
+            let audited = Audited::begin(self.0.access.audit(), &read, caller.peer(), &self.0.service);
+            let service = audited.as_deref().map_or(&self.0.service, Audited::service);
             let mut answer = match read {
                 Read::Cmq(request, _in_use) => {
-                    Answer::Cmq(request.serve(&self.0.service, &mut share).await, StatusCode::OK)
+                    Answer::Cmq(request.serve(service, &mut share).await, StatusCode::OK)
                 }
                 Read::Sqs(request, _in_use) => {
                     // Apart, so that other calls do not hold what the largest of these needs.
-                    Answer::Sqs(Box::pin(request.serve(&self.0.service, &mut share)).await)
+                    Answer::Sqs(Box::pin(request.serve(service, &mut share)).await)
                 }
-                Read::Sns(request, _in_use) => Answer::Sns(Box::pin(request.serve(&self.0.service)).await),
-                Read::Refused(answer) => answer,
+                Read::Sns(request, _in_use) => Answer::Sns(Box::pin(request.serve(service)).await),
+                Read::Answered(answer) => answer,
                 Read::Certificate(pem) => return text(StatusCode::OK, pem),
                 Read::Nowhere => return text(StatusCode::NOT_FOUND, NOWHERE),
             };
+            if let Some(mut audited) = audited {
+                audited.finish(&answer);
+            }
             let action = answer.action();
             // Who reads that a stored message was not taken sends it again.
             if !answer.hold(share, counted_from, &caller) && !brings_messages {
@@ -164,8 +176,8 @@ enum Read {
     Sns(sns::Request, Option<Taken>),
     /// It asks for this certificate of the SNS signing key, which is public.
     Certificate(String),
-    /// It broke a rule before it could be read.
-    Refused(Answer),
+    /// It broke a rule before it could be read, or was a token exchange, which waits for nothing.
+    Answered(Answer),
     /// It is of no protocol.
     Nowhere,
 }
@@ -176,13 +188,15 @@ enum Answer {
     Cmq(cmq::Answer, StatusCode),
     Sqs(sqs::Answer),
     Sns(sns::Answer),
+    /// STS has the wire form of SQS Query.
+    Sts(sqs::Answer),
 }
 
 impl Answer {
     fn body(&mut self) -> &mut Bytes {
         match self {
             Self::Cmq(answer, _) => &mut answer.body,
-            Self::Sqs(answer) => &mut answer.body,
+            Self::Sqs(answer) | Self::Sts(answer) => &mut answer.body,
             Self::Sns(answer) => &mut answer.body,
         }
     }
@@ -210,6 +224,7 @@ impl Answer {
         match self {
             Self::Cmq(answer, _) => answer.action.map(|action| action as usize),
             Self::Sns(answer) => answer.action.map(|action| action as usize),
+            Self::Sts(_) => Some(0),
             Self::Sqs(answer) => answer.action.map(|action| action as usize),
         }
     }
@@ -217,7 +232,7 @@ impl Answer {
     fn protocol(&self) -> Protocol {
         match self {
             Self::Cmq(..) => Protocol::Cmq,
-            Self::Sqs(answer) => Protocol::Sqs(answer.form()),
+            Self::Sqs(answer) | Self::Sts(answer) => Protocol::Sqs(answer.form()),
             Self::Sns(_) => Protocol::Sns,
         }
     }
@@ -231,7 +246,7 @@ impl Answer {
                 response.headers_mut().insert(CONTENT_TYPE, JSON);
                 response
             }
-            Self::Sqs(answer) => answer.response(),
+            Self::Sqs(answer) | Self::Sts(answer) => answer.response(),
             Self::Sns(answer) => answer.response(),
         }
     }
@@ -246,6 +261,7 @@ impl Port {
         match answer {
             Answer::Cmq(answer, _) => self.0.cmq_calls.record(action, answer.code, took),
             Answer::Sqs(answer) => self.0.sqs_calls.record(action, answer.code, took),
+            Answer::Sts(answer) => self.0.sts_calls.record(action, answer.code, took),
             Answer::Sns(answer) => self.0.sns_calls.record(action, answer.code(), took),
         }
     }
@@ -258,7 +274,7 @@ impl Port {
         };
         let (bytes, in_use) = match self.body(head, body, by, caller).await {
             Ok(read) => read,
-            Err(refusal) => return Read::Refused(self.refuse(protocol, refusal)),
+            Err(refusal) => return Read::Answered(self.refuse(protocol, refusal)),
         };
         let form = match protocol {
             Protocol::Sqs(form) => form,
@@ -266,6 +282,10 @@ impl Port {
             Protocol::Cmq | Protocol::Unclear => {
                 let parameters = Parameters::parse(head.uri.query().unwrap_or_default(), &bytes);
                 match (protocol, parameters) {
+                    (Protocol::Unclear, Ok(parameters)) if route::is_token_exchange(&parameters) => {
+                        let answer = self.0.tokens.serve(self.0.ids.next(), caller.peer(), &bytes);
+                        return Read::Answered(Answer::Sts(answer));
+                    }
                     (Protocol::Unclear, Ok(parameters)) => match route::by_parameters(&parameters) {
                         Protocol::Sqs(form) => form,
                         Protocol::Sns => return self.read_sns(head, &bytes, in_use),
@@ -279,7 +299,7 @@ impl Port {
                     (_, Ok(parameters)) => return self.read_cmq(head, parameters, in_use),
                     (_, Err(error)) => {
                         let refused = cmq::refuse(self.0.ids.next(), &error);
-                        return Read::Refused(Answer::Cmq(refused, StatusCode::OK));
+                        return Read::Answered(Answer::Cmq(refused, StatusCode::OK));
                     }
                 }
             }

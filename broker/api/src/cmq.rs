@@ -24,10 +24,11 @@ pub(crate) use action::{Named, SERVED};
 pub(crate) use error::outer_codes;
 pub(crate) use parameters::Parameters;
 
-use cmq_access::Access;
+use cmq_access::{Access, Key};
 use cmq_base::answers::AnswerShare;
-use cmq_service::{Scope, Service};
+use cmq_service::Service;
 
+use crate::rules::{self, CallSummary, Class, Replay};
 use answer::Ids;
 use call::Call;
 
@@ -47,8 +48,8 @@ pub(crate) struct Head<'a> {
 pub(crate) struct Request {
     ids: Ids,
     action: Option<Action>,
-    /// Of the key that signed it.
-    scope: Option<Arc<Scope>>,
+    /// The key that signed it.
+    key: Option<Arc<Key>>,
     call: Result<Call, Error>,
 }
 
@@ -67,7 +68,7 @@ impl Request {
     /// Reads a request: who calls, what is asked. `id` is the number that the answer names it by.
     pub(crate) fn read(id: u64, access: &Access, head: &Head<'_>, mut parameters: Parameters<'_>) -> Self {
         let ids = Ids { request: id, client_request: 0 };
-        let mut request = Self { ids, action: None, scope: None, call: Err(Error::INTERNAL) };
+        let mut request = Self { ids, action: None, key: None, call: Err(Error::INTERNAL) };
         request.call = request.read_call(access, head, &mut parameters);
         request
     }
@@ -93,7 +94,7 @@ impl Request {
         let signed = match access.keys() {
             Some((keys, policy)) => {
                 let (key, signed) = signature::verify(&keys, policy, head, parameters)?;
-                self.scope.clone_from(&key.scope);
+                self.key = Some(key.clone());
                 Some(signed)
             }
             None => None,
@@ -106,13 +107,18 @@ impl Request {
         let may_be_new = signed.is_some() && may_be_new_send(action, parameters);
         let call = Call::read(action, parameters)?;
         if let Some(signed) = signed
-            && action.counts_once()
+            && action.rules().replay == Replay::Guarded
             && let Err(repeated) = access.first_time(&signed, head.now_s)
             && !may_be_new
         {
             return Err(Error::repeated_call(repeated));
         }
         Ok(call)
+    }
+
+    pub(crate) fn summary(&self) -> CallSummary<'_> {
+        let action = self.action.map(|action| (SERVED[action as usize].1, action.rules().class));
+        CallSummary { api: "cmq", request_id: self.ids.request.to_string(), action, key: self.key.as_deref() }
     }
 
     /// Whether it asks for messages.
@@ -128,9 +134,17 @@ impl Request {
 
     /// Does what is asked and writes the answer. `share` has the memory for one with messages then.
     pub(crate) async fn serve(self, service: &Service, share: &mut AnswerShare) -> Answer {
-        let Self { ids, action, scope, call } = self;
-        let scoped = scope.map(|scope| service.within(scope));
-        let service = scoped.as_ref().unwrap_or(service);
+        let Self { ids, action, key, call } = self;
+        let mut restricted = None;
+        let call = call.and_then(|call| {
+            let rules = action.ok_or(Error::INTERNAL)?.rules();
+            restricted = rules::restrict(service, key.as_deref(), rules.right)?;
+            if rules.class != Class::Message {
+                service.admit_management()?;
+            }
+            Ok(call)
+        });
+        let service = restricted.as_ref().unwrap_or(service);
         let outcome = match call {
             Ok(call) => execute::execute(call, service, share).await,
             Err(error) => Err(error),

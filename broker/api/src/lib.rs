@@ -11,6 +11,7 @@ mod escape;
 mod pages;
 mod percent;
 mod route;
+mod rules;
 #[cfg(test)]
 mod scope_tests;
 mod sns;

@@ -62,6 +62,11 @@ pub(super) fn by_parameters(parameters: &Parameters<'_>) -> Protocol {
     if is_sqs && !is_cmq { Protocol::Sqs(Form::Query) } else { Protocol::Cmq }
 }
 
+/// Whether it asks for a temporary key. That call is unsigned, so its head does not tell.
+pub(super) fn is_token_exchange(parameters: &Parameters<'_>) -> bool {
+    matches!(parameters.text("Action"), Ok(Some(sqs::assume_role::ACTION)))
+}
+
 /// The links in SNS messages have neither a signature nor a version.
 fn is_sns(parameters: &Parameters<'_>) -> bool {
     let text = |name| parameters.text(name).ok().flatten();

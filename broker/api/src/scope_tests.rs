@@ -1,6 +1,7 @@
 //! Access keys that reach only the queues of some namespaces, over a real broker.
 
 mod actions;
+mod grants;
 mod relations;
 mod topics;
 mod waits;
@@ -23,6 +24,7 @@ const KEYS: &str = "
 - {id: AKIDall, secret: s}
 - {id: AKIDshop, secret: s, namespaces: [shop]}
 - {id: AKIDboth, secret: s, namespaces: [bank, shop]}
+- {id: AKIDweb, secret: s, serviceAccount: shop/web}
 - {id: AKIDempty, secret: s, namespaces: []}
 - id: AKIDblank
   secret: s
@@ -55,6 +57,7 @@ impl Teams {
             owner: Owner { object: object(name), deletion: DeletionPolicy::Retain },
             attributes: QueueAttributes { rewind_seconds: 600, ..QueueAttributes::default() },
             dead_letter: dead_letter_queue.map(|name| (object(name), DeadLetterRule::MaxReceiveCount(1))),
+            grants: Vec::new(),
             takeover: Takeover::Realm,
         };
         let declared = self.broker.service.declare(Realm::Cluster, &[wanted], Leaving::Named(&[])).await;

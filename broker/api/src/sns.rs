@@ -28,11 +28,12 @@ use uuid::Uuid;
 pub(super) use action::{Action, NAMES as ACTIONS};
 pub(super) use error::outcome_codes;
 
-use cmq_access::Access;
+use cmq_access::{Access, Key};
 use cmq_net::http::Response;
+use cmq_service::Service;
 use cmq_service::topics::Origin;
-use cmq_service::{Scope, Service};
 
+use super::rules::{self, CallSummary, Replay};
 use super::sqs::names::Names;
 use super::sqs::signature::{self, Refused};
 use super::{pages, sqs};
@@ -50,6 +51,8 @@ pub(super) struct Request {
     id: u64,
     /// Known even for a refused request, for the metrics.
     action: Option<Action>,
+    /// The key that signed it.
+    key: Option<Arc<Key>>,
     call: Result<Call, Error>,
 }
 
@@ -57,7 +60,6 @@ pub(super) struct Request {
 struct Call {
     action: Action,
     parameters: Parameters,
-    scope: Option<Arc<Scope>>,
     names: Names,
     trace: Option<Box<str>>,
 }
@@ -84,22 +86,33 @@ impl Request {
         let query = head.uri.query().unwrap_or_default();
         let mut parameters = match Parameters::parse(query, body) {
             Ok(parameters) => parameters,
-            Err(error) => return Self { id, action: None, call: Err(error) },
+            Err(error) => return Self { id, action: None, key: None, call: Err(error) },
         };
         let name = parameters.take("Action").unwrap_or_default();
         let action = Action::named(&name);
         let (method, path, headers) = (head.method.as_str(), head.uri.path(), &head.headers);
         let signed = signature::Head { method, path, query, headers, now_s };
-        let call = authenticate(access, action, &signed, body).map_err(Error::from).and_then(|scope| {
+        let authenticated = authenticate(access, action, &signed, body);
+        let key = authenticated.as_ref().ok().cloned().flatten();
+        let call = authenticated.map_err(Error::from).and_then(|_| {
             Ok(Call {
                 action: action.ok_or_else(|| Error::unknown_action(&name))?,
                 parameters,
-                scope,
                 names: Names::new(headers, pages::host(head), is_tls, signature::region(headers, query)),
                 trace: sqs::trace(headers),
             })
         });
-        Self { id, action, call }
+        Self { id, action, key, call }
+    }
+
+    pub(super) fn summary(&self) -> CallSummary<'_> {
+        let action = self.action.map(|action| (action.name(), action.rules().class));
+        CallSummary {
+            api: SERVICE,
+            request_id: Uuid::from_u128(self.id.into()).to_string(),
+            action,
+            key: self.key.as_deref(),
+        }
     }
 
     pub(super) fn brings_messages(&self) -> bool {
@@ -107,18 +120,18 @@ impl Request {
     }
 
     pub(super) async fn serve(self, service: &Service) -> Answer {
-        let result = async { self.call?.serve(service).await }.await;
+        let result = async { self.call?.serve(service, self.key.as_deref()).await }.await;
         Answer::new(self.id, self.action, result)
     }
 }
 
-/// Checks the signature, where the broker has access keys, and returns the scope of the key.
+/// Checks the signature, where the broker has access keys, and returns its key.
 fn authenticate(
     access: &Access,
     action: Option<Action>,
     head: &signature::Head<'_>,
     body: &[u8],
-) -> Result<Option<Arc<Scope>>, sqs::Error> {
+) -> Result<Option<Arc<Key>>, sqs::Error> {
     let Some((keys, policy)) = access.keys() else { return Ok(None) };
     let (key, signer) = match signature::verify_for(SERVICE, &keys, policy, head, body) {
         // An endpoint has no key. The token in its `SubscribeURL` is its credential.
@@ -128,16 +141,17 @@ fn authenticate(
         verified => verified?,
     };
     if let Some(signed) = &signer.signed
-        && action.is_some_and(Action::is_replay_guarded)
+        && action.is_some_and(|action| action.rules().replay == Replay::Guarded)
     {
         access.first_time(signed, head.now_s).map_err(sqs::Error::repeated_call)?;
     }
-    Ok(key.scope.clone())
+    Ok(Some(key))
 }
 
 impl Call {
-    async fn serve(self, service: &Service) -> Result<Value, Error> {
-        let service = self.scope.map_or_else(|| service.clone(), |scope| service.within(scope));
+    async fn serve(self, service: &Service, key: Option<&Key>) -> Result<Value, Error> {
+        let service =
+            rules::restrict(service, key, self.action.rules().right)?.unwrap_or_else(|| service.clone());
         if self.action.is_management() {
             service.admit_management()?;
         }
@@ -173,6 +187,10 @@ impl Answer {
     /// The number of the outcome in [`outcome_codes`].
     pub(super) fn code(&self) -> u32 {
         self.error.map_or(0, Code::number)
+    }
+
+    pub(super) fn error_code(&self) -> Option<&'static str> {
+        self.error.map(Code::name)
     }
 
     pub(super) fn response(self) -> Response {

@@ -2,6 +2,7 @@
 //! calls.
 
 mod action;
+pub(super) mod assume_role;
 mod attributes;
 mod batch;
 mod delete;
@@ -45,12 +46,13 @@ pub(crate) use error::{Error, Kind, outcome_codes};
 pub(super) use names::{last_in_path, of_path as queue_of_path};
 pub(super) use signature::name_host;
 
-use cmq_access::Access;
+use cmq_access::{Access, Key};
 use cmq_base::answers::AnswerShare;
 use cmq_net::http::Response;
-use cmq_service::{Scope, Service};
+use cmq_service::Service;
 
 use super::pages;
+use super::rules::{self, CallSummary, Class, Replay, Right};
 use action::Call;
 use names::Names;
 
@@ -82,8 +84,6 @@ pub(crate) struct Request {
     asked: Asked,
     action: Option<Action>,
     client: Client,
-    /// Of the key that signed it.
-    scope: Option<Arc<Scope>>,
     call: Result<Call, Error>,
 }
 
@@ -91,8 +91,8 @@ pub(crate) struct Request {
 #[derive(Debug)]
 struct Client {
     names: Names,
-    /// Id of the key that signed the request.
-    key: Option<Box<str>>,
+    /// The key that signed the request.
+    key: Option<Arc<Key>>,
     /// What the request is a part of, as its sender traces it.
     trace: Option<Box<str>>,
     /// The queue that a call without `QueueUrl` means.
@@ -161,7 +161,7 @@ impl Request {
         let queue_in_path = names::last_in_path(head.uri.path()).map(Into::into);
         let client = Client { names, key: None, trace, queue_in_path };
         let asked = Asked { form: asked.form.of_request(head, body), ..asked };
-        let mut request = Self { asked, action: None, client, scope: None, call: Err(Error::internal()) };
+        let mut request = Self { asked, action: None, client, call: Err(Error::internal()) };
         request.call = request.read_call(access, head, now_s, body);
         request
     }
@@ -187,10 +187,9 @@ impl Request {
                 identity::ACTION => signature::verify_for(identity::SERVICE, &keys, policy, &signed, body),
                 _ => signature::verify(&keys, policy, &signed, body),
             }?;
-            self.scope.clone_from(&key.scope);
-            self.client.key = Some(signer.key_id.into());
+            self.client.key = Some(key);
             if let Some(signed) = &signer.signed
-                && self.action.is_some_and(Action::counts_once)
+                && self.action.is_some_and(|action| action.rules().replay == Replay::Guarded)
             {
                 access.first_time(signed, now_s).map_err(Error::repeated_call)?;
             }
@@ -215,6 +214,19 @@ impl Request {
         Call::read(action, Value::Object(parameters))
     }
 
+    pub(crate) fn summary(&self) -> CallSummary<'_> {
+        let (api, action) = match self.call {
+            Ok(Call::GetCallerIdentity) => (identity::SERVICE, Some((identity::ACTION, Class::Read))),
+            _ => ("sqs", self.action.map(|action| (action.name(), action.rules().class))),
+        };
+        CallSummary {
+            api,
+            request_id: number_as_uuid(self.asked.id),
+            action,
+            key: self.client.key.as_deref(),
+        }
+    }
+
     /// Whether it asks for messages.
     pub(crate) fn is_receive(&self) -> bool {
         matches!(self.call, Ok(Call::ReceiveMessage(_)))
@@ -227,17 +239,19 @@ impl Request {
 
     /// Does what is asked and writes the answer. `share` has the memory for one with messages then.
     pub(crate) async fn serve(self, service: &Service, share: &mut AnswerShare) -> Answer {
-        let Self { asked, action, client, scope, call } = self;
+        let Self { asked, action, client, call } = self;
         let client = Client { names: client.names.in_account(service.account()), ..client };
-        let scoped = scope.map(|scope| service.within(scope));
-        let service = scoped.as_ref().unwrap_or(service);
+        let mut restricted = None;
         // What may not be done costs others nothing.
         let call = call.and_then(|call| {
-            if action.is_some_and(Action::is_management) {
+            let right = action.map_or(Right::View, |action| action.rules().right);
+            restricted = rules::restrict(service, client.key.as_deref(), right)?;
+            if action.is_some_and(|action| action.rules().class != Class::Message) {
                 service.admit_management()?;
             }
             Ok(call)
         });
+        let service = restricted.as_ref().unwrap_or(service);
         let outcome = match call {
             Ok(call) => call.serve(asked, &mut Context { service, form: asked.form, client, share }).await,
             Err(error) => Err(error),
@@ -284,6 +298,10 @@ impl Asked {
 impl Answer {
     pub(crate) fn form(&self) -> Form {
         self.asked.form
+    }
+
+    pub(crate) fn error_code(&self) -> Option<&'static str> {
+        self.error.as_ref().map(|error| error.row().code)
     }
 
     /// The answer as HTTP has it.

@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
+use cmq_admin::access::Grant;
 use cmq_admin::topics::DeclareRequest;
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
@@ -60,6 +61,8 @@ pub struct DeclaredQueue {
     pub dead_letter: Option<(String, DeadLetterRule)>,
     /// What becomes of the queue when no file declares it any more.
     pub deletion_policy: DeletionPolicy,
+    /// The rights of identities.
+    pub grants: Vec<Grant>,
     /// The object says where and on what pods the queue runs, which means nothing to a broker that runs alone.
     pub has_placement: bool,
     /// Why a cluster would report this object although this broker takes it.

@@ -1,5 +1,6 @@
 //! A Queue as a broker reads it, once its definition has nothing against it.
 
+use cmq_admin::access::Grant;
 use cmq_engine::attributes::{self, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
 use serde::Deserialize;
@@ -39,6 +40,8 @@ pub(super) struct QueueSpec {
     pub(super) queue_name: Option<String>,
     #[serde(with = "DeletionPolicyName")]
     deletion_policy: DeletionPolicy,
+    #[serde(default)]
+    grants: Vec<Grant>,
     dead_letter: Option<DeadLetter>,
     fifo: Option<Fifo>,
     delay_seconds: u32,
@@ -204,6 +207,11 @@ impl Queue {
     /// What becomes of the queue when the object is gone.
     pub fn deletion(&self) -> DeletionPolicy {
         self.spec.deletion_policy
+    }
+
+    /// The rights of identities.
+    pub fn grants(&self) -> Vec<Grant> {
+        self.spec.grants.clone()
     }
 }
 

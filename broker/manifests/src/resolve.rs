@@ -66,6 +66,7 @@ fn declared(object: &Object<Queue>, index: &Index<'_, Queue>, brokers: &Index<'_
         attributes: object.content.attributes(),
         dead_letter: target.map(|target| target.content.wire_name().to_owned()).zip(rule),
         deletion_policy: object.content.deletion(),
+        grants: object.content.grants(),
         has_placement: object.content.has_placement,
         cluster_warnings: warnings_of(object, index, brokers).iter().map(Warning::to_string).collect(),
     }

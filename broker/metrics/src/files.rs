@@ -41,11 +41,17 @@ pub struct GuardFigures {
     pub overflows: u64,
 }
 
-/// Access keys and the replay guard.
+/// Access keys, identities, the audit log and the replay guard.
 #[derive(Clone, Debug)]
 pub struct AccessMetrics {
     /// The file of the keys.
     pub file: FileMetrics,
+    /// The files of `--identity`.
+    pub identity: FileMetrics,
+    /// The file of `--deny`.
+    pub deny_list: FileMetrics,
+    /// Audit lines that were not written.
+    pub audit_lines_lost: IntCounter,
     signatures: IntGauge,
     overflows: IntGauge,
 }
@@ -57,6 +63,15 @@ impl AccessMetrics {
         };
         Self {
             file: FileMetrics::new(registry, "access_keys", "Access keys that are known."),
+            identity: FileMetrics::new(registry, "issuer_keys", "Public keys that verify tokens."),
+            deny_list: FileMetrics::new(registry, "deny_list", "Entries of the deny list."),
+            audit_lines_lost: register(
+                registry,
+                IntCounter::new(
+                    format!("{NAMESPACE}_audit_lines_lost_total"),
+                    "Audit lines that were not written.",
+                ),
+            ),
             signatures: gauge("signatures", "Signatures that the replay guard remembers."),
             overflows: gauge(
                 "overflows",

@@ -11,11 +11,13 @@ use std::collections::{HashMap, HashSet};
 use std::future::Future;
 use std::sync::Arc;
 
+use cmq_admin::access::Grant;
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use tokio::task::JoinSet;
 
 use super::Service;
+use super::trail::Object;
 use super::types::ServiceError;
 use closing::Asked;
 use plan::Step;
@@ -38,6 +40,8 @@ pub struct WantedQueue {
     pub dead_letter: Option<(ObjectRef, DeadLetterRule)>,
     /// Which queue of this name may become this one.
     pub takeover: Takeover,
+    /// The rights of identities.
+    pub grants: Vec<Grant>,
 }
 
 /// Which queue of the wanted name a declaration takes, beside one that its owner declared before.
@@ -140,6 +144,10 @@ impl Service {
         declared.problems.extend(steps.refused);
         let mut failed: HashMap<Box<str>, ServiceError> = HashMap::new();
         let mut asked: HashMap<ObjectRef, Asked> = HashMap::new();
+        let engine_refusal = match steps.stages.iter().flatten().any(Step::has_grants) {
+            true => self.check_engine_has_grants().await.err(),
+            false => None,
+        };
         for stage in steps.stages {
             let (hopeless, tried): (Vec<_>, Vec<_>) =
                 stage.into_iter().partition(|step| step.lacks(&failed).is_some());
@@ -151,8 +159,12 @@ impl Service {
             }
             let done = in_parallel(tried, |step: Step| {
                 let service = self.clone();
+                let refusal = engine_refusal.clone().filter(|_| step.has_grants());
                 async move {
-                    let result = service.carry_out(&step).await;
+                    let result = match refusal {
+                        Some(refusal) => Err(refusal),
+                        None => service.carry_out(&step).await,
+                    };
                     (step, result)
                 }
             });
@@ -190,7 +202,10 @@ impl Service {
 
     async fn carry_out(&self, step: &Step) -> Result<(), ServiceError> {
         let command = step.command(self.inner.rules.waits.recreate.as_millis() as u64);
-        self.change_catalogue(command).await.map(drop)
+        let (name, before) = (step.queue(), self.directory.find(step.queue()));
+        self.change_catalogue(command).await?;
+        self.report_grants(Object::Queue(name), before.as_deref(), self.directory.find(name).as_deref());
+        Ok(())
     }
 }
 

@@ -26,7 +26,7 @@ pub(super) struct Directory {
 #[derive(Debug, Default)]
 struct Shared {
     queues: RwLock<Queues>,
-    owner_changes: Notify,
+    rights_changes: Notify,
     topics: Index,
 }
 
@@ -62,9 +62,14 @@ impl Directory {
         self.scope.as_deref()
     }
 
-    /// Ends when a queue may have left a namespace since this call.
-    pub(super) fn owner_change(&self) -> Notified<'_> {
-        self.shared.owner_changes.notified()
+    /// Ends when a caller may have lost its rights on a queue since this call.
+    pub(super) fn rights_change(&self) -> Notified<'_> {
+        self.shared.rights_changes.notified()
+    }
+
+    /// Has long polls check their rights again.
+    pub(super) fn announce_rights_change(&self) {
+        self.shared.rights_changes.notify_waiters();
     }
 
     /// Takes a change of the catalogue.
@@ -80,12 +85,14 @@ impl Directory {
             CatalogueEvent::Reloaded(entries) => {
                 queues.by_id = entries.iter().map(|entry| (entry.id, entry.clone())).collect();
                 queues.by_name = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
-                self.shared.owner_changes.notify_waiters();
+                self.shared.rights_changes.notify_waiters();
             }
             CatalogueEvent::Put(entry) => {
                 let old = queues.by_id.insert(entry.id, entry.clone());
-                if old.is_some_and(|old| old.namespace() != entry.namespace()) {
-                    self.shared.owner_changes.notify_waiters();
+                if old.is_some_and(|old| {
+                    old.namespace() != entry.namespace() || old.labels.grants() != entry.labels.grants()
+                }) {
+                    self.shared.rights_changes.notify_waiters();
                 }
                 queues.by_name.insert(entry.name.clone(), entry);
             }

@@ -1,5 +1,6 @@
 //! One message is done, and here is the next: both in one step.
 
+use cmq_admin::access::Right;
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::command::StaleHandle;
 use cmq_engine::head::MessageHead;
@@ -52,6 +53,9 @@ impl Service {
                 return Err(invalid());
             }
             source = self.directory.find_id(finished.queue.queue);
+        }
+        if let Some(source) = source.as_ref().filter(|_| self.identity().is_some()) {
+            self.needing(Right::Receive).find(&source.name).await?;
         }
         if home(&entry, &next).is_some_and(|home| home != shard) {
             let is_fifo = entry.attributes.kind != QueueKind::Standard;

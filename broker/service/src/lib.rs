@@ -16,6 +16,7 @@ pub mod follow;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
+pub mod grants;
 mod handle;
 pub mod members;
 mod messages;
@@ -33,15 +34,17 @@ pub mod send;
 #[doc(hidden)]
 pub mod testing;
 pub mod topics;
+pub mod trail;
 pub mod types;
 pub mod upgrade;
 pub mod uuid;
 
 use std::mem::discriminant;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use cmq_admin::access::Right;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
 use cmq_engine::catalogue::{Catalogue, CatalogueEvent, QueueEntry};
 use cmq_replication::runtime::{AdvanceError, NodeHandle, QUERIES_MAX, QueryError};
@@ -53,6 +56,7 @@ use directory::Directory;
 use handle::Handles;
 use operator::WALKS_MAX;
 use rates::Limiter;
+use trail::{Object, Trail};
 use types::ServiceError;
 
 pub use account::{AccountId, InvalidAccountId};
@@ -110,6 +114,9 @@ pub struct Service {
     /// Sources of one dead-letter queue, for calls that bind one.
     sources_max: u16,
     account: AccountId,
+    /// What an identity needs on each queue or topic that it looks up.
+    right: Option<Right>,
+    trail: Option<Trail>,
 }
 
 #[derive(Debug)]
@@ -121,6 +128,8 @@ struct Inner {
     walks: Semaphore,
     /// Looks at redrives that wait for the driver. Clients cause them too, and must leave places for metrics.
     redrive_looks: Semaphore,
+    denied: grants::DenyList,
+    grant_observer: OnceLock<Arc<dyn grants::GrantObserver>>,
     is_leaving: AtomicBool,
     topics: topics::Shared,
 }
@@ -137,6 +146,8 @@ impl Service {
             limiter,
             walks,
             redrive_looks: Semaphore::new(QUERIES_MAX / 4),
+            denied: grants::DenyList::default(),
+            grant_observer: OnceLock::new(),
             is_leaving,
             topics: topics::Shared::default(),
         };
@@ -145,6 +156,8 @@ impl Service {
             directory,
             sources_max: DEAD_LETTER_SOURCES_MAX,
             account: AccountId::default(),
+            right: None,
+            trail: None,
         }
     }
 
@@ -223,16 +236,16 @@ impl Service {
         Ok(self.inner.node.query(|driver| driver.engine()).await?)
     }
 
-    /// The queue of a name. One that this node does not know may have been created a moment ago by another.
+    /// The queue of a name. Before it refuses, this node refreshes its catalogue: another may just have added the queue or a grant.
     ///
     /// # Errors
-    /// Queue missing, or the broker cannot take the call now.
+    /// Queue missing, the caller lacks the right of its call, or the broker cannot take the call now.
     pub async fn find(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
-        if let Some(entry) = self.directory.find(name) {
+        if let Ok(entry) = self.known_queue(name) {
             return Ok(entry);
         }
         self.refresh().await?;
-        self.directory.find(name).ok_or_else(|| ServiceError::QueueMissing(name.into()))
+        self.known_queue(name)
     }
 
     /// As [`Service::find`], with every change that was answered before, by whichever broker.
@@ -241,7 +254,14 @@ impl Service {
     /// As there.
     pub async fn find_latest(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
         self.refresh().await?;
-        self.directory.find(name).ok_or_else(|| ServiceError::QueueMissing(name.into()))
+        self.known_queue(name)
+    }
+
+    fn known_queue(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
+        self.add_to_trail(Object::Queue(name));
+        let entry = self.directory.find(name).ok_or_else(|| ServiceError::QueueMissing(name.into()))?;
+        self.authorize(&entry)?;
+        Ok(entry)
     }
 
     /// Learns of every change of queues that was answered before, by whichever node.

@@ -9,6 +9,7 @@ use cmq_engine::limits::LABELS_BYTES_MAX;
 use cmq_engine::version::SQS_RULES_SINCE;
 use cmq_replication::{Reply, Request};
 
+use super::trail::Object;
 use super::types::{IfInUse, NAME_BYTES_MAX, QueueDescription, QueuePage, ServiceError};
 use super::{Service, Waits, failure, run_to_end};
 
@@ -156,6 +157,10 @@ impl Service {
     ) -> Result<Option<QueueId>, ServiceError> {
         let name = command.queue().unwrap_or_default().to_owned();
         let target = command.target().unwrap_or_default().to_owned();
+        [command.queue(), command.target()]
+            .into_iter()
+            .flatten()
+            .for_each(|name| self.add_to_trail(Object::Queue(name)));
         // The size of a log entry is bounded by its labels, and by how many commands it has.
         if let Some(long) = [&name, &target].into_iter().find(|name| name.len() > NAME_BYTES_MAX) {
             return Err(ServiceError::QueueMissing(format!(

@@ -1,29 +1,41 @@
-//! Callers that reach only the queues of some namespaces.
+//! Callers that reach only some queues: those of their namespaces, or those with a grant for their identity.
 //!
 //! A call gets at a queue in two ways. It looks the queue up in the directory, which for such a caller has no others. Or it names the
 //! queue in a command to the catalogue, and all of these pass [`Service::confine`]. So no action needs a check of its own, and the queue of
-//! another team is answered like one that does not exist.
+//! another team is answered like one that does not exist. What an identity may do with the queues that it sees is in [`crate::grants`].
 
 use std::pin::Pin;
 use std::sync::Arc;
 
+use cmq_admin::access::{Identity, Right};
 use cmq_engine::catalogue::{CatalogueCommand, ObjectRef, QueueEntry};
 use tokio::sync::watch;
 
-use super::Service;
 use super::types::ServiceError;
+use super::{Service, grants};
 
-/// The queues that objects of some namespaces declare.
+/// The queues that objects of some namespaces declare, or those that grant an identity any right.
 #[derive(Debug)]
 pub struct Scope {
     namespaces: Vec<String>,
+    identity: Option<Identity>,
     is_revoked: watch::Sender<bool>,
 }
 
 impl Scope {
     /// Without a namespace it has no queue.
     pub fn new(namespaces: Vec<String>) -> Self {
-        Self { namespaces, is_revoked: watch::Sender::new(false) }
+        Self { namespaces, identity: None, is_revoked: watch::Sender::new(false) }
+    }
+
+    /// The scope of an identity. It has only what is granted, also in its own namespace.
+    pub fn of_identity(identity: Identity) -> Self {
+        Self { identity: Some(identity), ..Self::new(Vec::new()) }
+    }
+
+    /// None for a scope of namespaces.
+    pub fn identity(&self) -> Option<&Identity> {
+        self.identity.as_ref()
     }
 
     /// As they were given.
@@ -37,7 +49,12 @@ impl Scope {
     }
 
     pub(super) fn has(&self, queue: &QueueEntry) -> bool {
-        queue.namespace().is_some_and(|owner| self.namespaces.iter().any(|namespace| namespace == owner))
+        match &self.identity {
+            Some(identity) => grants::allow(queue, identity, Right::View),
+            None => queue
+                .namespace()
+                .is_some_and(|owner| self.namespaces.iter().any(|namespace| namespace == owner)),
+        }
     }
 }
 
@@ -46,7 +63,7 @@ impl Service {
     #[must_use]
     pub fn within(&self, scope: Arc<Scope>) -> Self {
         let directory = self.directory.within(scope);
-        Self { inner: self.inner.clone(), directory, ..*self }
+        Self { inner: self.inner.clone(), directory, trail: self.trail.clone(), ..*self }
     }
 
     /// Makes of a command one that changes nothing outside of the scope, or refuses it.
@@ -55,17 +72,20 @@ impl Service {
         if self.directory.scope().is_none() {
             return Ok(command);
         }
-        let names = match &command {
-            C::Purge { name, .. } | C::Rewind { name, .. } | C::StopRedrive { name, .. } => vec![name],
-            C::Redrive { name, target: Some(target), .. } => vec![name, target],
+        if let C::Redrive { name, target, .. } = &command {
+            self.authorize_move(name, target.as_deref()).await?;
+        }
+        let (name, target) = match &command {
+            C::Purge { name, .. } | C::Rewind { name, .. } | C::StopRedrive { name, .. } => (name, None),
+            C::Redrive { name, target: Some(target), .. } => (name, Some(target)),
             C::Redrive { name, target: None, .. } => {
                 if self.directory.hides_source_of(self.find(name).await?.id) {
                     let what = "send dead letters back to other queues; name a destination";
-                    return Err(ServiceError::OutOfScope(what));
+                    return Err(self.out_of_scope(what));
                 }
-                vec![name]
+                (name, None)
             }
-            C::Patch { name, .. } if command.only_replaces_policy() => vec![name],
+            C::Patch { name, .. } if command.only_replaces_policy() => (name, None),
             // Every queue of a scope is declared.
             C::Patch { name, .. } | C::Delete { name, .. } => {
                 return Err(ServiceError::Declared(name.to_string(), self.owner(name).await?.to_string()));
@@ -74,18 +94,25 @@ impl Service {
                 return Err(match self.find(name).await {
                     Ok(_) => ServiceError::QueueExists(name.to_string()),
                     Err(ServiceError::QueueMissing(_)) => {
-                        ServiceError::OutOfScope("create queues; declare a Queue in one of them")
+                        self.out_of_scope("create queues; declare a Queue instead")
                     }
                     Err(error) => error,
                 });
             }
-            _ => return Err(ServiceError::OutOfScope("change the broker")),
+            _ => return Err(self.out_of_scope("change the broker")),
         };
-        let mut owners = Vec::new();
-        for name in names {
-            owners.push((name.clone(), self.owner(name).await?.namespace));
+        let mut owners = vec![(name.clone(), self.owner(name).await?.namespace)];
+        if let Some(target) = target {
+            owners.push((target.clone(), self.needing(Right::Send).owner(target).await?.namespace));
         }
         Ok(C::IfOwned { owners, command: Box::new(command) })
+    }
+
+    fn out_of_scope(&self, what: &'static str) -> ServiceError {
+        match self.identity() {
+            Some(identity) => ServiceError::AccessDenied(format!("{identity} may not {what}")),
+            None => ServiceError::OutOfScope(what),
+        }
     }
 
     async fn owner(&self, name: &str) -> Result<ObjectRef, ServiceError> {
@@ -116,19 +143,23 @@ impl Service {
         let mut is_revoked = scope.is_revoked.subscribe();
         let mut received = None;
         loop {
-            let owner_change = self.directory.owner_change();
+            let rights_change = self.directory.rights_change();
             if *is_revoked.borrow() {
                 return Err(ServiceError::Busy("the access key changed a moment ago"));
             }
             if self.directory.hides(queue.id) {
                 return Err(ServiceError::QueueMissing(queue.name.to_string()));
             }
+            if let Some(identity) = scope.identity() {
+                self.check_not_denied(identity)?;
+                self.directory.find_id(queue.id).map_or(Ok(()), |latest| self.authorize(&latest))?;
+            }
             if let Some(received) = received {
                 return Ok(received);
             }
             received = tokio::select! {
                 received = &mut receive => Some(received),
-                () = owner_change => None,
+                () = rights_change => None,
                 _ = is_revoked.changed() => None,
             };
         }

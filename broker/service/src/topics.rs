@@ -25,6 +25,7 @@ mod outbox;
 mod publication;
 mod publish;
 mod report;
+mod rights;
 mod settings;
 mod status;
 mod subscribe;
@@ -105,21 +106,5 @@ impl Service {
 
     fn index(&self) -> &Index {
         self.directory.topics()
-    }
-
-    /// Whether the caller's key has a namespace. A key without a scope has all, and what nobody declares.
-    fn has_namespace(&self, namespace: Option<&str>) -> bool {
-        let scope = self.directory.scope();
-        scope.is_none_or(|scope| scope.namespaces().iter().any(|own| Some(own.as_str()) == namespace))
-    }
-
-    fn may_publish(&self, topic: &Topic) -> bool {
-        self.has_namespace(topic.namespace())
-            || topic.settings.publishers.iter().any(|namespace| self.has_namespace(Some(namespace)))
-    }
-
-    fn sees(&self, topic: &Topic) -> bool {
-        self.may_publish(topic)
-            || topic.settings.subscribers.iter().any(|namespace| self.has_namespace(Some(namespace)))
     }
 }

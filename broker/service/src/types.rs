@@ -150,6 +150,15 @@ pub enum ServiceError {
     /// Not for a caller that has a [`Scope`](super::Scope).
     #[error("this access key is for the queues of some namespaces, and may not {0}")]
     OutOfScope(&'static str),
+    /// An identity lacks a right, or is denied. The text has the remedy.
+    #[error("{0}")]
+    AccessDenied(String),
+    /// A declaration has grants while engine version 1 is in force.
+    #[error(
+        "grants need engine version 2, which begins when all brokers have run this release for 24 hours (--upgrade-wait). To begin now, \
+         and give up the rollback, finish the upgrade: POST /api/v1/upgrade/finish, or the Broker annotation cmq.dev/finish-upgrade"
+    )]
+    GrantsNeedUpgrade,
     /// The name was in use until a moment ago (`--recreate-wait`).
     #[error("queue {0} was deleted a moment ago")]
     RecreatedTooSoon(String),

@@ -9,7 +9,10 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Storage", &["data-dir", "memory", "scrub", "shards"]),
     ("Network", &["client-addr", "peer-addr", "admin-addr", "public-url", "idle"]),
     ("TLS", &["client-tls", "peer-tls", "admin-tls"]),
-    ("Access", &["access", "account", "clock-skew", "replay", "strict", "admin-bodies"]),
+    (
+        "Access",
+        &["access", "identity", "deny", "audit", "account", "clock-skew", "replay", "strict", "admin-bodies"],
+    ),
     ("Cluster", &["peers", "join", "cluster", "upgrade", "force-new-cluster"]),
     ("Queues", &["manifests", "api-queues", "queue", "manage", "recreate", "purge", "clock"]),
     ("Topics", &["topic", "api-topics", "push", "sns"]),

@@ -19,6 +19,14 @@ pub(crate) enum Failure {
     #[error(transparent)]
     Access(#[from] cmq_access::Error),
     #[error(transparent)]
+    AccessSettings(#[from] cmq_access::settings::SettingsError),
+    #[error(
+        "--identity would send tokens and keys over the network in clear text: add --client-tls, or behind a service mesh --identity-allow-plain-http"
+    )]
+    IdentityWithoutTls,
+    #[error("--deny would refuse nobody, because calls are not signed: add --identity or --access-keys")]
+    DenyWhileOpen,
+    #[error(transparent)]
     Tls(#[from] tls::Error),
     #[error(transparent)]
     SigningKey(#[from] cmq_service::envelope::KeyError),

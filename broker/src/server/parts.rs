@@ -33,6 +33,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use super::Inputs;
+use super::access::AccessFiles;
 use super::failure::Failure;
 use super::signals::Signals;
 use crate::config::{Config, Switch};
@@ -193,6 +194,11 @@ impl Parts {
             Some(manifests) => Ok(Some(manifests.start(service, self.metrics.manifests.clone()).await?)),
             None => Ok(None),
         }
+    }
+
+    /// Puts the files about identities into force, and follows them.
+    pub(super) fn enforce(&mut self, files: AccessFiles, service: &Service) {
+        self.tasks.extend(files.enforce(service, &self.metrics.access, &self.stop.subscribe()));
     }
 
     /// Has the service sign SNS messages, and follows the files of the key.

@@ -11,7 +11,7 @@ use super::Subject;
 pub const GRANTS_MAX: usize = 64;
 
 /// The rights of a ServiceAccount.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(!deny_unknown_fields))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Grant {

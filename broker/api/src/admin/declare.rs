@@ -138,6 +138,7 @@ impl Declaration {
             owner: Owner { object, deletion: queue.deletion() },
             attributes: queue.attributes(),
             dead_letter: queue.dead_letter().map(|(name, rule)| (REALM.object(&item.namespace, name), rule)),
+            grants: queue.grants(),
             takeover: if item.adopt { Takeover::Undeclared } else { Takeover::Nothing },
         });
     }

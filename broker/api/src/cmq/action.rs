@@ -1,5 +1,7 @@
 //! The actions of the CMQ protocol.
 
+use crate::rules::{ActionRules, Class, Replay, Right};
+
 /// An action that this broker serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
@@ -109,42 +111,38 @@ pub(crate) enum Named {
 }
 
 impl Action {
-    /// Whether the replay guard holds for it: a repetition would do lasting harm. Receives and deletes are left out on
-    /// purpose. What a repeated receive takes comes back by itself, a repeated delete finds nothing; and workers of a
-    /// client with a poor source of nonces, started in the same second, sign equal receives without any bad intent.
-    pub(crate) fn counts_once(self) -> bool {
-        match self {
-            Self::SendMessage
-            | Self::BatchSendMessage
-            | Self::SetQueueAttributes
+    pub(crate) fn rules(self) -> ActionRules {
+        let (right, class, replay) = match self {
+            Self::CreateQueue | Self::CreateTopic => (Right::View, Class::Change, Replay::Allowed),
+            Self::ListQueue
+            | Self::GetQueueAttributes
+            | Self::ListDeadLetterSourceQueues
+            | Self::QueryQueueRoute
+            | Self::ListTopic
+            | Self::GetTopicAttributes
+            | Self::QueryTopicRoute
+            | Self::ListSubscriptionByTopic
+            | Self::GetSubscriptionAttributes => (Right::View, Class::Read, Replay::Allowed),
+            Self::SetQueueAttributes
             | Self::DeleteQueue
             | Self::UnbindDeadLetterQueue
             | Self::ClearQueue
             | Self::RewindQueue
             | Self::SetTopicAttributes
             | Self::DeleteTopic
-            | Self::PublishMessage
-            | Self::BatchPublishMessage
             | Self::Subscribe
             | Self::Unsubscribe
             | Self::SetSubscriptionAttributes
-            | Self::ClearSubscriptionFilterTags => true,
-            Self::CreateQueue
-            | Self::ListQueue
-            | Self::GetQueueAttributes
-            | Self::ListDeadLetterSourceQueues
-            | Self::QueryQueueRoute
-            | Self::ReceiveMessage
+            | Self::ClearSubscriptionFilterTags => (Right::Manage, Class::Change, Replay::Guarded),
+            Self::SendMessage | Self::BatchSendMessage | Self::PublishMessage | Self::BatchPublishMessage => {
+                (Right::Send, Class::Message, Replay::Guarded)
+            }
+            Self::ReceiveMessage
             | Self::BatchReceiveMessage
             | Self::DeleteMessage
-            | Self::BatchDeleteMessage
-            | Self::CreateTopic
-            | Self::ListTopic
-            | Self::GetTopicAttributes
-            | Self::QueryTopicRoute
-            | Self::ListSubscriptionByTopic
-            | Self::GetSubscriptionAttributes => false,
-        }
+            | Self::BatchDeleteMessage => (Right::Receive, Class::Message, Replay::Allowed),
+        };
+        ActionRules { right, class, replay }
     }
 
     /// Looks an action up by its name, whatever its capitals: public clients send odd ones. One public client calls

@@ -96,23 +96,6 @@ pub(super) struct Page {
 }
 
 impl Call {
-    /// Whether it is about queues rather than messages.
-    pub(super) fn is_management(&self) -> bool {
-        use Call as C;
-        if let C::Topic(call) = self {
-            return !call.is_publish();
-        }
-        !matches!(
-            self,
-            C::SendMessage { .. }
-                | C::BatchSendMessage { .. }
-                | C::ReceiveMessage { .. }
-                | C::BatchReceiveMessage { .. }
-                | C::DeleteMessage { .. }
-                | C::BatchDeleteMessage { .. }
-        )
-    }
-
     /// Reads the parameters of an action. Parameters that it does not have are ignored: clients send some of their own.
     ///
     /// # Errors

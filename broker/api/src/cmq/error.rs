@@ -217,10 +217,11 @@ impl From<ServiceError> for Error {
             | R::RedriveKind(_)
             | R::RedriveOfSource(_)
             | R::MembersWrong
+            | R::GrantsNeedUpgrade
             | R::NoMemberStays
             | R::NoMajorityStays
             | R::RewindFifo(_) => Self::REFUSED.because(&refusal),
-            R::OutOfScope(_) => Self::AUTHENTICATION_FAILED.because(&refusal),
+            R::OutOfScope(_) | R::AccessDenied(_) => Self::AUTHENTICATION_FAILED.because(&refusal),
             R::RewindOff(_) => Self::REWIND_OFF.because(&"its rewindSeconds is 0"),
             R::RewindTime { .. } => Self::REWIND_TIME.because(&refusal),
             R::PurgedTooSoon(..) => Self::retry(&refusal),

@@ -23,9 +23,6 @@ pub(super) async fn execute(
     service: &Service,
     share: &mut AnswerShare,
 ) -> Result<Outcome, Error> {
-    if call.is_management() {
-        service.admit_management()?;
-    }
     Ok(match call {
         Call::CreateQueue { queue, attributes, dead_letter_queue } => {
             let (service, labels) = (service.with_dead_letter_sources(SOURCES_MAX), Labels::default());

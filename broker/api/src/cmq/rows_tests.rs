@@ -146,7 +146,14 @@ async fn queues(caused: &mut Caused) {
     let owner =
         Owner { object: Realm::Manifests.object("default", "declared"), deletion: DeletionPolicy::Retain };
     let (name, attributes) = ("declared".into(), QueueAttributes::default());
-    let declared = WantedQueue { name, owner, attributes, dead_letter: None, takeover: Takeover::Nothing };
+    let declared = WantedQueue {
+        name,
+        owner,
+        attributes,
+        dead_letter: None,
+        grants: Vec::new(),
+        takeover: Takeover::Nothing,
+    };
     let outcome = broker.service.declare(Realm::Manifests, &[declared], Leaving::Others).await;
     assert_eq!(outcome.problems, []);
     done(&broker, "Action=CreateQueue&queueName=q").await;

@@ -4,6 +4,8 @@
 //! HMAC over the whole call, so the forms are tried that the clients of the key are known for, and the others only on
 //! the key's credit: see [`KnownForms`](cmq_access::KnownForms). A call with an unknown id is not hashed at all.
 
+use std::sync::Arc;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cmq_access::{AtValues, Key, Keys, Policy, Secret, Signed};
@@ -38,7 +40,7 @@ pub(super) fn verify<'a>(
     policy: &Policy,
     head: &Head<'_>,
     parameters: &Parameters<'_>,
-) -> Result<(&'a Key, Signed), Error> {
+) -> Result<(&'a Arc<Key>, Signed), Error> {
     let id = parameters.text("SecretId")?.ok_or_else(Error::unsigned)?;
     if !id.starts_with(SECRET_ID_PREFIX) {
         return Err(Error::SECRET_ID_FORM);
@@ -60,7 +62,7 @@ pub(super) fn verify<'a>(
     if let Some(stray) = stray_behind_text(parameters) {
         return Err(Error::stray(&stray.shown_key()));
     }
-    let key = keys.find(id).ok_or(Error::SECRET_ID_UNKNOWN)?;
+    let key = keys.shared(id).ok_or(Error::SECRET_ID_UNKNOWN)?;
     let timestamp_s = u64::try_from(timestamp).map_err(|_| Error::negative("Timestamp"))?;
     if let Some(allowed) = policy.clock_skew_seconds
         && timestamp_s.abs_diff(head.now_s) > allowed

@@ -10,7 +10,7 @@ use crate::{cmq, sqs};
 const DECLARED: Option<&str> = Some("is declared by Queue shop/shop");
 
 /// What an action of SQS is asked with, and what refuses it for a queue of the key's own.
-fn sqs_row(action: &str, queue: &str, handle: &str, task: Uuid) -> (Value, Option<&'static str>) {
+pub(super) fn sqs_row(action: &str, queue: &str, handle: &str, task: Uuid) -> (Value, Option<&'static str>) {
     let delivery = json!({"Id": "a", "ReceiptHandle": handle, "VisibilityTimeout": 0});
     let message = json!({"Id": "a", "MessageBody": "m"});
     let (mut asked, refusal) = match action {
@@ -42,7 +42,12 @@ fn sqs_row(action: &str, queue: &str, handle: &str, task: Uuid) -> (Value, Optio
 }
 
 /// The same for CMQ.
-fn cmq_row(action: cmq::Action, queue: &str, handle: &str, now_s: u64) -> (String, Option<&'static str>) {
+pub(super) fn cmq_row(
+    action: cmq::Action,
+    queue: &str,
+    handle: &str,
+    now_s: u64,
+) -> (String, Option<&'static str>) {
     use cmq::Action as A;
     let (parameters, refusal) = match action {
         A::CreateQueue => (String::new(), Some("4460")),

@@ -24,7 +24,7 @@ impl Teams {
         tokio::join!(poll, change).0
     }
 
-    async fn until_waiting(&self, receives: usize, within: Duration) {
+    pub(super) async fn until_waiting(&self, receives: usize, within: Duration) {
         let wait = async {
             while self.broker.waiters().await != receives {
                 sleep(Duration::from_millis(5)).await;

@@ -3,9 +3,11 @@
 use serde_json::Value;
 
 use super::{Context, Error, Parameters, permissions, publish, subscriptions, tags, topics};
+use crate::rules::{ActionRules, Class, Replay, Right};
 
+/// Each action with its handler and its [`ActionRules`].
 macro_rules! actions {
-    ($($action:ident => $handler:path,)*) => {
+    ($($action:ident($handler:path): $right:ident, $class:ident, $replay:ident;)*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum Action {
             $($action,)*
@@ -15,6 +17,12 @@ macro_rules! actions {
         pub(crate) const NAMES: &[&str] = &[$(stringify!($action),)*];
 
         impl Action {
+            pub(crate) fn rules(self) -> ActionRules {
+                match self {
+                    $(Self::$action => ActionRules { right: Right::$right, class: Class::$class, replay: Replay::$replay },)*
+                }
+            }
+
             pub(super) fn named(name: &str) -> Option<Self> {
                 match name {
                     $(stringify!($action) => Some(Self::$action),)*
@@ -33,26 +41,26 @@ macro_rules! actions {
 }
 
 actions! {
-    AddPermission => permissions::add,
-    ConfirmSubscription => subscriptions::confirm,
-    CreateTopic => topics::create,
-    DeleteTopic => topics::delete,
-    GetDataProtectionPolicy => topics::get_data_protection_policy,
-    GetSubscriptionAttributes => subscriptions::get_attributes,
-    GetTopicAttributes => topics::get_attributes,
-    ListSubscriptions => subscriptions::list_all,
-    ListSubscriptionsByTopic => subscriptions::list_by_topic,
-    ListTagsForResource => tags::list,
-    ListTopics => topics::list,
-    Publish => publish::single,
-    PublishBatch => publish::batch,
-    RemovePermission => permissions::remove,
-    SetSubscriptionAttributes => subscriptions::set_attribute,
-    SetTopicAttributes => topics::set_attribute,
-    Subscribe => subscriptions::subscribe,
-    TagResource => tags::add,
-    Unsubscribe => subscriptions::unsubscribe,
-    UntagResource => tags::remove,
+    AddPermission(permissions::add): Manage, Change, Guarded;
+    ConfirmSubscription(subscriptions::confirm): Manage, Change, Allowed;
+    CreateTopic(topics::create): View, Change, Allowed;
+    DeleteTopic(topics::delete): Manage, Change, Guarded;
+    GetDataProtectionPolicy(topics::get_data_protection_policy): View, Read, Allowed;
+    GetSubscriptionAttributes(subscriptions::get_attributes): View, Read, Allowed;
+    GetTopicAttributes(topics::get_attributes): View, Read, Allowed;
+    ListSubscriptions(subscriptions::list_all): View, Read, Allowed;
+    ListSubscriptionsByTopic(subscriptions::list_by_topic): View, Read, Allowed;
+    ListTagsForResource(tags::list): View, Read, Allowed;
+    ListTopics(topics::list): View, Read, Allowed;
+    Publish(publish::single): Send, Message, Guarded;
+    PublishBatch(publish::batch): Send, Message, Guarded;
+    RemovePermission(permissions::remove): Manage, Change, Guarded;
+    SetSubscriptionAttributes(subscriptions::set_attribute): Manage, Change, Guarded;
+    SetTopicAttributes(topics::set_attribute): Manage, Change, Guarded;
+    Subscribe(subscriptions::subscribe): Manage, Change, Guarded;
+    TagResource(tags::add): Manage, Change, Guarded;
+    Unsubscribe(subscriptions::unsubscribe): Manage, Change, Guarded;
+    UntagResource(tags::remove): Manage, Change, Guarded;
 }
 
 impl Action {
@@ -66,12 +74,6 @@ impl Action {
 
     /// Whether `--manage-rate` applies. A confirmation needs no key, so it must not use up the rate of those who have one.
     pub(super) fn is_management(self) -> bool {
-        !self.is_publish() && self != Self::ConfirmSubscription
-    }
-
-    /// Whether replaying a recorded request could do harm.
-    pub(super) fn is_replay_guarded(self) -> bool {
-        let is_read = self.name().starts_with("Get") || self.name().starts_with("List");
-        !is_read && !matches!(self, Self::CreateTopic | Self::ConfirmSubscription)
+        self.rules().class != Class::Message && self != Self::ConfirmSubscription
     }
 }

@@ -31,6 +31,7 @@ codes! {
     BatchEntryIdsNotDistinct = BAD_REQUEST,
     BatchRequestTooLong = BAD_REQUEST,
     EmptyBatchRequest = BAD_REQUEST,
+    ExpiredToken = FORBIDDEN,
     IncompleteSignature = BAD_REQUEST,
     InternalFailure = INTERNAL_SERVER_ERROR,
     InvalidAction = BAD_REQUEST,
@@ -164,6 +165,7 @@ impl From<sqs::Error> for Error {
         use sqs::Kind;
         let code = match error.kind {
             Kind::AccessDenied => Code::AuthorizationError,
+            Kind::ExpiredToken => Code::ExpiredToken,
             Kind::IncompleteSignature => Code::IncompleteSignature,
             Kind::InternalFailure => Code::InternalFailure,
             Kind::InvalidAction => Code::InvalidAction,

@@ -37,6 +37,7 @@ pub(super) fn policy(context: &Context, topic: &str, labels: &Labels) -> String 
 
 pub(super) async fn add(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (topic, label) = (parameters.topic("TopicArn")?, parameters.required("Label")?);
+    crate::rules::warn_of_policy();
     let (accounts, actions) = (parameters.strings("AWSAccountId"), parameters.strings("ActionName"));
     if !actions.iter().all(|action| action == "Receive" || super::ACTIONS.contains(&action.as_str())) {
         return Err(Error::invalid("Policy statement action out of service scope!"));

@@ -8,11 +8,12 @@ use super::{
     Asked, Context, attributes, delete, identity, move_tasks, permissions, queues, receive, send, tags,
     visibility,
 };
+use crate::rules::{ActionRules, Class, Replay, Right};
 
 /// Makes everything that has one part for each action out of one list. The type after the name is what the action is asked with;
-/// its `serve` does it.
+/// its `serve` does it. Its [`ActionRules`] follow.
 macro_rules! actions {
-    ($($action:ident($asked:ty),)*) => {
+    ($($action:ident($asked:ty): $right:ident, $class:ident, $replay:ident;)*) => {
         /// An action of the protocol.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum Action {
@@ -26,11 +27,17 @@ macro_rules! actions {
         #[derive(Debug)]
         pub(super) enum Call {
             $($action($asked),)*
-            /// The one action of STS that is served.
+            /// The one action of STS that is signed.
             GetCallerIdentity,
         }
 
         impl Action {
+            pub(crate) fn rules(self) -> ActionRules {
+                match self {
+                    $(Self::$action => ActionRules { right: Right::$right, class: Class::$class, replay: Replay::$replay },)*
+                }
+            }
+
             pub(super) fn named(name: &str) -> Option<Self> {
                 match name {
                     $(stringify!($action) => Some(Self::$action),)*
@@ -63,64 +70,33 @@ macro_rules! actions {
 }
 
 actions! {
-    AddPermission(permissions::AddPermission),
-    CancelMessageMoveTask(move_tasks::CancelMessageMoveTask),
-    ChangeMessageVisibility(visibility::ChangeMessageVisibility),
-    ChangeMessageVisibilityBatch(visibility::ChangeMessageVisibilityBatch),
-    CreateQueue(queues::CreateQueue),
-    DeleteMessage(delete::DeleteMessage),
-    DeleteMessageBatch(delete::DeleteMessageBatch),
-    DeleteQueue(queues::DeleteQueue),
-    GetQueueAttributes(attributes::GetQueueAttributes),
-    GetQueueUrl(queues::GetQueueUrl),
-    ListDeadLetterSourceQueues(queues::ListDeadLetterSourceQueues),
-    ListMessageMoveTasks(move_tasks::ListMessageMoveTasks),
-    ListQueueTags(tags::ListQueueTags),
-    ListQueues(queues::ListQueues),
-    PurgeQueue(queues::PurgeQueue),
-    ReceiveMessage(receive::ReceiveMessage),
-    RemovePermission(permissions::RemovePermission),
-    SendMessage(send::SendMessage),
-    SendMessageBatch(send::SendMessageBatch),
-    SetQueueAttributes(attributes::SetQueueAttributes),
-    StartMessageMoveTask(move_tasks::StartMessageMoveTask),
-    TagQueue(tags::TagQueue),
-    UntagQueue(tags::UntagQueue),
+    AddPermission(permissions::AddPermission): Manage, Change, Guarded;
+    CancelMessageMoveTask(move_tasks::CancelMessageMoveTask): Manage, Change, Allowed;
+    ChangeMessageVisibility(visibility::ChangeMessageVisibility): Receive, Message, Allowed;
+    ChangeMessageVisibilityBatch(visibility::ChangeMessageVisibilityBatch): Receive, Message, Allowed;
+    CreateQueue(queues::CreateQueue): View, Change, Allowed;
+    DeleteMessage(delete::DeleteMessage): Receive, Message, Allowed;
+    DeleteMessageBatch(delete::DeleteMessageBatch): Receive, Message, Allowed;
+    DeleteQueue(queues::DeleteQueue): Manage, Change, Guarded;
+    GetQueueAttributes(attributes::GetQueueAttributes): View, Read, Allowed;
+    GetQueueUrl(queues::GetQueueUrl): View, Read, Allowed;
+    ListDeadLetterSourceQueues(queues::ListDeadLetterSourceQueues): View, Read, Allowed;
+    ListMessageMoveTasks(move_tasks::ListMessageMoveTasks): View, Read, Allowed;
+    ListQueueTags(tags::ListQueueTags): View, Read, Allowed;
+    ListQueues(queues::ListQueues): View, Read, Allowed;
+    PurgeQueue(queues::PurgeQueue): Manage, Change, Guarded;
+    ReceiveMessage(receive::ReceiveMessage): Receive, Message, Allowed;
+    RemovePermission(permissions::RemovePermission): Manage, Change, Guarded;
+    SendMessage(send::SendMessage): Send, Message, Guarded;
+    SendMessageBatch(send::SendMessageBatch): Send, Message, Guarded;
+    SetQueueAttributes(attributes::SetQueueAttributes): Manage, Change, Guarded;
+    StartMessageMoveTask(move_tasks::StartMessageMoveTask): Manage, Change, Guarded;
+    TagQueue(tags::TagQueue): Manage, Change, Guarded;
+    UntagQueue(tags::UntagQueue): Manage, Change, Guarded;
 }
 
 impl Action {
     pub(super) fn name(self) -> &'static str {
         NAMES[self as usize]
-    }
-
-    /// Whether the replay guard holds for it, where a signature tells two equal calls from one that is repeated: as for CMQ.
-    pub(super) fn counts_once(self) -> bool {
-        matches!(
-            self,
-            Self::AddPermission
-                | Self::DeleteQueue
-                | Self::PurgeQueue
-                | Self::RemovePermission
-                | Self::SendMessage
-                | Self::SendMessageBatch
-                | Self::SetQueueAttributes
-                | Self::StartMessageMoveTask
-                | Self::TagQueue
-                | Self::UntagQueue
-        )
-    }
-
-    /// Whether it is about queues rather than messages.
-    pub(super) fn is_management(self) -> bool {
-        !matches!(
-            self,
-            Self::ChangeMessageVisibility
-                | Self::ChangeMessageVisibilityBatch
-                | Self::DeleteMessage
-                | Self::DeleteMessageBatch
-                | Self::ReceiveMessage
-                | Self::SendMessage
-                | Self::SendMessageBatch
-        )
     }
 }

@@ -24,6 +24,9 @@ pub(crate) enum Kind {
     BatchEntryIdsNotDistinct,
     BatchRequestTooLong,
     EmptyBatchRequest,
+    ExpiredIdentityToken,
+    ExpiredToken,
+    IdpCommunication,
     IncompleteSignature,
     InternalFailure,
     InvalidAction,
@@ -31,6 +34,7 @@ pub(crate) enum Kind {
     InvalidAttributeValue,
     InvalidBatchEntryId,
     InvalidClientTokenId,
+    InvalidIdentityToken,
     InvalidMessageContents,
     InvalidParameterValue,
     InvalidSecurity,
@@ -50,9 +54,11 @@ pub(crate) enum Kind {
     Serialization,
     ServiceUnavailable,
     SignatureDoesNotMatch,
+    Throttling,
     TooManyEntriesInBatchRequest,
     UnknownOperation,
     UnsupportedOperation,
+    Validation,
 }
 
 /// How each error is called: in JSON, in the Query form and its header, and its HTTP status.
@@ -73,11 +79,14 @@ const NOT_FOUND: StatusCode = StatusCode::NOT_FOUND;
 
 /// In the order of [`Kind`].
 #[rustfmt::skip]
-pub(super) const ROWS: [Row; 33] = [
+pub(super) const ROWS: [Row; 39] = [
     row(Kind::AccessDenied, "AccessDeniedException", "AccessDenied", FORBIDDEN),
     row(Kind::BatchEntryIdsNotDistinct, "BatchEntryIdsNotDistinct", "AWS.SimpleQueueService.BatchEntryIdsNotDistinct", BAD),
     row(Kind::BatchRequestTooLong, "BatchRequestTooLong", "AWS.SimpleQueueService.BatchRequestTooLong", BAD),
     row(Kind::EmptyBatchRequest, "EmptyBatchRequest", "AWS.SimpleQueueService.EmptyBatchRequest", BAD),
+    row(Kind::ExpiredIdentityToken, "ExpiredTokenException", "ExpiredTokenException", BAD),
+    row(Kind::ExpiredToken, "ExpiredToken", "ExpiredToken", FORBIDDEN),
+    row(Kind::IdpCommunication, "IDPCommunicationError", "IDPCommunicationError", BAD),
     row(Kind::IncompleteSignature, "IncompleteSignature", "IncompleteSignature", BAD),
     row(Kind::InternalFailure, "InternalFailure", "InternalFailure", StatusCode::INTERNAL_SERVER_ERROR),
     row(Kind::InvalidAction, "UnknownOperationException", "InvalidAction", BAD),
@@ -85,6 +94,7 @@ pub(super) const ROWS: [Row; 33] = [
     row(Kind::InvalidAttributeValue, "InvalidAttributeValue", "InvalidAttributeValue", BAD),
     row(Kind::InvalidBatchEntryId, "InvalidBatchEntryId", "AWS.SimpleQueueService.InvalidBatchEntryId", BAD),
     row(Kind::InvalidClientTokenId, "InvalidClientTokenId", "InvalidClientTokenId", FORBIDDEN),
+    row(Kind::InvalidIdentityToken, "InvalidIdentityToken", "InvalidIdentityToken", BAD),
     row(Kind::InvalidMessageContents, "InvalidMessageContents", "InvalidMessageContents", BAD),
     row(Kind::InvalidParameterValue, "InvalidParameterValueException", "InvalidParameterValue", BAD),
     row(Kind::InvalidSecurity, "InvalidSecurity", "InvalidSecurity", FORBIDDEN),
@@ -104,9 +114,11 @@ pub(super) const ROWS: [Row; 33] = [
     row(Kind::Serialization, "SerializationException", "MalformedInput", BAD),
     row(Kind::ServiceUnavailable, "ServiceUnavailable", "ServiceUnavailable", StatusCode::SERVICE_UNAVAILABLE),
     row(Kind::SignatureDoesNotMatch, "SignatureDoesNotMatch", "SignatureDoesNotMatch", FORBIDDEN),
+    row(Kind::Throttling, "Throttling", "Throttling", BAD),
     row(Kind::TooManyEntriesInBatchRequest, "TooManyEntriesInBatchRequest", "AWS.SimpleQueueService.TooManyEntriesInBatchRequest", BAD),
     row(Kind::UnknownOperation, "UnknownOperationException", "UnknownOperationException", NOT_FOUND),
     row(Kind::UnsupportedOperation, "UnsupportedOperation", "AWS.SimpleQueueService.UnsupportedOperation", BAD),
+    row(Kind::Validation, "ValidationError", "ValidationError", BAD),
 ];
 
 /// Numbers and labels of all outcomes, for metrics; 0 is success.
@@ -235,7 +247,7 @@ impl From<ServiceError> for Error {
                 return Self::invalid_parameter(text);
             }
             R::Internal(_) => return Self::internal(),
-            R::OutOfScope(_) => Kind::AccessDenied,
+            R::OutOfScope(_) | R::AccessDenied(_) => Kind::AccessDenied,
             R::QueueExists(_) => Kind::QueueNameExists,
             R::RecreatedTooSoon(_) => Kind::QueueDeletedRecently,
             R::PurgedTooSoon(queue, seconds) => {
@@ -249,6 +261,7 @@ impl From<ServiceError> for Error {
             R::QueueRate | R::ManageRate => Kind::RequestThrottled,
             R::QueuesAreDeclared(_)
             | R::Declared(..)
+            | R::GrantsNeedUpgrade
             | R::QueueClosed(_)
             | R::InUseAsDeadLetterQueue(_)
             | R::KindIsFixed(_) => Kind::UnsupportedOperation,
@@ -286,6 +299,7 @@ impl From<Refused> for Error {
             Refused::MissingAuthenticationToken => Kind::MissingAuthenticationToken,
             Refused::IncompleteSignature { .. } => Kind::IncompleteSignature,
             Refused::InvalidClientTokenId => Kind::InvalidClientTokenId,
+            Refused::ExpiredToken => Kind::ExpiredToken,
             Refused::RequestExpired { .. } => Kind::RequestExpired,
             Refused::SignatureDoesNotMatch => Kind::SignatureDoesNotMatch,
         };

@@ -15,6 +15,7 @@ use uuid::Uuid;
 use super::error::{Error, Kind};
 use super::value::Integer;
 use super::{Context, names};
+use crate::rules::Right;
 
 const RATE_MAX: i64 = 500;
 /// Bytes of the JSON in a task handle; those of this broker are far shorter.
@@ -91,13 +92,8 @@ impl StartMessageMoveTask {
             None => None,
             Some(arn) => {
                 let name = names::of_arn(arn).ok_or_else(|| malformed("DestinationArn"))?;
-                Some(
-                    context
-                        .service
-                        .find_latest(name)
-                        .await
-                        .map_err(|error| missing(error, "DestinationArn"))?,
-                )
+                let found = context.service.needing(Right::Send).find_latest(name).await;
+                Some(found.map_err(|error| missing(error, "DestinationArn"))?)
             }
         };
         let rate = match self.max_number_of_messages_per_second {

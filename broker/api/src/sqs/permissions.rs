@@ -52,6 +52,7 @@ pub(super) struct RemovePermission {
 impl AddPermission {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<(), Error> {
         let queue = context.latest_queue(self.queue_url.as_deref()).await?;
+        crate::rules::warn_of_policy();
         let label = self.label.ok_or_else(|| Error::lacking("Label"))?;
         if !is_word(&label, LABEL_CHARS_MAX) {
             let reason = "1 to 80 letters, digits, hyphens and underscores are allowed.";

@@ -142,7 +142,7 @@ impl SendMessage {
             attributes,
             group,
             deduplication_id: deduplication_id.filter(|_| is_fifo),
-            sender: client.key.clone(),
+            sender: client.key.as_ref().map(|key| key.sender().into()),
             trace: trace.or_else(|| client.trace.clone()),
             tags: Vec::new(),
         };

@@ -8,8 +8,8 @@
 //! Java and JavaScript also sign an id of the call and the number of the attempt: theirs can be guarded, see
 //! [`Signer::signed`].
 //!
-//! A session token (`X-Amz-Security-Token`) has no meaning. Elsewhere it proves that a key which was lent is still good.
-//! Here no key is lent, and who has a token without the secret still cannot sign.
+//! A session token (`X-Amz-Security-Token`) describes a temporary key, and is ignored with a static one. It need not be signed: the
+//! secret is derived from it.
 
 mod canonical;
 mod claim;
@@ -18,11 +18,16 @@ pub(crate) mod fuzzing;
 #[cfg(any(test, feature = "fuzzing"))]
 mod vectors;
 
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use cmq_access::exchange::TEMPORARY_KEY_PREFIX;
 use cmq_access::{Key, Keys, Policy, Secret, Signed};
 use hmac::{Hmac, Mac};
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
 use hyper::http::request::Parts;
+use percent_encoding::percent_decode_str;
 use subtle::ConstantTimeEq;
 
 use super::names::forwarded_prefix;
@@ -79,6 +84,11 @@ pub(crate) enum Refused {
         "this broker does not know the access key id; check the id, or add the key to the broker's access keys"
     )]
     InvalidClientTokenId,
+    /// A temporary key is not valid, or not any more. SDKs renew their key at this code.
+    #[error(
+        "the temporary key has expired, or is not of this broker; get a new one, with AWS_ENDPOINT_URL_STS set to this broker"
+    )]
+    ExpiredToken,
     /// It was signed at another time. All in Unix seconds.
     #[error(
         "the signature is good from {from_s} to {to_s}, and the broker's clock says {now_s} (Unix seconds); sign the \
@@ -104,26 +114,26 @@ pub(crate) enum Refused {
 ///
 /// # Errors
 /// See [`Refused`].
-pub(crate) fn verify<'a>(
-    keys: &'a Keys,
+pub(crate) fn verify(
+    keys: &Keys,
     policy: &Policy,
     head: &Head<'_>,
     body: &[u8],
-) -> Result<(&'a Key, Signer), Refused> {
+) -> Result<(Arc<Key>, Signer), Refused> {
     verify_for(SERVICE, keys, policy, head, body)
 }
 
 /// As [`verify`], for a request to another AWS service, such as `sts`.
-pub(crate) fn verify_for<'a>(
+pub(crate) fn verify_for(
     service: &str,
-    keys: &'a Keys,
+    keys: &Keys,
     policy: &Policy,
     head: &Head<'_>,
     body: &[u8],
-) -> Result<(&'a Key, Signer), Refused> {
+) -> Result<(Arc<Key>, Signer), Refused> {
     let claim = Claim::read(head)?;
     let credential = claim.credential(service)?;
-    let key = keys.find(credential.key_id).ok_or(Refused::InvalidClientTokenId)?;
+    let key = find_key(keys, credential.key_id, head)?;
     claim.check_time(policy.clock_skew_seconds, head.now_s)?;
     let due = matching_signature(&key.secret, &claim, &credential, head, body)?;
     let signer = Signer {
@@ -136,6 +146,24 @@ pub(crate) fn verify_for<'a>(
         }),
     };
     Ok((key, signer))
+}
+
+fn find_key(keys: &Keys, id: &str, head: &Head<'_>) -> Result<Arc<Key>, Refused> {
+    if let Some(key) = keys.shared(id) {
+        return Ok(key.clone());
+    }
+    let exchange = keys
+        .exchange()
+        .filter(|_| id.starts_with(TEMPORARY_KEY_PREFIX))
+        .ok_or(Refused::InvalidClientTokenId)?;
+    let session_token = match head.headers.get("x-amz-security-token") {
+        Some(value) => value.to_str().ok().map(Cow::Borrowed),
+        None => claim::parameter(head.query, "X-Amz-Security-Token")
+            .map(|value| percent_decode_str(value).decode_utf8_lossy()),
+    };
+    let session_token = session_token
+        .ok_or(claim::incomplete("X-Amz-Security-Token", "the session token of the temporary key"))?;
+    exchange.temporary_key(id, &session_token, head.now_s).ok_or(Refused::ExpiredToken)
 }
 
 /// The claimed signature, if it is right for one of the ways in which the client may have seen the request.

@@ -15,6 +15,7 @@ use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
 use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
 
 use super::{Change, Leaving, Problem, Takeover, WantedQueue};
+use crate::grants;
 use crate::types::ServiceError;
 use step::Bound;
 
@@ -156,7 +157,10 @@ pub(super) fn steps(
         };
         let entry = present.by_name.get(&*queue.name);
         let had = entry.and_then(|entry| present.bound(entry));
-        if entry.is_some_and(|entry| is_as_wanted(entry, queue, &had, &bound)) {
+        let grants = grants::encode(&queue.grants, &queue.owner.object.namespace);
+        if entry.is_some_and(|entry| {
+            is_as_wanted(entry, queue, &had, &bound) && entry.labels.grants() == grants.as_deref()
+        }) {
             continue;
         }
         let change = match entry {
@@ -168,6 +172,7 @@ pub(super) fn steps(
             queue: queue.name.clone(),
             owner: queue.owner.clone(),
             attributes: queue.attributes.clone(),
+            grants: grants.clone(),
             bound,
             change,
         };

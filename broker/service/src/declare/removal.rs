@@ -32,6 +32,7 @@ impl Service {
                 queue: queue.name.clone(),
                 owner: queue.owner.clone()?,
                 attributes: QueueAttributes { closed: true, ..queue.attributes.clone() },
+                grants: queue.labels.grants().map(Into::into),
                 bound: policy.and_then(|it| Some((self.directory.find_id(it.queue)?.name.clone(), it.rule))),
                 change: Change::Updated,
             })

@@ -15,8 +15,9 @@ use futures_util::future::join_all;
 use super::entry::Draft;
 use super::manage::{CONTENDED, Commit};
 use super::{IfSubscribed, Subscription, Topic, TopicError, validate};
-use crate::Service;
+use crate::trail::Object;
 use crate::types::ServiceError;
+use crate::{Service, grants};
 
 pub use spec::{check_declared_subscription, check_declared_topic};
 
@@ -72,7 +73,9 @@ struct Declaration<'a> {
 impl Declaration<'_> {
     async fn withdraw_topic(&self, object: &ObjectName) -> Result<(), Problem> {
         let Some(topic) = self.service.index().topic_declared_by(&self.owner(object)) else { return Ok(()) };
-        self.delete(&topic.entry).await
+        self.delete(&topic.entry).await?;
+        self.service.report_grants(Object::Topic(&topic.name), Some(&topic.entry), None);
+        Ok(())
     }
 
     async fn withdraw_subscription(&self, object: &ObjectName) -> Result<(), Problem> {
@@ -98,9 +101,16 @@ impl Declaration<'_> {
             self.check_takeover(foreign, wanted)?;
         }
         let labels = old.as_ref().map(|old| old.labels.clone()).unwrap_or_default();
+        let labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
         let draft = Draft { settings: spec::topic_settings(wanted), labels, owner: Some(owner) };
         committed(self.service.put_topic(name, old.as_deref(), draft).await?)?;
-        Ok(self.service.index().topic(name).ok_or(CONTENDED)?)
+        let topic = self.service.index().topic(name).ok_or(CONTENDED)?;
+        self.service.report_grants(
+            Object::Topic(name),
+            old.as_ref().map(|old| &*old.entry),
+            Some(&topic.entry),
+        );
+        Ok(topic)
     }
 
     fn check_takeover(&self, topic: &Topic, wanted: &DeclaredTopic) -> Result<(), Problem> {

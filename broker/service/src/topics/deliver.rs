@@ -137,7 +137,7 @@ impl Service {
     /// The queue of a name, if a subscription may send to it. Owners change, so this is asked for each copy.
     pub(super) fn usable_queue(&self, subscription: &Subscription, name: &str) -> Option<Arc<QueueEntry>> {
         self.directory.find(name).filter(|queue| {
-            let is_own = subscription.namespace().is_none_or(|own| queue.namespace() == Some(own));
+            let is_own = subscription.may_send_to(queue);
             let suits = subscription.is_fifo() || queue.attributes.kind == QueueKind::Standard;
             (is_own || Fault::ForeignQueue.is_active()) && suits && !queue.attributes.closed
         })

@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use cmq_admin::access::Grant;
 use cmq_engine::attributes::{self, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{DeletionPolicy, Labels, ObjectRef, Owner, QueueEntry, Settings, TopicPut};
 use serde::{Deserialize, Serialize};
@@ -10,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::activity::Activity;
 use super::{DeduplicationScope, PublishId, SubscriptionSettings, TopicSettings, validate};
 use crate::filter::{Candidate, Filter};
+use crate::grants;
 
 /// Messages that an outbox, or a FIFO topic, holds at most.
 pub const BACKLOG_MESSAGES_MAX: u64 = 1_000_000;
@@ -104,6 +106,15 @@ impl Topic {
         })
     }
 
+    /// The rights of identities.
+    pub fn grants(&self) -> Vec<Grant> {
+        grants::of(&self.entry)
+    }
+
+    pub(crate) fn entry(&self) -> &Arc<QueueEntry> {
+        &self.entry
+    }
+
     pub(super) fn draft(&self) -> Draft<TopicSettings> {
         Draft { settings: self.settings.clone(), labels: self.labels.clone(), owner: self.owner.clone() }
     }
@@ -117,6 +128,7 @@ impl Topic {
         namespace.is_none_or(|namespace| {
             self.namespace() == Some(namespace)
                 || self.settings.subscribers.iter().any(|listed| listed == namespace)
+                || grants::admit_subscriptions(&self.entry, namespace)
         })
     }
 }

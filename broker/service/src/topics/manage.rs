@@ -15,6 +15,7 @@ use cmq_replication::{Reply, Request};
 use super::entry::Draft;
 use super::faults::Fault;
 use super::{Topic, TopicError, TopicSettings, validate};
+use crate::trail::Object;
 use crate::types::ServiceError;
 use crate::{Service, failure, run_to_end};
 
@@ -53,8 +54,11 @@ impl Service {
     }
 
     pub(super) fn known_topic(&self, name: &str) -> Result<Arc<Topic>, TopicError> {
+        self.add_to_trail(Object::Topic(name));
         let topic = self.index().topic(name).filter(|topic| self.sees(topic));
-        topic.ok_or_else(|| TopicError::TopicMissing(name.into()))
+        let topic = topic.ok_or_else(|| TopicError::TopicMissing(name.into()))?;
+        self.authorize(&topic.entry)?;
+        Ok(topic)
     }
 
     /// All topics, in the order of names.
@@ -139,6 +143,10 @@ impl Service {
                 "this access key may not create topics or subscriptions; declare them in one of its namespaces",
             ));
         }
+        self.check_calls_may_create()
+    }
+
+    pub(super) fn check_calls_may_create(&self) -> Result<(), TopicError> {
         if !self.inner.rules.creates_queues {
             return Err(TopicError::Forbidden(
                 "this broker takes only declared topics and subscriptions (--api-queues deny)",

@@ -82,7 +82,11 @@ impl Service {
                 }
                 return Ok(Subscribed { subscription, is_new });
             }
-            self.check_may_create()?;
+            match self.identity() {
+                // The lookup of the topic has checked its grant.
+                Some(_) => self.check_calls_may_create()?,
+                None => self.check_may_create()?,
+            }
             let draft = Draft { settings: settings.clone(), labels: labels.clone(), owner: None };
             is_new = self.put_subscription(&topic, &name, None, draft).await? == Commit::Done;
         }
@@ -137,12 +141,13 @@ impl Service {
         topic: &Topic,
         name: &str,
         old: Option<&Subscription>,
-        draft: Draft<SubscriptionSettings>,
+        mut draft: Draft<SubscriptionSettings>,
     ) -> Result<Commit, TopicError> {
         if old.is_some_and(|old| old.draft() == draft) {
             return Ok(Commit::Done);
         }
         validate::subscription(&topic.settings, &draft.settings)?;
+        self.authorize_targets(&mut draft).await?;
         let has_new_target = old.is_none_or(|old| old.settings.target != draft.settings.target);
         if has_new_target
             && let Target::Http(http) = &draft.settings.target
@@ -172,7 +177,7 @@ impl Service {
 
     pub(super) fn visible_subscriptions(&self, topic: &Topic) -> Vec<Arc<Subscription>> {
         let mut subscriptions = self.index().subscriptions_of(topic);
-        subscriptions.retain(|subscription| self.has_namespace(subscription.namespace()));
+        subscriptions.retain(|subscription| self.sees_subscription(topic, subscription));
         subscriptions
     }
 }

@@ -62,7 +62,10 @@ pub(in crate::sns) fn set(
         }
         "SignatureVersion" => return Err(Error::invalid_value(name, value, "Must be 1 or 2.")),
         "DeliveryPolicy" => delivery_policy::set_on_topic(value, settings)?,
-        "Policy" => _ = parameters::json::<Map<String, Value>>(name, value)?,
+        "Policy" => {
+            crate::rules::warn_of_policy();
+            parameters::json::<Map<String, Value>>(name, value)?;
+        }
         _ if has_no_effect(name) => {}
         _ => return Err(Error::invalid("AttributeName")),
     }

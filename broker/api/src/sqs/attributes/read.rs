@@ -197,6 +197,7 @@ impl Changes {
                 self.keep(name, value, "perQueue");
             }
             "Policy" => {
+                crate::rules::warn_of_policy();
                 if !value.is_empty() && !is_object(value) {
                     return Err(invalid_value(name, "a JSON object is allowed."));
                 }

@@ -123,6 +123,7 @@ async fn a_declared_queue_takes_the_values_that_it_has() {
         owner: Owner { object: Realm::Cluster.object("shop", "q"), deletion: DeletionPolicy::Retain },
         attributes: QueueAttributes::default(),
         dead_letter: None,
+        grants: Vec::new(),
         takeover: Takeover::Nothing,
     };
     broker.service.declare(Realm::Cluster, &[wanted], Leaving::Others).await;

@@ -18,7 +18,14 @@ pub(super) type Bound = (Box<str>, DeadLetterRule);
 #[derive(Clone, Debug, PartialEq)]
 pub(in super::super) enum Step {
     /// The queue as it is wanted.
-    Put { queue: Box<str>, owner: Owner, attributes: QueueAttributes, bound: Option<Bound>, change: Change },
+    Put {
+        queue: Box<str>,
+        owner: Owner,
+        attributes: QueueAttributes,
+        grants: Option<String>,
+        bound: Option<Bound>,
+        change: Change,
+    },
     /// The queue is not declared any more, unless it changed after `revision`.
     Withdraw { entry: Arc<QueueEntry>, owner: Owner, revision: u64 },
 }
@@ -30,6 +37,10 @@ impl Step {
             Self::Put { queue, .. } => queue,
             Self::Withdraw { entry, .. } => &entry.name,
         }
+    }
+
+    pub(in super::super) fn has_grants(&self) -> bool {
+        matches!(self, Self::Put { grants: Some(_), .. })
     }
 
     fn owner(&self) -> &Owner {
@@ -54,7 +65,7 @@ impl Step {
     /// What is asked of the catalogue.
     pub(in super::super) fn command(&self, recreate_wait_ms: u64) -> CatalogueCommand {
         match self {
-            Self::Put { queue, owner, attributes, bound, change } => {
+            Self::Put { queue, owner, attributes, grants, bound, change } => {
                 // Who creates a queue takes none that a client made a moment ago.
                 let mode = if *change == Change::Created { PutMode::Create } else { PutMode::Declare };
                 // The catalogue puts in the number that belongs to the name.
@@ -64,7 +75,7 @@ impl Step {
                     name: queue.clone(),
                     mode,
                     attributes: QueueAttributes { dead_letter, ..attributes.clone() },
-                    labels: Labels::default(),
+                    labels: Labels::default().with_grants(grants.as_deref()),
                     dead_letter_queue: bound.as_ref().map(|(target, _)| target.clone()),
                     sources_max: DEAD_LETTER_SOURCES_MAX,
                     owner: Some(owner.clone()),

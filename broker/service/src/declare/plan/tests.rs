@@ -18,6 +18,7 @@ fn queue(name: &str, target: Option<&str>, deletion: DeletionPolicy) -> WantedQu
         attributes: QueueAttributes::default(),
         dead_letter: target
             .map(|target| (REALM.object("default", target), DeadLetterRule::MaxReceiveCount(3))),
+        grants: Vec::new(),
         takeover: Takeover::Realm,
     }
 }

@@ -1,5 +1,6 @@
 //! What the declaration of a topic or a subscription means, and whether it is valid.
 
+use cmq_admin::access::GRANTS_MAX;
 use cmq_admin::topics::{DeclaredSubscription, DeclaredTopic, ObjectName};
 
 use crate::AccountId;
@@ -16,6 +17,15 @@ const OBJECT_NAME_CHARS_MAX: usize = 253;
 /// What is wrong with it.
 pub fn check_declared_topic(topic: &DeclaredTopic) -> Result<(), TopicError> {
     check_object(&topic.object)?;
+    if topic.grants.len() > GRANTS_MAX {
+        return Err(TopicError::Invalid(format!("a topic may have {GRANTS_MAX} grants")));
+    }
+    for grant in &topic.grants {
+        grant
+            .subject(&topic.object.namespace)
+            .map_err(|rule| TopicError::Invalid(format!("grants: {rule}")))?;
+        validate::require(!grant.rights.is_empty(), "a grant needs a right: view, send, receive or manage")?;
+    }
     validate::topic(&topic.topic_name, &topic_settings(topic))
 }
 

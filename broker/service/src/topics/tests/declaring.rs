@@ -35,6 +35,7 @@ async fn start_declared(queue_owner: &str) -> (Service, TestNode) {
         owner: Owner { object: Realm::Cluster.object(queue_owner, "q"), deletion: DeletionPolicy::Delete },
         attributes: Default::default(),
         dead_letter: None,
+        grants: Vec::new(),
         takeover: Takeover::Nothing,
     };
     assert_eq!(service.declare(Realm::Cluster, &[queue], Leaving::Named(&[])).await.problems, []);

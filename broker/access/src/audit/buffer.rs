@@ -1,0 +1,97 @@
+//! Lines that wait to be written. Failures and message calls have bounds of their own, so a flood of either displaces no change.
+
+use std::collections::HashMap;
+use std::mem::take;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use cmq_base::wall_clock;
+use prometheus::IntCounter;
+
+use super::{Event, Level, OK};
+
+/// Lines of successful calls.
+pub(super) const LINES_MAX: usize = 16_384;
+/// The part of them that only changes may use.
+const RESERVED_FOR_CHANGES: usize = 4_096;
+/// Different failures.
+const FAILURES_MAX: usize = 1_024;
+
+/// When an event first occurred, and how often.
+#[derive(Debug)]
+pub(super) struct Occurrence {
+    pub(super) unix_time: Duration,
+    pub(super) request_id: Option<String>,
+    pub(super) count: u64,
+}
+
+impl Occurrence {
+    fn now(request_id: Option<String>, count: u64) -> Self {
+        Self { unix_time: wall_clock::now(), request_id, count }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Buffer {
+    pending: Mutex<Pending>,
+    lost_total: Option<IntCounter>,
+}
+
+#[derive(Debug, Default)]
+struct Pending {
+    lines: Vec<(Event, Occurrence)>,
+    failures: HashMap<Event, Occurrence>,
+    lost: u64,
+}
+
+impl Buffer {
+    pub(super) fn new(lost_total: IntCounter) -> Self {
+        Self { pending: Mutex::default(), lost_total: Some(lost_total) }
+    }
+
+    pub(super) fn add(&self, event: Event, request_id: Option<String>, level: Level) {
+        let limit = if level == Level::All { LINES_MAX - RESERVED_FOR_CHANGES } else { LINES_MAX };
+        let mut pending = self.lock();
+        if pending.lines.len() < limit {
+            pending.lines.push((event, Occurrence::now(request_id, 1)));
+        } else {
+            pending.lost += 1;
+            self.count_lost();
+        }
+    }
+
+    pub(super) fn add_failure(&self, event: Event, request_id: Option<String>) {
+        let mut pending = self.lock();
+        if let Some(occurrence) = pending.failures.get_mut(&event) {
+            occurrence.count += 1;
+        } else if pending.failures.len() < FAILURES_MAX {
+            pending.failures.insert(event, Occurrence::now(request_id, 1));
+        } else {
+            pending.lost += 1;
+            self.count_lost();
+        }
+    }
+
+    pub(super) fn take_lines(&self) -> Vec<(Event, Occurrence)> {
+        take(&mut self.lock().lines)
+    }
+
+    /// The summed failures, and a line about those that did not fit.
+    pub(super) fn take_sums(&self) -> Vec<(Event, Occurrence)> {
+        let mut pending = self.lock();
+        let mut sums = Vec::from_iter(pending.failures.drain());
+        if pending.lost > 0 {
+            let event = Event { api: "broker", action: "LinesLost", result: OK.into(), ..Event::default() };
+            sums.push((event, Occurrence::now(None, take(&mut pending.lost))));
+        }
+        sums
+    }
+
+    pub(super) fn count_lost(&self) {
+        self.lost_total.iter().for_each(IntCounter::inc);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Pending> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,163 @@
+//! Verifies ServiceAccount tokens: signed JWTs in compact form.
+//!
+//! Claims are parsed only after the signature is verified, so errors quote nothing that a stranger wrote. Keys and URLs in a header are
+//! never used. `jsonwebtoken` has no backend for ring any more, and would bring a second crypto library.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use super::{Exchange, Holder};
+
+/// The largest token that is read.
+pub const TOKEN_BYTES_MAX: usize = 16 << 10;
+/// A token cannot be revoked, so its lifetime bounds the use of a stolen one.
+const LIFETIME_SECONDS_MAX: u64 = 86_400;
+/// By how much the clocks of issuer and broker may differ.
+const LEEWAY_SECONDS: u64 = 60;
+const POD_NAME_BYTES_MAX: usize = 253;
+
+/// Why a token is refused. Times are Unix seconds.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum TokenError {
+    #[error(
+        "the token is not a signed JWT with a kid, of at most {TOKEN_BYTES_MAX} bytes; AWS_WEB_IDENTITY_TOKEN_FILE must name a \
+         projected ServiceAccount token"
+    )]
+    Malformed,
+    #[error(
+        "this broker does not know the key that signed the token; use a token of its own cluster, or retry in two minutes if the key is new"
+    )]
+    UnknownKey,
+    #[error("the token's signature or algorithm is wrong; send the token as it was issued")]
+    Signature,
+    #[error("the token's claims are invalid: {0}; use a projected ServiceAccount token")]
+    Claims(String),
+    #[error("the token's issuer is {found:?}; use a token of {expected:?}")]
+    Issuer { found: String, expected: String },
+    #[error("the token is for {found:?}; set the audience of the projected token to {expected:?}")]
+    Audience { found: Vec<String>, expected: String },
+    #[error("the token lasts {0} s; set expirationSeconds to at most {LIFETIME_SECONDS_MAX}")]
+    Lifetime(u64),
+    #[error("the token is valid from {from_s}, and the broker's clock says {now_s}; check the clocks")]
+    Early { from_s: u64, now_s: u64 },
+    #[error(
+        "the token expired at {expired_s}, and the broker's clock says {now_s}; read its file again, and do not mount it by subPath"
+    )]
+    Expired { expired_s: u64, now_s: u64 },
+}
+
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
+    kid: String,
+    /// Extensions that a verifier must understand. This one knows none.
+    crit: Option<IgnoredAny>,
+}
+
+/// Serde refuses a claim that appears twice.
+#[derive(Deserialize)]
+struct Claims {
+    iss: String,
+    sub: String,
+    aud: Audiences,
+    iat: u64,
+    exp: u64,
+    #[serde(default)]
+    nbf: u64,
+    #[serde(rename = "kubernetes.io")]
+    binding: Option<Binding>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "aud must be a string or a list of strings")]
+enum Audiences {
+    One(String),
+    Many(Vec<String>),
+}
+
+#[derive(Deserialize)]
+struct Binding {
+    pod: Option<Pod>,
+}
+
+#[derive(Deserialize)]
+struct Pod {
+    name: String,
+}
+
+impl Exchange {
+    /// Verifies a token at the Unix second `now_s`.
+    ///
+    /// # Errors
+    /// The token is not a current one of the issuer, for this broker and a ServiceAccount.
+    pub fn verify(&self, token: &str, now_s: u64) -> Result<Holder, TokenError> {
+        // SDKs send the file as it is, also with a final newline.
+        let token = Some(token.trim()).filter(|token| token.len() <= TOKEN_BYTES_MAX);
+        let (signed, signature) =
+            token.and_then(|token| token.rsplit_once('.')).ok_or(TokenError::Malformed)?;
+        let (header, claims) = signed.split_once('.').ok_or(TokenError::Malformed)?;
+        let header = serde_json::from_slice::<Header>(&decode(header)?).ok();
+        let header = header.filter(|header| header.crit.is_none()).ok_or(TokenError::Malformed)?;
+        let key = self.public_keys.iter().find(|key| key.id() == header.kid).ok_or(TokenError::UnknownKey)?;
+        if !key.verifies(&header.alg, signed.as_bytes(), &decode(signature)?) {
+            return Err(TokenError::Signature);
+        }
+        self.check_claims(&decode(claims)?, key.fingerprint(), now_s)
+    }
+
+    pub(super) fn check_claims(
+        &self,
+        json: &[u8],
+        verified_by: u64,
+        now_s: u64,
+    ) -> Result<Holder, TokenError> {
+        let claims: Claims =
+            serde_json::from_slice(json).map_err(|error| TokenError::Claims(error.to_string()))?;
+        if claims.iss != self.issuer {
+            return Err(TokenError::Issuer { found: claims.iss, expected: self.issuer.clone() });
+        }
+        let audiences = match &claims.aud {
+            Audiences::One(audience) => std::slice::from_ref(audience),
+            Audiences::Many(audiences) => audiences.as_slice(),
+        };
+        if !audiences.contains(&self.audience) {
+            return Err(TokenError::Audience { found: audiences.to_vec(), expected: self.audience.clone() });
+        }
+        claims.check_times(now_s)?;
+        let account =
+            claims.sub.strip_prefix("system:serviceaccount:").and_then(|account| account.split_once(':'));
+        let identity = account
+            .and_then(|(namespace, name)| format!("{namespace}/{name}").parse().ok())
+            .ok_or_else(|| TokenError::Claims("sub must be system:serviceaccount:NAMESPACE:NAME".into()))?;
+        let pod = claims.binding.and_then(|binding| binding.pod).map(|pod| pod.name);
+        Ok(Holder { identity, pod: pod.filter(|name| is_pod_name(name)), verified_by })
+    }
+}
+
+impl Claims {
+    fn check_times(&self, now_s: u64) -> Result<(), TokenError> {
+        let (from_s, lifetime_s) = (self.iat.max(self.nbf), self.exp.saturating_sub(self.iat));
+        if lifetime_s > LIFETIME_SECONDS_MAX {
+            Err(TokenError::Lifetime(lifetime_s))
+        } else if from_s > now_s + LEEWAY_SECONDS {
+            Err(TokenError::Early { from_s, now_s })
+        } else if self.exp.saturating_add(LEEWAY_SECONDS) <= now_s {
+            Err(TokenError::Expired { expired_s: self.exp, now_s })
+        } else {
+            Ok(())
+        }
+    }
+}
+
+fn decode(part: &str) -> Result<Vec<u8>, TokenError> {
+    URL_SAFE_NO_PAD.decode(part).map_err(|_| TokenError::Malformed)
+}
+
+/// The name becomes a field of the session token, which travels in an HTTP header.
+fn is_pod_name(name: &str) -> bool {
+    (1..=POD_NAME_BYTES_MAX).contains(&name.len())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte))
+}

@@ -1,0 +1,175 @@
+//! Access keys, static and temporary.
+
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::Arc;
+
+use cmq_admin::access::Identity;
+use cmq_service::Scope;
+use hmac::{Hmac, Mac};
+use sha1::Sha1;
+use sha2::Sha256;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::KnownForms;
+use crate::exchange::{Exchange, Holder};
+
+/// The keys of a broker, by id.
+#[derive(Debug, Default)]
+pub struct Keys {
+    by_id: HashMap<String, Arc<Key>>,
+    /// Of the text that they were read from.
+    fingerprint: u128,
+    exchange: Option<Arc<Exchange>>,
+}
+
+impl Keys {
+    pub(crate) fn new(keys: impl Iterator<Item = Key>, fingerprint: u128) -> Self {
+        Self { by_id: keys.map(|key| (key.id.clone(), Arc::new(key))).collect(), fingerprint, exchange: None }
+    }
+
+    pub(crate) fn with_exchange(&self, exchange: Exchange) -> Self {
+        Self { by_id: self.by_id.clone(), fingerprint: self.fingerprint, exchange: Some(Arc::new(exchange)) }
+    }
+
+    pub(crate) fn fingerprint(&self) -> u128 {
+        self.fingerprint
+    }
+
+    /// What issues and recognizes temporary keys; None without `--identity`.
+    pub fn exchange(&self) -> Option<&Exchange> {
+        self.exchange.as_deref()
+    }
+
+    /// How many static keys there are.
+    pub fn count(&self) -> usize {
+        self.by_id.len()
+    }
+
+    /// The static key of an id.
+    pub fn find(&self, id: &str) -> Option<&Key> {
+        self.shared(id).map(Arc::as_ref)
+    }
+
+    /// As [`Keys::find`], for a call that keeps its key.
+    pub fn shared(&self, id: &str) -> Option<&Arc<Key>> {
+        self.by_id.get(id)
+    }
+
+    /// A key that stays goes on with what was learned of its clients. Its scope lasts as long as nothing of the key changes.
+    pub(crate) fn succeed(&mut self, before: &Self) {
+        self.exchange.clone_from(&before.exchange);
+        for (id, old) in &before.by_id {
+            let mut key = self.by_id.get_mut(id).and_then(Arc::get_mut);
+            if let Some(key) = &mut key {
+                key.known_forms = old.known_forms.clone();
+            }
+            let Some(scope) = &old.scope else { continue };
+            match key.filter(|key| key.is_like(old)) {
+                Some(key) => key.scope = Some(scope.clone()),
+                None => scope.revoke(),
+            }
+        }
+    }
+}
+
+/// One access key.
+#[derive(Debug)]
+pub struct Key {
+    /// What its calls are signed with.
+    pub secret: Secret,
+    /// How its clients sign.
+    pub known_forms: Arc<KnownForms>,
+    /// Stands for the id where a number is enough.
+    pub tag: u64,
+    /// The queues that it reaches; None: all.
+    pub scope: Option<Arc<Scope>>,
+    id: String,
+    pod: Option<String>,
+}
+
+impl Key {
+    pub(crate) fn new(id: &str, secret: &str, scope: Option<Scope>) -> Self {
+        Self {
+            secret: Secret::new(secret),
+            known_forms: Arc::default(),
+            tag: xxh3_64(id.as_bytes()),
+            scope: scope.map(Arc::new),
+            id: id.into(),
+            pod: None,
+        }
+    }
+
+    /// Its tag is that of the identity: the replay guard keeps state for each tag, and a pod can get any number of keys.
+    pub(crate) fn temporary(id: &str, secret: &str, holder: Holder) -> Self {
+        let tag = xxh3_64(holder.identity.as_str().as_bytes());
+        Self { tag, pod: holder.pod, ..Self::new(id, secret, Some(Scope::of_identity(holder.identity))) }
+    }
+
+    /// The access key id.
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    /// The ServiceAccount that it stands for.
+    pub fn identity(&self) -> Option<&Identity> {
+        self.scope.as_ref()?.identity()
+    }
+
+    /// The pod that got this temporary key.
+    pub fn pod(&self) -> Option<&str> {
+        self.pod.as_deref()
+    }
+
+    /// The `SenderId` of its messages: the identity, or else the id.
+    pub fn sender(&self) -> &str {
+        self.identity().map_or(self.id(), Identity::as_str)
+    }
+
+    /// Whether both have the same secret, namespaces and identity.
+    fn is_like(&self, other: &Self) -> bool {
+        self.scope.as_deref().map(Scope::namespaces) == other.scope.as_deref().map(Scope::namespaces)
+            && self.identity() == other.identity()
+            && self.secret.hmac_sha256().finalize() == other.secret.hmac_sha256().finalize()
+    }
+}
+
+/// A secret key, made ready for signing.
+pub struct Secret {
+    sha1: Hmac<Sha1>,
+    sha256: Hmac<Sha256>,
+    aws4: Hmac<Sha256>,
+}
+
+impl Secret {
+    pub(crate) fn new(key: &str) -> Self {
+        const ANY: &str = "HMAC takes keys of any length";
+        Self {
+            sha1: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
+            sha256: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
+            aws4: Hmac::new_from_slice(["AWS4", key].concat().as_bytes()).expect(ANY),
+        }
+    }
+
+    /// A fresh HMAC-SHA1 under this key.
+    pub fn hmac_sha1(&self) -> Hmac<Sha1> {
+        self.sha1.clone()
+    }
+
+    /// A fresh HMAC-SHA256 under this key.
+    pub fn hmac_sha256(&self) -> Hmac<Sha256> {
+        self.sha256.clone()
+    }
+
+    /// A fresh HMAC-SHA256 from which the keys of AWS Signature Version 4 are derived.
+    pub fn hmac_aws4(&self) -> Hmac<Sha256> {
+        self.aws4.clone()
+    }
+}
+
+impl fmt::Debug for Secret {
+    /// Never shows the key.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Secret(…)")
+    }
+}

@@ -1,0 +1,67 @@
+//! The audit records of the client port.
+
+use std::net::IpAddr;
+
+use cmq_access::audit::{Audit, Event, Level, Record};
+use cmq_service::Service;
+use cmq_service::trail::Trail;
+
+use super::{Answer, Read};
+use crate::cmq;
+use crate::rules::{CallSummary, Class};
+
+/// A call that is being audited.
+pub(super) struct Audited {
+    record: Record,
+    trail: Trail,
+    service: Service,
+}
+
+impl Audited {
+    /// None: the audit log is off, or the request is no call. Boxed, so that other long polls do not hold its memory.
+    pub(super) fn begin(audit: &Audit, read: &Read, address: IpAddr, service: &Service) -> Option<Box<Self>> {
+        let CallSummary { api, request_id, action, key } = match read {
+            _ if !audit.is_on() => return None,
+            Read::Cmq(request, _) => request.summary(),
+            Read::Sqs(request, _) => request.summary(),
+            Read::Sns(request, _) => request.summary(),
+            Read::Answered(_) | Read::Certificate(_) | Read::Nowhere => return None,
+        };
+        let (action, class) = action.unwrap_or(("Unknown", Class::Read));
+        let event = Event {
+            api,
+            action,
+            identity: key.and_then(|key| key.identity()).map(ToString::to_string),
+            key_id: key.map(|key| key.id().into()),
+            pod: key.and_then(|key| key.pod()).map(Into::into),
+            address: Some(address),
+            ..Event::default()
+        };
+        let level = if class == Class::Change { Level::Changes } else { Level::All };
+        let (record, trail) = (audit.begin(level, Some(request_id), event), Trail::default());
+        Some(Box::new(Self { record, service: service.with_trail(trail.clone()), trail }))
+    }
+
+    /// The service through which the call must go.
+    pub(super) fn service(&self) -> &Service {
+        &self.service
+    }
+
+    pub(super) fn finish(&mut self, answer: &Answer) {
+        match answer {
+            // CMQ reports an empty queue as an error.
+            Answer::Cmq(answer, _) if [0, cmq::Error::NO_MESSAGE.code].contains(&answer.code) => {
+                self.record.set_result(None)
+            }
+            Answer::Cmq(answer, _) => self.record.set_result(Some(&answer.code.to_string())),
+            Answer::Sqs(answer) | Answer::Sts(answer) => self.record.set_result(answer.error_code()),
+            Answer::Sns(answer) => self.record.set_result(answer.error_code()),
+        }
+    }
+}
+
+impl Drop for Audited {
+    fn drop(&mut self) {
+        self.record.event().objects = self.trail.take();
+    }
+}

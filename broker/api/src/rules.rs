@@ -1,0 +1,65 @@
+//! What every action of SQS, SNS and CMQ must state about itself. The protocols' tables of actions do not compile without it.
+
+use std::sync::Once;
+
+use cmq_access::Key;
+use cmq_service::Service;
+use cmq_service::types::ServiceError;
+
+pub(crate) use cmq_admin::access::Right;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ActionRules {
+    /// What an identity needs on the queue or topic that the call names. No right lets it create, change or delete one.
+    pub(crate) right: Right,
+    pub(crate) class: Class,
+    pub(crate) replay: Replay,
+}
+
+/// Decides the audit level, and whether `--manage-rate` applies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Class {
+    /// Sends, receives or deletes single messages.
+    Message,
+    /// Lists or describes.
+    Read,
+    /// Changes a queue, topic or subscription as a whole.
+    Change,
+}
+
+/// Whether the replay guard refuses a signature that it has seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Replay {
+    /// A replay would do lasting harm.
+    Guarded,
+    /// A replay changes nothing, or only for a while: received messages come back. Workers with a poor source of nonces also sign
+    /// equal receives in good faith.
+    Allowed,
+}
+
+/// A call before it is served, for the audit log.
+pub(crate) struct CallSummary<'a> {
+    pub(crate) api: &'static str,
+    /// As the response has it.
+    pub(crate) request_id: String,
+    /// None: the protocol has no such action.
+    pub(crate) action: Option<(&'static str, Class)>,
+    pub(crate) key: Option<&'a Key>,
+}
+
+/// The service as a key may use it for an action that needs `right`. None: without restriction.
+pub(crate) fn restrict(
+    service: &Service,
+    key: Option<&Key>,
+    right: Right,
+) -> Result<Option<Service>, ServiceError> {
+    key.and_then(|key| key.scope.clone()).map(|scope| service.for_call(scope, right)).transpose()
+}
+
+/// Warns once, since frameworks set their policies at every start.
+pub(crate) fn warn_of_policy() {
+    static WARNED: Once = Once::new();
+    WARNED.call_once(|| {
+        tracing::warn!("a client sets an AWS access policy, which is stored and not enforced: use spec.grants (docs/access.md)");
+    });
+}

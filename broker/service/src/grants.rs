@@ -1,0 +1,131 @@
+//! The grants of a queue or topic, as the catalogue stores them: a label with a line such as `shop/web send,receive` for each subject.
+//!
+//! Calls read the label directly. So there is no second copy that could lag behind the catalogue.
+
+mod authorize;
+mod deny;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+use std::sync::Arc;
+
+use cmq_admin::access::{Grant, Identity, Right};
+use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::version::GRANTS_SINCE;
+
+use crate::Service;
+use crate::trail::Object;
+use crate::types::ServiceError;
+
+pub(crate) use deny::DenyList;
+
+/// Is told of the grants that were changed through this broker.
+pub trait GrantObserver: Debug + Send + Sync {
+    /// `grants` are all that the object has from now on.
+    fn grants_changed(&self, object: Object<'_>, grants: Vec<Grant>);
+}
+
+/// The grants of a queue or topic, each with its namespace.
+pub fn of(entry: &QueueEntry) -> Vec<Grant> {
+    decode(entry.labels.grants())
+}
+
+/// Grants of an object of `namespace`, as [`of`] returns them once they are declared.
+pub fn normalize(grants: &[Grant], namespace: &str) -> Vec<Grant> {
+    decode(encode(grants, namespace).as_deref())
+}
+
+/// The label, sorted and merged so that equivalent lists cause no change. A grant with an invalid name or no right grants nothing.
+pub(crate) fn encode(grants: &[Grant], namespace: &str) -> Option<String> {
+    let mut merged: BTreeMap<_, BTreeSet<Right>> = BTreeMap::new();
+    for grant in grants.iter().filter(|grant| !grant.rights.is_empty()) {
+        if let Ok(subject) = grant.subject(namespace) {
+            merged.entry(subject).or_default().extend(&grant.rights);
+        }
+    }
+    let lines = merged.iter().map(|(subject, rights)| {
+        format!(
+            "{} {}\n",
+            subject.as_str(),
+            Vec::from_iter(rights.iter().map(|right| right.name())).join(",")
+        )
+    });
+    (!merged.is_empty()).then(|| lines.collect())
+}
+
+fn decode(label: Option<&str>) -> Vec<Grant> {
+    let grants = lines(label).filter_map(|(subject, rights)| {
+        let (namespace, name) = subject.split_once('/')?;
+        let rights = rights.split(',').filter_map(|right| right.parse().ok()).collect();
+        Some(Grant { service_account: name.into(), namespace: Some(namespace.into()), rights })
+    });
+    grants.collect()
+}
+
+fn lines(label: Option<&str>) -> impl Iterator<Item = (&str, &str)> {
+    label.unwrap_or_default().lines().filter_map(|line| line.split_once(' '))
+}
+
+fn includes(rights: &str, right: Right) -> bool {
+    right == Right::View || rights.split(',').any(|name| name == right.name())
+}
+
+/// Whether any grant of the entry gives an identity a right.
+pub(crate) fn allow(entry: &QueueEntry, identity: &Identity, right: Right) -> bool {
+    lines(entry.labels.grants()).any(|(subject, rights)| identity.matches(subject) && includes(rights, right))
+}
+
+/// Whether a topic grants `receive` to all of a namespace, which may then declare Subscriptions.
+pub(crate) fn admit_subscriptions(topic: &QueueEntry, namespace: &str) -> bool {
+    lines(topic.labels.grants()).any(|(subject, rights)| {
+        subject.strip_suffix("/*") == Some(namespace) && includes(rights, Right::Receive)
+    })
+}
+
+impl Service {
+    /// Sets who is told of changed grants. The first observer stays.
+    pub fn observe_grants(&self, observer: Arc<dyn GrantObserver>) {
+        _ = self.inner.grant_observer.set(observer);
+    }
+
+    /// Tells the observer, if two revisions of an object differ in their grants. None: the object did not, or does not, exist.
+    pub(crate) fn report_grants(
+        &self,
+        object: Object<'_>,
+        before: Option<&QueueEntry>,
+        after: Option<&QueueEntry>,
+    ) {
+        let [before, after] = [before, after].map(|entry| entry.and_then(|entry| entry.labels.grants()));
+        if let Some(observer) = self.inner.grant_observer.get().filter(|_| before != after) {
+            observer.grants_changed(object, decode(after));
+        }
+    }
+
+    /// Fails while a member may still run a release that would not keep grants up to date.
+    pub(crate) async fn check_engine_has_grants(&self) -> Result<(), ServiceError> {
+        if self.engine().await?.0 >= GRANTS_SINCE { Ok(()) } else { Err(ServiceError::GrantsNeedUpgrade) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_stored_form_is_merged_and_has_only_valid_grants() {
+        let grants: Vec<Grant> = serde_json::from_value(json!([
+            {"serviceAccount": "web", "rights": ["receive"]},
+            {"serviceAccount": "*", "namespace": "bank", "rights": ["view"]},
+            {"serviceAccount": "web", "namespace": "shop", "rights": ["send", "send"]},
+            {"serviceAccount": "idle", "rights": []},
+            {"serviceAccount": "a view\nrival/*", "rights": ["manage"]},
+        ]))
+        .unwrap();
+        let stored = encode(&grants, "shop");
+        assert_eq!(stored.as_deref(), Some("bank/* view\nshop/web send,receive\n"));
+        assert_eq!(encode(&normalize(&grants, "shop"), "other"), stored);
+        assert_eq!(encode(&grants[3..], "shop"), None);
+    }
+}

@@ -1,0 +1,47 @@
+//! Identities that the owner of the broker refuses, whatever their grants.
+
+use std::collections::BTreeSet;
+use std::sync::{PoisonError, RwLock};
+
+use cmq_admin::access::{Identity, Subject};
+
+use crate::Service;
+use crate::types::ServiceError;
+
+/// Identities as `NAMESPACE/NAME` and namespaces as `NAMESPACE/`. Both are prefixes of an identity, so a lookup allocates nothing.
+#[derive(Debug, Default)]
+pub(crate) struct DenyList(RwLock<BTreeSet<String>>);
+
+impl Service {
+    /// Replaces the deny list, and ends the long polls of those on it.
+    pub fn deny(&self, subjects: &[Subject]) {
+        let entries =
+            subjects.iter().map(|subject| subject.as_str().trim_end_matches('*').to_owned()).collect();
+        *self.inner.denied.0.write().unwrap_or_else(PoisonError::into_inner) = entries;
+        self.directory.announce_rights_change();
+    }
+
+    /// The deny list, sorted.
+    pub fn denied(&self) -> Vec<String> {
+        let entries = self.inner.denied.0.read().unwrap_or_else(PoisonError::into_inner);
+        entries
+            .iter()
+            .map(|entry| if entry.ends_with('/') { format!("{entry}*") } else { entry.clone() })
+            .collect()
+    }
+
+    /// Checks an identity against the deny list.
+    ///
+    /// # Errors
+    /// The identity or its namespace is on the list.
+    pub fn check_not_denied(&self, identity: &Identity) -> Result<(), ServiceError> {
+        let entries = self.inner.denied.0.read().unwrap_or_else(PoisonError::into_inner);
+        let namespace = &identity.as_str()[..=identity.parts().0.len()];
+        if entries.contains(identity.as_str()) || entries.contains(namespace) {
+            return Err(ServiceError::AccessDenied(format!(
+                "{identity} is denied on this broker; its owner can change that in spec.access.deny of the Broker, or in the file of --deny"
+            )));
+        }
+        Ok(())
+    }
+}
