@@ -1,0 +1,37 @@
+# Tokens, temporary keys, revocation and the audit log: on real brokers, and through unmodified SDKs.
+
+ACCESS_TESTS=e2e/clients/access
+
+build_access() (
+    mkdir -p "$SDKS_BUILT"
+    exec 9>"$SDKS_BUILT/lock"
+    flock 9
+    "$SDKS_BUILT/python/bin/pip" --version &>/dev/null || python3 -m venv --clear "$SDKS_BUILT/python"
+    "$SDKS_BUILT/python/bin/pip" install --quiet --disable-pip-version-check --requirement "$SNS_SDKS/requirements.txt"
+    install_node "$SDKS/node" "$SDKS_BUILT/node"
+    cp "$ACCESS_TESTS/sender.mjs" "$SDKS_BUILT/node"
+    ! command -v go >/dev/null || go -C "$ACCESS_TESTS/go" build -buildvcs=false -o "$PWD/$SDKS_BUILT/go-access" .
+    if command -v mvn >/dev/null && ! cmp -s {"$ACCESS_TESTS","$SDKS_BUILT"}/java/pom.xml; then
+        rm -rf "$SDKS_BUILT/java"
+        mvn --quiet --batch-mode --file "$ACCESS_TESTS/java" -DoutputDirectory="$PWD/$SDKS_BUILT/java" \
+            org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
+        cp {"$ACCESS_TESTS","$SDKS_BUILT"}/java/pom.xml
+    fi
+)
+
+step_access() {
+    local python="$SDKS_BUILT/python/bin/python" tool
+    local senders=("$python $ACCESS_TESTS/sender.py")
+    local -A others=(
+        [npm]="node $SDKS_BUILT/node/sender.mjs"
+        [go]="$SDKS_BUILT/go-access"
+        [mvn]="java -cp $SDKS_BUILT/java/* $ACCESS_TESTS/java/Sender.java"
+    )
+    need_broker
+    build_access
+    for tool in "${!others[@]}"; do
+        if command -v "$tool" >/dev/null; then senders+=("${others[$tool]}"); else leave_out "an SDK that needs $tool"; fi
+    done
+    BROKER_PROGRAM=$BROKER_PROGRAM timeout 600 "$python" "$ACCESS_TESTS/access_test.py"
+    BROKER_PROGRAM=$BROKER_PROGRAM timeout 600 "$python" "$ACCESS_TESTS/sdk_test.py" "${senders[@]}"
+}
