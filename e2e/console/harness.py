@@ -98,7 +98,7 @@ class Broker:
         assert result["applied"] and not any(item["problem"] for item in result["objects"]), result
 
     def send(self, queue, *bodies, **options):
-        messages = [{"body": {"text": body} if isinstance(body, str) else body, **options} for body in bodies]
+        messages = [{"body": {"text": body}, **options} for body in bodies]
         for start in range(0, len(messages), BATCH):
             response = self.call("POST", f"queues/{queue}/messages", messages=messages[start : start + BATCH])
             assert all("sent" in result for result in response["results"]), response

@@ -37,7 +37,8 @@ export class Traffic {
       this.#polls.findLast((poll) => atMs - poll.atMs >= RATE_WINDOW_MS) ??
       this.#polls.find((poll) => atMs - poll.atMs >= MIN_RATE_WINDOW_MS);
     /** @param {"sent" | "received"} name */
-    const rate = (name) => base && ((counters[name] - base.counters[name]) * 1000) / (atMs - base.atMs);
+    const rate = (name) =>
+      base ? ((counters[name] - base.counters[name]) * 1000) / (atMs - base.atMs) : this.#history.at(-1)?.[name];
     this.#polls.push({
       atMs,
       counters,

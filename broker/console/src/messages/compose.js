@@ -91,21 +91,18 @@ export function openPublish({ name, fifo, filterType }) {
 
 /** A body and its attributes. Form fields normalize line breaks, so a field is read only when it is edited. */
 class Draft {
-  #encoding;
   #body;
   /** @type {Set<Attribute>} */
   #attributes;
 
   /** @param {Message} [original] */
   constructor(original) {
-    const [[encoding, value]] = Object.entries(original?.body ?? { text: EXAMPLE_BODY });
-    this.#encoding = encoding;
-    this.#body = { value };
+    this.#body = { text: EXAMPLE_BODY, ...original?.body };
     this.#attributes = new Set(structuredClone(original?.attributes));
   }
 
   get content() {
-    return { body: { [this.#encoding]: this.#body.value }, attributes: [...this.#attributes] };
+    return { body: this.#body, attributes: [...this.#attributes] };
   }
 
   view() {
@@ -114,12 +111,12 @@ class Draft {
       redraw();
     };
     return html`<label class="field"
-        >${this.#encoding === "base64" ? "Body, in base64" : "Body"}<textarea
+        >Body<textarea
           rows="8"
           required
           spellcheck="false"
-          .value=${this.#body.value}
-          @input=${writeTo(this.#body, "value")}
+          .value=${this.#body.text}
+          @input=${writeTo(this.#body, "text")}
         ></textarea>
       </label>
       ${repeat(

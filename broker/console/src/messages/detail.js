@@ -114,7 +114,9 @@ export class MessageDetail {
     const action = (verb, style) => button(verb, () => openBatch({ broker, queue, onChange }, verb, [message]), style);
     return [
       message.state === "ready" ? when(message.givenUp, () => action("Redrive")) : action("Return"),
-      when(this.#loaded?.displays, () => button("Send again", () => openSend(queue, this.#onChange, message))),
+      when(message.body && "text" in message.body, () =>
+        button("Send again", () => openSend(queue, this.#onChange, message)),
+      ),
       action("Delete", "danger"),
     ];
   }

@@ -61,7 +61,7 @@ export class QueuePage {
     const title = [queue.name, when(queue.kind === "fifo", () => badge("FIFO"))];
     const panels = showsSettings()
       ? html`<div class="columns">${settings(queue, deadLetterQueue)}${access && grantsCard(queue, access)}</div>`
-      : html`<div class="browser">${this.#list.view(broker, queue)}${this.#detail.view(broker, queue)}</div>`;
+      : [this.#list.view(broker, queue), this.#detail.view(broker, queue)];
     return html`${pageHeader(title, summary(queue, deadLetterQueue), this.#actions(broker, queue))} ${warnings(queue)}
       ${this.#guide.view(broker, queue)} ${this.#redrive.view(broker, queue)} ${trafficCharts(this.#traffic)}
       <nav class="tabs" aria-label="Queue">

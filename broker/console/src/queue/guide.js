@@ -78,7 +78,7 @@ export class Guide {
       return {
         step: 0,
         title: `${queue.name} is empty`,
-        text: html`Try it with <code>${EXAMPLE_BODY}</code>`,
+        text: html`Try it with <code>${EXAMPLE_BODY}</code>. Any consumer of this queue may receive it.`,
         action: this.#button("Send it", () => this.#send(queue)),
       };
     }

@@ -54,7 +54,7 @@ function chart(points, metrics) {
       ${metrics.map((metric) => series(points, metric, top))}${tooltips(points, metrics)}
     </svg>
     <figcaption>
-      ${points.length > 1 ? `Peak of ${METRICS[metrics[0]].format(top)} in the last ${duration(spanMs(points))}` : "Collecting data…"}
+      ${points.length > 1 ? `Last ${duration(spanMs(points))} · peak ${METRICS[metrics[0]].format(top)}` : "Collecting data…"}
     </figcaption>
   </figure>`;
 }
