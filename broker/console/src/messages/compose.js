@@ -45,7 +45,11 @@ export function openSend(queue, onChange, original) {
         <div class="fields">
           ${field("Queue", "to", { value: original?.givenUp?.by ?? queue.name, required: true })}
           ${field("Message group", "group", { value: original?.group, required: isFifo })}
-          ${isFifo ? field("Deduplication ID", "deduplicationId", { value: suggestedId }) : field("Delay (s)", "delay", { type: "number" })}
+          ${
+            isFifo
+              ? field("Deduplication ID", "deduplicationId", { value: suggestedId })
+              : field("Delay (s)", "delay", { type: "number" })
+          }
         </div>
         ${when(original, () => notice("info", `The original stays in ${queue.name}.`))}`,
     async run({ to, group, deduplicationId, delay }) {

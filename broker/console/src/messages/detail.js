@@ -94,7 +94,9 @@ export class MessageDetail {
         </figcaption>
         <pre tabindex="0">${displays[current]}</pre>
       </figure>
-      ${when(size > SHOWN_BYTES, () => notice("info", `Only the first ${bytes(SHOWN_BYTES)} are shown. Save the body to see all of it.`))}`;
+      ${when(size > SHOWN_BYTES, () =>
+        notice("info", `Only the first ${bytes(SHOWN_BYTES)} are shown. Save the body to see all of it.`),
+      )}`;
   }
 
   /**

@@ -94,23 +94,17 @@ export class MessageList {
       this.#wantsMore = true;
       refresh();
     };
+    const total = Math.max(messages.length, backlog(this.#snapshot.queue.counts));
     const extent = isFiltered()
       ? `${number(messages.length)} found${search.hasMore ? " so far" : ""}`
-      : `${number(messages.length)} of ${plural(Math.max(messages.length, backlog(this.#snapshot.queue.counts)), "message")}`;
+      : `${number(messages.length)} of ${plural(total, "message")}`;
     return html`<div class="toolbar">
         <span class="muted">${selected.size ? `${selected.size} selected` : extent}</span>
         ${when(messages.length, () => this.#actions(broker, queue, [...selected]))}
         ${button(refreshLabel(this.#snapshot.queue, queue), reload, "link")}
       </div>
       ${messages.length ? table(messages, ({ id }) => id, columns(broker, selected)) : noMessages(search)}
-      ${when(
-        search.hasMore || search.partial,
-        () =>
-          html`<footer>
-            ${when(search.partial, () => html`<span class="muted">Only the newer part of this long queue is sorted. <a href=${hrefWith({ order: "stored" })}>List all as stored</a></span>`)}
-            ${when(search.hasMore, () => button(isFiltered() ? "Continue search" : "Load more", loadMore))}
-          </footer>`,
-      )}`;
+      ${footer(search, loadMore)}`;
   }
 
   /**
@@ -198,4 +192,16 @@ function noMessages({ hasMore, scanned }) {
     hasMore ? "No match so far" : "No message matches",
     `Scanned ${plural(scanned, "message")}. The search is case-sensitive.`,
   );
+}
+
+/**
+ * @param {Search} search
+ * @param {() => void} loadMore
+ */
+function footer({ hasMore, partial }, loadMore) {
+  if (!hasMore && !partial) return nothing;
+  const hint = html`<span class="muted">Only the newer part of this long queue is sorted.</span>
+    <a href=${hrefWith({ order: "stored" })}>List all as stored</a>`;
+  const label = isFiltered() ? "Continue search" : "Load more";
+  return html`<footer>${when(partial, () => hint)} ${when(hasMore, () => button(label, loadMore))}</footer>`;
 }

@@ -45,7 +45,7 @@ export class AccessPage {
     const quotas = namespaces.length
       ? table(namespaces, ({ namespace }) => namespace, QUOTA_COLUMNS)
       : empty("No namespaces yet", "A namespace appears here once it has a quota, or declares a queue or topic.");
-    return html`${pageHeader("Access", "Who may use this broker, and how much. Each queue and topic lists its own grants.")}
+    return html`${pageHeader("Access", "Who may use this broker, and how much.")}
       <div class="columns">
         ${card("Authentication", authentication(access))}${card("Check a permission", this.#form())}
       </div>
@@ -91,8 +91,17 @@ export class AccessPage {
 /** @param {Access} access */
 function authentication({ open, staticKeys, issuer, audience, deny }) {
   return html`<div class="stack padded">
-    ${open ? notice("warning", "This broker is open: anyone who reaches its client port may do everything.") : notice("good", "Every call must be signed.")}
-    ${facts({ "Static keys": staticKeys, "Token issuer": issuer ?? "None", Audience: audience, "Deny list": deny.join(", ") || "Empty" })}
+    ${
+      open
+        ? notice("warning", "This broker is open: anyone who reaches its client port may do everything.")
+        : notice("good", "Every call must be signed.")
+    }
+    ${facts({
+      "Static keys": staticKeys,
+      "Token issuer": issuer ?? "None",
+      Audience: audience,
+      "Deny list": deny.join(", ") || "Empty",
+    })}
   </div>`;
 }
 

@@ -79,7 +79,11 @@ export class QueuesPage {
       ${when(isUnused, () => welcome(rows))} ${trafficCharts(this.#traffic)} ${attention(findings)}
       <section class="card" aria-label="Queues">
         <header>${searchBox("Find a queue")}${kindFilter()}</header>
-        ${rows.length ? table(rows, ({ name }) => name, COLUMNS) : empty("No queue matches", "Search for any part of a name.")}
+        ${
+          rows.length
+            ? table(rows, ({ name }) => name, COLUMNS)
+            : empty("No queue matches", "Search for any part of a name.")
+        }
         ${pager(cursor)}
       </section>`;
   }

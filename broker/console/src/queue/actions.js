@@ -77,7 +77,11 @@ export function openRewind(broker, { name, attributes }, onChange) {
           Deleted messages come back, and consumers <strong>process them again</strong>. This queue can go back
           ${duration(windowMs)}.
         </p>
-        ${field(`Messages sent since (${zone(broker.nowMs)})`, "start", { type: "datetime-local", value: suggested, required: true })}`,
+        ${field(`Messages sent since (${zone(broker.nowMs)})`, "start", {
+          type: "datetime-local",
+          value: suggested,
+          required: true,
+        })}`,
     async run({ start }) {
       await change("POST", path`queues/${name}/rewind`, { start: parseDateTime(start) / 1000 }).finally(onChange);
       return `Rewound ${name}.`;

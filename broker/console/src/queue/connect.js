@@ -32,13 +32,17 @@ export function openConnect(broker, queue) {
       })),
     );
     const credentials = broker.signed
-      ? "# Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to a key of this broker.\n# In a pod, the queue's binding Secret configures the SDK."
+      ? "# Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to a key of this broker.\n" +
+        "# In a pod, the queue's binding Secret configures the SDK."
       : "export AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any";
     const view = () => {
       const { label, extension, install, send, receive } =
         examples.find(({ label }) => label === preference("language")) ?? examples[0];
       return html`<div class="stack">
-        ${facts({ "SQS and SNS endpoint": html`<code>${broker.clientUrl}</code>`, "CMQ endpoint": html`<code>${broker.clientUrl}/v2/index.php</code>` })}
+        ${facts({
+          "SQS and SNS endpoint": html`<code>${broker.clientUrl}</code>`,
+          "CMQ endpoint": html`<code>${broker.clientUrl}/v2/index.php</code>`,
+        })}
         ${segments(
           LANGUAGES.map(({ label }) => label),
           label,

@@ -47,7 +47,10 @@ export class RedriveBar {
         <h2>${plural(backlog(queue.counts), "dead letter")} from ${sources(queue.deadLetterSources)}</h2>
         <p class="muted">${outcome(redrive)}</p>
       </div>
-      ${when(isRunning, () => html`<progress class="info" aria-label="Moved" max=${redrive.total} value=${redrive.moved}></progress>`)}
+      ${when(
+        isRunning,
+        () => html`<progress class="info" aria-label="Moved" max=${redrive.total} value=${redrive.moved}></progress>`,
+      )}
       ${when(broker.allowsChanges, () => action)}
     </section>`;
   }

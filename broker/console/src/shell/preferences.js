@@ -18,7 +18,13 @@ export function openPreferences() {
           ${select("Time zone", "zone", { local: "Local", utc: "UTC" }, preference("zone"))}
           ${select("Keyboard shortcuts", "shortcuts", { on: "On", off: "Off" }, preference("shortcuts"))}
         </div>
-        ${facts({ Search: html`<kbd>/</kbd>`, "Next and previous row": html`<kbd>j</kbd> <kbd>k</kbd>`, Open: html`<kbd>Enter</kbd>`, "Close, or leave a field": html`<kbd>Esc</kbd>`, "This dialog": html`<kbd>?</kbd>` })}
+        ${facts({
+          Search: html`<kbd>/</kbd>`,
+          "Next and previous row": html`<kbd>j</kbd> <kbd>k</kbd>`,
+          Open: html`<kbd>Enter</kbd>`,
+          "Close, or leave a field": html`<kbd>Esc</kbd>`,
+          "This dialog": html`<kbd>?</kbd>`,
+        })}
         ${when(currentKey(), () =>
           button("Sign out", () => {
             close();

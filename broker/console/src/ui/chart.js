@@ -42,7 +42,12 @@ function chart(points, metrics) {
   const latest = points[points.length - 1];
   return html`<figure class="card chart">
     <div class="readings">
-      ${metrics.map((metric) => html`<div><span class="legend ${metric}">${METRICS[metric].label}</span><strong>${reading(latest, metric)}</strong></div>`)}
+      ${metrics.map(
+        (metric) =>
+          html`<div>
+            <span class="legend ${metric}">${METRICS[metric].label}</span><strong>${reading(latest, metric)}</strong>
+          </div>`,
+      )}
     </div>
     <svg
       viewBox="0 0 100 100"
@@ -54,7 +59,11 @@ function chart(points, metrics) {
       ${metrics.map((metric) => series(points, metric, top))}${tooltips(points, metrics)}
     </svg>
     <figcaption>
-      ${points.length > 1 ? `Last ${duration(spanMs(points))} · peak ${METRICS[metrics[0]].format(top)}` : "Collecting data…"}
+      ${
+        points.length > 1
+          ? `Last ${duration(spanMs(points))} · peak ${METRICS[metrics[0]].format(top)}`
+          : "Collecting data…"
+      }
     </figcaption>
   </figure>`;
 }

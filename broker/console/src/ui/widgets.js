@@ -52,7 +52,10 @@ export function iconButton(name, label, onClick) {
  */
 export function segments(labels, current, choose) {
   return html`<div class="segments" role="group">
-    ${labels.map((label) => html`<button type="button" aria-pressed=${label === current} @click=${() => choose(label)}>${label}</button>`)}
+    ${labels.map(
+      (label) =>
+        html`<button type="button" aria-pressed=${label === current} @click=${() => choose(label)}>${label}</button>`,
+    )}
   </div>`;
 }
 
