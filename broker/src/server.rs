@@ -7,6 +7,7 @@ mod access;
 mod descriptors;
 mod failure;
 mod log_fields;
+mod log_filter;
 mod parts;
 mod signals;
 
@@ -26,7 +27,6 @@ use cmq_service::node;
 use cmq_storage::disk::DiskStore;
 use cmq_storage::offline::format1;
 use tokio::net::{TcpListener, TcpSocket};
-use tracing_subscriber::EnvFilter;
 
 use crate::config::{Config, LogFormat, QueueClock};
 use crate::declare::Loaded;
@@ -113,9 +113,7 @@ fn begin_anew(dir: &Path) -> bool {
 }
 
 fn start_log(format: LogFormat) {
-    // Any unknown word is the name of a part, and would silence all others.
-    let levels = format!("info,{}", std::env::var("CMQ_LOG").unwrap_or_default());
-    let filter = EnvFilter::try_new(levels).unwrap_or_else(|_| EnvFilter::new("info"));
+    let filter = log_filter::parse(&std::env::var("CMQ_LOG").unwrap_or_default());
     // To report a failed write, it would write again, and panic.
     let builder = tracing_subscriber::fmt().log_internal_errors(false);
     let builder = builder.with_env_filter(filter).with_writer(std::io::stderr);

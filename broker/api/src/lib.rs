@@ -1,4 +1,6 @@
 //! The wire protocols: requests to typed calls, outcomes to bytes. No queue logic.
+//!
+//! Start at [`client`], which tells SQS, SNS and CMQ apart, and at the list in `sqs/action.rs`. [`admin`] serves operators and the console.
 
 pub mod admin;
 pub mod client;

@@ -2,6 +2,8 @@
 //! too, and then of no use: where queues run is a cluster's affair.
 //!
 //! Reads files and nothing else; what the declarations mean for the queues that exist is the caller's to work out.
+//!
+//! Start at [`Manifests`]; [`definition`] validates each object against the generated CRDs.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};

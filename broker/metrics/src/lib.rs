@@ -1,6 +1,8 @@
 //! What the broker counts, for the `/metrics` page.
 //!
 //! Every metric is made and registered here or in a file below, so that the registry shows all of them from the start.
+//!
+//! This crate owns the names, labels and help texts; the service collects the values. Nothing decides by a metric. Start at [`Metrics`].
 
 mod calls;
 mod families;

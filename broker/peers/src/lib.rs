@@ -2,6 +2,8 @@
 //!
 //! Each broker sends only on connections that it opened itself, so there is no race over who dials, and a way that works in
 //! one direction shows as what it is. Order and arrival are not promised: the layers above repeat what matters.
+//!
+//! This crate owns who may connect, the frames and the outboxes. It never decides by the content of a message. Start at [`run`].
 
 mod accept;
 mod contacts;

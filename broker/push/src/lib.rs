@@ -3,6 +3,8 @@
 //! Every broker runs one loop for each subscription (`delivery`). It leases as many messages as `flow` allows, posts each through `client`,
 //! and acknowledges it, schedules a `retry`, or gives it up. Subscribers choose the URL, so `connector` opens a socket only to an address
 //! that `guard` allows.
+//!
+//! It never decides who gets a message: the service fills the outboxes. Start at [`Pusher`].
 
 mod client;
 mod connector;

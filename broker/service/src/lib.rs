@@ -1,5 +1,7 @@
 //! The typed operations of the product: names become queues, handles become deliveries, and every wait for the log ends
 //! in an outcome that a protocol can put into its own words.
+//!
+//! It never sees the bytes of a protocol. Start at [`Service`] and [`send`]; [`node`] opens the volume and starts the driver below it.
 
 pub mod account;
 pub mod backup;

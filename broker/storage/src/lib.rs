@@ -2,6 +2,8 @@
 //!
 //! Invariant: whoever reads a row is the one thread that also builds the batches, and it never reads a row that a batch in
 //! flight touches. So a read needs no view of its own, and never sees half of a batch.
+//!
+//! Start at [`Store`], then [`disk::DiskStore`]: it writes each batch to a WAL, and flushes the rows that stay to fjall's tables.
 
 pub mod budget;
 pub mod committer;

@@ -4,6 +4,7 @@
 
 mod fixture;
 mod format1;
+mod paths;
 
 use cmq_harness::blocking::Broker;
 use cmq_harness::{cmq, sqs};
