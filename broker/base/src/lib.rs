@@ -14,6 +14,7 @@ pub mod fuzzing;
 pub mod hex;
 pub mod metrics;
 pub mod output;
+pub mod sigv4;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub mod testing;

@@ -14,7 +14,6 @@ use super::place::{Draft, Folder};
 use bucket::{Bucket, Call, Failure};
 
 mod bucket;
-mod signature;
 
 pub(crate) use bucket::HELP;
 pub use bucket::{ATTEMPTS_MAX, DOCUMENT_BYTES_MAX};

@@ -9,13 +9,13 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use cmq_base::flags::whole;
+use cmq_base::sigv4::{self, Signer};
 use hyper::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use md5::{Digest, Md5};
 use rustls::crypto::ring;
 use rustls::{ClientConfig, RootCertStore};
 use time::OffsetDateTime;
 
-use super::signature::{self, Signer};
 use crate::backup::http::{Body, Server};
 
 /// What `--help` says of the environment.
@@ -99,6 +99,7 @@ impl Bucket {
             secret: needed("AWS_SECRET_ACCESS_KEY")?,
             token: variable("AWS_SESSION_TOKEN"),
             region: region.unwrap_or_else(|| "us-east-1".into()),
+            service: "s3",
         };
         let endpoint = variable("AWS_ENDPOINT_URL_S3").or_else(|| variable("AWS_ENDPOINT_URL"));
         if endpoint.as_ref().is_some_and(|endpoint| endpoint.contains('@')) {
@@ -199,7 +200,7 @@ impl Bucket {
     }
 
     fn request(&self, call: &Call<'_>) -> hyper::http::Result<Request<Bytes>> {
-        let target = signature::target(&format!("{}/{}", self.root, call.key), call.query);
+        let target = sigv4::target(&format!("{}/{}", self.root, call.key), call.query);
         let mut request = Request::builder().method(&call.method).uri(target);
         if [Method::PUT, Method::POST].contains(&call.method) {
             request = request.header("content-length", call.body.len());

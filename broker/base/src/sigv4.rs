@@ -1,20 +1,21 @@
-//! AWS Signature Version 4 for requests to S3. It covers the body, so that the server refuses one that was damaged on its way.
+//! AWS Signature Version 4 for outgoing requests. It covers the body, so that the server refuses one that was damaged on its way.
 
 use bytes::Bytes;
-use cmq_base::hex;
 use hmac::{Hmac, Mac};
-use hyper::Request;
+use http::Request;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use sha2::{Digest, Sha256};
 use time::OffsetDateTime;
 use time::macros::format_description;
+
+use crate::hex;
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 const IN_PATH: &AsciiSet = &IN_QUERY.remove(b'/');
 
 /// Path and query in the form that is signed.
-pub(super) fn target(path: &str, query: &[(&str, &str)]) -> String {
+pub fn target(path: &str, query: &[(&str, &str)]) -> String {
     let pair = |(name, value): &(&str, &str)| format!("{name}={}", utf8_percent_encode(value, IN_QUERY));
     let mut pairs: Vec<_> = query.iter().map(pair).collect();
     pairs.sort();
@@ -22,17 +23,23 @@ pub(super) fn target(path: &str, query: &[(&str, &str)]) -> String {
     format!("{}{mark}{}", utf8_percent_encode(path, IN_PATH), pairs.join("&"))
 }
 
-/// An access key, and the region that it is used in.
-pub(super) struct Signer {
-    pub(super) id: String,
-    pub(super) secret: String,
-    pub(super) token: Option<String>,
-    pub(super) region: String,
+/// An access key, and where it is used.
+pub struct Signer {
+    /// The access key id.
+    pub id: String,
+    /// The secret access key.
+    pub secret: String,
+    /// The session token of temporary credentials.
+    pub token: Option<String>,
+    /// The region, such as `eu-west-3`.
+    pub region: String,
+    /// The signing name of the service, such as `s3`.
+    pub service: &'static str,
 }
 
 impl Signer {
     /// Signs a request to a [`target`]. `now` is in UTC.
-    pub(super) fn sign(&self, request: &mut Request<Bytes>, now: OffsetDateTime) -> hyper::http::Result<()> {
+    pub fn sign(&self, request: &mut Request<Bytes>, now: OffsetDateTime) -> http::Result<()> {
         let stamp = now.format(format_description!("[year][month][day]T[hour][minute][second]Z"));
         let (stamp, body) = (stamp.expect("a time has all these parts"), sha256(request.body()));
         let token = self.token.iter().map(|token| ("x-amz-security-token", token));
@@ -49,7 +56,7 @@ impl Signer {
         let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
         let canonical = format!("{}\n{path}\n{query}\n{lines}\n{names}\n{body}", request.method());
 
-        let scope = format!("{}/{}/s3/aws4_request", &stamp[..8], self.region);
+        let scope = format!("{}/{}/{}/aws4_request", &stamp[..8], self.region, self.service);
         let key =
             scope.split('/').fold(format!("AWS4{}", self.secret).into_bytes(), |key, part| hmac(&key, part));
         let signed = format!("{ALGORITHM}\n{stamp}\n{scope}\n{}", sha256(canonical.as_bytes()));
@@ -77,7 +84,13 @@ mod tests {
     #[test]
     fn a_request_is_signed_as_botocore_signs_it() {
         let token = Some("to/ken=".into());
-        let signer = Signer { id: "id".into(), secret: "se/cret".into(), token, region: "eu-west-3".into() };
+        let signer = Signer {
+            id: "id".into(),
+            secret: "se/cret".into(),
+            token,
+            region: "eu-west-3".into(),
+            service: "s3",
+        };
         let target = target("/b/a é+~", &[("uploadId", "x/y= z"), ("partNumber", "2")]);
         let mut request = Request::put(target).header("host", "s3.example:9000").body("body".into()).unwrap();
         signer.sign(&mut request, time::macros::datetime!(2030-01-31 03:00 UTC)).unwrap();
