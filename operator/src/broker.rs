@@ -38,6 +38,7 @@ pub mod build;
 mod certificates;
 mod cleanup;
 pub mod cluster;
+mod console;
 mod keeper;
 mod members;
 pub mod model;

@@ -27,7 +27,7 @@ use super::roll::Step;
 use super::served::Served;
 use super::status::Outcome;
 use super::volumes::{self, ClaimView, Growth, Ownership, Template, Wanted};
-use super::{Error, backup, certificates, members, quorum, set, upgrade};
+use super::{Error, backup, certificates, console, members, quorum, set, upgrade};
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
 use crate::labels::{ADOPT, ADOPTED, ASKED_BYTES, BROKER_UID, REPLACE_VOLUME, VOLUME, is_on};
@@ -258,6 +258,10 @@ async fn children(
         // The pods do not need it to change.
         Err(ApplyError::Api(error)) => outcome.notes.push(Refusal::of_api(&error).ok_or(error)?),
         result => _ = result?,
+    }
+    if let Err(error) = console::ensure_key(&context.api(model.namespace), broker).await {
+        // Pods start without the key, so a refusal holds up no rollout.
+        outcome.notes.push(Refusal::of_api(&error).ok_or(error)?);
     }
     Ok(())
 }

@@ -12,6 +12,7 @@ use crate::{labels, names};
 pub mod backup;
 pub mod certificates;
 pub mod config;
+mod console;
 pub mod merge;
 pub mod monitor;
 pub mod network;

@@ -12,6 +12,7 @@ use crate::world::World;
 mod backups;
 mod bindings;
 mod children;
+mod console;
 mod deleted_claims;
 mod deletion;
 mod guards;
@@ -46,6 +47,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         trust::SCENARIOS,
         bindings::SCENARIOS,
         children::SCENARIOS,
+        console::SCENARIOS,
         deletion::SCENARIOS,
     ]
     .concat()

@@ -6,7 +6,7 @@ use cmq_admin::byte_size;
 use cmq_crds::broker::ApiQueues;
 use k8s_openapi::api::core::v1::ConfigMap;
 
-use super::{common_meta, push};
+use super::{common_meta, console, push};
 use crate::broker::model::Model;
 use crate::labels::REPLACE_VOLUME;
 
@@ -22,6 +22,7 @@ pub fn config_map(model: &Model<'_>) -> ConfigMap {
     metadata.annotations = followed.map(|order| [(REPLACE_VOLUME.to_owned(), order)].into());
     let mut data = BTreeMap::from([("CMQ_SHARDS".to_owned(), model.spec.shards.to_string())]);
     data.insert(push::NAMESPACES.to_owned(), model.namespace.to_owned());
+    data.extend(console::defaults(model));
     data.extend(model.cluster_id.clone().map(|id| (CLUSTER_ID.to_owned(), id)));
     data.extend(model.force_new_cluster.map(|request| (FORCED_VOLUME.to_owned(), request.to_owned())));
     ConfigMap { metadata, data: Some(data), ..ConfigMap::default() }

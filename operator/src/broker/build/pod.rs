@@ -16,7 +16,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
 use super::backup::{Reach, reach};
-use super::{config, overrides, push, scheduling};
+use super::{config, console, overrides, push, scheduling};
 use crate::broker::model::Model;
 use crate::labels::{self, RESTART_AT};
 use crate::names::{
@@ -313,6 +313,7 @@ fn environment(model: &Model<'_>) -> Vec<EnvVar> {
         ("CMQ_LOG_FORMAT", Some("json".to_owned())),
     ]
     .into_iter()
+    .chain(console::variables())
     .chain(config::settings(model))
     .chain(config::optional_settings(model))
     .chain(push::variables(model))
@@ -343,6 +344,7 @@ fn volumes(model: &Model<'_>) -> Vec<Volume> {
     secrets(model)
         .into_iter()
         .map(|(name, secret, key)| secret_volume(name, secret, key))
+        .chain([console::volume()])
         .chain(backup)
         .collect()
 }
@@ -370,7 +372,10 @@ fn mounts(model: &Model<'_>) -> Vec<VolumeMount> {
     };
     let secrets = secrets(model);
     let secrets = secrets.iter().map(|(name, ..)| mount(name, format!("{CONFIG_DIR}/{name}"), true));
-    std::iter::once(mount(DATA_VOLUME, DATA_DIR.into(), false)).chain(secrets).collect()
+    std::iter::once(mount(DATA_VOLUME, DATA_DIR.into(), false))
+        .chain(secrets)
+        .chain([console::mount()])
+        .collect()
 }
 
 /// Memory is limit and request alike, so that no neighbour's need ends the broker; processor time has no limit by default.
