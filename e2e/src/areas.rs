@@ -12,6 +12,7 @@ mod members;
 mod moving;
 mod node_lost;
 mod nodes;
+mod on_call;
 mod operator;
 mod pods;
 mod quorum;
@@ -131,6 +132,13 @@ pub(crate) const AREAS: &[Area] = &[
         "an endpoint goes away and returns, and a pod is killed meanwhile: every message arrives",
         true,
         topics::run,
+    )
+    .sharing(),
+    area(
+        "on-call",
+        "`kubectl cmq` peeks, redrives and opens the console with only the on-call role",
+        true,
+        on_call::run,
     )
     .sharing(),
     area("deletion", "each deletion policy of queues and of volumes", true, deletion::policies).sharing(),

@@ -20,7 +20,8 @@ pub(crate) fn on_node(line: &str, node: &str) -> Result<String> {
     output_of(Command::new("sh").args(["-c", line]).env("NODE", node).stdin(Stdio::null()), None)
 }
 
-fn output_of(command: &mut Command, input: Option<&str>) -> Result<String> {
+/// The same for a prepared command.
+pub(crate) fn output_of(command: &mut Command, input: Option<&str>) -> Result<String> {
     let named = named(command);
     let failed = |why: String| Failure::new(format!("{named}: {why}"));
     let mut child = command

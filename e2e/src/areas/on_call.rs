@@ -1,0 +1,123 @@
+//! `kubectl cmq`, for a user who has the chart's on-call role and nothing else.
+
+use std::io::{BufRead, BufReader};
+use std::path::{self, PathBuf};
+use std::process::{Command, Stdio};
+use std::{env, fs};
+
+use serde_json::json;
+
+use crate::failure::{Failure, Result};
+use crate::scene::{QUEUE, READY_MAX_SECONDS, Scene};
+use crate::{check, command, wait, wire};
+
+const AS_USER: &str = "--as=on-call";
+const DEAD_LETTERS: &str = "orders-dead";
+
+pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
+    let (kubectl, plugin) = (&scene.kubectl, Plugin::install(scene)?);
+    let broker = json!({ "storage": { "size": "1Gi" } });
+    let dead_letter = json!({ "queueRef": { "name": DEAD_LETTERS }, "maxReceiveCount": 1 });
+    kubectl.declare(
+        "Queue",
+        QUEUE,
+        json!({ "broker": broker, "deadLetter": dead_letter, "deletionPolicy": "Delete" }),
+    )?;
+    kubectl.declare(
+        "Queue",
+        DEAD_LETTERS,
+        json!({ "brokerRef": { "name": QUEUE }, "deletionPolicy": "Delete" }),
+    )?;
+    // With a second Broker in the namespace, the plugin has to find the right one.
+    kubectl.declare("Broker", "idle", json!({ "stopped": true }))?;
+    scene.settle("queue", DEAD_LETTERS, 3 * READY_MAX_SECONDS)?;
+    scene.settle("queue", QUEUE, READY_MAX_SECONDS)?;
+
+    fails_with(plugin.run(&["peek", DEAD_LETTERS]), "cmq-on-call")?;
+    kubectl.run(&["create", "rolebinding", "on-call", "--clusterrole=cmq-on-call", "--user=on-call"])?;
+    wait::until("the role is in effect", 30, || plugin.run(&["status", "--broker", QUEUE]), |_| true)?;
+    for secret in ["secrets", "secret/orders-cmq-ca", "secret/orders-cmq-tls"] {
+        fails_with(kubectl.run(&[AS_USER, "get", secret]), "Forbidden")?;
+    }
+    fails_with(plugin.run(&["queues"]), "--broker: idle, orders")?;
+    fails_with(plugin.run(&["queues", "--broker=idle"]), "no running pod")?;
+
+    plugin.run(&["send", QUEUE, "espresso", "--attribute=table=7"])?;
+    plugin.run(&["receive", QUEUE, "--visibility-timeout=1"])?;
+    let peek = || {
+        wire::receive_all(kubectl, QUEUE, QUEUE)?;
+        plugin.run(&["peek", DEAD_LETTERS])
+    };
+    wait::until("the dead letter", 30, peek, |text| text.contains("table (String): 7\n  | espresso"))?;
+    check::fact(plugin.run(&["redrive", DEAD_LETTERS])?.trim());
+    check::same("the messages", &vec!["espresso".to_owned()], &wire::receive_all(kubectl, QUEUE, QUEUE)?)?;
+
+    let mut console = plugin.command(&["console", "--broker", QUEUE]).stdout(Stdio::piped()).spawn()?;
+    let link = console.stdout.take().and_then(|stdout| BufReader::new(stdout).lines().next()?.ok());
+    let result = use_console(scene, &link.unwrap_or_default());
+    console.kill()?;
+    console.wait()?;
+    result
+}
+
+/// The link serves the page, the API needs the key, and the same link works after the pod is replaced.
+fn use_console(scene: &Scene<'_>, link: &str) -> Result<()> {
+    let (url, key) = link.split_once("#key=").ok_or_else(|| Failure::new(format!("no link: {link}")))?;
+    let get = |path: &str, key: &str| {
+        command::output(
+            "curl",
+            &["-fsS", "--noproxy", "*", "-m", "20", "--oauth2-bearer", key, &format!("{url}{path}")],
+        )
+    };
+    check::that(get("", key)?.contains("<html"), "the link does not lead to a page")?;
+    fails_with(get("api/v1/broker", "not-the-console-key"), "401")?;
+    let uid = scene.pod_uid()?;
+    scene.kubectl.run(&["delete", "pod", "orders-cmq-0"])?;
+    scene.wait_for_another_pod(&uid, 90)?;
+    let (broker, namespace) = (get("api/v1/broker", key)?, scene.kubectl.namespace());
+    let expected = [format!("\"{namespace}/orders\""), format!("\"http://orders-cmq.{namespace}.svc:9324\"")];
+    check::that(
+        expected.iter().all(|text| broker.contains(text)),
+        format!("wrong name or client URL: {broker}"),
+    )
+}
+
+fn fails_with(result: Result<String>, reason: &str) -> Result<()> {
+    let is_expected = result.as_ref().is_err_and(|failure| failure.to_string().contains(reason));
+    check::that(is_expected, format!("expected an error with `{reason}`, found {result:?}"))
+}
+
+/// `cmq`, installed as a plugin for kubectl.
+struct Plugin {
+    directory: PathBuf,
+    namespace: String,
+}
+
+impl Plugin {
+    fn install(scene: &Scene<'_>) -> Result<Self> {
+        let program = env::current_exe()?.with_file_name("cmq");
+        check::that(program.exists(), format!("{} is missing: cargo build -p cmq-cli", program.display()))?;
+        let directory = path::absolute(scene.flags.artefacts.join("plugins"))?;
+        let link = directory.join("kubectl-cmq");
+        fs::create_dir_all(&directory)?;
+        _ = fs::remove_file(&link);
+        std::os::unix::fs::symlink(program, link)?;
+        Ok(Self { directory, namespace: scene.kubectl.namespace().into() })
+    }
+
+    fn command(&self, arguments: &[&str]) -> Command {
+        let path = format!("{}:{}", self.directory.display(), env::var("PATH").unwrap_or_default());
+        let mut command = Command::new("kubectl");
+        command
+            .env("PATH", path)
+            .arg("cmq")
+            .args(arguments)
+            .args([AS_USER, "-n", &self.namespace])
+            .stdin(Stdio::null());
+        command
+    }
+
+    fn run(&self, arguments: &[&str]) -> Result<String> {
+        command::output_of(&mut self.command(arguments), None)
+    }
+}
