@@ -1,0 +1,46 @@
+//! The few SQS and SNS calls that `import` and `move` need.
+//!
+//! Requests go only to the endpoint that the user named: never to a host in a response, and never to a metadata service.
+
+mod credentials;
+mod service;
+pub(crate) mod sns;
+pub(crate) mod sqs;
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result};
+use serde::Deserialize;
+use serde_json::Value;
+
+pub(crate) use credentials::{HELP, Options};
+
+/// Attributes of a queue, topic, subscription or message. An empty value counts as absent.
+#[derive(Default, Deserialize)]
+pub(crate) struct Attributes(BTreeMap<String, Option<String>>);
+
+impl Attributes {
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name)?.as_deref().filter(|value| !value.is_empty())
+    }
+
+    pub(crate) fn is_true(&self, name: &str) -> bool {
+        self.get(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    pub(crate) fn number(&self, name: &str) -> Result<Option<u64>> {
+        self.get(name).map(str::parse).transpose().with_context(|| format!("{name} is not a number"))
+    }
+
+    /// Null if the attribute is absent.
+    pub(crate) fn json(&self, name: &str) -> Result<Value> {
+        self.get(name)
+            .map_or(Ok(Value::Null), serde_json::from_str)
+            .with_context(|| format!("{name} is not JSON"))
+    }
+}
+
+/// The name at the end of a queue URL or an ARN.
+pub(crate) fn resource_name(id: &str) -> &str {
+    id.rsplit(['/', ':']).next().unwrap_or(id)
+}

@@ -1,0 +1,101 @@
+//! The access key and region for the source, from the environment or the shared credentials file.
+
+use std::fs::File;
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, anyhow};
+use clap::Args;
+use cmq_base::sigv4::Signer;
+use configparser::ini::Ini;
+
+pub(crate) const HELP: &str = "\
+The key for the source comes from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or from ~/.aws/credentials.
+For SSO and roles, first run: eval \"$(aws configure export-credentials --format env)\"
+A source without authentication takes any key.";
+const FILE_BYTES_MAX: u64 = 16 << 20;
+
+#[derive(Args)]
+#[group(id = "aws")]
+pub(crate) struct Options {
+    /// Region of the source [default: the one in its host name, AWS_REGION, or us-east-1]
+    #[arg(long)]
+    region: Option<String>,
+    /// Profile in the shared credentials file; overrides the key in the environment
+    #[arg(long)]
+    profile: Option<String>,
+}
+
+impl Options {
+    pub(super) fn signer(&self, host: &str, service: &'static str) -> Result<Signer> {
+        let region = self.region.clone().or_else(|| region_in(host).map(String::from));
+        let region = region.or_else(|| variable("AWS_REGION")).or_else(|| variable("AWS_DEFAULT_REGION"));
+        let region = region.unwrap_or_else(|| "us-east-1".into());
+        let from = |lookup: &dyn Fn(&str) -> Option<String>| -> Result<Signer> {
+            let required = |name| lookup(name).with_context(|| format!("{name} is not set"));
+            let (id, secret) = (required("AWS_ACCESS_KEY_ID")?, required("AWS_SECRET_ACCESS_KEY")?);
+            Ok(Signer { id, secret, token: lookup("AWS_SESSION_TOKEN"), region, service })
+        };
+        let signer = if self.profile.is_none() && variable("AWS_ACCESS_KEY_ID").is_some() {
+            from(&variable)
+        } else {
+            let profile =
+                self.profile.clone().or_else(|| variable("AWS_PROFILE")).unwrap_or_else(|| "default".into());
+            let signer = read_file().and_then(|file| from(&|name| entry(&file, &profile, name)));
+            signer.with_context(|| format!("profile {profile}"))
+        };
+        signer.map_err(|error| anyhow!("no key for the source: {error:#}\n{HELP}"))
+    }
+}
+
+pub(super) fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+fn read_file() -> Result<Ini> {
+    let path = variable("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from);
+    let path =
+        path.or_else(|| Some(std::env::home_dir()?.join(".aws/credentials"))).context("HOME is not set")?;
+    let unreadable = || format!("cannot read {}", path.display());
+    let text = File::open(&path)
+        .and_then(|file| cmq_base::text::read(file, FILE_BYTES_MAX))
+        .with_context(unreadable)?;
+    let mut file = Ini::new_cs();
+    // A secret may contain `#` and `;`.
+    file.set_inline_comment_symbols(Some(&[]));
+    file.read(text).map_err(anyhow::Error::msg).with_context(unreadable)?;
+    Ok(file)
+}
+
+/// Case matters in the names of profiles, but not in their keys.
+fn entry(file: &Ini, profile: &str, name: &str) -> Option<String> {
+    let (_, value) =
+        file.get_map_ref().get(profile)?.iter().find(|(key, _)| key.eq_ignore_ascii_case(name))?;
+    value.clone().filter(|value| !value.is_empty())
+}
+
+/// The region in the host name of an AWS endpoint.
+fn region_in(host: &str) -> Option<&str> {
+    let domains =
+        [".vpce.amazonaws.com", ".queue.amazonaws.com", ".amazonaws.com", ".amazonaws.com.cn", ".api.aws"];
+    let region = domains.iter().find_map(|domain| host.strip_suffix(domain))?.rsplit('.').next()?;
+    region.ends_with(|last: char| last.is_ascii_digit()).then_some(region)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_region_is_read_only_from_aws_hosts() {
+        for (host, region) in [
+            ("sqs.eu-west-3.amazonaws.com", Some("eu-west-3")),
+            ("sns.cn-north-1.amazonaws.com.cn", Some("cn-north-1")),
+            ("us-west-2.queue.amazonaws.com", Some("us-west-2")),
+            ("vpce-1.sqs.us-east-2.vpce.amazonaws.com", Some("us-east-2")),
+            ("queue.amazonaws.com", None),
+            ("sqs.rack-1.example.com", None),
+        ] {
+            assert_eq!(region_in(host), region, "{host}");
+        }
+    }
+}

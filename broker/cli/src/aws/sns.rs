@@ -1,0 +1,99 @@
+//! SNS, by its Query protocol.
+
+use anyhow::{Context, Result};
+use http::Uri;
+use roxmltree::{Document, Node};
+
+use super::service::Service;
+use super::{Attributes, Options};
+
+pub(crate) struct Sns(Service);
+
+pub(crate) struct Topic {
+    pub(crate) attributes: Attributes,
+    /// In the order of their endpoints.
+    pub(crate) subscriptions: Vec<Subscription>,
+}
+
+pub(crate) struct Subscription {
+    pub(crate) protocol: String,
+    pub(crate) endpoint: String,
+    pub(crate) is_confirmed: bool,
+    pub(crate) attributes: Attributes,
+}
+
+impl Sns {
+    pub(crate) fn new(endpoint: Uri, options: &Options) -> Result<Self> {
+        Service::new("sns", endpoint, options).map(Self)
+    }
+
+    pub(crate) async fn topic_arns(&self) -> Result<Vec<String>> {
+        Ok(self.list("ListTopics", None, ["TopicArn"]).await?.into_flattened())
+    }
+
+    pub(crate) async fn topic(&self, arn: &str) -> Result<Topic> {
+        let topic = ("TopicArn", arn);
+        let mut listed = self
+            .list("ListSubscriptionsByTopic", Some(topic), ["Endpoint", "Protocol", "SubscriptionArn"])
+            .await?;
+        listed.sort();
+        let mut subscriptions = Vec::new();
+        for [endpoint, protocol, arn] in listed {
+            // Unconfirmed and deleted subscriptions are listed with a word in place of the ARN.
+            let has_arn = arn.starts_with("arn:");
+            let attributes = if has_arn {
+                self.attributes("GetSubscriptionAttributes", ("SubscriptionArn", &arn)).await?
+            } else {
+                Attributes::default()
+            };
+            let is_confirmed = has_arn && !attributes.is_true("PendingConfirmation");
+            subscriptions.push(Subscription { protocol, endpoint, is_confirmed, attributes });
+        }
+        Ok(Topic { attributes: self.attributes("GetTopicAttributes", topic).await?, subscriptions })
+    }
+
+    async fn attributes(&self, action: &str, resource: (&str, &str)) -> Result<Attributes> {
+        let entries = self.list(action, Some(resource), ["key", "value"]).await?;
+        Ok(Attributes(entries.into_iter().map(|[key, value]| (key, Some(value))).collect()))
+    }
+
+    /// The named fields of each item in all pages of a list or map.
+    async fn list<const N: usize>(
+        &self,
+        action: &str,
+        resource: Option<(&str, &str)>,
+        fields: [&str; N],
+    ) -> Result<Vec<[String; N]>> {
+        let headers = [("content-type", "application/x-www-form-urlencoded")];
+        let (mut items, mut token) = (Vec::new(), None::<String>);
+        loop {
+            let form = form_urlencoded::Serializer::new(String::new())
+                .extend_pairs([("Action", action), ("Version", "2010-03-31")])
+                .extend_pairs(resource)
+                .extend_pairs(token.map(|token| ("NextToken", token)))
+                .finish();
+            let read_page = |text: &str| {
+                let document = Document::parse(text)?;
+                let result =
+                    child(document.root_element(), &format!("{action}Result")).context("it has no result")?;
+                let page = result
+                    .descendants()
+                    .filter(|node| node.has_tag_name("member") || node.has_tag_name("entry"));
+                items.extend(page.map(|item| fields.map(|name| child_text(item, name).unwrap_or_default())));
+                Ok(child_text(result, "NextToken"))
+            };
+            token = self.0.call(action, &headers, form.into(), read_page).await?;
+            if token.is_none() {
+                return Ok(items);
+            }
+        }
+    }
+}
+
+fn child<'a, 'input>(parent: Node<'a, 'input>, name: &str) -> Option<Node<'a, 'input>> {
+    parent.children().find(|node| node.has_tag_name(name))
+}
+
+fn child_text(parent: Node<'_, '_>, name: &str) -> Option<String> {
+    child(parent, name)?.text().map(String::from)
+}

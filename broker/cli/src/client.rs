@@ -1,0 +1,169 @@
+//! A client of the admin API.
+
+use std::fmt::{self, Display};
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow};
+use bytes::Bytes;
+use cmq_admin::{BrokerStatus, ErrorAnswer, ErrorDetail};
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::{Method, Request, Uri};
+use hyper::body::Incoming;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::transport::{Tls, Transport, read_to_end};
+
+/// Codes with which a broker says that it did nothing, and that the call may be repeated.
+const RETRYABLE: [&str; 3] = ["busy", "starting", "stopping"];
+const RETRIES_MAX: u32 = 5;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+/// Where a broker is, and how to authenticate.
+pub(crate) struct Endpoint {
+    pub(crate) url: Uri,
+    pub(crate) key: Option<String>,
+    pub(crate) tls: Tls,
+    /// What errors call it.
+    pub(crate) name: String,
+    /// What to check if it is unreachable, or refuses the credentials.
+    pub(crate) remedy: &'static str,
+}
+
+pub(crate) struct Client {
+    endpoint: Endpoint,
+    transport: Transport,
+}
+
+impl Client {
+    pub(crate) fn new(endpoint: Endpoint) -> Result<Self> {
+        Ok(Self { transport: Transport::new(&endpoint.url, &endpoint.tls)?, endpoint })
+    }
+
+    /// The link that opens the console and logs in.
+    pub(crate) fn console_url(&self) -> String {
+        let login = self.endpoint.key.as_ref().map(|key| format!("#key={key}"));
+        self.url(login.unwrap_or_default())
+    }
+
+    pub(crate) async fn broker(&self) -> Result<BrokerStatus> {
+        self.get(&Path::new(["broker"])).await
+    }
+
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &Path) -> Result<T> {
+        self.call(Method::GET, path).await
+    }
+
+    pub(crate) async fn post<T: DeserializeOwned>(&self, path: &Path, request: &impl Serialize) -> Result<T> {
+        self.decode(self.stream(Method::POST, path, serde_json::to_vec(request)?.into()).await?).await
+    }
+
+    /// A call without a request body.
+    pub(crate) async fn call<T: DeserializeOwned>(&self, method: Method, path: &Path) -> Result<T> {
+        self.decode(self.stream(method, path, Bytes::new()).await?).await
+    }
+
+    /// All pages of a list. `split` takes a page apart into its items and its cursor.
+    pub(crate) async fn list<P: DeserializeOwned, T>(
+        &self,
+        path: Path,
+        split: impl Fn(P) -> (Vec<T>, Option<String>),
+    ) -> Result<Vec<T>> {
+        let path = path.with("limit", cmq_admin::QUEUES_PAGE_MAX);
+        let (mut items, mut cursor) = split(self.get(&path).await?);
+        while let Some(next) = cursor {
+            let page;
+            (page, cursor) = split(self.get(&path.clone().with("cursor", next)).await?);
+            items.extend(page);
+        }
+        Ok(items)
+    }
+
+    /// The body of a successful response. A call without a response is never repeated, because it may have taken effect.
+    pub(crate) async fn stream(&self, method: Method, path: &Path, body: Bytes) -> Result<Incoming> {
+        let Endpoint { name, remedy, .. } = &self.endpoint;
+        let mut retries = 0..RETRIES_MAX;
+        loop {
+            let response = self.transport.send(self.request(&method, path, body.clone())?).await;
+            let response = response.map_err(|cause| anyhow!("no response from {name}: {cause}\n{remedy}"))?;
+            let status = response.status();
+            if status.is_success() {
+                return Ok(response.into_body());
+            }
+            let refusal: ErrorAnswer = self.decode(response.into_body()).await.context(status)?;
+            let error = ApiError(refusal.error);
+            match error.0.code.as_str() {
+                code if RETRYABLE.contains(&code) && retries.next().is_some() => {
+                    tokio::time::sleep(RETRY_DELAY).await
+                }
+                "key_missing" | "key_wrong" | "key_unavailable" | "certificate_not_allowed" => {
+                    return Err(anyhow!("{}\n{remedy}", error.0.message));
+                }
+                _ => return Err(error.into()),
+            }
+        }
+    }
+
+    fn request(&self, method: &Method, path: &Path, body: Bytes) -> Result<Request<Bytes>> {
+        let mut request = Request::builder()
+            .method(method)
+            .uri(self.url(&path.0))
+            .header("x-requested-by", "cmq")
+            .header(CONTENT_TYPE, "application/json");
+        if let Some(key) = &self.endpoint.key {
+            request = request.header(AUTHORIZATION, format!("Bearer {key}"));
+        }
+        request.body(body).context("the console key or an argument cannot be sent over HTTP")
+    }
+
+    fn url(&self, rest: impl Display) -> String {
+        format!("{}/{rest}", self.endpoint.url.to_string().trim_end_matches('/'))
+    }
+
+    async fn decode<T: DeserializeOwned>(&self, body: Incoming) -> Result<T> {
+        serde_json::from_slice(&read_to_end(body).await?).with_context(|| {
+            format!(
+                "{} does not respond like the admin API of CMQ 0.2 or later (port 9326)",
+                self.endpoint.name
+            )
+        })
+    }
+}
+
+/// Path and query of a call, with every value escaped.
+#[derive(Clone)]
+pub(crate) struct Path(String);
+
+impl Path {
+    pub(crate) fn new<const N: usize>(segments: [&str; N]) -> Self {
+        let segments = segments.map(|segment| utf8_percent_encode(segment, RESERVED).to_string());
+        Self(format!("api/v1/{}", segments.join("/")))
+    }
+
+    pub(crate) fn with(self, name: &str, value: impl Display) -> Self {
+        let separator = if self.0.contains('?') { '&' } else { '?' };
+        Self(format!("{}{separator}{name}={}", self.0, utf8_percent_encode(&value.to_string(), RESERVED)))
+    }
+
+    pub(crate) fn with_optional(self, name: &str, value: Option<impl Display>) -> Self {
+        match value {
+            Some(value) => self.with(name, value),
+            None => self,
+        }
+    }
+}
+
+/// A broker's refusal of a call, or of one message in it.
+#[derive(Debug, thiserror::Error)]
+pub(crate) struct ApiError(pub(crate) ErrorDetail);
+
+impl Display for ApiError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0.allowed {
+            Some(allowed) => write!(f, "{}; allowed: {allowed}", self.0.message),
+            None => f.write_str(&self.0.message),
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! The commands. Each has its arguments and a `run`.
+
+mod apply;
+mod backup;
+mod can_i;
+mod console;
+mod import;
+mod list;
+mod peek;
+mod receive;
+mod redrive;
+mod remove;
+mod rewind;
+mod send;
+mod status;
+mod transfer;
+mod upgrade;
+
+use anyhow::Result;
+use clap::{CommandFactory, Subcommand};
+use clap_complete::Shell;
+
+use crate::target::Target;
+use crate::terminal::{self, Terminal};
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Show the health of the cluster and its members
+    Status,
+    /// List queues with their backlog, or show the settings of one
+    Queues(list::Queues),
+    /// List topics with the state of each subscription
+    Topics(list::Topics),
+    /// Send messages to a queue
+    Send(send::SendMessages),
+    /// Publish a message to a topic
+    Publish(send::Publish),
+    /// Receive messages as a consumer does
+    Receive(receive::Receive),
+    /// Read messages without receiving them
+    Peek(peek::Peek),
+    /// Send dead letters back
+    Redrive(redrive::Redrive),
+    /// Delete one message
+    Delete(remove::Delete),
+    /// Delete all messages of a queue
+    Purge(remove::Purge),
+    /// Deliver deleted messages again
+    Rewind(rewind::Rewind),
+    /// Create and update queues, topics and subscriptions from manifests
+    Apply(apply::Apply),
+    /// Check whether an identity has a right on a queue or topic
+    CanI(can_i::CanI),
+    /// Print the link to the web console; in Kubernetes, also forward its port
+    Console(console::Console),
+    /// Save all queues and messages to a file
+    Backup(backup::Backup),
+    /// Manage an upgrade
+    #[command(subcommand)]
+    Upgrade(upgrade::Upgrade),
+    /// Print the queues, topics and subscriptions of an SQS and SNS endpoint as manifests
+    Import(import::Import),
+    /// Move the messages of an SQS queue into a queue of this broker
+    Move(transfer::Move),
+    /// Print the completion script for a shell
+    Completions { shell: Shell },
+}
+
+/// How a command ended that met no error.
+pub(crate) enum Outcome {
+    Success,
+    /// The answer is no, or work remains.
+    Negative,
+}
+
+impl Outcome {
+    fn success_if(condition: bool) -> Self {
+        if condition { Self::Success } else { Self::Negative }
+    }
+}
+
+impl Command {
+    pub(crate) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        match self {
+            Self::Status => status::run(target, terminal).await,
+            Self::Queues(command) => command.run(target, terminal).await,
+            Self::Topics(command) => command.run(target, terminal).await,
+            Self::Send(command) => command.run(target, terminal).await,
+            Self::Publish(command) => command.run(target, terminal).await,
+            Self::Receive(command) => command.run(target, terminal).await,
+            Self::Peek(command) => command.run(target, terminal).await,
+            Self::Redrive(command) => command.run(target, terminal).await,
+            Self::Delete(command) => command.run(target, terminal).await,
+            Self::Purge(command) => command.run(target, terminal).await,
+            Self::Rewind(command) => command.run(target, terminal).await,
+            Self::Apply(command) => command.run(target, terminal).await,
+            Self::CanI(command) => command.run(target, terminal).await,
+            Self::Console(command) => command.run(target, terminal).await,
+            Self::Backup(command) => command.run(target, terminal).await,
+            Self::Upgrade(command) => command.run(target, terminal).await,
+            Self::Import(command) => command.run(target, terminal).await,
+            Self::Move(command) => command.run(target, terminal).await,
+            Self::Completions { shell } => completions(shell),
+        }
+    }
+}
+
+fn completions(shell: Shell) -> Result<Outcome> {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut crate::Cli::command(), "cmq", &mut script);
+    terminal::write(&script)?;
+    Ok(Outcome::Success)
+}

@@ -1,0 +1,32 @@
+//! `cmq console`. It starts no browser, because the key in the link would show in the list of processes.
+
+use anyhow::Result;
+use clap::Args;
+use serde_json::json;
+
+use super::Outcome;
+use crate::kubernetes::Subject;
+use crate::target::Target;
+use crate::terminal::{Terminal, note};
+
+#[derive(Args)]
+pub(crate) struct Console {
+    /// Local port of the port forward [default: a free one]
+    #[arg(long)]
+    port: Option<u16>,
+}
+
+impl Console {
+    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let client = target.connect_through(self.port.unwrap_or(0), Subject::Broker).await?;
+        let (broker, url) = (client.broker().await?.name, client.console_url());
+        terminal.show(&json!({ "broker": broker, "url": url }), [&url])?;
+        if target.is_kubernetes() {
+            note(format_args!(
+                "Forwarding to {broker} until Ctrl-C. The link contains the key: do not share it."
+            ));
+            tokio::signal::ctrl_c().await?;
+        }
+        Ok(Outcome::Success)
+    }
+}

@@ -1,0 +1,100 @@
+//! The way to a Broker in Kubernetes: its console key, and a port forward to its console listener. No certificate is needed.
+
+mod discovery;
+mod tunnel;
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, anyhow};
+use clap::Args;
+use cmq_crds::console::{KEY, SECRET};
+use k8s_openapi::api::core::v1::Secret;
+use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::{Api, Config};
+
+use crate::client::Endpoint;
+use crate::transport::Tls;
+use discovery::BrokerId;
+pub(crate) use discovery::Subject;
+
+const ROLE_REMEDY: &str = "Ask for a RoleBinding to the chart's role cmq-on-call in this namespace.";
+
+#[derive(Args)]
+#[command(next_help_heading = "Kubernetes")]
+pub(crate) struct Options {
+    /// Namespace [default: that of the context]
+    #[arg(short, long, global = true, value_name = "NAME")]
+    pub(crate) namespace: Option<String>,
+    /// Broker [default: the one with the named queue or topic, or the only one]
+    #[arg(short, long, global = true, value_name = "NAME")]
+    pub(crate) broker: Option<String>,
+    /// Context of the kubeconfig
+    #[arg(long, global = true, value_name = "NAME")]
+    context: Option<String>,
+    /// Kubeconfig file, instead of $KUBECONFIG or ~/.kube/config
+    #[arg(long, global = true, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    /// User to impersonate
+    #[arg(long = "as", global = true, value_name = "USER")]
+    impersonate: Option<String>,
+}
+
+impl Options {
+    pub(crate) fn is_any_set(&self) -> bool {
+        let Self { namespace, broker, context, kubeconfig, impersonate } = self;
+        kubeconfig.is_some() || [namespace, broker, context, impersonate].into_iter().any(Option::is_some)
+    }
+
+    async fn client(&self) -> Result<kube::Client> {
+        let options = KubeConfigOptions { context: self.context.clone(), ..KubeConfigOptions::default() };
+        let mut config = match (&self.kubeconfig, &self.context) {
+            (Some(file), _) => Config::from_custom_kubeconfig(Kubeconfig::read_from(file)?, &options).await?,
+            (None, Some(_)) => Config::from_kubeconfig(&options).await?,
+            (None, None) => Config::infer().await?,
+        };
+        config.default_namespace = self.namespace.clone().unwrap_or(config.default_namespace);
+        config.auth_info.impersonate = self.impersonate.clone().or(config.auth_info.impersonate);
+        Ok(config.try_into()?)
+    }
+}
+
+/// Finds the Broker, and forwards a loopback port to it until the process ends.
+pub(crate) async fn forward(options: &Options, subject: Subject<'_>, port: u16) -> Result<Endpoint> {
+    let client = options.client().await.map_err(|error| anyhow!("cannot use the kubeconfig: {error}"))?;
+    let broker = match &options.broker {
+        Some(name) => BrokerId::parse(name, client.default_namespace()),
+        None => discovery::find_broker(&client, subject).await?,
+    };
+    let address = tunnel::listen(&client, &broker, port).await?;
+    Ok(Endpoint {
+        url: format!("http://{address}").parse()?,
+        key: Some(console_key(client, &broker.namespace).await?),
+        tls: Tls::System,
+        name: format!("Broker {broker}"),
+        remedy: "The pods must run CMQ 0.2 or later. A new console key takes up to two minutes to reach them.",
+    })
+}
+
+async fn console_key(client: kube::Client, namespace: &str) -> Result<String> {
+    let secret = Api::<Secret>::namespaced(client, namespace).get_opt(SECRET).await.map_err(explain)?;
+    let key = secret.and_then(|secret| secret.data?.remove(KEY)).with_context(|| {
+        format!("there is no Secret {namespace}/{SECRET} with the entry `{KEY}`; the operator creates it from version 0.2")
+    })?;
+    Ok(String::from_utf8_lossy(&key.0).trim().to_owned())
+}
+
+/// An error of the API server, with its remedy.
+fn explain(error: kube::Error) -> anyhow::Error {
+    use kube::client::UpgradeConnectionError::ProtocolSwitch;
+    match error {
+        kube::Error::Api(status) if status.is_forbidden() => anyhow!("{}\n{ROLE_REMEDY}", status.message),
+        kube::Error::UpgradeConnection(ProtocolSwitch(http::StatusCode::FORBIDDEN)) => {
+            anyhow!("pods/portforward is forbidden\n{ROLE_REMEDY}")
+        }
+        kube::Error::Api(status) if status.code == 404 => {
+            anyhow!("CMQ is not installed in this cluster; check --context")
+        }
+        kube::Error::Api(status) => anyhow!("the Kubernetes API server refuses: {}", status.message),
+        error => anyhow!("the call to the Kubernetes API server failed: {}", anyhow!(error).root_cause()),
+    }
+}

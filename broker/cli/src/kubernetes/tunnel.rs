@@ -1,0 +1,85 @@
+//! A port forward to a Broker. Each connection chooses its pod anew, so an open console outlasts a rollout.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use cmq_crds::console::PORT;
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::ListParams;
+use kube::{Api, Client, ResourceExt};
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+
+use super::{BrokerId, explain};
+use crate::terminal;
+
+/// Wait after a failed accept, which usually means that file descriptors have run out.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Listens on loopback. The tunnel adds no key, so other users of this machine gain nothing by it.
+pub(super) async fn listen(client: &Client, broker: &BrokerId, port: u16) -> Result<SocketAddr> {
+    let tunnel = Tunnel { pods: Api::namespaced(client.clone(), &broker.namespace), broker: broker.clone() };
+    // A wrong name or a stopped Broker fails here, with a better error than a closed connection.
+    tunnel.choose_pod().await?;
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
+    let listener = listener.with_context(|| format!("cannot listen on port {port}"))?;
+    let address = listener.local_addr()?;
+    tokio::spawn(async move {
+        loop {
+            match listener.accept().await {
+                Ok((local, _)) => drop(tokio::spawn(tunnel.clone().serve(local))),
+                Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
+            }
+        }
+    });
+    Ok(address)
+}
+
+#[derive(Clone)]
+struct Tunnel {
+    pods: Api<Pod>,
+    broker: BrokerId,
+}
+
+impl Tunnel {
+    async fn serve(self, mut local: TcpStream) {
+        if let Err(error) = self.relay(&mut local).await {
+            terminal::report(&error);
+        }
+    }
+
+    async fn relay(&self, local: &mut TcpStream) -> Result<()> {
+        local.set_nodelay(true)?;
+        let mut forwarder =
+            self.pods.portforward(&self.choose_pod().await?, &[PORT]).await.map_err(explain)?;
+        let mut remote = forwarder.take_stream(PORT).expect("this port was requested");
+        // Browsers reset idle connections, and the HTTP client reports a break that matters.
+        _ = copy_bidirectional(local, &mut remote).await;
+        forwarder.abort();
+        Ok(())
+    }
+
+    /// Prefers a ready pod. Without a quorum none is ready, and a running one can tell why.
+    async fn choose_pod(&self) -> Result<String> {
+        let BrokerId { namespace, name } = &self.broker;
+        let selector = format!("app.kubernetes.io/name=cmq-broker,app.kubernetes.io/instance={name}");
+        let pods = self.pods.list(&ListParams::default().labels(&selector)).await.map_err(explain)?;
+        let best = pods.iter().filter_map(|pod| Some((rank(pod)?, pod.name_any()))).min();
+        best.map(|(_, pod)| pod).with_context(|| {
+            format!("Broker {namespace}/{name} has no running pod; see `kubectl -n {namespace} describe broker {name}`")
+        })
+    }
+}
+
+/// Lower is better; nothing for a pod whose broker does not run.
+fn rank(pod: &Pod) -> Option<impl Ord> {
+    let status = pod.status.as_ref()?;
+    let broker = status.container_statuses.as_ref()?.iter().find(|container| container.name == "broker")?;
+    let is_running = broker.state.as_ref()?.running.is_some();
+    let mut conditions = status.conditions.iter().flatten();
+    let is_ready = conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True");
+    // A pod on a lost node is not ready, but its container keeps the last status that the node reported.
+    let is_lost = !is_ready && broker.ready;
+    is_running.then_some((is_lost, pod.metadata.deletion_timestamp.is_some(), !is_ready))
+}

@@ -1,0 +1,129 @@
+//! Results on standard output; notes, questions and progress on standard error. Control characters are escaped on both.
+
+pub(crate) mod format;
+pub(crate) mod message;
+
+use std::fmt::Display;
+use std::io::{ErrorKind, IsTerminal, Write, stderr, stdin, stdout};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use clap::{Args, ValueEnum};
+use cmq_base::text::escape;
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use serde::Serialize;
+use tabwriter::TabWriter;
+
+/// How the user wants to be told and asked.
+#[derive(Args)]
+#[command(next_help_heading = "Output")]
+pub(crate) struct Terminal {
+    /// Text for people, or one JSON object per line
+    #[arg(short, long, global = true, value_name = "FORMAT", default_value = "text")]
+    output: Output,
+    /// Do not ask for confirmation
+    #[arg(short, long, global = true)]
+    yes: bool,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Output {
+    Text,
+    Json,
+}
+
+/// The reader of standard output has gone, as `head` does.
+#[derive(Debug, thiserror::Error)]
+#[error("standard output is closed")]
+pub(crate) struct OutputClosed;
+
+impl Terminal {
+    /// Prints one result: `value` as JSON, or `lines` as text.
+    pub(crate) fn show(&self, value: &impl Serialize, lines: impl IntoIterator<Item: Display>) -> Result<()> {
+        self.show_all(&[value], lines)
+    }
+
+    /// Prints a list: each of `values` as JSON, or `lines` as text.
+    pub(crate) fn show_all(
+        &self,
+        values: &[impl Serialize],
+        lines: impl IntoIterator<Item: Display>,
+    ) -> Result<()> {
+        let text: String = match self.output {
+            Output::Text => lines.into_iter().map(|line| escape(line) + "\n").collect(),
+            Output::Json => values.iter().map(json_line).collect::<Result<_>>()?,
+        };
+        write(text.as_bytes())
+    }
+
+    /// Fails unless the user agrees to `consequence`, now or by `--yes`.
+    pub(crate) fn confirm(&self, consequence: impl Display) -> Result<()> {
+        if self.yes {
+            return Ok(());
+        }
+        ensure!(stdin().is_terminal(), "{consequence} Pass --yes to confirm.");
+        write!(stderr(), "{} Continue? [y/N] ", escape(consequence))?;
+        let mut answer = String::new();
+        stdin().read_line(&mut answer)?;
+        ensure!(
+            matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"),
+            "cancelled; nothing was changed"
+        );
+        Ok(())
+    }
+}
+
+/// Writes to standard output without escaping.
+pub(crate) fn write(bytes: &[u8]) -> Result<()> {
+    match stdout().write_all(bytes).and_then(|()| stdout().flush()) {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(OutputClosed.into()),
+        result => result.context("cannot write the output"),
+    }
+}
+
+/// Prints a line that is not part of the result.
+pub(crate) fn note(line: impl Display) {
+    _ = writeln!(stderr(), "{}", escape(line));
+}
+
+/// Prints an error with its causes.
+pub(crate) fn report(error: &anyhow::Error) {
+    for (index, line) in format!("{error:#}").lines().enumerate() {
+        note(format_args!("{:7}{line}", if index == 0 { "error:" } else { "" }));
+    }
+}
+
+/// The lines of a table with aligned columns.
+pub(crate) fn table<const N: usize>(
+    header: [&str; N],
+    rows: impl IntoIterator<Item = [String; N]>,
+) -> Vec<String> {
+    let mut writer = TabWriter::new(Vec::new());
+    for row in [header.map(String::from)].into_iter().chain(rows) {
+        writeln!(writer, "{}", row.map(escape).join("\t")).expect("writing to memory cannot fail");
+    }
+    let aligned = writer.into_inner().expect("writing to memory cannot fail");
+    String::from_utf8_lossy(&aligned).lines().map(|line| line.trim_end().to_owned()).collect()
+}
+
+/// A status line with an `indicatif` template. It shows only on a terminal, and is erased when dropped.
+pub(crate) fn progress(template: &str) -> ProgressBar {
+    let style = ProgressStyle::with_template(&format!("{{spinner}} {template}, {{elapsed}}"));
+    let bar = ProgressBar::new(0).with_style(style.expect("the templates are constants"));
+    bar.enable_steady_tick(Duration::from_millis(200));
+    bar.with_finish(ProgressFinish::AndClear)
+}
+
+/// JSON allows DEL, C1 controls and direction marks unescaped, but a terminal would obey them.
+fn json_line(value: &impl Serialize) -> Result<String> {
+    let mut line = String::new();
+    for character in serde_json::to_string(value)?.chars() {
+        match character {
+            '\u{7f}'..='\u{9f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
+                line += &format!("\\u{:04x}", u32::from(character));
+            }
+            _ => line.push(character),
+        }
+    }
+    Ok(line + "\n")
+}

@@ -1,0 +1,51 @@
+//! Numbers, times and enumerations as people read them.
+
+use indicatif::HumanCount;
+use jiff::Timestamp;
+use serde::Serialize;
+
+/// `1 message`, `48,522 messages`.
+pub(crate) fn count(number: u64, noun: &str) -> String {
+    format!("{} {noun}{}", HumanCount(number), if number == 1 { "" } else { "s" })
+}
+
+/// A duration in the largest unit of which it has at least two.
+pub(crate) fn age(milliseconds: u64) -> String {
+    let seconds = milliseconds / 1_000;
+    let unit = [(86_400, 'd'), (3_600, 'h'), (60, 'm')].into_iter().find(|(length, _)| seconds >= 2 * length);
+    let (length, symbol) = unit.unwrap_or((1, 's'));
+    format!("{}{symbol}", seconds / length)
+}
+
+/// Unix milliseconds as RFC 3339, in UTC.
+pub(crate) fn time(milliseconds: u64) -> String {
+    let time = Timestamp::from_second((milliseconds / 1_000).cast_signed());
+    time.map_or_else(|_| milliseconds.to_string(), |time| time.to_string())
+}
+
+/// A variant as the admin API names it, with spaces: `in flight`.
+pub(crate) fn word(variant: &impl Serialize) -> String {
+    serde_json::json!(variant).as_str().unwrap_or_default().replace('_', " ")
+}
+
+/// A table cell that may have no value.
+pub(crate) fn cell(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".into(), |value| value.to_string())
+}
+
+/// The labels whose condition holds, with commas; nothing if none does.
+pub(crate) fn labels<const N: usize>(labels: [(bool, &str); N]) -> Option<String> {
+    let holding = Vec::from_iter(labels.into_iter().filter_map(|(holds, label)| holds.then_some(label)));
+    (!holding.is_empty()).then(|| holding.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ages_are_rounded_down_by_less_than_a_third() {
+        let ages = [0, 119, 120, 7_199, 7_200, 172_800].map(|seconds| age(seconds * 1_000));
+        assert_eq!(ages, ["0s", "119s", "2m", "119m", "2h", "2d"]);
+    }
+}

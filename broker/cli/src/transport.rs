@@ -1,0 +1,112 @@
+//! HTTP and HTTPS, with timeouts. Redirects are not followed, so a key goes only where the user sent it.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use bytes::Bytes;
+use cmq_base::text::normalize_pem;
+use http::{Request, Response, Uri};
+use http_body_util::{BodyExt, Full};
+use hyper::body::Incoming;
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ClientConfig, RootCertStore};
+use tokio::time::timeout;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a server may be silent. It lies above the longest poll, and the time to apply 10,000 manifests.
+const READ_TIMEOUT: Duration = Duration::from_secs(120);
+/// Fits 16 messages of 1 MiB in which JSON escapes every byte.
+const RESPONSE_BYTES_MAX: usize = 128 << 20;
+
+/// What an HTTPS connection trusts and presents.
+pub(crate) enum Tls {
+    /// The CAs of the system.
+    System,
+    /// The CAs in this file.
+    CaFile(PathBuf),
+    /// `ca.crt` of this directory, with `tls.crt` and `tls.key` as the client certificate.
+    Mutual(PathBuf),
+}
+
+/// A pool of connections.
+pub(crate) struct Transport(Client<HttpsConnector<HttpConnector>, Full<Bytes>>);
+
+impl Transport {
+    /// Reads the files of `tls` only if `url` is HTTPS.
+    pub(crate) fn new(url: &Uri, tls: &Tls) -> Result<Self> {
+        let config = match url.scheme_str() {
+            Some("https") => tls.config()?,
+            _ => ClientConfig::builder().with_root_certificates(RootCertStore::empty()).with_no_client_auth(),
+        };
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
+        let connector = HttpsConnectorBuilder::new().with_tls_config(config).https_or_http().enable_http1();
+        Ok(Self(Client::builder(TokioExecutor::new()).build(connector.wrap_connector(tcp))))
+    }
+
+    pub(crate) async fn send(&self, request: Request<Bytes>) -> Result<Response<Incoming>> {
+        in_time(self.0.request(request.map(Full::new))).await
+    }
+}
+
+/// Parses the URL of a server. The error does not repeat it, because it may hold a password.
+pub(crate) fn parse_url(text: &str) -> Result<Uri> {
+    let is_valid = |url: &Uri| {
+        matches!(url.scheme_str(), Some("http" | "https")) && url.query().is_none() && !text.contains('@')
+    };
+    text.parse().ok().filter(is_valid).context("expected http://HOST[:PORT][/PATH], or the same with https")
+}
+
+/// The next piece of a response; nothing at its end. A response that breaks off is an error.
+pub(crate) async fn next_chunk(body: &mut Incoming) -> Result<Option<Bytes>> {
+    let frame = in_time(async { body.frame().await.transpose() }).await.context("the response broke off")?;
+    Ok(frame.and_then(|frame| frame.into_data().ok()))
+}
+
+pub(crate) async fn read_to_end(mut body: Incoming) -> Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    while let Some(chunk) = next_chunk(&mut body).await? {
+        bytes.extend_from_slice(&chunk);
+        ensure!(bytes.len() <= RESPONSE_BYTES_MAX, "the response exceeds {RESPONSE_BYTES_MAX} bytes");
+    }
+    Ok(bytes)
+}
+
+/// Keeps only the root cause of an error: the layers above it tell a user nothing.
+async fn in_time<T>(io: impl Future<Output = Result<T, impl Into<anyhow::Error>>>) -> Result<T> {
+    let result = timeout(READ_TIMEOUT, io).await.map_err(|_| anyhow!("timed out after {READ_TIMEOUT:?}"))?;
+    result.map_err(|error| anyhow!("{}", error.into().root_cause()))
+}
+
+impl Tls {
+    fn config(&self) -> Result<ClientConfig> {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(match self {
+            Self::System => rustls_native_certs::load_native_certs().certs,
+            Self::CaFile(file) => read_pem::<CertificateDer<'static>>(file)?,
+            Self::Mutual(directory) => read_pem(&directory.join("ca.crt"))?,
+        });
+        let builder = ClientConfig::builder().with_root_certificates(roots);
+        let Self::Mutual(directory) = self else { return Ok(builder.with_no_client_auth()) };
+        let key = read_pem::<PrivateKeyDer<'static>>(&directory.join("tls.key"))?.remove(0);
+        builder
+            .with_client_auth_cert(read_pem(&directory.join("tls.crt"))?, key)
+            .with_context(|| format!("cannot use tls.crt and tls.key of {}", directory.display()))
+    }
+}
+
+/// At least one section of a PEM file.
+fn read_pem<T: PemObject>(path: &Path) -> Result<Vec<T>> {
+    let pem = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let sections = T::pem_slice_iter(&normalize_pem(&pem)).collect::<Result<Vec<_>, _>>().unwrap_or_default();
+    ensure!(!sections.is_empty(), "{} lacks a valid PEM section of the expected type", path.display());
+    Ok(sections)
+}
