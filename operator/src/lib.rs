@@ -17,6 +17,8 @@
 //! | [`events`], [`metrics`], [`health`], [`http`] | what the operator tells about itself |
 //! | [`config`], [`process`], [`kinds`], [`lease`] | the process: flags, start and stop, one at a time |
 //! | [`action`], [`preflight`], [`permissions`], [`uninstall`], [`helm`] | what the chart runs beside it: a check, and the end |
+//!
+//! It never handles a message. Start at `operator/README.md`, which has the steps of each controller and the invariants.
 
 use std::sync::Arc;
 

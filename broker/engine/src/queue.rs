@@ -1,4 +1,11 @@
 //! One queue on one shard: its lanes, whose turn it is, what is due, and the rules of a message's life.
+//!
+//! `ready` orders the lanes that have messages: they take turns, however many each has in flight. Each priority has a lane of
+//!   its own, and these come first. A group that has as many in flight as its queue allows is not in `ready`. Where there is such a limit, each
+//!   group has its shard, as in a FIFO queue.
+//!
+//! A changed attribute holds for every message at once, except for delays and leases that have begun. A parked message stays parked. A
+//! wait for a retry can get shorter, never longer.
 
 mod ages;
 mod attempts;

@@ -1,4 +1,6 @@
 //! Messages on their way to other brokers.
+//!
+//! Snapshots need no connection of their own: only about four pages of 1 MiB are in transit, so an entry waits behind no more.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};

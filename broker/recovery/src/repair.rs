@@ -1,4 +1,9 @@
 //! `cmq-broker repair`: what can be saved of a damaged data directory. It says what it would do, and does it only when told.
+//!
+//! Repair reads every frame whose head is right (`storage/src/log/salvage.rs`). Behind a gap the rows of a state may be of different
+//! times. So the bodies decide which messages there are, and old rows and entries only tell their queues
+//! (`replication/src/offline/strays.rs`). After a loss, log indexes, queue ids and epochs jump ahead of those that can still be read, so
+//! that no name from before leads to another message. Afterwards the new volume is read like the old one, under the same lock.
 
 pub mod force;
 mod losses;

@@ -2,6 +2,24 @@
 //!
 //! Topics and subscriptions are entries of the catalogue, each with a hidden queue. That of a subscription, its *outbox*, holds what has
 //! yet to be delivered. That of a FIFO topic orders and deduplicates. The dispatchers of [`crate::dispatch`] consume both.
+//!
+//! Copies cost bytes, but a shared body would change everything that frees, transfers or repairs bodies.
+//!
+//! * **Topics and subscriptions are entries of the catalogue**, from engine version 2 on, each with a hidden queue that no call about queues reaches. So
+//!   snapshots, backups and repair need nothing new. The engine keeps the limits, and that each subscription has its topic. All other settings are
+//!   JSON that only the service reads, and changes by compare-and-set.
+//! * **A publish begins with a round** of the catalogue, so it sees every subscription that any broker has acknowledged. The broker that is asked matches
+//!   the filters. The log holds only the result, so replicas cannot disagree.
+//! * **It is acknowledged when every copy has a place**, or is given up for a reason that waiting cannot cure. A full queue does
+//!   not fail it, since the publisher would repeat it to all. If outbox and dead-letter queue have no room either, it fails.
+//! * **A FIFO topic** orders and deduplicates in its own queue. A dispatcher's lease locks the message group until all targets have their copies. Each copy
+//!   has a deduplication hash and a fixed shard, so a fan-out that is repeated within five minutes adds nothing.
+//! * **Dispatchers** are consumers. Every broker keeps a long poll on each hidden queue, so nothing is assigned, and the messages of a broker that dies come
+//!   back when their leases end. A retry is a longer lease.
+//! * **The status is replicated.** Once a second, a broker reports to the catalogue the subscriptions that began or ceased to fail, or gave up messages.
+//!   The latest observation wins, and counts add up. Reports make no revision, so shards do not hear of them.
+//! * **Between teams**, the fan-out runs outside the publisher's scope, by consent of both sides: the topic lists the subscription's namespace, and that
+//!   namespace owns the target queue. The first is checked at each publish, the second for each copy.
 
 mod activity;
 mod confirm;

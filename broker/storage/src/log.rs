@@ -10,6 +10,9 @@
 //!
 //! A frame is written only after the one before was synced. So when a frame is not whole, and a later one is, the broken one
 //! had been synced: that is damage. Without a later one it is the end that a crash tore, which nobody was told of.
+//!
+//! Each commit also writes its batch number to a side file, which is synced four times a second, so that a missing end is noticed too.
+//! fjall's own journal and memtables stay empty.
 
 pub(super) mod check;
 mod files;

@@ -2,6 +2,9 @@
 //!
 //! A merge takes all runs that wait, and needs room for a copy of them. One that is put off only grows. So where little is free, all
 //! that are due come first: then none is much larger than its part of the reserve.
+//!
+//! While sends are accepted, no merge begins after the first second. If one does not fit, sends are refused until it does, and runs pile
+//! up so that deletes go on. At 240 runs it is tried anyway: fjall can list only 255.
 
 use std::time::{Duration, Instant};
 

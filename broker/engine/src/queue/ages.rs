@@ -1,4 +1,6 @@
 //! How old messages may grow, by what they are to their queue.
+//!
+//! A lane takes the age of its oldest message from its head. That is exact as long as all its messages came by sends.
 
 use super::Queue;
 use crate::attributes::DeadLetterRule;

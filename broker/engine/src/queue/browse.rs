@@ -1,4 +1,6 @@
 //! A walk over the messages of a queue in the order of lane and sequence, which changes nothing.
+//!
+//! A message keeps its place or moves to a later one, so a walk in small steps sees every message that stays.
 
 use std::ops::ControlFlow;
 

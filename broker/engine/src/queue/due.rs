@@ -1,4 +1,11 @@
 //! What happens by itself: delays and leases end, messages grow too old, deduplication ids are forgotten.
+//!
+//! A message that waits again costs no more than one that was never touched. When the delay of a message ends before its turn in its
+//! group, the record is dropped. In a standard queue others may have passed it; then it goes to the end of its group, unless it needs its
+//! record for a time to live. Messages without a group are in a lane of their own while they are delayed, and then go to a last lane of
+//! those that wait again, unless they would lose the timer of their time to live there. When a lease ends, the record stays, so that a
+//! late receipt handle still finds the message, but only for 1,024 messages of a lane; the others go to the end of their group, or to the
+//! last lane. What a slot says of the past (receives, the way into a dead-letter queue) goes with it.
 
 use super::{AGAIN_LANE, Cause, Context, DELAYED_LANE, Move, Queue, priority_of};
 use crate::attributes::DeadLetterRule;

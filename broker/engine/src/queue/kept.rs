@@ -4,6 +4,9 @@
 //! spans do not overlap. So what is kept costs memory by the segment, not by the message, and ends by the same machinery
 //! as what grows too old. A rewind turns whole segments into lanes that are served again, before all others and oldest
 //! first; in the one that the start cuts, what was sent before it goes back.
+//!
+//! A segment covers 1/32 of the rewind time. A queue has at most 64, of about 3 KiB of memory each, so a rewind costs the same for any
+//! number of messages. The catalogue numbers the rewinds, and a shard remembers the last one that it did.
 
 use super::{Context, Queue};
 use crate::catalogue::Rewind;

@@ -1,4 +1,8 @@
 //! Handing messages out: whose turn it is, and what is dropped or moved away instead.
+//!
+//! A message that came back goes before untouched ones. After three receives it is parked until `fresh` has reached the lane's tail of
+//! that moment, or a few that always fail would stop the queue. It keeps its record and its priority, but not the precedence of a rewind.
+//! This is not done in a FIFO queue, nor where a dead-letter queue or a back-off deals with failures.
 
 use super::{Context, Queue};
 use crate::attributes::DeadLetterRule;

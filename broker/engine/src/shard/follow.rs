@@ -1,4 +1,6 @@
 //! One message ends and the next begins, perhaps in another queue: both or neither.
+//!
+//! The receipt handle is remembered among the deduplication ids of the target, so a repeated request gets the same response.
 
 use super::Shard;
 use crate::attributes::QueueId;

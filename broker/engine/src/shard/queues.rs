@@ -1,4 +1,7 @@
 //! Which queues a shard has: changes of the catalogue, and freeing what deleted and purged queues left behind.
+//!
+//! Purge raises the queue's epoch. Each shard begins an empty queue, and frees the old one later. A receipt handle names its epoch, so
+//! that old handles are stale.
 
 use std::collections::BTreeSet;
 

@@ -5,6 +5,10 @@
 //!
 //! * A tree in which most rows are dead is compacted as a whole, once the store has gone quiet. That needs room for two copies.
 //! * Without that room, after that has met damage, and whenever the volume gets tight, its tables are rewritten one by one.
+//!
+//! A table is rewritten when half of it is deleted; while sends are refused, a fifth is enough, unless a merge waits for free space. A
+//! rewrite keeps a tombstone only while it hides a row of another table. Until then scans must skip deleted rows, so long ones stop at
+//! the end of each table (`Store::scan_part`).
 
 use std::collections::HashMap;
 use std::sync::Arc;
