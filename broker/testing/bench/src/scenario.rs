@@ -1,6 +1,7 @@
 //! The measurements, each of which starts its own servers and ends them.
 
 pub mod abuse;
+pub mod access;
 pub mod backlog;
 pub mod cluster;
 pub mod fifo;

@@ -13,7 +13,7 @@ use cmq_bench::report::Section;
 use cmq_bench::scenario::pairs::{self, Kind};
 use cmq_bench::scenario::soak::{self, Soak};
 use cmq_bench::scenario::{
-    Bench, abuse, backlog, cluster, fifo, noisy, open, peers, protocols, queues, release, topics, waiters,
+    Bench, abuse, access, backlog, cluster, fifo, noisy, open, peers, protocols, queues, release, topics, waiters,
 };
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Program;
@@ -105,6 +105,8 @@ enum Command {
     Noisy(NoisyOptions),
     /// Three brokers that answer as one against one that runs alone: sends and cycles, with 64 and with 256 connections
     Cluster,
+    /// Temporary keys and grants against a static key
+    Access,
     /// Beside Redis and RabbitMQ, which it starts from the PATH: one server each, then three
     Peers {
         /// Where to draw the rates of single servers, as SVG
@@ -232,6 +234,7 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
             peers::clusters(bench).await?.iter().for_each(show);
         }
         Command::Production => peers::production(bench).await?.iter().for_each(show),
+        Command::Access => show(&access::measure(bench).await?),
         Command::Protocols => show(&protocols::measure(bench).await?),
         Command::Topics => show(&topics::measure(bench, options.rabbitmq).await?),
         Command::Abuse => show(&abuse::measure(bench).await?),
