@@ -5,6 +5,7 @@ mod identity;
 mod issuer;
 mod static_key;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use grant::{GRANTS_MAX, Grant, Right};
@@ -13,8 +14,7 @@ pub use issuer::{ISSUER_FILE, ISSUER_KEYS_MAX, Issuer, Jwk, SIGNING_KEY_BYTES, S
 pub use static_key::{StaticKey, check_static_keys};
 
 /// The response of `GET /api/v1/can-i`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Decision {
     /// Whether the identity has the right.
     pub allowed: bool,
@@ -23,8 +23,7 @@ pub struct Decision {
 }
 
 /// The response of `GET /api/v1/access`: what one broker has loaded.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AccessInfo {
     /// Whether everybody may call. Grants are not enforced then.

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Subject;
@@ -11,25 +12,19 @@ use super::Subject;
 pub const GRANTS_MAX: usize = 64;
 
 /// The rights of a ServiceAccount.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(!deny_unknown_fields))]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[schemars(!deny_unknown_fields)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Grant {
     /// Name of the ServiceAccount, or `*` for all in the namespace.
-    #[cfg_attr(
-        feature = "schemars",
-        schemars(length(min = 1, max = 253), pattern(r"^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$"))
-    )]
+    #[schemars(length(min = 1, max = 253), pattern(r"^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$"))]
     pub service_account: String,
     /// Namespace of the ServiceAccount. Default: that of this object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(
-        feature = "schemars",
-        schemars(length(min = 1, max = 63), pattern(r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))
-    )]
+    #[schemars(length(min = 1, max = 63), pattern(r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub namespace: Option<String>,
     /// What it may do: `view`, `send`, `receive`, `manage`. Each right includes `view`, and no other.
-    #[cfg_attr(feature = "schemars", schemars(length(max = 4)))]
+    #[schemars(length(max = 4))]
     pub rights: Vec<Right>,
 }
 
@@ -51,8 +46,7 @@ impl Grant {
 }
 
 /// What a grant allows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Right {
     /// List, and read attributes and tags.
