@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Tokens, temporary keys, revocation and the audit log: on real brokers, and through unmodified SDKs.
 
 ACCESS_TESTS=e2e/clients/access

@@ -44,12 +44,12 @@ class Broker:
     def address(self, port):
         return "{}:{}".format(*self.reserved[port].getsockname())
 
-    def spawn(self, program, **environment):
+    def spawn(self, program, stdout=None, **environment):
         addresses = [f"--{port}-addr={self.address(port)}" for port in self.reserved]
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("CMQ_")}
         with self.log.open("a") as log:
             command = [program, "--data-dir", self.data_dir, *addresses, *self.flags]
-            self.process = subprocess.Popen(command, stderr=log, env=inherited | environment)
+            self.process = subprocess.Popen(command, stdout=stdout, stderr=log, env=inherited | environment)
 
     def start(self, program, **environment):
         self.spawn(program, **environment)

@@ -119,7 +119,9 @@ class AccessTest(unittest.TestCase):
         for query in "identity=web&right=send&queue=q", "identity=a/b&right=read&queue=q", "identity=a/b&right=send":
             broker.admin("GET", f"/can-i?{query}", status=400)
         self.assertEqual(broker.admin("GET", "/access")["deny"], ["billing/old"])
-        self.assertEqual(broker.admin("GET", "/queues/orders")["grants"], [GRANTS[1], GRANTS[0] | {"namespace": "shop"}])
+        self.assertEqual(
+            broker.admin("GET", "/queues/orders")["grants"], [GRANTS[1], GRANTS[0] | {"namespace": "shop"}]
+        )
 
     def test_changed_files_revoke_and_invalid_ones_change_nothing(self):
         site = self.site
@@ -178,7 +180,8 @@ class AccessTest(unittest.TestCase):
         broker.admin("GET", "/queues")
         broker.messages("orders", "contains=planted-body")
         request_id = worker.purge_queue(QueueUrl="orders")["ResponseMetadata"]["RequestId"]
-        pages = [broker.request("admin", "GET", path) for path in ("/metrics", "/api/v1/access", "/api/v1/backup")]
+        calls = "GET /metrics", "GET /api/v1/access", "POST /api/v1/backup"
+        pages = [broker.request("admin", *call.split()) for call in calls]
         self.assertEqual({status for status, _ in pages}, {200})
         broker.stop()
         audit = broker.process.communicate()[0].decode()
@@ -195,11 +198,13 @@ class AccessTest(unittest.TestCase):
                 ("SendMessage", None, "InvalidClientTokenId"),
                 ("listMessages", "anonymous", "OK", "queue/orders"),
                 ("PurgeQueue", "billing/worker", "OK", "queue/orders"),
-                ("getBackup", "anonymous", "OK"),
+                ("backUp", "anonymous", "OK"),
             ],
         )
         [purge] = (line for line in lines if line.get("requestId") == request_id)
-        self.assertEqual((purge["keyId"], purge["pod"], purge["address"]), (key["AccessKeyId"], "worker-0", "127.0.0.1"))
+        self.assertEqual(
+            (purge["keyId"], purge["pod"], purge["address"]), (key["AccessKeyId"], "worker-0", "127.0.0.1")
+        )
         logs = audit + broker.log.read_text()
         self.assertNotIn("planted-body", logs)
         signing_key = (site.dir / "signing.key").read_text()

@@ -7,12 +7,12 @@
     <dependency>
       <groupId>software.amazon.awssdk</groupId>
       <artifactId>sqs</artifactId>
-      <version>2.61.0</version>
+      <version>2.59.7</version>
     </dependency>
     <dependency>
       <groupId>software.amazon.awssdk</groupId>
       <artifactId>sts</artifactId>
-      <version>2.61.0</version>
+      <version>2.59.7</version>
     </dependency>
   </dependencies>
 </project>

@@ -13,7 +13,8 @@ use cmq_bench::report::Section;
 use cmq_bench::scenario::pairs::{self, Kind};
 use cmq_bench::scenario::soak::{self, Soak};
 use cmq_bench::scenario::{
-    Bench, abuse, access, backlog, cluster, fifo, noisy, open, peers, protocols, queues, release, topics, waiters,
+    Bench, abuse, access, backlog, cluster, fifo, noisy, open, peers, protocols, queues, release, topics,
+    waiters,
 };
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Program;

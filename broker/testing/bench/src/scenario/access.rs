@@ -33,15 +33,21 @@ const RATIO_MIN: f64 = 0.95;
 /// The broker does not start, or a request fails.
 pub async fn measure(bench: &Bench) -> Result<Section> {
     let tls = Certificate::create(bench.dir.path().join("tls"))?;
-    let static_key = Credentials { id: "AKIDbench".into(), secret: "a-secret-of-the-benchmark".into(), token: None };
+    let static_key =
+        Credentials { id: "AKIDbench".into(), secret: "a-secret-of-the-benchmark".into(), token: None };
     let token = write_files(bench.dir.path(), &static_key)?;
-    let flags = [("client-tls", "tls"), ("identity", ""), ("access-keys", "keys.yaml"), ("manifests", "queue.yaml")]
-        .map(|(flag, name)| format!("--{flag}={}", bench.dir.path().join(name).display()));
+    let flags =
+        [("client-tls", "tls"), ("identity", ""), ("access-keys", "keys.yaml"), ("manifests", "queue.yaml")]
+            .map(|(flag, name)| format!("--{flag}={}", bench.dir.path().join(name).display()));
     let broker = bench.start_broker_with("access", &flags.each_ref().map(String::as_str)).await?;
     let temporary_key = exchange(&broker, &tls, &token).await?;
 
-    let how = format!("Messages a second by signed SQS over TLS, at a queue with {GRANTS} grants; {} pairs of rounds.", bench.pairs);
-    let mut section = Section::new("Temporary keys and grants", how, &["Load", "Static key", "Temporary key", "Ratio"]);
+    let how = format!(
+        "Messages a second by signed SQS over TLS, at a queue with {GRANTS} grants; {} pairs of rounds.",
+        bench.pairs
+    );
+    let mut section =
+        Section::new("Temporary keys and grants", how, &["Load", "Static key", "Temporary key", "Ratio"]);
     for load in [Load::Send, Load::Cycle] {
         let pairs = alternate(
             bench.pairs,
@@ -51,15 +57,26 @@ pub async fn measure(bench: &Bench) -> Result<Section> {
         )
         .await?;
         let series = |figure: fn(&(f64, f64)) -> f64| pairs.iter().map(figure).collect::<Series>();
-        let (fixed, temporary, ratio) = (series(|pair| pair.0), series(|pair| pair.1), series(|pair| pair.1 / pair.0));
+        let (fixed, temporary, ratio) =
+            (series(|pair| pair.0), series(|pair| pair.1), series(|pair| pair.1 / pair.0));
         section.row([load.name().into(), spread(&fixed, 0), spread(&temporary, 0), spread(&ratio, 2)]);
-        section.gate(&format!("{}: temporary to static key", load.name()), ratio.median(), Bound::AtLeast(RATIO_MIN));
+        section.gate(
+            &format!("{}: temporary to static key", load.name()),
+            ratio.median(),
+            Bound::AtLeast(RATIO_MIN),
+        );
     }
     Ok(section)
 }
 
 /// Runs one round, and leaves the queue empty.
-async fn rate(bench: &Bench, broker: &Server, tls: &Certificate, key: &Credentials, load: Load) -> Result<f64> {
+async fn rate(
+    bench: &Bench,
+    broker: &Server,
+    tls: &Certificate,
+    key: &Credentials,
+    load: Load,
+) -> Result<f64> {
     let mut clients = Vec::new();
     for _ in 0..bench.plan.connections {
         clients.push(ProductionClient::connect(broker.client, tls, key, QUEUE, load).await?);
@@ -99,7 +116,9 @@ fn write_files(dir: &Path, static_key: &Credentials) -> Result<String> {
         "sub": format!("system:serviceaccount:shop:worker-{GRANTS}"),
         "kubernetes.io": {"pod": {"name": "worker-7d4b9c6f58-x2k9q"}},
     });
-    let signed = [json!({"alg": "ES256", "kid": "k"}), claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+    let signed = [json!({"alg": "ES256", "kid": "k"}), claims]
+        .map(|part| URL_SAFE_NO_PAD.encode(part.to_string()))
+        .join(".");
     let signature = pair.sign(&random, signed.as_bytes()).expect("the system has random bytes");
     Ok(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
 }
@@ -107,10 +126,15 @@ fn write_files(dir: &Path, static_key: &Credentials) -> Result<String> {
 async fn exchange(broker: &Server, tls: &Certificate, token: &str) -> Result<Credentials> {
     let form = format!("Action=AssumeRoleWithWebIdentity&WebIdentityToken={token}");
     let mut connection = tls.connect(broker.client).await?;
-    let xml = String::from_utf8_lossy(connection.call(&http::post("/", cmq::FORM, form.as_bytes())).await?).into_owned();
+    let xml = String::from_utf8_lossy(connection.call(&http::post("/", cmq::FORM, form.as_bytes())).await?)
+        .into_owned();
     let element = |name: &str| {
         let text = xml.split_once(&format!("<{name}>")).and_then(|(_, rest)| rest.split('<').next());
         text.map(str::to_owned).ok_or_else(|| Error::refused("the token exchange", xml.as_bytes()))
     };
-    Ok(Credentials { id: element("AccessKeyId")?, secret: element("SecretAccessKey")?, token: Some(element("SessionToken")?) })
+    Ok(Credentials {
+        id: element("AccessKeyId")?,
+        secret: element("SecretAccessKey")?,
+        token: Some(element("SessionToken")?),
+    })
 }
