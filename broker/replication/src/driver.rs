@@ -29,24 +29,24 @@ use cmq_engine::row::RowKey;
 use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_storage::{Batch, Store, Tree};
 
-use super::bodies::BodyCache;
-use super::calls::Calls;
-use super::copy::KEPT_MAX;
-use super::figures::Counters;
-use super::fitness::Fitness;
-use super::group::Group;
-use super::keys;
-use super::offline::clock_row_at;
-use super::placement::Placement;
-use super::pulse::Pulses;
-use super::reads::Reads;
-use super::shared::Shared;
-use super::sizes::Sizes;
-use super::snapshot::Activity;
-use super::tails::Tails;
-use super::upgrade::Upgrade;
-use super::waiters::Waiters;
-use super::{Fatal, GroupId, Input, NodeId, Output, Token, World};
+use crate::backup::KEPT_MAX;
+use crate::bodies::BodyCache;
+use crate::figures::Counters;
+use crate::group::Group;
+use crate::integrity::tails::Tails;
+use crate::leadership::fitness::Fitness;
+use crate::leadership::pulse::Pulses;
+use crate::log::keys;
+use crate::membership::placement::Placement;
+use crate::membership::upgrade::Upgrade;
+use crate::offline::clock_row_at;
+use crate::requests::forwarder::Calls;
+use crate::requests::reads::Reads;
+use crate::requests::sizes::Sizes;
+use crate::requests::waiters::Waiters;
+use crate::shared::Shared;
+use crate::snapshot::Activity;
+use crate::{Fatal, GroupId, Input, NodeId, Output, Token, World};
 use leads::Leads;
 
 /// Milliseconds between two ticks of the Raft protocol.
@@ -153,7 +153,7 @@ impl Config {
             calm_ms: 60_000,
             farewell_ms: FAREWELL_MS,
             engines: ENGINE_VERSIONS,
-            upgrade_wait_ms: super::upgrade::UPGRADE_WAIT_HOURS * 3_600_000,
+            upgrade_wait_ms: crate::membership::upgrade::UPGRADE_WAIT_HOURS * 3_600_000,
             is_clock_manual: false,
         }
     }

@@ -7,8 +7,8 @@ use cmq_engine::shard::{Counts, Sizes};
 use cmq_storage::pressure::{Histogram, HistogramFigures};
 use raft::eraftpb::ConfState;
 
-use super::GroupId;
-use super::roles::Roles;
+use crate::GroupId;
+use crate::membership::roles::Roles;
 
 /// Bounds for the requests in one log entry.
 const REQUESTS: &[u64] = &[1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 4_096];

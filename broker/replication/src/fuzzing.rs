@@ -7,12 +7,12 @@ use cmq_engine::head::MessageHead;
 use cmq_storage::{StoreError, Tree};
 use raft::eraftpb::{self, ConfState, HardState};
 
-use super::GroupId;
-use super::body::{self, Message};
-use super::calls::CallId;
-use super::copy::format::{Beginning, Block};
-use super::entry::{self, Commands};
-use super::log::{self, Progress};
+use crate::GroupId;
+use crate::backup::format::{Beginning, Block};
+use crate::bodies::body::{self, Message};
+use crate::log::entry::{self, Commands};
+use crate::log::{self, Progress};
+use crate::requests::forwarder::CallId;
 
 pub const TARGETS: &[Target] = &[
     Target { name: "log_entry", run: log_entry, seeds: log_entries },
@@ -140,8 +140,11 @@ fn progresses() -> Vec<Vec<u8>> {
         applied: (1 << 40, 7),
         truncated: (5, 6),
         spans: Default::default(),
-        roles: super::roles::Roles::decode(&mut cmq_engine::codec::Reader::new(&[2, 3, 1, 9, 4, 2, 11], ""))
-            .expect("they are right"),
+        roles: crate::membership::roles::Roles::decode(&mut cmq_engine::codec::Reader::new(
+            &[2, 3, 1, 9, 4, 2, 11],
+            "",
+        ))
+        .expect("they are right"),
         chore: Some(log::Chore::Fetch(cmq_engine::message::BodyRef { index: 7, position: 3 })),
         members: ConfState {
             voters: vec![1, 2, u64::MAX],
@@ -158,7 +161,7 @@ fn progresses() -> Vec<Vec<u8>> {
 
 fn log_progress(input: &[u8]) {
     let Some((kind, row)) = input.split_first() else { return };
-    _ = super::tails::Tails::decode(row);
+    _ = crate::integrity::tails::Tails::decode(row);
     if kind % 2 == 0 {
         if let Ok(progress) = Progress::decode(row) {
             assert!(progress.members.voters.len() <= row.len());

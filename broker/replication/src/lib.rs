@@ -4,54 +4,51 @@
 //! numbers: [`driver::Driver::turn`] is a function of its inputs, so that production and the simulator run the same code.
 //! What a turn wants written comes out as a [`cmq_storage::Batch`]; the caller says when it is durable.
 
+pub mod backup;
 pub mod bodies;
-pub mod body;
-pub mod browse;
-pub mod calls;
-pub mod copy;
 pub mod deduplication;
 pub mod driver;
-pub mod entry;
 pub mod figures;
-pub mod fitness;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
 mod group;
-pub mod keys;
-#[doc(hidden)]
+pub mod integrity;
+pub mod leadership;
 pub mod log;
-#[doc(hidden)]
-pub mod machine;
+pub mod membership;
 pub mod offline;
-mod pages;
-pub mod pending;
-mod placement;
-pub mod pulse;
-mod reads;
-pub mod roles;
+pub mod requests;
 pub mod runtime;
-mod share;
 mod shared;
-mod sizes;
 pub mod snapshot;
-pub mod tails;
-pub mod transfer;
-pub mod upgrade;
-pub mod waiters;
+#[doc(hidden)]
+pub mod state;
 
 use bytes::Bytes;
-#[doc(hidden)]
-pub use cmq_base::answers;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueEvent, CatalogueOutcome};
 use cmq_engine::command::{NewMessage, StaleHandle};
 use cmq_engine::message::{BodyRef, DeliveryId};
 use cmq_engine::outcome::{Deleted, Delivery, Handled, Refusal, VisibilityChange};
 use cmq_engine::shard::Counts;
-
 use cmq_storage::{Batch, StoreError};
+
 pub use log::decode_hard_state;
+
+// The paths that these modules had in 0.1.0.
+#[doc(hidden)]
+pub use {
+    backup as copy,
+    bodies::{body, transfer},
+    cmq_base::answers,
+    integrity::tails,
+    leadership::{fitness, pulse},
+    log::{entry, keys},
+    membership::{roles, upgrade},
+    requests::{forwarder as calls, pending, waiters},
+    runtime::browse,
+};
 
 /// What a message between nodes takes beside its bodies, in bytes.
 const MESSAGE_BYTES: usize = 128;
@@ -317,7 +314,7 @@ pub enum PeerBody {
     /// About bodies that one of the two does not store.
     Transfer(Box<transfer::Transfer>),
     /// About the copy of a shard for a backup. The driver only sends these.
-    Relay(Box<copy::relay::Relay>),
+    Relay(Box<backup::relay::Relay>),
     /// A call was not done, and the sender will not do it.
     Rejected {
         /// The term in which it came.
@@ -340,7 +337,7 @@ impl PeerBody {
                 Self::Call(call) => call.work.body_bytes(),
                 Self::Transfer(transfer) => transfer.bytes(),
                 Self::Relay(relay) => match &relay.word {
-                    copy::relay::Word::Block(_, block) => block.len(),
+                    backup::relay::Word::Block(_, block) => block.len(),
                     _ => 0,
                 },
                 Self::SnapshotAck(_) | Self::Hash { .. } | Self::Pulse(_) | Self::Rejected { .. } => 0,
@@ -348,7 +345,7 @@ impl PeerBody {
     }
 }
 
-pub use calls::{CallId, PeerCall, Rejection, Work};
+pub use requests::forwarder::{CallId, PeerCall, Rejection, Work};
 pub use snapshot::{Ack as SnapshotAck, Page as SnapshotPage, Receipt, SnapshotId};
 
 /// Why a replica must stop.

@@ -1,5 +1,7 @@
 //! One group's log as the `raft` crate sees it: recent entries in memory, older ones on disk.
 
+pub mod entry;
+pub mod keys;
 mod spans;
 mod stored;
 
@@ -17,10 +19,10 @@ use cmq_storage::{Store, StoreError, Tree, Write};
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, StorageError};
 
-use super::driver::CATCH_UP_BYTES_MAX;
-use super::keys::{self, KeyPrefix};
-use super::roles::Roles;
-use super::{GroupId, entry};
+use crate::GroupId;
+use crate::driver::CATCH_UP_BYTES_MAX;
+use crate::membership::roles::Roles;
+use keys::KeyPrefix;
 use spans::Spans;
 use stored::Stored;
 
@@ -88,6 +90,7 @@ impl Progress {
         out.bytes.into()
     }
 
+    /// Reads that row.
     pub fn decode(row: &[u8]) -> Result<Self, cmq_engine::codec::DecodeError> {
         let mut from = Reader::with_format(row, FORMAT, "the progress of a group")?;
         let (incarnation, clean_from) = (from.int32()?, from.int32()?);

@@ -23,13 +23,14 @@ use cmq_storage::offline::{Gap, Image};
 use cmq_storage::{ScanLimit, Store, StoreError, Tree};
 use raft::eraftpb::{ConfState, EntryType};
 
-use super::entry::{self, Commands};
-use super::keys::{self, KeyPrefix};
-use super::log::{Progress, decode_hard_state};
-use super::machine::Machine;
-use super::roles::Roles;
-use super::upgrade::check_engine;
-use super::{GroupId, body};
+use crate::GroupId;
+use crate::bodies::body;
+use crate::log::entry::{self, Commands};
+use crate::log::keys::{self, KeyPrefix};
+use crate::log::{Progress, decode_hard_state};
+use crate::membership::roles::Roles;
+use crate::membership::upgrade::check_engine;
+use crate::state::machine::Machine;
 
 pub use anew::{EPOCHS_SKIPPED, QUEUE_IDS_SKIPPED, clock_row_at, manual_clock_ms, shards_row};
 pub use show::EntryRead;

@@ -3,6 +3,7 @@
 //! While a batch is synced, requests gather in the inbox without waking the thread: it would only have to wait for the
 //! disk. So do the calls of other nodes. All else that the disk or a peer says wakes it at once.
 
+pub mod browse;
 mod clock;
 mod counters;
 mod handle;
@@ -21,10 +22,10 @@ use cmq_storage::committer::{CommitEvent, Committer};
 use cmq_storage::disk::DiskStore;
 use tokio::sync::watch;
 
-use super::calls::CALL_WITHIN_MS;
-use super::driver::{Config, Driver};
-use super::share::Share;
-use super::{Fatal, Input, NodeId, PeerMessage, Reply, World};
+use crate::driver::{Config, Driver};
+use crate::requests::forwarder::CALL_WITHIN_MS;
+use crate::requests::share::Share;
+use crate::{Fatal, Input, NodeId, PeerMessage, Reply, World};
 use clock::Clock;
 use inbox::{Inbox, Query, Urgency, Waiting};
 

@@ -10,20 +10,20 @@ use cmq_engine::catalogue::{Catalogue, CatalogueEvent};
 use cmq_engine::faults::{self, Fault};
 use cmq_storage::{Store, StoreError, Tree, Write};
 
-use super::bodies::BodyCache;
-use super::calls::{CALL_WITHIN_MS, Call, Calls, Work};
-use super::driver::{BATCH_BYTES, CATCH_UP_BYTES_MAX, Config, next_random};
-use super::figures::Counters;
-use super::fitness::Fitness;
-use super::pending::Caller;
-use super::placement::Placement;
-use super::pulse::{DiskState, PRESENT_MS, Pulses};
-use super::reads::Reads;
-use super::sizes::Sizes;
-use super::snapshot::Activity;
-use super::upgrade::Upgrade;
-use super::waiters::{Waiter, Waiters};
-use super::{GroupId, NodeId, Output, PeerBody, PeerMessage, Reply, Token, World};
+use crate::bodies::BodyCache;
+use crate::driver::{BATCH_BYTES, CATCH_UP_BYTES_MAX, Config, next_random};
+use crate::figures::Counters;
+use crate::leadership::fitness::Fitness;
+use crate::leadership::pulse::{DiskState, PRESENT_MS, Pulses};
+use crate::membership::placement::Placement;
+use crate::membership::upgrade::Upgrade;
+use crate::requests::forwarder::{CALL_WITHIN_MS, Call, Calls, Work};
+use crate::requests::pending::Caller;
+use crate::requests::reads::Reads;
+use crate::requests::sizes::Sizes;
+use crate::requests::waiters::{Waiter, Waiters};
+use crate::snapshot::Activity;
+use crate::{GroupId, NodeId, Output, PeerBody, PeerMessage, Reply, Token, World};
 
 /// What is said when the shards of this node are new enough.
 #[derive(Debug)]

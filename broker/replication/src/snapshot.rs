@@ -20,10 +20,11 @@ use cmq_engine::version::EngineVersion;
 use cmq_storage::{Part, ScanLimit, Store, StoreError, Tree, Write};
 use raft::eraftpb::Message;
 
-use super::keys::{KeyPrefix, after};
-use super::machine::Machine;
-use super::upgrade::check_engine;
-use super::{GroupId, NodeId, body};
+use crate::bodies::body;
+use crate::log::keys::{KeyPrefix, after};
+use crate::membership::upgrade::check_engine;
+use crate::state::machine::Machine;
+use crate::{GroupId, NodeId};
 
 /// Rows of one page.
 const PAGE_ROWS: usize = 4_096;

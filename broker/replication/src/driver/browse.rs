@@ -6,10 +6,10 @@ use cmq_engine::chunk::{ChunkKey, Pages};
 use cmq_engine::shard::Counts;
 
 use super::Driver;
-use crate::browse::Walk;
 use crate::group::Group;
-use crate::keys::KeyPrefix;
-use crate::pages::Peeked;
+use crate::log::keys::KeyPrefix;
+use crate::runtime::browse::Walk;
+use crate::state::pages::Peeked;
 use crate::{GroupId, Token};
 
 /// What a step found.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cmq_engine::catalogue::Catalogue;
 
 use super::Driver;
-use crate::copy::NotNow;
+use crate::backup::NotNow;
 use crate::group::hold::{Captured, Progress};
 use crate::{GroupId, NodeId, PeerMessage, Token};
 

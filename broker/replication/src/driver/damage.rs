@@ -1,8 +1,8 @@
 //! Whether a node ends for damage that it could go on with (`group/damage.rs`).
 
 use super::Driver;
-use crate::fitness::DAMAGE_PAUSE_MS;
-use crate::pulse::PRESENT_MS;
+use crate::leadership::fitness::DAMAGE_PAUSE_MS;
+use crate::leadership::pulse::PRESENT_MS;
 use crate::{Fatal, NodeId, Token};
 
 impl<T: Token> Driver<T> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Driver;
 use crate::group::Group;
-use crate::pulse::Slots;
+use crate::leadership::pulse::Slots;
 use crate::{NodeId, Token};
 
 /// Milliseconds for which another node must reach more members. Nodes do not notice at the same moment that one has come or gone.

@@ -7,7 +7,7 @@ use cmq_engine::catalogue::Catalogue;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Driver;
-use crate::tails::Report;
+use crate::integrity::tails::Report;
 use crate::{NodeId, Token};
 
 /// What a report says of the sender's data, beside that of this node.

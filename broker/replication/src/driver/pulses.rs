@@ -3,10 +3,10 @@
 use raft::eraftpb::MessageType;
 
 use super::Driver;
-use crate::fitness::SLOW_SYNC_MS;
 use crate::group::Group;
+use crate::leadership::fitness::SLOW_SYNC_MS;
+use crate::leadership::pulse::Pulse;
 use crate::offline::shards_row;
-use crate::pulse::Pulse;
 use crate::{GroupId, NodeId, PeerBody, Token};
 
 /// Milliseconds without a write after which a slow disk is timed again.

@@ -14,8 +14,9 @@ use raft::eraftpb::MessageType::{
 use super::Driver;
 use super::lineage::History;
 use crate::group::Group;
-use crate::tails::{Report, Tail, Tails};
-use crate::{Fatal, GroupId, NodeId, PeerBody, PeerMessage, Token, keys};
+use crate::integrity::tails::{Report, Tail, Tails};
+use crate::log::keys;
+use crate::{Fatal, GroupId, NodeId, PeerBody, PeerMessage, Token};
 
 /// Milliseconds after a start in which votes wait for the reports of a majority. Not for ever: the members that this node knows may
 /// have left long ago.

@@ -10,11 +10,11 @@ use cmq_engine::outcome::{Deleted, Handled, Refusal, VisibilityChange};
 use cmq_engine::shard::Shard;
 
 use super::Driver;
-use crate::calls::{Call, Work};
 use crate::group::Group;
-use crate::pending::{Caller, Operation};
+use crate::requests::forwarder::{Call, Work};
+use crate::requests::pending::{Caller, Operation};
+use crate::requests::waiters::Waiter;
 use crate::shared::{Read, Refresh, Shared, WaitingChange};
-use crate::waiters::Waiter;
 use crate::{GroupId, PeerBody, Receive, Reply, Request, Token};
 
 /// The least that is set aside for the messages of a receive, in bytes.

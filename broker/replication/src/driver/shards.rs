@@ -9,9 +9,10 @@ use raft::eraftpb::ConfState;
 
 use super::Driver;
 use crate::group::Group;
+use crate::log::keys;
 use crate::offline::shards_row;
 use crate::shared::Shared;
-use crate::{Fatal, GroupId, Token, keys};
+use crate::{Fatal, GroupId, Token};
 
 impl<T: Token> Driver<T> {
     /// Opens the groups of a volume. An empty one gets the catalogue and the first shard.

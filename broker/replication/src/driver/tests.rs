@@ -16,10 +16,10 @@ use cmq_storage::{ScanLimit, StoreError, Write};
 use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::*;
+use crate::backup::NotNow;
+use crate::backup::format::{Beginning, Block, BlockReader, BlockWriter};
+use crate::backup::restore::{Successor, restore};
 use crate::bodies::BodyCache;
-use crate::copy::NotNow;
-use crate::copy::format::{Beginning, Block, BlockReader, BlockWriter};
-use crate::copy::restore::{Successor, restore};
 use crate::{PeerBody, PeerMessage, Receive, Received, Reply, Request};
 
 type Rows = BTreeMap<(Tree, Bytes), Bytes>;

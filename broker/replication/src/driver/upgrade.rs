@@ -3,8 +3,9 @@
 use cmq_storage::Tree;
 
 use super::Driver;
-use crate::upgrade::EngineWait;
-use crate::{Token, keys};
+use crate::Token;
+use crate::log::keys;
+use crate::membership::upgrade::EngineWait;
 
 /// Milliseconds between two turns of an idle broker without peers, while its upgrade waits.
 const IDLE_TURN_MS: u64 = 1_000;

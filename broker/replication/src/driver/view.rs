@@ -7,10 +7,10 @@ use cmq_engine::shard::{Counts, RedriveProgress, Shard};
 
 use super::{Driver, GroupState};
 use crate::figures::{DriverFigures, Replica, SURVEY_QUEUES, Standing, SurveyCursor, SurveyPage};
-use crate::fitness::DISK_HANGS_MS;
 use crate::group::Group;
-use crate::pulse::Pulse;
-use crate::roles::Role;
+use crate::leadership::fitness::DISK_HANGS_MS;
+use crate::leadership::pulse::Pulse;
+use crate::membership::roles::Role;
 use crate::{GroupId, NodeId, Token};
 
 impl<T: Token> Driver<T> {

@@ -14,16 +14,16 @@ use raft::eraftpb::{self, EntryType};
 
 use super::hashes::HASH_INTERVAL;
 use super::{Group, Proposal};
-use crate::body::{self, Message};
-use crate::calls::CallId;
-use crate::entry::{self, Commands};
-use crate::machine::Machine;
-use crate::pending::Caller;
-use crate::placement::Placement;
-use crate::roles::Role;
+use crate::bodies::body::{self, Message};
+use crate::log::entry::{self, Commands};
+use crate::membership::placement::Placement;
+use crate::membership::roles::Role;
+use crate::membership::upgrade::check_engine;
+use crate::requests::forwarder::CallId;
+use crate::requests::pending::Caller;
+use crate::requests::waiters::Waiter;
 use crate::shared::{Shared, WaitingChange};
-use crate::upgrade::check_engine;
-use crate::waiters::Waiter;
+use crate::state::machine::Machine;
 use crate::{Fatal, Received, Reply, Token};
 
 /// A body row that keeps no more of its entry in memory than twice its size.

@@ -11,10 +11,11 @@ use cmq_engine::outcome::Delivery;
 use cmq_storage::StoreError;
 
 use super::Group;
+use crate::bodies::body;
+use crate::bodies::transfer::{BodyRows, Transfer};
+use crate::requests::waiters::Waiter;
 use crate::shared::Shared;
-use crate::transfer::{BodyRows, Transfer};
-use crate::waiters::Waiter;
-use crate::{Fatal, NodeId, PeerBody, Reply, Token, body};
+use crate::{Fatal, NodeId, PeerBody, Reply, Token};
 
 /// Milliseconds after which bodies that have not come are asked for. Twice as many pass before each repetition.
 const ASK_MS: u64 = 200;

@@ -1,6 +1,6 @@
 //! The time of a leader. It follows the monotonic clock, so that a system clock that jumps ends no lease and lets nothing expire.
 
-use crate::pulse::{CLOCK_ERROR_MS_MAX, Pulses};
+use crate::leadership::pulse::{CLOCK_ERROR_MS_MAX, Pulses};
 use crate::{GroupId, World};
 
 /// The clock of one term.

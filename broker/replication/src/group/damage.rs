@@ -5,7 +5,7 @@
 //! sender gave up its data too, no majority would be left to take either of them in. So the driver decides (`driver/damage.rs`).
 
 use super::Group;
-use crate::fitness::DAMAGE_PAUSE_MS;
+use crate::leadership::fitness::DAMAGE_PAUSE_MS;
 use crate::shared::Shared;
 use crate::{Fatal, Token};
 

@@ -3,7 +3,7 @@
 use super::Group;
 use crate::Token;
 use crate::figures::{GroupFigures, Replica};
-use crate::placement::Placement;
+use crate::membership::placement::Placement;
 
 impl<T: Token> Group<T> {
     pub(crate) fn replica(&self) -> Replica<'_> {

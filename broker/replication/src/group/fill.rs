@@ -10,11 +10,11 @@ use cmq_engine::message::BodyRef;
 use cmq_storage::{ScanLimit, StoreError, Tree, Write};
 
 use super::Group;
-use crate::keys::{self, KeyPrefix};
+use crate::bodies::transfer::{BodyRows, Page, Range, Transfer};
 use crate::log::Chore;
-use crate::roles::Role;
+use crate::log::keys::{self, KeyPrefix};
+use crate::membership::roles::Role;
 use crate::shared::Shared;
-use crate::transfer::{BodyRows, Page, Range, Transfer};
 use crate::{Fatal, NodeId, PeerBody, Token};
 
 /// Rows that are looked at in one turn, to delete or to send them.

@@ -4,8 +4,8 @@ use raft::ProgressState;
 use raft::eraftpb::{Message, MessageType};
 
 use super::Group;
-use crate::calls::CALL_WITHIN_MS;
-use crate::pulse::{DiskState, PRESENT_MS};
+use crate::leadership::pulse::{DiskState, PRESENT_MS};
+use crate::requests::forwarder::CALL_WITHIN_MS;
 use crate::shared::Shared;
 use crate::{NodeId, Token};
 

@@ -1,8 +1,8 @@
 //! The lead goes to another node, because this one leaves or others are fitter.
 
 use super::{ELECTION_TICKS, Group};
-use crate::fitness::{HEIR_WITHIN_MS, SLOW_SYNC_MS};
-use crate::pulse::Pulse;
+use crate::leadership::fitness::{HEIR_WITHIN_MS, SLOW_SYNC_MS};
+use crate::leadership::pulse::Pulse;
 use crate::shared::Shared;
 use crate::{NodeId, Token};
 

@@ -13,8 +13,8 @@ use cmq_engine::message::BodyRef;
 use cmq_storage::{Tree, Write};
 
 use super::Group;
-use crate::copy::NotNow;
-use crate::keys::KeyPrefix;
+use crate::backup::NotNow;
+use crate::log::keys::KeyPrefix;
 use crate::runtime::QueryError;
 use crate::shared::Shared;
 use crate::{GroupId, Token};

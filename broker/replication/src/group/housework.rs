@@ -10,12 +10,12 @@ use cmq_storage::{Part, ScanLimit, Tree, Write};
 
 use super::propose::expire_interval_ms;
 use super::{Dirty, Fill, Group, Remains};
-use crate::keys::{self, KeyPrefix};
+use crate::leadership::pulse::DiskState;
 use crate::log::Chore;
-use crate::machine::Machine;
-use crate::pulse::DiskState;
-use crate::roles::Role;
+use crate::log::keys::{self, KeyPrefix};
+use crate::membership::roles::Role;
 use crate::shared::Shared;
+use crate::state::machine::Machine;
 use crate::{Fatal, GroupId, NodeId, Token, World};
 
 /// Rows of a dead incarnation that are deleted in one turn.

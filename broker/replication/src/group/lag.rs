@@ -1,7 +1,7 @@
 //! Whether a replica can answer in time. A follower answers its clients by its own log, so it must keep up with its leader.
 
 use super::Group;
-use crate::calls::CALL_WITHIN_MS;
+use crate::requests::forwarder::CALL_WITHIN_MS;
 use crate::shared::Shared;
 use crate::{NodeId, Token};
 

@@ -14,11 +14,12 @@ use raft::eraftpb::{
 };
 
 use super::{Group, raft_failure};
-use crate::placement::Placement;
-use crate::pulse::Pulse;
-use crate::roles::Role;
+use crate::leadership::pulse::Pulse;
+use crate::log::entry;
+use crate::membership::placement::Placement;
+use crate::membership::roles::Role;
 use crate::shared::Shared;
-use crate::{Fatal, NodeId, Token, entry};
+use crate::{Fatal, NodeId, Token};
 
 /// Milliseconds that a newcomer may be behind to vote.
 const LEVEL_MS: u64 = 1_000;

@@ -12,13 +12,13 @@ use raft::StateRole;
 
 use super::clock::TermClock;
 use super::{Group, Lead, Proposal, Proposed, raft_failure};
-use crate::body;
-use crate::calls::{CALL_WITHIN_MS, Call, CallId, PeerCall, Rejection, Work};
+use crate::bodies::body;
 use crate::driver::Config;
-use crate::entry::{self, Commands};
-use crate::machine::Machine;
-use crate::pending::{Allowance, Caller, Operation};
+use crate::log::entry::{self, Commands};
+use crate::requests::forwarder::{CALL_WITHIN_MS, Call, CallId, PeerCall, Rejection, Work};
+use crate::requests::pending::{Allowance, Caller, Operation};
 use crate::shared::Shared;
+use crate::state::machine::Machine;
 use crate::{Fatal, GroupId, NodeId, PeerBody, Reply, Token};
 
 /// Milliseconds between two proposals to do what is due: the resolution of delays when nobody receives.

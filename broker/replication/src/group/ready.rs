@@ -9,8 +9,10 @@ use raft::eraftpb::{self, Message, MessageType};
 use super::{Group, members, round_of, unreadable};
 use crate::driver::UNSENT_MAX;
 use crate::log::encode_hard_state;
+use crate::log::entry;
+use crate::log::keys;
 use crate::shared::Shared;
-use crate::{Fatal, GroupId, PeerBody, Token, entry, keys};
+use crate::{Fatal, GroupId, PeerBody, Token};
 
 impl<T: Token> Group<T> {
     /// Turns protocol state into rows, messages and applied entries until there is nothing more to do, or a batch is full.

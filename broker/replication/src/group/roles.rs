@@ -11,11 +11,12 @@ use raft::ProgressState;
 use raft::eraftpb::{ConfChangeV2, Message};
 
 use super::Group;
-use crate::placement::Placement;
-use crate::pulse::{DiskState, Pulse};
-use crate::roles::Role;
+use crate::leadership::pulse::{DiskState, Pulse};
+use crate::log::entry;
+use crate::membership::placement::Placement;
+use crate::membership::roles::Role;
 use crate::shared::Shared;
-use crate::{Fatal, NodeId, Token, entry};
+use crate::{Fatal, NodeId, Token};
 
 impl<T: Token> Group<T> {
     /// The role of a member.

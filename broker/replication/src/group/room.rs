@@ -3,10 +3,11 @@
 use raft::eraftpb::Message;
 
 use super::Group;
-use crate::fitness::DISK_HANGS_MS;
-use crate::pulse::{DiskState, Pulse};
+use crate::leadership::fitness::DISK_HANGS_MS;
+use crate::leadership::pulse::{DiskState, Pulse};
+use crate::log::entry;
 use crate::shared::Shared;
-use crate::{NodeId, Token, entry};
+use crate::{NodeId, Token};
 
 /// Whether a follower can be counted on. A leader that counted more of them than a full follower does would fill that one's disk.
 fn can_store(pulse: &Pulse) -> bool {

@@ -7,17 +7,17 @@ use cmq_storage::Tree;
 use raft::{SnapshotStatus, eraftpb};
 
 use super::{Dirty, Fill, Group, Pause, Remains, unreadable};
-use crate::keys::{self, KeyPrefix};
+use crate::leadership::pulse::DiskState;
 use crate::log::Progress;
-use crate::machine::Machine;
-use crate::pages::PageCache;
-use crate::pulse::DiskState;
-use crate::roles::{Role, Roles};
+use crate::log::keys::{self, KeyPrefix};
+use crate::membership::roles::{Role, Roles};
 use crate::shared::Shared;
 use crate::snapshot::{
     Ack, PAGES_AHEAD, PAUSE_MS_MAX, PAUSE_MS_MIN, Page, Receipt, Receiving, SMALL_PAGES, Sending, SnapshotId,
     Source, Step, USUAL_BODY_BYTES,
 };
+use crate::state::machine::Machine;
+use crate::state::pages::PageCache;
 use crate::{Fatal, NodeId, PeerBody, Reply, Token};
 
 impl<T: Token> Group<T> {

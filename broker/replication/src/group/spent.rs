@@ -5,8 +5,9 @@ use bytes::Bytes;
 use cmq_storage::{ScanLimit, StoreError, Tree, Write};
 
 use super::Group;
+use crate::Token;
+use crate::log::keys;
 use crate::shared::Shared;
-use crate::{Token, keys};
 
 /// Chunks that are deleted in one turn, and notes that are read at once.
 const AT_ONCE: ScanLimit = ScanLimit { rows: 1_024, bytes: 1 << 20 };

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use cmq_storage::{ScanLimit, Store, StoreError, Tree};
 use raft::eraftpb::Entry;
 
-use crate::entry;
-use crate::keys::{self, KeyPrefix};
+use crate::log::entry;
+use crate::log::keys::{self, KeyPrefix};
 
 const SCAN: ScanLimit = ScanLimit { rows: 1_024, bytes: 256 << 10 };
 

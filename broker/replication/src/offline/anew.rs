@@ -15,10 +15,10 @@ use cmq_storage::offline::Image;
 use cmq_storage::{Store, Tree, Write};
 use raft::eraftpb::HardState;
 
-use super::super::keys::{self, KeyPrefix};
-use super::super::log::{Progress, encode_hard_state};
-use super::super::machine::Machine;
 use super::{Damage, GroupImage, row_name};
+use crate::log::keys::{self, KeyPrefix};
+use crate::log::{Progress, encode_hard_state};
+use crate::state::machine::Machine;
 
 /// Indexes that are left out after a loss, so that no address of a lost message is used again: more entries than the log holds.
 const INDEXES_SKIPPED: u64 = 1 << 24;

@@ -4,7 +4,7 @@ use raft::eraftpb::{ConfChangeType, ConfChangeV2, ConfState};
 
 use super::GroupImage;
 use crate::NodeId;
-use crate::roles::{Role, Roles};
+use crate::membership::roles::{Role, Roles};
 
 impl GroupImage {
     /// Whether a node alone decides what the log of this group holds; None: the members cannot be read.

@@ -8,9 +8,9 @@ use cmq_engine::shard::Shard;
 use cmq_storage::offline::Image;
 use cmq_storage::{StoreError, Tree};
 
-use super::super::entry;
-use super::super::keys::{KeyPrefix, message_number};
 use super::GroupImage;
+use crate::log::entry;
+use crate::log::keys::{KeyPrefix, message_number};
 
 impl GroupImage {
     /// The catalogue's queues; none of a shard.

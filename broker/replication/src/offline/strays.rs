@@ -12,10 +12,10 @@ use cmq_engine::shard::Stray;
 use cmq_storage::offline::Image;
 use cmq_storage::{StoreError, Tree};
 
-use super::super::body;
-use super::super::entry::{self, Commands};
-use super::super::keys::KeyPrefix;
 use super::{GroupImage, read_chunk};
+use crate::bodies::body;
+use crate::log::entry::{self, Commands};
+use crate::log::keys::KeyPrefix;
 
 impl GroupImage {
     /// Gives a shard the queues of the catalogue, and frees what deleted and purged ones left behind.

@@ -7,7 +7,8 @@ use std::time::Instant;
 use cmq_base::wall_clock;
 use cmq_storage::{Store, Tree};
 
-use crate::{Fatal, keys};
+use crate::Fatal;
+use crate::log::keys;
 
 /// Time as the driver is told it; cheap to clone.
 #[derive(Clone, Debug)]

@@ -14,9 +14,9 @@ use tokio::time::{sleep, timeout};
 use super::clock::Clock;
 use super::counters::RuntimeFigures;
 use super::inbox::{Inbox, Urgency};
-use crate::copy::relay::Lines;
+use crate::backup::relay::Lines;
 use crate::driver::Driver;
-use crate::share::Share;
+use crate::requests::share::Share;
 use crate::{Input, NodeId, PeerBody, PeerMessage, Receive, Reply, Request};
 
 /// What a request counts beside its bodies, in bytes.

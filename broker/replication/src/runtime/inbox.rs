@@ -12,7 +12,7 @@ use super::counters::Counters;
 use super::handle::Token;
 use super::hangs::Step;
 use crate::driver::Driver;
-use crate::share::Share;
+use crate::requests::share::Share;
 use crate::{Input, PeerBody, PeerMessage};
 
 /// Looks at the driver between two turns, or orders something of it.

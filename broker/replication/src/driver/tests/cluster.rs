@@ -499,7 +499,7 @@ fn a_call_for_another_kind_of_group_is_ignored() {
     cluster.send_at(follower);
     let (_, mut input) = cluster.calls.take().unwrap().remove(0);
     let Input::Peer(_, PeerMessage { body: PeerBody::Call(call), .. }) = &mut input else { panic!() };
-    call.work = crate::calls::Work::Catalogue(creation("other"));
+    call.work = crate::requests::forwarder::Work::Catalogue(creation("other"));
     cluster.settle(leader, Some(input));
     assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
 }

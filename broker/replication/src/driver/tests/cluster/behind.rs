@@ -4,9 +4,9 @@ use raft::eraftpb::ConfState;
 use raft::{GetEntriesContext, Storage as _};
 
 use super::*;
-use crate::keys::KeyPrefix;
+use crate::leadership::pulse::{DiskState, Pulse};
 use crate::log::GroupLog;
-use crate::pulse::{DiskState, Pulse};
+use crate::log::keys::KeyPrefix;
 use crate::snapshot::{PAGES_AHEAD, Receipt, SILENCE_MS};
 
 const QUEUE: QueueId = QueueId(0);

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use super::*;
-use crate::calls::CALL_BYTES_MAX;
+use crate::requests::forwarder::CALL_BYTES_MAX;
 
 const QUEUE: QueueId = QueueId(0);
 const OTHER_SHARD: GroupId = GroupId(2);

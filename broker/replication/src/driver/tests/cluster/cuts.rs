@@ -2,7 +2,7 @@
 
 use super::placement::RECEIVE;
 use super::*;
-use crate::transfer::Transfer;
+use crate::bodies::transfer::Transfer;
 
 impl Cluster {
     pub(super) fn cut(&mut self, one: NodeId, other: NodeId) {

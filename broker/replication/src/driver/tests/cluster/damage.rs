@@ -203,7 +203,7 @@ fn a_damaged_voter_does_not_count_on_one_that_has_no_room_to_catch_up() {
     cluster.nodes.insert(full, BenchOf { world, ..away });
     cluster.set_free(full, Free::LastReserve);
     cluster.pass(5_000);
-    assert_eq!(cluster.node(full).driver.shared.disk(), crate::pulse::DiskState::Stuck);
+    assert_eq!(cluster.node(full).driver.shared.disk(), crate::leadership::pulse::DiskState::Stuck);
 
     cluster.meet_damage(damaged);
     cluster.pass(20_000);

@@ -3,8 +3,8 @@
 use cmq_engine::catalogue::Growth;
 
 use super::*;
-use crate::keys::KeyPrefix;
-use crate::roles::Role;
+use crate::log::keys::KeyPrefix;
+use crate::membership::roles::Role;
 
 pub(super) const MESSAGES: usize = 30;
 pub(super) const RECEIVE: Request = Request::Receive {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::catalogue::{Catalogue, Seat};
 
-use super::{GroupId, NodeId};
+use crate::{GroupId, NodeId};
 
 /// Where the members are, and what they are to store.
 #[derive(Debug, Default)]

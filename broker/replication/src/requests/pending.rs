@@ -14,9 +14,9 @@ use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::command::Command;
 use cmq_engine::limits::ENTRY_BODIES_MAX;
 
-use super::calls::{CallId, Work};
-use super::share::Share;
-use super::waiters::Waiter;
+use crate::requests::forwarder::{CallId, Work};
+use crate::requests::share::Share;
+use crate::requests::waiters::Waiter;
 use line::Line;
 
 /// Bytes of operations in one entry; a single larger operation has an entry of its own.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::attributes::QueueId;
 
-use super::GroupId;
+use crate::GroupId;
 
 /// How often others may take the messages first, before a receive tries only shards that it has not tried yet.
 const MISSES_MAX: usize = 5;

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use raft::eraftpb::ConfChangeV2;
 
-use super::NodeId;
+use crate::NodeId;
 
 /// What a member stores of the bodies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ impl Role {
     }
 
     /// Lets a change of one member also give it this role.
-    pub(super) fn given_by(self, change: ConfChangeV2) -> ConfChangeV2 {
+    pub(crate) fn given_by(self, change: ConfChangeV2) -> ConfChangeV2 {
         ConfChangeV2 { context: vec![self as u8].into(), ..change }
     }
 }
@@ -49,17 +49,17 @@ impl Roles {
     }
 
     /// The same, and the entry that gave it; 0 for a holder.
-    pub(super) fn since(&self, node: NodeId) -> (Role, u64) {
+    pub(crate) fn since(&self, node: NodeId) -> (Role, u64) {
         self.0.get(&node).copied().unwrap_or((Role::Holder, 0))
     }
 
     /// The nodes that are no holders.
-    pub(super) fn nodes(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> {
         self.0.keys().copied()
     }
 
     /// Applies the change of members in an entry.
-    pub(super) fn apply(&mut self, change: &ConfChangeV2, index: u64) {
+    pub(crate) fn apply(&mut self, change: &ConfChangeV2, index: u64) {
         let (Some(role), [one]) =
             (change.context.first().copied().and_then(Role::decode), change.get_changes())
         else {
@@ -71,12 +71,12 @@ impl Roles {
         };
     }
 
-    pub(super) fn encode(&self, out: &mut Writer) {
+    pub(crate) fn encode(&self, out: &mut Writer) {
         out.int(self.0.len() as u64);
         self.0.iter().for_each(|(node, (role, index))| _ = out.int(*node).u8(*role as u8).int(*index));
     }
 
-    pub(super) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let one = |from: &mut Reader<'_>| {
             Ok((from.int()?, (Role::decode(from.u8()?).ok_or(from.error())?, from.int()?)))
         };

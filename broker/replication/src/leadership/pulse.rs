@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::catalogue::Seat;
 
-use super::fitness::SLOW_SYNC_MS;
-use super::{NodeId, World};
+use crate::leadership::fitness::SLOW_SYNC_MS;
+use crate::{NodeId, World};
 
 /// Milliseconds between two pulses, unless the disk changes.
 const PULSE_MS: u64 = 1_000;
@@ -45,7 +45,7 @@ pub struct Pulse {
 
 impl Pulse {
     /// Whether nothing speaks against its sender as a leader.
-    pub(super) fn is_fit(&self) -> bool {
+    pub(crate) fn is_fit(&self) -> bool {
         self.disk == DiskState::HasRoom && self.sync_ms <= SLOW_SYNC_MS && !self.is_clock_off
     }
 }
@@ -55,7 +55,7 @@ impl Pulse {
 pub struct Slots(pub u16);
 
 impl Slots {
-    pub(super) fn with(self, member: NodeId) -> Self {
+    pub(crate) fn with(self, member: NodeId) -> Self {
         Self(self.0 | 1_u16.unbounded_shl(Seat::slot_of(member).into()))
     }
 
@@ -64,7 +64,7 @@ impl Slots {
         self.with(member) == self
     }
 
-    pub(super) fn has_all(self, others: Self) -> bool {
+    pub(crate) fn has_all(self, others: Self) -> bool {
         others.0 & !self.0 == 0
     }
 }
@@ -95,18 +95,18 @@ pub(crate) struct Pulses {
     /// Those whose last two pulses said that they do not hear this node. One may say so of a node that has just started.
     deaf: BTreeSet<NodeId>,
     /// Whether the own one said last that this node lags.
-    pub(super) lags: bool,
+    pub(crate) lags: bool,
     /// What the own one said last of the disk, whether that hung, and when.
     said: Option<((DiskState, bool), u64)>,
 }
 
 impl Pulses {
-    pub(super) fn of(own: NodeId) -> Self {
+    pub(crate) fn of(own: NodeId) -> Self {
         Self { own, ..Self::default() }
     }
 
     /// Whether the others are to hear of this node again.
-    pub(super) fn take_turn(&mut self, disk: (DiskState, bool), now_ms: u64) -> bool {
+    pub(crate) fn take_turn(&mut self, disk: (DiskState, bool), now_ms: u64) -> bool {
         let is_due = self.said.is_none_or(|(said, said_ms)| said != disk || said_ms + PULSE_MS <= now_ms);
         if is_due {
             self.said = Some((disk, now_ms));
@@ -115,11 +115,11 @@ impl Pulses {
     }
 
     /// Makes the next pulse due at once.
-    pub(super) fn hasten(&mut self) {
+    pub(crate) fn hasten(&mut self) {
         self.said = None;
     }
 
-    pub(super) fn hear(&mut self, member: NodeId, pulse: Pulse, now_ms: u64) {
+    pub(crate) fn hear(&mut self, member: NodeId, pulse: Pulse, now_ms: u64) {
         let before = self.heard.insert(member, (pulse, now_ms));
         if pulse.hears.has(self.own) {
             self.deaf.remove(&member);
@@ -129,32 +129,32 @@ impl Pulses {
     }
 
     /// Whether a member that is present does not hear this node.
-    pub(super) fn is_unheard_by(&self, member: NodeId, now_ms: u64) -> bool {
+    pub(crate) fn is_unheard_by(&self, member: NodeId, now_ms: u64) -> bool {
         self.deaf.contains(&member) && self.is_present(member, now_ms)
     }
 
     /// Whether another member was heard a moment ago.
-    pub(super) fn is_present(&self, member: NodeId, now_ms: u64) -> bool {
+    pub(crate) fn is_present(&self, member: NodeId, now_ms: u64) -> bool {
         self.says(member, now_ms, |_| true)
     }
 
     /// Whether another member is present, and its pulse is so.
-    pub(super) fn says(&self, member: NodeId, now_ms: u64, is_so: impl Fn(&Pulse) -> bool) -> bool {
+    pub(crate) fn says(&self, member: NodeId, now_ms: u64, is_so: impl Fn(&Pulse) -> bool) -> bool {
         self.present(now_ms, is_so).any(|there| there == member)
     }
 
-    pub(super) fn has_disk(&self, member: NodeId, disk: DiskState, now_ms: u64) -> bool {
+    pub(crate) fn has_disk(&self, member: NodeId, disk: DiskState, now_ms: u64) -> bool {
         self.says(member, now_ms, |pulse| pulse.disk == disk)
     }
 
     /// Forgets those that have left.
-    pub(super) fn keep(&mut self, members: &[NodeId]) {
+    pub(crate) fn keep(&mut self, members: &[NodeId]) {
         self.heard.retain(|member, _| members.contains(member));
         self.deaf.retain(|member| members.contains(member));
     }
 
     /// The other members that are present, and whose pulse is so.
-    pub(super) fn present(
+    pub(crate) fn present(
         &self,
         now_ms: u64,
         is_so: impl Fn(&Pulse) -> bool,
@@ -166,12 +166,12 @@ impl Pulses {
     }
 
     /// The other members that are present, and hear this node.
-    pub(super) fn hearing(&self, now_ms: u64) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn hearing(&self, now_ms: u64) -> impl Iterator<Item = NodeId> {
         self.present(now_ms, |pulse| pulse.hears.has(self.own))
     }
 
     /// The members that a node could lead: itself, and those that it hears, except where they say that they do not hear it.
-    pub(super) fn reach(&self, node: NodeId, now_ms: u64) -> Slots {
+    pub(crate) fn reach(&self, node: NodeId, now_ms: u64) -> Slots {
         let own = Slots::from_iter(self.present(now_ms, |_| true));
         let heard = match self.heard.get(&node) {
             _ if node == self.own => own,
@@ -183,7 +183,7 @@ impl Pulses {
     }
 
     /// The other members that were heard after some time, and said that they hear this node, stay, and can keep up.
-    pub(super) fn reliable_after(&self, time_ms: u64) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn reliable_after(&self, time_ms: u64) -> impl Iterator<Item = NodeId> {
         let heard = self.heard.iter().filter(move |(_, (pulse, heard_ms))| {
             pulse.hears.has(self.own)
                 && !pulse.may_end
@@ -193,7 +193,7 @@ impl Pulses {
         heard.map(|(member, _)| *member)
     }
 
-    pub(super) fn with_disk(&self, disk: DiskState, now_ms: u64) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn with_disk(&self, disk: DiskState, now_ms: u64) -> impl Iterator<Item = NodeId> {
         self.present(now_ms, move |pulse| pulse.disk == disk)
     }
 
@@ -207,18 +207,18 @@ impl Pulses {
     }
 
     /// The time that more than half of all clocks show at least.
-    pub(super) fn reached_by_most_ms(&self, world: World) -> u64 {
+    pub(crate) fn reached_by_most_ms(&self, world: World) -> u64 {
         self.middle_clocks(world).0
     }
 
-    pub(super) fn is_clock_off(&self, world: World) -> bool {
+    pub(crate) fn is_clock_off(&self, world: World) -> bool {
         let (earlier_ms, later_ms) = self.middle_clocks(world);
         world.wall_ms.clamp(earlier_ms, later_ms).abs_diff(world.wall_ms) > CLOCK_OFF_MS
     }
 
     /// The time with which a leader begins: its own, unless that is far from the median of all clocks. Of two in the middle the earlier
     /// one counts, because what has expired is gone; except when the group's newest stamp shows that it is wrong.
-    pub(super) fn wall_ms(&self, world: World, stamp_ms: u64) -> u64 {
+    pub(crate) fn wall_ms(&self, world: World, stamp_ms: u64) -> u64 {
         let (earlier_ms, later_ms) = self.middle_clocks(world);
         let median_ms =
             if earlier_ms < stamp_ms.saturating_sub(CLOCK_ERROR_MS_MAX) { later_ms } else { earlier_ms };

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use super::pulse::{DiskState, Pulse};
+use crate::leadership::pulse::{DiskState, Pulse};
 
 /// Time after which a disk counts as hung, with a batch that is not on it yet, milliseconds.
 pub const DISK_HANGS_MS: u64 = 1_000;
@@ -41,49 +41,49 @@ pub(crate) struct Fitness {
 }
 
 impl Fitness {
-    pub(super) fn synced(&mut self, took_ms: u64, now_ms: u64) {
+    pub(crate) fn synced(&mut self, took_ms: u64, now_ms: u64) {
         self.syncs_ms.rotate_right(1);
         (self.syncs_ms[0], self.hung_ms) = (took_ms, 0);
         self.stalls.extend((took_ms > SLOW_SYNC_MS && took_ms <= STALL_MS_MAX).then_some((now_ms, took_ms)));
     }
 
     /// Takes what is seen at a tick.
-    pub(super) fn look(&mut self, hung_ms: u64, is_clock_off: bool, now_ms: u64) {
+    pub(crate) fn look(&mut self, hung_ms: u64, is_clock_off: bool, now_ms: u64) {
         let since_ms = self.clock_off.map_or(now_ms, |(since_ms, _)| since_ms);
         (self.hung_ms, self.clock_off) = (hung_ms, is_clock_off.then_some((since_ms, now_ms)));
         self.stalls.retain(|(ended_ms, _)| now_ms < ended_ms + STALLS_KEPT_MS);
     }
 
-    pub(super) fn hangs(&self) -> bool {
+    pub(crate) fn hangs(&self) -> bool {
         self.hung_ms > 0
     }
 
     /// Whether this disk hangs clearly longer than that of another would. Overloaded disks stall by turns, and each looks fast between its
     /// stalls.
-    pub(super) fn hangs_longer_than(&self, other: &Pulse) -> bool {
+    pub(crate) fn hangs_longer_than(&self, other: &Pulse) -> bool {
         other.sync_ms.max(other.stall_ms) < self.hung_ms / FASTER
     }
 
-    pub(super) fn is_clock_off(&self) -> bool {
+    pub(crate) fn is_clock_off(&self) -> bool {
         self.clock_off.is_some()
     }
 
     /// See [`Pulse::sync_ms`].
-    pub(super) fn sync_ms(&self) -> u64 {
+    pub(crate) fn sync_ms(&self) -> u64 {
         let mut syncs_ms = self.syncs_ms;
         syncs_ms.sort_unstable();
         syncs_ms[SYNCS / 2].max(self.hung_ms)
     }
 
     /// See [`Pulse::stall_ms`].
-    pub(super) fn stall_ms(&self) -> u64 {
+    pub(crate) fn stall_ms(&self) -> u64 {
         let mut stalls_ms = Vec::from_iter(self.stalls.iter().map(|(_, took_ms)| *took_ms));
         stalls_ms.sort_unstable();
         stalls_ms.into_iter().nth_back(1).unwrap_or(0)
     }
 
     /// Whether the sender of a pulse should lead instead of this node. A disk that works counts most, then room, speed, and the clock.
-    pub(super) fn gives_way_to(&self, other: &Pulse, disk: DiskState) -> bool {
+    pub(crate) fn gives_way_to(&self, other: &Pulse, disk: DiskState) -> bool {
         if other.disk == DiskState::Stuck {
             return false;
         }

@@ -21,7 +21,7 @@ use cmq_engine::limits::ENTRY_BODIES_MAX;
 use cmq_engine::message::BodyRef;
 use cmq_engine::row::{CHUNK_KIND, RowKey};
 
-use super::GroupId;
+use crate::GroupId;
 
 /// One copy of a group's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -14,11 +14,11 @@ use raft::eraftpb::{ConfState, HardState};
 use super::Row;
 use super::format::{Beginning, Block, BlockReader};
 use crate::GroupId;
-use crate::keys::{self, KeyPrefix};
+use crate::log::keys::{self, KeyPrefix};
 use crate::log::{Progress, encode_hard_state};
-use crate::machine::Machine;
+use crate::membership::upgrade::check_engine;
 use crate::offline::{clock_row_at, row_name, shards_row};
-use crate::upgrade::check_engine;
+use crate::state::machine::Machine;
 
 /// Log indexes that are left out, so that no message gets an id that the old broker gave to another one after the backup: enough for
 /// 50 days of 1,000 entries a second. There are 1,024 times as many. One more is left out for each millisecond of the backup's age,

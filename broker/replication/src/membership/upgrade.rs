@@ -12,8 +12,8 @@ use cmq_engine::faults::{self, Fault};
 use cmq_engine::version::EngineVersion;
 use cmq_storage::StoreError;
 
-use super::pulse::PRESENT_MS;
-use super::{GroupId, NodeId};
+use crate::leadership::pulse::PRESENT_MS;
+use crate::{GroupId, NodeId};
 
 /// Hours for which all members know a version before it comes into force, by default.
 pub const UPGRADE_WAIT_HOURS: u64 = 24;

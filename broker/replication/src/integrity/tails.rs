@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::limits::SHARDS_MAX;
 
-use super::NodeId;
+use crate::NodeId;
 
 const FORMAT: u8 = 1;
 const GROUPS_MAX: usize = SHARDS_MAX as usize + 1;
@@ -71,12 +71,12 @@ impl Report {
 
 /// What a node knows of the logs of others.
 #[derive(Debug, Default)]
-pub(super) struct Tails {
+pub(crate) struct Tails {
     known: BTreeMap<NodeId, Vec<Tail>>,
     /// Whether the disk lacks some of that.
     is_changed: bool,
     /// Who has reported since this node started, has data that fits, and knew of nothing that it lacks.
-    pub(super) heard: BTreeSet<NodeId>,
+    pub(crate) heard: BTreeSet<NodeId>,
     /// When the next reports are due, monotonic milliseconds.
     due_ms: u64,
     /// When the log may name a node of another lineage again, monotonic milliseconds.
@@ -84,14 +84,14 @@ pub(super) struct Tails {
 }
 
 impl Tails {
-    pub(super) fn decode(row: &[u8]) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(row: &[u8]) -> Result<Self, DecodeError> {
         let mut from = Reader::with_format(row, FORMAT, "how far other members have come")?;
         let known = from.list(row.len(), |from| Ok((from.int()?, get_tails(from)?)))?;
         Ok(Self { known: known.into_iter().collect(), ..Self::default() })
     }
 
     /// The row to write, if there is something new.
-    pub(super) fn take_row(&mut self) -> Option<Bytes> {
+    pub(crate) fn take_row(&mut self) -> Option<Bytes> {
         std::mem::take(&mut self.is_changed).then(|| {
             let mut out = Writer::with_format(FORMAT);
             out.int(self.known.len() as u64);
@@ -101,7 +101,7 @@ impl Tails {
     }
 
     /// Whether all members are to get a report again.
-    pub(super) fn take_turn(&mut self, now_ms: u64) -> bool {
+    pub(crate) fn take_turn(&mut self, now_ms: u64) -> bool {
         let is_due = self.due_ms <= now_ms;
         if is_due {
             self.due_ms = now_ms + REPORT_MS;
@@ -110,7 +110,7 @@ impl Tails {
     }
 
     /// Says now and then that the data of a node is of another lineage.
-    pub(super) fn complain(&mut self, node: NodeId, now_ms: u64) {
+    pub(crate) fn complain(&mut self, node: NodeId, now_ms: u64) {
         if self.complains_ms <= now_ms {
             self.complains_ms = now_ms + COMPLAINT_MS;
             tracing::error!(
@@ -121,11 +121,11 @@ impl Tails {
         }
     }
 
-    pub(super) fn of(&self, member: NodeId) -> &[Tail] {
+    pub(crate) fn of(&self, member: NodeId) -> &[Tail] {
         self.known.get(&member).map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn note(&mut self, member: NodeId, report: &Report) {
+    pub(crate) fn note(&mut self, member: NodeId, report: &Report) {
         let mut tails = if report.accepts_loss { Vec::new() } else { self.of(member).to_vec() };
         tails.resize(tails.len().max(report.own.len()), (0, 0));
         tails.iter_mut().zip(&report.own).for_each(|(known, told)| *known = (*known).max(*told));
@@ -134,7 +134,7 @@ impl Tails {
     }
 
     /// Forgets those that have left.
-    pub(super) fn keep(&mut self, members: &[NodeId]) {
+    pub(crate) fn keep(&mut self, members: &[NodeId]) {
         self.known.retain(|node, _| members.contains(node));
         if self.heard.len() > HEARD_MAX {
             self.heard.retain(|node| members.contains(node));

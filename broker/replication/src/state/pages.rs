@@ -8,8 +8,8 @@ use cmq_engine::chunk::{Chunk, ChunkKey, Pages};
 use cmq_engine::row::RowKey;
 use cmq_storage::{Store, StoreError, Tree};
 
-use super::keys::KeyPrefix;
-use super::offline::row_name;
+use crate::log::keys::KeyPrefix;
+use crate::offline::row_name;
 
 /// Places in the order of eviction that may be left over from pages that were let go.
 const ORDER_SLACK: usize = 64;

@@ -39,7 +39,7 @@ impl Message {
 }
 
 /// Appends a row.
-pub(super) fn put(data: &mut Vec<u8>, has_head: bool, body: &[u8]) {
+pub(crate) fn put(data: &mut Vec<u8>, has_head: bool, body: &[u8]) {
     let format = if has_head { WITH_HEAD } else { PLAIN };
     data.put_u8(format);
     data.put_u32(checksum::append(checksum::of(&[format]), body));
@@ -48,7 +48,7 @@ pub(super) fn put(data: &mut Vec<u8>, has_head: bool, body: &[u8]) {
 
 /// Whether a row is of the form with a head.
 #[cfg(any(test, feature = "fuzzing"))]
-pub(super) fn has_head(row: &Bytes) -> bool {
+pub(crate) fn has_head(row: &Bytes) -> bool {
     row.first() == Some(&WITH_HEAD)
 }
 
@@ -56,7 +56,7 @@ pub(super) fn has_head(row: &Bytes) -> bool {
 ///
 /// The checksums of the disk and of the connection do not cover a bit that flipped in memory before they were made. Damage must be
 /// found by the node that has it: otherwise it spreads, and sound nodes give up their data.
-pub(super) fn check(row: &Bytes, place: &dyn Fn() -> String) -> Result<(), StoreError> {
+pub(crate) fn check(row: &Bytes, place: &dyn Fn() -> String) -> Result<(), StoreError> {
     if row.is_empty() { Ok(()) } else { read(row.clone(), place).map(drop) }
 }
 

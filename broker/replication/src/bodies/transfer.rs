@@ -45,7 +45,7 @@ pub struct Page {
 
 impl Transfer {
     /// Bytes of the addresses and rows in it.
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Ask(bodies) => size_of_val(&bodies[..]),
             Self::Rows(rows) | Self::Page(Page { rows, .. }) => {

@@ -21,14 +21,15 @@ use cmq_storage::disk::DiskStore;
 use cmq_storage::{Part, ScanLimit, Store, StoreError, Tree};
 use futures_util::future::try_join_all;
 
-use super::driver::Driver;
-use super::group::hold::{Captured, Progress};
-use super::keys::{KeyPrefix, after};
-use super::runtime::{NodeHandle, QueryError, Token};
-use super::{GroupId, NodeId, Reply, Request, body};
+use crate::bodies::body;
+use crate::driver::Driver;
+use crate::group::hold::{Captured, Progress};
+use crate::log::keys::{KeyPrefix, after};
+use crate::runtime::{NodeHandle, QueryError, Token};
+use crate::{GroupId, NodeId, Reply, Request};
 use relay::Borrowed;
 
-pub use super::group::hold::{COPY_MS_MAX, COPY_MS_MAX_SHORT, KEPT_MAX};
+pub use crate::group::hold::{COPY_MS_MAX, COPY_MS_MAX_SHORT, KEPT_MAX};
 
 /// What is read at once. The next page is read when the one before was taken.
 const PAGE: ScanLimit = ScanLimit { rows: 4_096, bytes: 1 << 20 };

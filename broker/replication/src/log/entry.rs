@@ -3,7 +3,7 @@
 //! ```text
 //! data    format u8 | header bytes u32 | crc32c of the header u32 | header | a length u32 for each body | bodies
 //! header  stamp | engine version | number of commands | commands | number of calls | position, node, number of each call
-//! body    see [`super::body`]
+//! body    see [`crate::bodies::body`]
 //! ```
 //! A body of length 0 is one that is not needed any more: whoever still has to replay the entry will also replay the
 //! command that finished the message. For a witness, the data ends with the header.
@@ -18,8 +18,9 @@ use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_storage::StoreError;
 use raft::eraftpb;
 
-use super::calls::CallId;
-use super::{GroupId, body};
+use crate::GroupId;
+use crate::bodies::body;
+use crate::requests::forwarder::CallId;
 
 const FORMAT: u8 = 3;
 const ROW_FORMAT: u8 = 1;
@@ -58,7 +59,7 @@ impl Commands {
     }
 
     /// Of each body, whether it begins with a head.
-    pub(super) fn heads(&self) -> impl Iterator<Item = bool> {
+    pub(crate) fn heads(&self) -> impl Iterator<Item = bool> {
         let commands = match self {
             Self::Shard(commands) => &commands[..],
             Self::Catalogue(_) => &[],
@@ -245,12 +246,12 @@ pub fn change_of_members(
 }
 
 /// Whether an entry holds the body of a message that is not finished.
-pub(super) fn has_bodies(entry: &eraftpb::Entry, group: GroupId) -> bool {
+pub(crate) fn has_bodies(entry: &eraftpb::Entry, group: GroupId) -> bool {
     rows(entry, group).is_ok_and(|(_, bodies)| bodies.iter().any(|body| !body.is_empty()))
 }
 
 /// Checks the checksums of an entry.
-pub(super) fn check(entry: &eraftpb::Entry, group: GroupId) -> Result<(), StoreError> {
+pub(crate) fn check(entry: &eraftpb::Entry, group: GroupId) -> Result<(), StoreError> {
     if !has_commands(entry) {
         return Ok(());
     }
@@ -259,7 +260,7 @@ pub(super) fn check(entry: &eraftpb::Entry, group: GroupId) -> Result<(), StoreE
 }
 
 /// Takes the bodies out of an entry, for a witness.
-pub(super) fn strip(entry: &mut eraftpb::Entry, group: GroupId) {
+pub(crate) fn strip(entry: &mut eraftpb::Entry, group: GroupId) {
     if has_commands(entry)
         && let Ok(parts) = split(&entry.data, At { group, index: entry.index })
     {

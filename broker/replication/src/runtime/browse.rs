@@ -13,11 +13,12 @@ use cmq_engine::row::RowKey;
 use cmq_storage::disk::DiskStore;
 use cmq_storage::{Store, StoreError, Tree};
 
-use super::driver::browse::Step;
-use super::keys::KeyPrefix;
-use super::pages::Peeked;
-use super::runtime::{NodeHandle, QueryError};
-use super::{GroupId, Reply, Request, body};
+use crate::bodies::body;
+use crate::driver::browse::Step;
+use crate::log::keys::KeyPrefix;
+use crate::runtime::{NodeHandle, QueryError};
+use crate::state::pages::Peeked;
+use crate::{GroupId, Reply, Request};
 
 /// Messages and lanes that one step looks at: a fraction of a millisecond on the driver's thread.
 pub const STEP_LOOKS_MAX: usize = 2_048;
@@ -41,7 +42,7 @@ pub struct Filter {
 
 impl Filter {
     /// Whether a message is one of those; its group is not looked at.
-    pub(super) fn accepts(&self, view: &MessageView) -> bool {
+    pub(crate) fn accepts(&self, view: &MessageView) -> bool {
         self.sent_after_ms.is_none_or(|from_ms| view.slot.sent_ms >= from_ms)
             && self.sent_before_ms.is_none_or(|end_ms| view.slot.sent_ms < end_ms)
             && view.slot.receive_count >= self.min_receives

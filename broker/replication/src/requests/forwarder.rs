@@ -12,8 +12,8 @@ use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
 
-use super::pending::Caller;
-use super::{GroupId, NodeId, Reply};
+use crate::requests::pending::Caller;
+use crate::{GroupId, NodeId, Reply};
 
 /// Calls of a node that wait for other nodes at most.
 pub const CALLS_MAX: usize = 32_768;

@@ -7,7 +7,7 @@ use cmq_engine::row::RowKey;
 use cmq_engine::shard::Shard;
 use cmq_engine::version::EngineVersion;
 
-use super::GroupId;
+use crate::GroupId;
 
 /// The state machine of a group.
 #[derive(Debug)]

@@ -1,0 +1,3 @@
+//! Detects data that cannot be trusted.
+
+pub mod tails;

@@ -1,0 +1,4 @@
+//! Which node should lead.
+
+pub mod fitness;
+pub mod pulse;

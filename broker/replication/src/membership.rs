@@ -1,0 +1,5 @@
+//! The members of a group.
+
+pub(crate) mod placement;
+pub mod roles;
+pub mod upgrade;

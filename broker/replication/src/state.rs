@@ -1,0 +1,4 @@
+//! The state machine of a group.
+
+pub mod machine;
+pub(crate) mod pages;
