@@ -1,11 +1,12 @@
 //! A consistent copy of all groups, read beside the driver while it serves.
 //!
 //! The driver captures the rows of the state machines between two turns. What else belongs to that state, closed chunks and bodies,
-//! never changes, and no group deletes any of it before it is read (`group/hold.rs`). So the copy is the state at one moment.
+//! never changes, and no group deletes any of it before it is read (`pin.rs`). So the copy is the state at one moment.
 //! Shards whose bodies this node does not store are captured by their leaders a moment before (`relay.rs`).
 
 mod contents;
 pub mod format;
+pub(crate) mod pin;
 pub mod relay;
 pub mod restore;
 
@@ -23,13 +24,15 @@ use futures_util::future::try_join_all;
 
 use crate::bodies::body;
 use crate::driver::Driver;
-use crate::group::hold::{Captured, Progress};
+use crate::integrity::tails::Tail;
+use crate::log::id::LogId;
 use crate::log::keys::{KeyPrefix, after};
 use crate::runtime::{NodeHandle, QueryError, Token};
 use crate::{GroupId, NodeId, Reply, Request};
+use pin::{Captured, Progress};
 use relay::Borrowed;
 
-pub use crate::group::hold::{COPY_MS_MAX, COPY_MS_MAX_SHORT, KEPT_MAX};
+pub use pin::{COPY_MS_MAX, COPY_MS_MAX_SHORT, KEPT_MAX};
 
 /// What is read at once. The next page is read when the one before was taken.
 const PAGE: ScanLimit = ScanLimit { rows: 4_096, bytes: 1 << 20 };
@@ -125,7 +128,7 @@ enum Phase {
 #[derive(Debug)]
 pub struct GroupCopy {
     group: GroupId,
-    applied: (u64, u64),
+    applied: Tail,
     source: Source,
 }
 
@@ -142,7 +145,7 @@ impl GroupCopy {
     }
 
     /// Index and term of the newest entry in the copy.
-    pub fn applied(&self) -> (u64, u64) {
+    pub fn applied(&self) -> Tail {
         self.applied
     }
 
@@ -164,7 +167,7 @@ impl GroupCopy {
 struct OwnCopy {
     node: NodeHandle,
     prefix: KeyPrefix,
-    applied: (u64, u64),
+    applied: Tail,
     /// Closed chunks that are still to come. The disk also has older and newer ones.
     chunks: BTreeSet<ChunkKey>,
     /// Bodies that are still to come, at least.
@@ -229,7 +232,7 @@ impl NodeHandle {
         let copy = |Captured { prefix, applied, rows, chunks, bodies, progress, .. }| OwnCopy {
             node: self.clone(),
             prefix,
-            applied,
+            applied: applied.into(),
             chunks: BTreeSet::from_iter(chunks),
             bodies,
             progress,
@@ -293,8 +296,9 @@ impl OwnCopy {
                 }
                 Phase::Bodies(from) => {
                     let from = std::mem::take(from);
-                    let Part { rows, last } =
-                        self.scan(Tree::Log, from, self.prefix.header(self.applied.0 + 1)).await?;
+                    let Part { rows, last } = self
+                        .scan(Tree::Log, from, self.prefix.header(LogId::from(self.applied).index + 1))
+                        .await?;
                     let place = |key: &Bytes| KeyPrefix::log_position(key).unwrap_or_default();
                     if let Some((last, _)) = rows.last() {
                         // More bodies of the last entry may follow.

@@ -12,40 +12,29 @@ mod limits;
 mod lineage;
 mod orders;
 mod pulses;
+mod reads;
+mod receives;
 mod reports;
 mod requests;
 mod shards;
 mod upgrade;
 mod view;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
-use cmq_engine::catalogue::Member;
+use cmq_engine::catalogue::{Catalogue, Member};
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::row::RowKey;
 use cmq_engine::version::ENGINE_VERSIONS;
-use cmq_storage::{Batch, Store, Tree};
+use cmq_storage::Store;
 
 use crate::backup::KEPT_MAX;
-use crate::bodies::BodyCache;
-use crate::figures::Counters;
 use crate::group::Group;
 use crate::integrity::tails::Tails;
-use crate::leadership::fitness::Fitness;
-use crate::leadership::pulse::Pulses;
-use crate::log::keys;
-use crate::membership::placement::Placement;
-use crate::membership::upgrade::Upgrade;
 use crate::offline::clock_row_at;
-use crate::requests::forwarder::Calls;
-use crate::requests::reads::Reads;
-use crate::requests::sizes::Sizes;
-use crate::requests::waiters::Waiters;
 use crate::shared::Shared;
-use crate::snapshot::Activity;
 use crate::{Fatal, GroupId, Input, NodeId, Output, Token, World};
 use leads::Leads;
 
@@ -53,12 +42,8 @@ use leads::Leads;
 pub const TICK_MS: u64 = 50;
 /// Ticks that are made up for after a pause; more would let every follower stand for election at once.
 const TICKS_MAX: u64 = 3;
-/// Milliseconds after which rows that nobody waits for are written.
-const FLUSH_MS: u64 = 1_000;
 /// The usual `farewell_ms` of a node.
 pub const FAREWELL_MS: u64 = 30_000;
-/// Bytes of entries that one batch for the disk may have, about.
-pub(super) const BATCH_BYTES: usize = 64 << 20;
 /// Bytes of log that the shards of a node keep for members that are behind.
 pub const KEPT_LOG_BYTES_MAX: u64 = 1 << 30;
 /// Bytes of entries that one turn reads from the disk for them, about.
@@ -149,13 +134,18 @@ impl Config {
             kept_max: KEPT_MAX,
             freed_rows: 4_096,
             snapshot_page_bytes: 1 << 20,
-            // A node whose disk hangs again and again gets few back.
+            // Rebalance rarely, so that leadership does not keep returning to a stalling disk.
             calm_ms: 60_000,
             farewell_ms: FAREWELL_MS,
             engines: ENGINE_VERSIONS,
             upgrade_wait_ms: crate::membership::upgrade::UPGRADE_WAIT_HOURS * 3_600_000,
             is_clock_manual: false,
         }
+    }
+
+    /// Whether this node may go on with a catalogue. That of another cluster has to stay as it is.
+    pub(crate) fn is_meant_for(&self, catalogue: &Catalogue) -> bool {
+        self.cluster_id.is_none_or(|id| catalogue.is_founded() && catalogue.cluster_id() == id)
     }
 }
 
@@ -169,17 +159,17 @@ pub struct Driver<T> {
     tails: Tails,
     started_ms: u64,
     next_tick_ms: u64,
-    /// When the newest batch left.
-    left_ms: u64,
-    /// When the oldest row that nobody waits for was written into the batch.
-    lazy_since_ms: Option<u64>,
     /// The shard that was chosen last for a send, counted from 0.
     last_shard: usize,
-    /// The round of the catalogue that belongs to the newest round of the shards.
-    catalogue_round: u64,
     leads: Leads,
-    /// What a clock showed that is turned, and the batch with which that is on disk.
-    clock_kept: Option<(u64, u64)>,
+    clock_kept: Option<KeptClock>,
+}
+
+/// The last value of the manual clock, and the batch that persists it.
+#[derive(Clone, Copy, Debug)]
+struct KeptClock {
+    shown_ms: u64,
+    batch: u64,
 }
 
 impl<T> std::fmt::Debug for Driver<T> {
@@ -199,63 +189,9 @@ impl<T: Token> Driver<T> {
         last_batch: u64,
         world: World,
     ) -> Result<(Self, Output<T>), Fatal> {
-        let mut random = config.seed.max(1);
-        let (first_call, first_round) = (next_random(&mut random), next_random(&mut random) >> 1);
-        let timer = store.get(Tree::Meta, keys::UPGRADE)?;
-        let upgrade = Upgrade::open(
-            config.engines.clone(),
-            config.upgrade_wait_ms,
-            timer.as_deref(),
-            world.monotonic_ms,
-        );
-        let mut shared = Shared {
-            store,
-            world,
-            bodies: BodyCache::new(config.body_bytes),
-            sizes: Sizes::default(),
-            out: Output::default(),
-            pulses: Pulses::of(config.node),
-            fitness: Fitness::default(),
-            stuck_ms: None,
-            snapshot_activity: Activity::default(),
-            damage: None,
-            read_bytes: Arc::default(),
-            writes: Vec::new(),
-            entry_bytes: 0,
-            must_sync: false,
-            next_batch: last_batch + 1,
-            persisted_batch: last_batch,
-            woken: BTreeSet::new(),
-            waiters: Waiters::default(),
-            claims: BTreeMap::new(),
-            attempts: BTreeMap::new(),
-            retries: Vec::new(),
-            calls: Calls::new(first_call),
-            returned: Vec::new(),
-            reads: Reads::new(first_round),
-            refreshes: Reads::new(first_round),
-            catalogue_revision: 0,
-            members_revision: 0,
-            newest_stamp_ms: 0,
-            shards: 0,
-            waiting_changes: VecDeque::new(),
-            emptied: Vec::new(),
-            upgrade,
-            counters: Counters::default(),
-            leadership_changed: false,
-            is_alone: config.founders == [config.node],
-            members_changed: true,
-            placement: Placement::default(),
-            catalogue_voters: Vec::new(),
-            ordered_ms: world.monotonic_ms,
-            knows_all: false,
-            first_round,
-            is_stopping: false,
-            random_state: random,
-            config,
-        };
+        let mut shared = Shared::open(config, store, last_batch, world)?;
         let groups = Self::open_groups(&mut shared)?;
-        if let Some(catalogue) = groups[0].machine.catalogue() {
+        if let Some(catalogue) = groups[0].machine().catalogue() {
             shared.reload_catalogue(catalogue);
         }
         let out = std::mem::take(&mut shared.out);
@@ -266,10 +202,7 @@ impl<T: Token> Driver<T> {
             groups,
             shared,
             next_tick_ms,
-            left_ms: 0,
-            lazy_since_ms: None,
             last_shard: 0,
-            catalogue_round: first_round,
             leads: Leads::default(),
             clock_kept: None,
         };
@@ -280,7 +213,7 @@ impl<T: Token> Driver<T> {
     /// Takes inputs and says what has to be done about them.
     pub fn turn(&mut self, inputs: impl IntoIterator<Item = Input<T>>, world: World) -> Output<T> {
         self.shared.world = world;
-        self.shared.read_bytes.store(0, Ordering::Relaxed);
+        self.shared.read_budget.renew();
         if let Err(fatal) = self.try_turn(inputs) {
             return Output { fatal: Some(fatal), ..Output::default() };
         }
@@ -293,7 +226,7 @@ impl<T: Token> Driver<T> {
         for input in inputs {
             match input {
                 Input::Request(token, request) => self.request(token, request),
-                Input::Left(queue, ticket) => _ = self.shared.waiters.remove(queue, ticket),
+                Input::Left(queue, ticket) => self.shared.receives.cancel(queue, ticket),
                 Input::Peer(from, message) => {
                     if !self.admit(from, &message)? {
                         continue;
@@ -304,21 +237,21 @@ impl<T: Token> Driver<T> {
                     }
                 }
                 Input::Lost(peer) => {
-                    self.groups.iter_mut().for_each(|group| group.lost(peer, &mut self.shared));
+                    self.groups.iter_mut().for_each(|group| group.disconnected(peer, &mut self.shared));
                 }
                 Input::Persisted(batch) => self.persisted(batch),
                 Input::Stop => self.stop(),
             }
         }
         self.tick()?;
-        while let Some(waiter) = self.shared.waiters.pop_due(self.shared.world.monotonic_ms) {
-            self.shared.answer_empty(waiter);
+        while let Some(waiter) = self.shared.receives.pop_due(self.shared.now_ms()) {
+            self.shared.confirm_empty(waiter);
         }
         self.pass()?;
         let snapshots = self.groups.iter().map(Group::snapshots).sum();
         for group in &mut self.groups {
             group.send_snapshots(snapshots, &mut self.shared)?;
-            group.housework(&mut self.shared)?;
+            group.maintain(&mut self.shared)?;
         }
         self.end_if_damaged()?;
         self.do_chores()?;
@@ -341,24 +274,18 @@ impl<T: Token> Driver<T> {
     /// what waits is proposed.
     fn pass(&mut self) -> Result<(), Fatal> {
         self.drain_ready()?;
-        if std::mem::take(&mut self.shared.members_changed) {
+        if self.shared.topology.refresh(self.shared.config.node, self.groups.iter().map(Group::raft)) {
             self.advance_upgrade();
-            let own = self.shared.config.node;
-            let is_only = self.groups.iter().all(|group| group.is_only(own));
-            let is_all = self.shared.placement.wanted().iter().all(|node| *node == own);
-            // Without a leader time has to go on, or there would never be one.
-            self.shared.is_alone = is_only && is_all && self.groups.iter().all(Group::leads);
         }
-        self.shared.knows_all = self.shared.is_alone && self.groups.iter().all(Group::is_serving);
-        for call in std::mem::take(&mut self.shared.returned) {
+        for call in self.shared.forwarder.take_rerouted() {
             self.place(call);
         }
         self.answer_changes();
         self.answer_reads();
         self.wake();
-        let fresh = self.shared.calls.take_fresh();
+        let fresh = self.shared.forwarder.take_fresh();
         self.send_calls(fresh);
-        if self.shared.is_writing() {
+        if self.shared.batch.is_writing() {
             return Ok(());
         }
         self.propose()?;
@@ -371,7 +298,7 @@ impl<T: Token> Driver<T> {
         let fetching = self.groups.iter_mut().filter(|group| group.has_to_fetch());
         fetching.take(FETCHING_MAX).for_each(|group| group.fetch(shared));
         let sweeping =
-            self.groups.iter_mut().find(|group| !shared.is_writing() && group.has_to_sweep(shared));
+            self.groups.iter_mut().find(|group| !shared.batch.is_writing() && group.has_to_sweep(shared));
         sweeping.map_or(Ok(()), |group| group.sweep(shared))
     }
 
@@ -379,7 +306,7 @@ impl<T: Token> Driver<T> {
     fn propose(&mut self) -> Result<(), Fatal> {
         let Some((catalogue, shards)) = self.groups.split_first_mut() else { return Ok(()) };
         catalogue.propose(None, &mut self.shared)?;
-        let catalogue = catalogue.machine.catalogue();
+        let catalogue = catalogue.machine().catalogue();
         shards.iter_mut().try_for_each(|shard| shard.propose(catalogue, &mut self.shared))
     }
 
@@ -387,23 +314,22 @@ impl<T: Token> Driver<T> {
     fn keep_clock(&mut self) {
         let shown_ms = self.shared.world.wall_ms;
         if !self.shared.config.is_clock_manual
-            || self.clock_kept.is_some_and(|(kept_ms, _)| kept_ms == shown_ms)
+            || self.clock_kept.is_some_and(|kept| kept.shown_ms == shown_ms)
         {
             return;
         }
-        self.shared.writes.push(clock_row_at(shown_ms));
-        self.shared.must_sync = true;
-        self.clock_kept = Some((shown_ms, self.shared.building_batch()));
+        self.shared.batch.push_synced(clock_row_at(shown_ms));
+        self.clock_kept = Some(KeptClock { shown_ms, batch: self.shared.batch.fence() });
     }
 
     fn tick(&mut self) -> Result<(), Fatal> {
-        let now_ms = self.shared.world.monotonic_ms;
+        let now_ms = self.shared.now_ms();
         for _ in 0..TICKS_MAX {
             if self.next_tick_ms > now_ms {
                 return Ok(());
             }
             self.next_tick_ms += TICK_MS;
-            self.shared.catalogue_voters.clone_from(&self.groups[0].replica().members.voters);
+            self.shared.topology.observe_voters(self.groups[0].raft());
             let fitter = self.find_fitter();
             self.share_leads();
             self.send_pulses();
@@ -411,18 +337,11 @@ impl<T: Token> Driver<T> {
             self.advance_upgrade();
             let (staying, voting) = (self.staying(), self.leavers_with_votes());
             if !voting.is_empty() {
-                self.shared.ordered_ms = now_ms;
+                self.shared.topology.extend_farewell(now_ms);
             }
             for group in &mut self.groups {
-                let staying = if group.id == GroupId::CATALOGUE { &staying } else { &voting };
-                group.settle_members(staying, &mut self.shared)?;
-                group.hold_back(&fitter, &mut self.shared);
-                group.tick(&mut self.shared);
-                if self.shared.is_stopping {
-                    group.hand_over(&mut self.shared);
-                } else {
-                    group.give_way(&fitter, &mut self.shared);
-                }
+                let staying = if group.id() == GroupId::CATALOGUE { &staying } else { &voting };
+                group.tick(staying, &fitter, &mut self.shared)?;
             }
             self.look_after_calls();
         }
@@ -433,10 +352,13 @@ impl<T: Token> Driver<T> {
     /// The nodes that are to leave, and still vote in some group. That may last as long as others fetch a shard, and they need all
     /// groups to serve their clients.
     fn leavers_with_votes(&self) -> BTreeSet<NodeId> {
-        let leavers = self.groups[0].nodes().filter(|node| !self.shared.placement.wanted().contains(node));
+        let leavers = self.groups[0]
+            .raft()
+            .nodes()
+            .filter(|node| !self.shared.topology.placement().wanted().contains(node));
         leavers
             .filter(|node| {
-                !self.shared.is_alone && self.groups.iter().any(|group| group.needs_vote_of(*node))
+                !self.shared.topology.is_alone() && self.groups.iter().any(|group| group.needs_vote_of(*node))
             })
             .collect()
     }
@@ -445,14 +367,16 @@ impl<T: Token> Driver<T> {
     /// led a shard would not hand it over. A replica that is behind may not know yet of a member.
     fn staying(&self) -> BTreeSet<NodeId> {
         let (catalogue, shards) = (&self.groups[0], &self.groups[1..]);
-        let may_have = |shard: &Group<T>, node| shard.has_member(node) || !shard.is_informed(&self.shared);
-        catalogue.nodes().filter(|node| shards.iter().any(|shard| may_have(shard, *node))).collect()
+        let may_have = |shard: &Group<T>, node| {
+            shard.raft().has_member(node) || !self.shared.topology.is_known_to(shard.machine())
+        };
+        catalogue.raft().nodes().filter(|node| shards.iter().any(|shard| may_have(shard, *node))).collect()
     }
 
     fn persisted(&mut self, batch: u64) {
-        let now_ms = self.shared.world.monotonic_ms;
-        self.shared.fitness.synced(now_ms - self.left_ms, now_ms);
-        self.shared.persisted_batch = batch;
+        let now_ms = self.shared.now_ms();
+        self.shared.health.synced(self.shared.batch.age_ms(now_ms), now_ms);
+        self.shared.batch.persisted(batch);
         for group in &mut self.groups {
             group.persisted(batch, &mut self.shared);
         }
@@ -460,56 +384,40 @@ impl<T: Token> Driver<T> {
 
     fn stop(&mut self) {
         self.shared.is_stopping = true;
-        for waiter in self.shared.waiters.drain() {
-            self.shared.answer_empty(waiter);
+        for waiter in self.shared.receives.drain() {
+            self.shared.confirm_empty(waiter);
         }
         for group in &mut self.groups {
-            group.hand_over(&mut self.shared);
+            group.resign(&mut self.shared);
         }
     }
 
     fn emit(&mut self) {
         let shared = &mut self.shared;
-        if shared.is_writing() || shared.writes.is_empty() {
-            return;
-        }
-        let now_ms = shared.world.monotonic_ms;
-        let since_ms = *self.lazy_since_ms.get_or_insert(now_ms);
-        let is_due = since_ms + FLUSH_MS <= now_ms || shared.is_batch_full() || shared.is_stopping;
-        if !shared.must_sync && !is_due {
-            return;
-        }
-        let number = shared.next_batch;
-        shared.next_batch += 1;
-        shared.entry_bytes = 0;
-        let writes = std::mem::take(&mut shared.writes);
-        shared.out.batch = Some((Batch { number, writes }, std::mem::take(&mut shared.must_sync)));
-        self.left_ms = now_ms;
-        self.lazy_since_ms = None;
-        for group in &mut self.groups {
-            group.batch_leaves(number);
+        shared.out.batch = shared.batch.submit(shared.is_batch_full() || shared.is_stopping, shared.now_ms());
+        if let Some((batch, _)) = &shared.out.batch {
+            self.groups.iter_mut().for_each(|group| group.submitted(batch.number));
         }
     }
 
     /// Monotonic milliseconds at which a turn is due though nothing comes in; None: never.
     pub fn next_wake_ms(&mut self) -> Option<u64> {
-        let waits = !self.shared.calls.is_empty()
-            || !self.shared.reads.is_empty()
-            || !self.shared.refreshes.is_empty()
-            || self.groups.iter().any(Group::has_borrowers);
+        let waits = !self.shared.forwarder.is_empty()
+            || self.shared.barrier.awaits_round()
+            || self.groups.iter().any(Group::has_remote_reads);
         let mut wakes = [
-            (!self.shared.is_alone || waits).then_some(self.next_tick_ms),
-            self.shared.waiters.next_due_ms(),
+            (!self.shared.topology.is_alone() || waits).then_some(self.next_tick_ms),
+            self.shared.receives.waiters().next_due_ms(),
             self.upgrade_wake_ms(),
-            self.lazy_since_ms.filter(|_| !self.shared.is_writing()).map(|since_ms| since_ms + FLUSH_MS),
+            self.shared.batch.flush_due_ms(),
         ]
         .into_iter()
         .flatten()
         .min();
-        if !self.shared.woken.is_empty() || self.has_reads_to_answer() {
-            return Some(self.shared.world.monotonic_ms);
+        if self.shared.receives.has_woken() || self.has_reads_to_answer() {
+            return Some(self.shared.now_ms());
         }
-        if self.shared.is_writing() {
+        if self.shared.batch.is_writing() {
             // Everything else moves on when the batch is durable.
             return wakes;
         }
@@ -522,22 +430,14 @@ impl<T: Token> Driver<T> {
 
     /// Whether a batch is on its way: until it is durable, new requests only gather.
     pub fn is_outstanding(&self) -> bool {
-        self.shared.is_writing()
+        self.shared.batch.is_writing()
     }
 
     /// Applied index and state hash of a group, for comparing replicas.
     pub fn hash(&self, group: GroupId) -> Option<(u64, u64)> {
         let group = self.groups.get(usize::from(group.0))?;
-        Some((group.applied().0, group.machine.hash()))
+        Some((group.raft().applied().index, group.machine().hash()))
     }
-}
-
-/// The next of a row of numbers that differ from node to node. Xorshift: nobody has to be surprised by them.
-pub(super) fn next_random(state: &mut u64) -> u64 {
-    *state ^= *state << 13;
-    *state ^= *state >> 7;
-    *state ^= *state << 17;
-    *state
 }
 
 #[cfg(test)]

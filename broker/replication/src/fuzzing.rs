@@ -11,6 +11,7 @@ use crate::GroupId;
 use crate::backup::format::{Beginning, Block};
 use crate::bodies::body::{self, Message};
 use crate::log::entry::{self, Commands};
+use crate::log::id::LogId;
 use crate::log::{self, Progress};
 use crate::requests::forwarder::CallId;
 
@@ -137,8 +138,8 @@ fn progresses() -> Vec<Vec<u8>> {
     let progress = Progress {
         incarnation: 2,
         clean_from: 1,
-        applied: (1 << 40, 7),
-        truncated: (5, 6),
+        applied: LogId { index: 1 << 40, term: 7 },
+        truncated: LogId { index: 5, term: 6 },
         spans: Default::default(),
         roles: crate::membership::roles::Roles::decode(&mut cmq_engine::codec::Reader::new(
             &[2, 3, 1, 9, 4, 2, 11],

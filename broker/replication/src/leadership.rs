@@ -1,4 +1,13 @@
-//! Which node should lead.
+//! Which node should lead, and whether a node can serve.
+//!
+//! Every second, each member sends the others its status ([`pulse`]): its clock, its engine version, whom it hears, and how full,
+//! fast and sound its disk is. So two correct clocks overrule a wrong one (`clock`), sends stop before a quorum runs out of space
+//! (`capacity`), and a leader steps aside (`transfer`) for a node that is clearly fitter ([`fitness`]) or reaches more members.
 
+pub(crate) mod capacity;
+pub(crate) mod clock;
 pub mod fitness;
+pub(crate) mod health;
+pub(crate) mod lag;
 pub mod pulse;
+pub(crate) mod transfer;

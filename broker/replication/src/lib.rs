@@ -1,13 +1,36 @@
-//! Raft groups turned by one driver: commands in, batches for the disk, messages for peers and answers out.
+//! Replicates the state machines of the engine with Raft. Group 0 is the catalogue, and groups 1 and up are the shards. Every broker
+//! has a replica of every group, and takes any request.
 //!
-//! Nothing here does I/O of its own but read rows through [`cmq_storage::Store`], looks at a clock, or draws random
-//! numbers: [`driver::Driver::turn`] is a function of its inputs, so that production and the simulator run the same code.
-//! What a turn wants written comes out as a [`cmq_storage::Batch`]; the caller says when it is durable.
+//! **It owns** the log and its rows, the way of a request to its leader and back, long polls, checkpoints, snapshots, backups,
+//! membership and leadership. A success is reported only after its entry is on disk on a quorum.
+//!
+//! **It never** opens a socket or parses a client protocol. Its core reads rows through [`cmq_storage::Store`] and does no other I/O:
+//! time and the random seed are inputs, and writes come out as a [`cmq_storage::Batch`]. So production and the simulator run the same
+//! code. Only [`runtime`] and the streaming in [`backup`] use threads, clocks or async.
+//!
+//! **Start reading** at [`driver::Driver::turn`], which maps each [`Input`] to an [`Output`]. Then follow a request through
+//! `group/propose.rs`, `group/ready.rs` and `group/apply.rs`. The driver and its groups order the steps. State and decisions belong to
+//! small types, which know neither of them:
+//!
+//! | Module | Subject |
+//! |---|---|
+//! | [`requests`] | admission, batching, forwarding, long polls, linearizable reads |
+//! | `consensus` | the Raft protocol, and what must be durable before a message is sent |
+//! | [`log`] | entries, their keys, group commit |
+//! | `state` | the state machine on disk: checkpoints, chunk pages, garbage collection |
+//! | [`bodies`] | message bodies: cache, remote reads, backfill |
+//! | [`membership`] | voters, learners, roles, engine upgrades |
+//! | [`leadership`] | node health, full disks, clocks, leadership transfer |
+//! | [`snapshot`] | replicas that the log cannot bring up to date |
+//! | [`integrity`] | corruption, divergence, rolled-back volumes |
+//! | [`backup`], [`offline`] | consistent copies of a running broker; volumes that nobody serves |
 
 pub mod backup;
 pub mod bodies;
+mod consensus;
 pub mod deduplication;
 pub mod driver;
+mod fatal;
 pub mod figures;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
@@ -18,6 +41,7 @@ pub mod leadership;
 pub mod log;
 pub mod membership;
 pub mod offline;
+mod random;
 pub mod requests;
 pub mod runtime;
 mod shared;
@@ -34,6 +58,7 @@ use cmq_engine::outcome::{Deleted, Delivery, Handled, Refusal, VisibilityChange}
 use cmq_engine::shard::Counts;
 use cmq_storage::{Batch, StoreError};
 
+pub use fatal::Fatal;
 pub use log::decode_hard_state;
 
 // The paths that these modules had in 0.1.0.
@@ -306,13 +331,13 @@ pub enum PeerBody {
         hash: u64,
     },
     /// How the sender is.
-    Pulse(pulse::Pulse),
+    Pulse(leadership::pulse::Pulse),
     /// How far the logs of both have come.
-    Report(Box<tails::Report>),
+    Report(Box<integrity::tails::Report>),
     /// A client of the sender asks for something that the receiver can do, as the group's leader.
     Call(Box<PeerCall>),
     /// About bodies that one of the two does not store.
-    Transfer(Box<transfer::Transfer>),
+    Transfer(Box<bodies::transfer::Transfer>),
     /// About the copy of a shard for a backup. The driver only sends these.
     Relay(Box<backup::relay::Relay>),
     /// A call was not done, and the sender will not do it.
@@ -347,74 +372,6 @@ impl PeerBody {
 
 pub use requests::forwarder::{CallId, PeerCall, Rejection, Work};
 pub use snapshot::{Ack as SnapshotAck, Page as SnapshotPage, Receipt, SnapshotId};
-
-/// Why a replica must stop.
-#[derive(Debug, thiserror::Error)]
-pub enum Fatal {
-    /// The storage failed, or what it holds is damaged.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// Another member knows of entries that this replica acknowledged and does not have.
-    #[error(
-        "group {group} lost entries that it had acknowledged, perhaps because the volume is an older copy: entry {committed} \
-         is committed, the log ends at {last}"
-    )]
-    LostTail {
-        /// The group.
-        group: u16,
-        /// Index that the other says is committed here.
-        committed: u64,
-        /// Index of the newest entry.
-        last: u64,
-    },
-    /// A cluster counts on this node, and its volume has data that went on apart from that cluster.
-    #[error(
-        "node {peer} is of a cluster that knows this broker with other data: the volume has a restored backup, or a copy \
-         from before the cluster grew"
-    )]
-    Displaced {
-        /// A member of that cluster.
-        peer: NodeId,
-    },
-    /// Most replicas have another state than this one at the same index.
-    #[error(
-        "group {group} differs from node {peer} and most others at entry {index}: this replica's data cannot be trusted"
-    )]
-    Diverged {
-        /// The group.
-        group: u16,
-        /// One of those that have the other state.
-        peer: NodeId,
-        /// Where.
-        index: u64,
-    },
-    /// Another node sent what cannot be read.
-    #[error("group {group}: another broker, perhaps of another version, sent what cannot be read: {detail}")]
-    Unreadable {
-        /// The group.
-        group: u16,
-        /// What is wrong with it.
-        detail: String,
-    },
-    /// The stamps of the volume are of the time of day.
-    #[error(
-        "the data was made with the system clock: start without --clock manual, or on an empty data directory"
-    )]
-    RealClock,
-    /// The stamps of the volume are of a clock that was turned.
-    #[error(
-        "the data was made by a clock for tests: start with --clock manual, or on an empty data directory"
-    )]
-    ManualClock,
-    /// The Raft library refused.
-    #[error("group {group}: {detail}")]
-    Raft {
-        /// The group.
-        group: u16,
-        /// What it said.
-        detail: String,
-    },
-}
 
 /// What a turn wants done.
 #[derive(Debug)]

@@ -1,6 +1,9 @@
 //! One group's log as the `raft` crate sees it: recent entries in memory, older ones on disk.
 
+pub(crate) mod batch;
+pub(crate) mod budget;
 pub mod entry;
+pub mod id;
 pub mod keys;
 mod spans;
 mod stored;
@@ -9,19 +12,20 @@ use std::cell::Cell;
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::message::BodyRef;
-use cmq_storage::{Store, StoreError, Tree, Write};
+use cmq_storage::{Store, StoreError, Tree};
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, StorageError};
 
-use crate::GroupId;
-use crate::driver::CATCH_UP_BYTES_MAX;
-use crate::membership::roles::Roles;
+use crate::membership::roles::{Role, Roles};
+use crate::{GroupId, NodeId};
+use batch::BatchBuilder;
+use budget::ReadBudget;
+use id::LogId;
 use keys::KeyPrefix;
 use spans::Spans;
 use stored::Stored;
@@ -53,9 +57,9 @@ pub struct Progress {
     /// Copies from this one on to the valid one may have left rows behind.
     pub clean_from: u32,
     /// The entry that the rows of the state machine are at.
-    pub applied: (u64, u64),
+    pub applied: LogId,
     /// The last entry whose header row is gone.
-    pub truncated: (u64, u64),
+    pub truncated: LogId,
     /// The members at the applied entry.
     pub members: ConfState,
     /// Their roles.
@@ -71,7 +75,7 @@ impl Progress {
     pub fn encode(&self) -> Bytes {
         let mut out = Writer::with_format(FORMAT);
         out.int(u64::from(self.incarnation)).int(u64::from(self.clean_from));
-        out.int(self.applied.0).int(self.applied.1).int(self.truncated.0).int(self.truncated.1);
+        out.int(self.applied.index).int(self.applied.term).int(self.truncated.index).int(self.truncated.term);
         let ConfState { voters, learners, voters_outgoing, learners_next, auto_leave, .. } = &self.members;
         let voters_outgoing =
             if faults::is_active(Fault::OutgoingVotersForgotten) { &Vec::new() } else { voters_outgoing };
@@ -94,7 +98,8 @@ impl Progress {
     pub fn decode(row: &[u8]) -> Result<Self, cmq_engine::codec::DecodeError> {
         let mut from = Reader::with_format(row, FORMAT, "the progress of a group")?;
         let (incarnation, clean_from) = (from.int32()?, from.int32()?);
-        let (applied, truncated) = ((from.int()?, from.int()?), (from.int()?, from.int()?));
+        let applied = LogId { index: from.int()?, term: from.int()? };
+        let truncated = LogId { index: from.int()?, term: from.int()? };
         let mut nodes = || from.list(row.len(), Reader::int);
         let (voters, learners) = (nodes()?, nodes()?);
         let (voters_outgoing, learners_next) = (nodes()?, nodes()?);
@@ -147,15 +152,14 @@ pub(crate) struct GroupLog {
     /// Their roles.
     pub(crate) roles: Roles,
     /// The newest applied entry, which is ahead of the checkpoint.
-    pub applied: (u64, u64),
+    pub applied: LogId,
     /// Consecutive entries up to the last one. Earlier ones are read from the disk.
     window: VecDeque<Entry>,
     window_bytes: usize,
-    last: (u64, u64),
+    last: LogId,
     /// Bytes of the header rows that were written since the checkpoint.
     unmeasured: usize,
-    /// Bytes of entries that all groups of the node have read from the disk in this turn.
-    read_bytes: Arc<AtomicUsize>,
+    read_budget: ReadBudget,
     /// Why a read for Raft failed. Raft only understands that entries are gone, and takes other errors for bugs.
     failure: Cell<Option<StoreError>>,
     /// The same of entries that were to be sent to a follower. Raft goes on without them.
@@ -182,7 +186,7 @@ impl GroupLog {
         group: GroupId,
         first: &ConfState,
         window_bytes: usize,
-        read_bytes: Arc<AtomicUsize>,
+        read_budget: ReadBudget,
     ) -> Result<Self, StoreError> {
         let damaged = |detail: String| StoreError::Damaged { place: format!("group {}", group.0), detail };
         let mut progress = match store.get(Tree::Meta, &keys::progress(group))? {
@@ -193,8 +197,8 @@ impl GroupLog {
             Some(row) => decode_hard_state(&row).map_err(|error| damaged(error.to_string()))?,
             None => HardState::default(),
         };
-        if faults::is_active(Fault::ApplyTwice) && progress.applied.0 > progress.truncated.0 + 1 {
-            progress.applied.0 -= 1;
+        if faults::is_active(Fault::ApplyTwice) && progress.applied.index > progress.truncated.index + 1 {
+            progress.applied.index -= 1;
         }
         let mut log = Self {
             store,
@@ -208,18 +212,19 @@ impl GroupLog {
             window: VecDeque::new(),
             window_bytes: 0,
             unmeasured: 0,
-            read_bytes,
+            read_budget,
             failure: Cell::new(None),
             unsent: Cell::new(None),
         };
         log.load_tail(window_bytes)?;
-        if hard_state.commit > log.last.0 {
-            let detail = format!("entry {} was committed, the log ends at {}", hard_state.commit, log.last.0);
+        if hard_state.commit > log.last.index {
+            let detail =
+                format!("entry {} was committed, the log ends at {}", hard_state.commit, log.last.index);
             return Err(damaged(detail));
         }
         // The row of the commit index may lag behind the checkpoint, which only holds what was committed.
-        hard_state.commit = hard_state.commit.max(log.applied.0);
-        hard_state.term = hard_state.term.max(log.last.1);
+        hard_state.commit = hard_state.commit.max(log.applied.index);
+        hard_state.term = hard_state.term.max(log.last.term);
         log.hard_state = hard_state;
         Ok(log)
     }
@@ -227,7 +232,7 @@ impl GroupLog {
     /// Reads every entry behind the checkpoint.
     fn load_tail(&mut self, window_bytes: usize) -> Result<(), StoreError> {
         let store = self.store.clone();
-        let mut tail = Stored::new(&*store, self.prefix(), self.applied.0 + 1..u64::MAX);
+        let mut tail = Stored::new(&*store, self.prefix(), self.applied.index + 1..u64::MAX);
         while let Some((entry, header_bytes)) = tail.next_entry()? {
             self.unmeasured += ROW_BYTES + header_bytes;
             self.push(entry);
@@ -239,7 +244,7 @@ impl GroupLog {
     }
 
     fn push(&mut self, entry: Entry) {
-        self.last = (entry.index, entry.term);
+        self.last = LogId::of(&entry);
         self.window_bytes += entry.data.len();
         self.window.push_back(entry);
     }
@@ -254,13 +259,13 @@ impl GroupLog {
         KeyPrefix { group: self.group, incarnation: self.progress.incarnation }
     }
 
-    /// Takes entries that are on their way to disk; `rows` gets what has to be written for them. Entries that they
+    /// Takes entries that are on their way to disk; `batch` gets what has to be written for them. Entries that they
     /// overwrite go with all their rows, for a body must never be read under an index that it was not committed with.
     /// [`GroupLog::lengthen_window`] must have read those.
     ///
     /// # Errors
     /// When an entry is damaged.
-    pub(crate) fn append(&mut self, entries: Vec<Entry>, rows: &mut Vec<Write>) -> Result<(), StoreError> {
+    pub(crate) fn append(&mut self, entries: Vec<Entry>, batch: &mut BatchBuilder) -> Result<(), StoreError> {
         let prefix = self.prefix();
         for entry in entries {
             while self.window.back().is_some_and(|last| last.index >= entry.index) {
@@ -270,19 +275,18 @@ impl GroupLog {
                     continue;
                 }
                 let (_, bodies) = entry::rows(&old, self.group)?;
-                rows.push(Write::Delete(Tree::Log, prefix.header(old.index)));
-                rows.extend((0..bodies.len() as u16).map(|position| {
-                    let body = BodyRef { index: old.index, position };
-                    Write::Delete(Tree::Log, prefix.body(body))
-                }));
+                batch.delete(Tree::Log, prefix.header(old.index));
+                for position in 0..bodies.len() as u16 {
+                    batch.delete(Tree::Log, prefix.body(BodyRef { index: old.index, position }));
+                }
             }
             let (header, bodies) = entry::rows(&entry, self.group)?;
             self.unmeasured += ROW_BYTES + header.len();
-            rows.push(Write::Put(Tree::Log, prefix.header(entry.index), header));
+            batch.put(Tree::Log, prefix.header(entry.index), header);
             // Empty ones too: they tell a message that is finished from a row that is lost.
             for (position, body) in (0_u16..).zip(bodies) {
                 let at = BodyRef { index: entry.index, position };
-                rows.push(Write::Put(Tree::Log, prefix.body(at), body));
+                batch.put(Tree::Log, prefix.body(at), body);
             }
             self.push(entry);
         }
@@ -310,15 +314,15 @@ impl GroupLog {
     }
 
     /// Moves the applied entry on, and lets go of entries in memory that are neither needed nor recent.
-    pub(crate) fn set_applied(&mut self, index: u64, term: u64) {
-        self.applied = (index, term);
+    pub(crate) fn set_applied(&mut self, id: LogId) {
+        self.applied = id;
         let is_alone = self.members.voters.len() + self.members.learners.len() == 1;
         self.shrink_window(if is_alone { 0 } else { WINDOW_BYTES });
     }
 
     /// Lets applied entries go from memory, down to so many bytes.
     pub(crate) fn shrink_window(&mut self, budget: usize) {
-        let index = self.applied.0;
+        let index = self.applied.index;
         while self.window_bytes > budget
             && self.window.len() > 1
             && self.window.front().is_some_and(|first| first.index <= index)
@@ -352,27 +356,43 @@ impl GroupLog {
     /// Notes for a checkpoint how long the log has become, which should have `bytes_max` at most.
     pub(crate) fn measure(&mut self, bytes_max: u64) {
         let bytes = std::mem::take(&mut self.unmeasured) as u64;
-        self.progress.spans.add(self.progress.applied.0, self.applied.0, bytes, bytes_max);
+        self.progress.spans.add(self.progress.applied.index, self.applied.index, bytes, bytes_max);
     }
 
     /// Truncates the log for a checkpoint at the applied entry: the entries up to `floor` lose their
-    /// header rows, as many as one checkpoint may delete. `rows` gets the deletions.
+    /// header rows, as many as one checkpoint may delete. `batch` gets the deletions.
     ///
     /// # Errors
     /// When the storage fails.
-    pub(crate) fn truncate(&mut self, floor: u64, rows: &mut Vec<Write>) -> Result<(), StoreError> {
-        let truncated = self.progress.truncated.0;
-        let target = floor.min(self.applied.0).min(truncated + TRUNCATED_MAX);
+    pub(crate) fn truncate(&mut self, floor: u64, batch: &mut BatchBuilder) -> Result<(), StoreError> {
+        let truncated = self.progress.truncated.index;
+        let target = floor.min(self.applied.index).min(truncated + TRUNCATED_MAX);
         if target <= truncated {
             return Ok(());
         }
         let term = self.read_term(target)?;
         let prefix = self.prefix();
-        let gone = truncated + 1..=target;
-        rows.extend(gone.map(|index| Write::Delete(Tree::Log, prefix.header(index))));
-        self.progress.truncated = (target, term);
+        (truncated + 1..=target).for_each(|index| batch.delete(Tree::Log, prefix.header(index)));
+        self.progress.truncated = LogId { index: target, term };
         self.progress.spans.truncate(target);
         Ok(())
+    }
+
+    /// Moves the checkpoint to the applied entry. Returns whether that gives the replica of `own` a new role.
+    pub(crate) fn checkpoint(&mut self, own: NodeId, batch: &mut BatchBuilder) -> bool {
+        let has_new_role = self.progress.roles.since(own) != self.roles.since(own);
+        if has_new_role {
+            self.progress.chore = (self.roles.of(own) != Role::Holder).then_some(Chore::Sweep);
+        }
+        self.progress.applied = self.applied;
+        self.progress.members = self.members.clone();
+        self.progress.roles = self.roles.clone();
+        self.write_progress(batch);
+        has_new_role
+    }
+
+    pub(crate) fn write_progress(&self, batch: &mut BatchBuilder) {
+        batch.put(Tree::Meta, keys::progress(self.group), self.progress.encode());
     }
 
     fn in_window(&self, index: u64) -> Option<&Entry> {
@@ -381,9 +401,9 @@ impl GroupLog {
     }
 
     fn read_term(&self, index: u64) -> Result<u64, StoreError> {
-        for (known, term) in [self.last, self.applied, self.progress.applied, self.progress.truncated] {
-            if known == index {
-                return Ok(term);
+        for known in [self.last, self.applied, self.progress.applied, self.progress.truncated] {
+            if known.index == index {
+                return Ok(known.term);
             }
         }
         if let Some(entry) = self.in_window(index) {
@@ -402,7 +422,7 @@ impl GroupLog {
         let mut bytes = 0;
         for index in low..high {
             let (read, _) = stored.next_entry()?.ok_or_else(|| self.missing(index))?;
-            self.read_bytes.fetch_add(ROW_BYTES + read.data.len(), Ordering::Relaxed);
+            self.read_budget.spend(ROW_BYTES + read.data.len());
             bytes += (ROW_BYTES + read.data.len()) as u64;
             if bytes > max_bytes && !entries.is_empty() {
                 break;
@@ -463,13 +483,13 @@ impl raft::Storage for GroupLog {
         max_size: impl Into<Option<u64>>,
         context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
-        if low <= self.progress.truncated.0 {
+        if low <= self.progress.truncated.index {
             return Err(raft::Error::Store(StorageError::Compacted));
         }
         let max_bytes = max_size.into().unwrap_or(u64::MAX);
-        let first = self.window.front().map_or(self.last.0 + 1, |entry| entry.index);
+        let first = self.window.front().map_or(self.last.index + 1, |entry| entry.index);
         if low < first {
-            if context.can_async() && self.read_bytes.load(Ordering::Relaxed) >= CATCH_UP_BYTES_MAX {
+            if context.can_async() && self.read_budget.is_spent() {
                 // They are for a follower. Raft asks again with each answer of it, also to a heartbeat.
                 return Err(raft::Error::Store(StorageError::LogTemporarilyUnavailable));
             }
@@ -496,31 +516,31 @@ impl raft::Storage for GroupLog {
     }
 
     fn term(&self, index: u64) -> raft::Result<u64> {
-        if index < self.progress.truncated.0 {
+        if index < self.progress.truncated.index {
             return Err(raft::Error::Store(StorageError::Compacted));
         }
-        if index > self.last.0 {
+        if index > self.last.index {
             return Err(raft::Error::Store(StorageError::Unavailable));
         }
         self.read_term(index).map_err(|error| self.gone(error))
     }
 
     fn first_index(&self) -> raft::Result<u64> {
-        Ok(self.progress.truncated.0 + 1)
+        Ok(self.progress.truncated.index + 1)
     }
 
     fn last_index(&self) -> raft::Result<u64> {
-        Ok(self.last.0)
+        Ok(self.last.index)
     }
 
     /// Names the state that a snapshot would have; its rows travel apart.
     fn snapshot(&self, request_index: u64, _: u64) -> raft::Result<Snapshot> {
-        if self.applied.0 < request_index {
+        if self.applied.index < request_index {
             return Err(raft::Error::Store(StorageError::SnapshotTemporarilyUnavailable));
         }
         let mut snapshot = Snapshot::default();
         let metadata = snapshot.mut_metadata();
-        (metadata.index, metadata.term) = self.applied;
+        (metadata.index, metadata.term) = self.applied.into();
         metadata.set_conf_state(self.members.clone());
         Ok(snapshot)
     }

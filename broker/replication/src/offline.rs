@@ -25,6 +25,7 @@ use raft::eraftpb::{ConfState, EntryType};
 
 use crate::GroupId;
 use crate::bodies::body;
+use crate::integrity::tails::Tail;
 use crate::log::entry::{self, Commands};
 use crate::log::keys::{self, KeyPrefix};
 use crate::log::{Progress, decode_hard_state};
@@ -61,9 +62,9 @@ pub struct GroupImage {
     /// Term, vote and commit index; None: the row cannot be read.
     pub hard_state: Option<(u64, u64, u64)>,
     /// Index and term of the checkpoint.
-    pub checkpoint: (u64, u64),
+    pub checkpoint: Tail,
     /// Index and term of the newest entry that was replayed.
-    pub last: (u64, u64),
+    pub last: Tail,
     /// Bytes of header rows and bodies behind the checkpoint.
     pub tail_bytes: u64,
     /// What cannot be used.
@@ -133,8 +134,8 @@ impl GroupImage {
             members: progress.members,
             roles: progress.roles,
             hard_state: hard_state.map(|state| (state.term, state.vote, state.commit)),
-            checkpoint: progress.applied,
-            last: progress.applied,
+            checkpoint: progress.applied.into(),
+            last: progress.applied.into(),
             tail_bytes: 0,
             damage_found,
             machine: Machine::new(id),
@@ -161,7 +162,7 @@ impl GroupImage {
         // ones. A shard needs no commands, for its bodies tell which messages there are. The catalogue does, and a header row that its
         // checkpoint would have deleted tells that this is lost.
         let lacks_checkpoint = || {
-            let truncated = group.prefix().header(progress.truncated.0);
+            let truncated = group.prefix().header(progress.truncated.index);
             !matches!(image.get(Tree::Log, &truncated), Ok(None))
         };
         let applies = !image.has_gaps() || id == GroupId::CATALOGUE && !lacks_checkpoint();

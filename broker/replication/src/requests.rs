@@ -1,8 +1,16 @@
-//! Client requests.
+//! Client requests, from their arrival to their log entry or their response.
+//!
+//! Any node takes any request. A write goes to the group's `proposer` if this node leads, and else through the [`forwarder`]. A
+//! receive waits in `receives` until a shard has a message for it. A response that only describes the state, such as a count or
+//! *empty*, needs no entry, and waits at the read `barrier`.
 
+pub(crate) mod barrier;
+mod flow;
 pub mod forwarder;
 pub mod pending;
+pub(crate) mod proposer;
 pub(crate) mod reads;
+pub(crate) mod receives;
 pub(crate) mod share;
-pub(crate) mod sizes;
+mod sizes;
 pub mod waiters;

@@ -15,6 +15,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::Row;
 use super::contents::Contents;
 use crate::GroupId;
+use crate::integrity::tails::Tail;
 
 const MAGIC: &[u8] = b"cmq-backup\n";
 const HEAD_BYTES: usize = 4 + 8;
@@ -33,7 +34,7 @@ pub enum Block {
         /// The group.
         id: GroupId,
         /// Index and term of the newest entry in its state.
-        applied: (u64, u64),
+        applied: Tail,
     },
     /// Rows.
     Rows(Vec<Row>),

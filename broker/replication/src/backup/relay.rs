@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::format::Block;
 use super::{CopyError, Row};
+use crate::integrity::tails::Tail;
 use crate::runtime::NodeHandle;
 use crate::{GroupId, NodeId, PeerBody, PeerMessage};
 
@@ -187,7 +188,7 @@ impl Borrowed {
         node: NodeId,
         shard: GroupId,
         index: u64,
-    ) -> Result<(Self, (u64, u64)), CopyError> {
+    ) -> Result<(Self, Tail), CopyError> {
         let other =
             Other { own: own.clone(), node, shard, id: getrandom::u64().map_err(|_| CopyError::GivenUp)? };
         let line = other.clone().listen().ok_or(CopyError::GivenUp)?;

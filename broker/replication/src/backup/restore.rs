@@ -14,6 +14,8 @@ use raft::eraftpb::{ConfState, HardState};
 use super::Row;
 use super::format::{Beginning, Block, BlockReader};
 use crate::GroupId;
+use crate::integrity::tails::Tail;
+use crate::log::id::LogId;
 use crate::log::keys::{self, KeyPrefix};
 use crate::log::{Progress, encode_hard_state};
 use crate::membership::upgrade::check_engine;
@@ -96,7 +98,7 @@ fn damaged(detail: &str) -> StoreError {
 
 struct Restored {
     id: GroupId,
-    applied: (u64, u64),
+    applied: Tail,
     machine: Machine,
 }
 
@@ -164,8 +166,8 @@ impl Restored {
         let progress = Progress {
             incarnation: prefix.incarnation,
             clean_from: prefix.incarnation,
-            applied: (index, term),
-            truncated: (index, term),
+            applied: LogId { index, term },
+            truncated: LogId { index, term },
             members: ConfState { voters: vec![1], ..ConfState::default() },
             ..Progress::default()
         };

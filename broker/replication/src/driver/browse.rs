@@ -28,7 +28,7 @@ pub struct Step {
 impl<T: Token> Driver<T> {
     /// How many messages of a queue are in which state on each shard.
     pub fn counts_by_shard(&self, queue: QueueId) -> Vec<(GroupId, Counts)> {
-        let of_shard = |group: &Group<T>| Some((group.id, group.machine.shard()?.counts(queue)?));
+        let of_shard = |group: &Group<T>| Some((group.id(), group.machine().shard()?.counts(queue)?));
         self.groups.iter().filter_map(of_shard).collect()
     }
 
@@ -36,7 +36,7 @@ impl<T: Token> Driver<T> {
     pub fn browse(&self, walk: &Walk, bounds: BrowseBounds, pages: &Pages) -> Option<Step> {
         let Walk { shard, queue, from, visited, filter } = walk;
         let group = self.groups.get(usize::from(shard.0))?;
-        let state = group.machine.shard()?;
+        let state = group.machine().shard()?;
         let lane = match &filter.group {
             None => None,
             Some(name) => match state.lane_of_group(*queue, name) {
@@ -48,7 +48,7 @@ impl<T: Token> Driver<T> {
         let browsed =
             state.browse(*queue, *from, *visited, bounds, pages, &mut |view| filter.accepts(view))?;
         let peeked = browsed.pages.iter().filter_map(|key| Some((*key, group.peek_page(key)?))).collect();
-        let witnessed = (!group.is_holder()).then(|| group.applied().0);
+        let witnessed = (!group.raft().is_holder()).then(|| group.raft().applied().index);
         Some(Step { browsed, prefix: group.prefix(), witnessed, peeked })
     }
 }

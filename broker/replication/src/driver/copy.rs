@@ -6,15 +6,17 @@ use cmq_engine::catalogue::Catalogue;
 
 use super::Driver;
 use crate::backup::NotNow;
-use crate::group::hold::{Captured, Progress};
+use crate::backup::pin::{Captured, Progress};
 use crate::{GroupId, NodeId, PeerMessage, Token};
 
 impl<T: Token> Driver<T> {
     /// The shards whose bodies this node does not store: each with its leader, and the entry that is applied here.
     pub(crate) fn shards_elsewhere(&self) -> Result<Vec<(GroupId, NodeId, u64)>, NotNow> {
-        let elsewhere = self.groups.iter().filter(|group| !group.is_holder());
+        let elsewhere = self.groups.iter().filter(|group| !group.raft().is_holder());
         elsewhere
-            .map(|group| Ok((group.id, group.leader().ok_or(NotNow::Behind)?, group.applied().0)))
+            .map(|group| {
+                Ok((group.id(), group.raft().leader().ok_or(NotNow::Behind)?, group.raft().applied().index))
+            })
             .collect()
     }
 
@@ -23,18 +25,20 @@ impl<T: Token> Driver<T> {
     pub(crate) fn begin_copy(&mut self, borrowed: &[GroupId]) -> Result<Vec<Captured>, NotNow> {
         let revision = self.catalogue().map_or(0, Catalogue::revision);
         let (catalogue, shards) = self.groups.split_at_mut(1);
-        let groups =
-            Vec::from_iter(shards.iter_mut().chain(catalogue).filter(|group| !borrowed.contains(&group.id)));
-        groups.iter().try_for_each(|group| group.may_copy(revision, &self.shared))?;
-        Ok(groups.into_iter().map(|group| group.begin_copy(&mut self.shared)).collect())
+        let groups = Vec::from_iter(
+            shards.iter_mut().chain(catalogue).filter(|group| !borrowed.contains(&group.id())),
+        );
+        groups.iter().try_for_each(|group| group.check_backup(revision, &self.shared))?;
+        Ok(groups.into_iter().map(|group| group.begin_backup(&mut self.shared)).collect())
     }
 
     /// The same for one shard with the entry `index` at least. The node that asks for it takes the catalogue later.
     pub(crate) fn begin_copy_of(&mut self, shard: GroupId, index: u64) -> Result<Vec<Captured>, NotNow> {
-        let group = self.groups.get_mut(usize::from(shard.0)).filter(|group| index <= group.applied().0);
+        let group =
+            self.groups.get_mut(usize::from(shard.0)).filter(|group| index <= group.raft().applied().index);
         let group = group.ok_or(NotNow::Behind)?;
-        group.may_copy(u64::MAX, &self.shared)?;
-        Ok(vec![group.begin_copy(&mut self.shared)])
+        group.check_backup(u64::MAX, &self.shared)?;
+        Ok(vec![group.begin_backup(&mut self.shared)])
     }
 
     /// Sends a message about a copy with the next turn.
@@ -45,7 +49,7 @@ impl<T: Token> Driver<T> {
     /// Lets go of what was kept for a copy. Does nothing when that was over already.
     pub(crate) fn end_copy(&mut self, group: GroupId, progress: &Arc<Progress>) {
         if let Some(group) = self.groups.get_mut(usize::from(group.0)) {
-            group.end_copy_of(progress);
+            group.end_backup(progress);
         }
     }
 }

@@ -1,10 +1,8 @@
 //! Which node leads which shard: about as many for each, so that one that is lost costs few shards their leader.
 
-use std::collections::BTreeMap;
-
 use super::Driver;
-use crate::group::Group;
 use crate::leadership::pulse::Slots;
+use crate::leadership::transfer::Balance;
 use crate::{NodeId, Token};
 
 /// Milliseconds for which another node must reach more members. Nodes do not notice at the same moment that one has come or gone.
@@ -52,13 +50,9 @@ impl GivingWay {
 impl<T: Token> Driver<T> {
     /// Looks at disk, clock and network, and says which nodes should lead instead of this one.
     pub(super) fn find_fitter(&mut self) -> Vec<NodeId> {
-        let now_ms = self.shared.world.monotonic_ms;
-        let hung_ms = if self.disk_hangs() { now_ms - self.left_ms } else { 0 };
-        let shared = &mut self.shared;
-        shared.fitness.look(hung_ms, shared.pulses.is_clock_off(shared.world), now_ms);
-        let disk = shared.disk();
-        let fitter =
-            Vec::from_iter(shared.pulses.present(now_ms, |other| shared.fitness.gives_way_to(other, disk)));
+        let now_ms = self.shared.now_ms();
+        let hung_ms = if self.disk_hangs() { self.shared.batch.age_ms(now_ms) } else { 0 };
+        let fitter = self.shared.health.find_fitter(hung_ms, self.shared.world);
         let better_connected = self.find_better_connected();
         if fitter.is_empty() { better_connected } else { fitter }
     }
@@ -66,7 +60,7 @@ impl<T: Token> Driver<T> {
     /// The fit nodes that reach all members that this one does, and more, once that lasts. A member that does not reach the leader of
     /// some shard cannot serve.
     fn find_better_connected(&mut self) -> Vec<NodeId> {
-        let (pulses, now_ms) = (&self.shared.pulses, self.shared.world.monotonic_ms);
+        let (pulses, now_ms) = (self.shared.health.pulses(), self.shared.now_ms());
         let own = pulses.reach(self.shared.config.node, now_ms);
         let reaches_more = |node: &NodeId| {
             let reach = pulses.reach(*node, now_ms);
@@ -82,11 +76,12 @@ impl<T: Token> Driver<T> {
     /// Hands over shards, while this node leads two more than another one that could take them.
     pub(super) fn share_leads(&mut self) {
         let shared = &mut self.shared;
-        if shared.is_alone || shared.is_stopping {
+        if shared.topology.is_alone() || shared.is_stopping {
             return;
         }
-        let leaders: Vec<Option<NodeId>> = self.groups[1..].iter().map(Group::leader).collect();
-        let now_ms = shared.world.monotonic_ms;
+        let leaders: Vec<Option<NodeId>> =
+            self.groups[1..].iter().map(|group| group.raft().leader()).collect();
+        let now_ms = shared.now_ms();
         if leaders != self.leads.leaders {
             (self.leads.leaders, self.leads.since_ms) = (leaders, now_ms);
             return;
@@ -96,10 +91,9 @@ impl<T: Token> Driver<T> {
         }
         // What is handed over in vain is not tried again at once.
         self.leads.since_ms = now_ms;
-        let mut led: BTreeMap<NodeId, usize> = BTreeMap::new();
-        leaders.into_iter().flatten().for_each(|leader| *led.entry(leader).or_default() += 1);
+        let mut balance = Balance::of(leaders.into_iter().flatten());
         for group in &mut self.groups[1..] {
-            group.share_lead(&mut led, shared);
+            group.rebalance(&mut balance, shared);
         }
     }
 }

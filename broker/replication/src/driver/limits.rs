@@ -6,7 +6,7 @@ use cmq_engine::outcome::Refusal;
 use cmq_engine::shard::Headroom;
 
 use super::Driver;
-use crate::{GroupId, Token};
+use crate::Token;
 
 /// With less room in flight than this, a receive asks for no more messages than it has claimed. By the time that it is applied, sends
 /// and delays may have made more of them ready, and each shard would fill the same room.
@@ -15,7 +15,7 @@ const LEASES_FEW: u64 = 10_000;
 impl<T: Token> Driver<T> {
     /// None for a single shard too: it keeps the limits by itself.
     fn headroom(&self, queue: QueueId) -> Option<Headroom> {
-        if self.shared.shards == 1 { None } else { Headroom::of(queue, self.shard_machines()) }
+        if self.shared.topology.shards() == 1 { None } else { Headroom::of(queue, self.shard_machines()) }
     }
 
     /// The first of some shards that takes messages, or why the first one does not. What would be refused is not worth an entry.
@@ -27,9 +27,9 @@ impl<T: Token> Driver<T> {
         mut others: impl Iterator<Item = usize>,
     ) -> Result<usize, Refusal> {
         let refusal = |at: usize| {
-            let shard = self.groups[at].machine.shard()?;
+            let shard = self.groups[at].machine().shard()?;
             // A new queue, one that is open again, or a longer retention comes with the catalogue's changes, before the send.
-            let is_behind = shard.revision() < self.shared.catalogue_revision;
+            let is_behind = shard.revision() < self.shared.topology.catalogue_revision();
             let stays = |refusal: &Refusal| {
                 !is_behind
                     || !matches!(
@@ -46,7 +46,7 @@ impl<T: Token> Driver<T> {
             }
             Some(refusal) => return Err(refusal),
         };
-        let shard = self.groups[at].machine.shard();
+        let shard = self.groups[at].machine().shard();
         let fits = self.headroom(queue).is_none_or(|room| {
             messages.len() as u64 <= room.messages
                 || shard.is_some_and(|shard| shard.would_store(queue, messages) <= room.messages)
@@ -54,24 +54,18 @@ impl<T: Token> Driver<T> {
         if fits { Ok(at) } else { Err(Refusal::HeapFull) }
     }
 
-    /// Messages of a queue that receives on their way will take.
-    fn claimed(&self, queue: QueueId) -> u64 {
-        let claims = self.shared.claims.range((queue, GroupId(0))..=(queue, GroupId(u16::MAX)));
-        claims.map(|(_, claimed)| claimed.messages).sum()
-    }
-
     /// Messages of a shard that no receive is about to take. The first receive is worth a try in any case: it may end what is due.
     pub(super) fn unclaimed(&self, queue: QueueId, at: usize) -> u64 {
         let group = &self.groups[at];
-        let claimed = self.shared.claims.get(&(queue, group.id)).copied().unwrap_or_default();
-        let available = group.machine.shard().map_or(0, |shard| shard.available(queue, claimed.receives));
+        let claimed = self.shared.receives.claims(queue, group.id()).unwrap_or_default();
+        let available = group.machine().shard().map_or(0, |shard| shard.available(queue, claimed.receives));
         available.saturating_sub(claimed.messages).max(u64::from(claimed.receives == 0))
     }
 
     /// How urgent the first message of a shard is that no receive is about to take. None: no receive is on its way.
     pub(super) fn unclaimed_rank(&self, queue: QueueId, at: usize) -> Option<u8> {
         let group = &self.groups[at];
-        group.machine.shard()?.rank_after(queue, self.shared.claims.get(&(queue, group.id))?.messages)
+        group.machine().shard()?.rank_after(queue, self.shared.receives.claims(queue, group.id())?.messages)
     }
 
     /// For a receive of up to `wanted` messages from a shard: how many it may ask for, and how many it is likely to take.
@@ -81,8 +75,8 @@ impl<T: Token> Driver<T> {
         let max = leases.clamp(1, wanted.into());
         // A FIFO group that is locked now may be free when the receive is done.
         let is_fifo = room.is_some_and(|room| room.is_fifo);
-        let counts = group.machine.shard().filter(|_| is_fifo).and_then(|shard| shard.counts(queue));
-        let claimed = self.shared.claims.get(&(queue, group.id)).map_or(0, |claimed| claimed.messages);
+        let counts = group.machine().shard().filter(|_| is_fifo).and_then(|shard| shard.counts(queue));
+        let claimed = self.shared.receives.claims(queue, group.id()).map_or(0, |claimed| claimed.messages);
         let left =
             counts.map_or_else(|| self.unclaimed(queue, at), |counts| counts.active.saturating_sub(claimed));
         let claim = left.clamp(1, max);
@@ -92,7 +86,7 @@ impl<T: Token> Driver<T> {
 
     /// How many messages the next receive may ask for.
     fn leases_left(&self, queue: QueueId, room: Option<&Headroom>) -> u64 {
-        room.map_or(u64::MAX, |room| room.leases.saturating_sub(self.claimed(queue)))
+        room.map_or(u64::MAX, |room| room.leases.saturating_sub(self.shared.receives.claimed(queue)))
     }
 
     /// Whether the next receive may ask for any.
@@ -102,7 +96,7 @@ impl<T: Token> Driver<T> {
 
     /// Whether a standard queue holds messages back because as many are out as may be.
     pub(super) fn is_at_flight_limit(&self, queue: QueueId) -> bool {
-        let claimed = self.claimed(queue);
+        let claimed = self.shared.receives.claimed(queue);
         let available = self.shard_machines().map(|shard| shard.available(queue, 0)).sum::<u64>();
         let is_reached = |room: Headroom| !room.is_fifo && room.leases <= claimed && available > claimed;
         self.headroom(queue).is_some_and(is_reached)

@@ -14,7 +14,10 @@ impl<T: Token> Driver<T> {
     pub(super) fn follow_new_volumes(&self, command: &mut CatalogueCommand) {
         let CatalogueCommand::SetMembers { members } = command else { return };
         for seat in self.catalogue().map(Catalogue::seats).unwrap_or_default() {
-            let Some((former, _)) = seat.former.filter(|_| !self.shared.is_away(seat.node())) else {
+            let Some((former, _)) = seat
+                .former
+                .filter(|_| !self.shared.health.pulses().is_away(seat.node(), self.shared.now_ms()))
+            else {
                 continue;
             };
             let old = (seat.member.slot, &seat.member.address, former);
@@ -33,12 +36,12 @@ impl<T: Token> Driver<T> {
             _ => false,
         };
         let kept = Vec::from_iter(seats.iter().filter(|seat| !is_displaced(seat)).map(Seat::node));
-        let here =
-            self.shared.pulses.hearing(self.shared.world.monotonic_ms).chain([self.shared.config.node]);
+        let (pulses, now_ms) = (self.shared.health.pulses(), self.shared.now_ms());
+        let here = pulses.hearing(now_ms).chain([self.shared.config.node]);
         let in_reach = Vec::from_iter(here.filter(|node| kept.contains(node)));
         kept.len() == seats.len()
             || !self.moves_and_removes(command, seats)
-                && self.groups.iter().all(|group| group.could_be_led_by(&in_reach, &self.shared))
+                && self.groups.iter().all(|group| group.raft().could_be_led_by(&in_reach, pulses, now_ms))
     }
 
     /// Who gets a wrong address is level until then. So it could get the votes of those who leave, and nobody would reach it.
@@ -46,8 +49,9 @@ impl<T: Token> Driver<T> {
         let CatalogueCommand::SetMembers { members } = command else { return false };
         let new = |seat: &Seat| members.iter().find(|new| new.slot == seat.member.slot);
         // Also where an earlier order removes it, and is not complete.
-        let is_in_group =
-            |seat: &Seat| self.groups.iter().any(|group| group.nodes().any(|node| node == seat.node()));
+        let is_in_group = |seat: &Seat| {
+            self.groups.iter().any(|group| group.raft().nodes().any(|node| node == seat.node()))
+        };
         let moves = |seat: &Seat| {
             (seat.is_wanted || is_in_group(seat))
                 && new(seat).is_some_and(|new| new.volume == seat.member.volume && self.displaces(new, seat))
@@ -61,7 +65,7 @@ impl<T: Token> Driver<T> {
             return !old.address.is_empty() && old.address == new.address;
         }
         // Who has the only vote takes the next order wherever the others look for it.
-        let decides_alone = || self.groups.iter().all(|group| group.has_majority([seat.node()]));
+        let decides_alone = || self.groups.iter().all(|group| group.raft().is_quorum([seat.node()]));
         old.volume != new.volume || old.address != new.address && !decides_alone()
     }
 }

@@ -15,18 +15,9 @@ const SLOW_DISK_TIMED_MS: u64 = 5_000;
 impl<T: Token> Driver<T> {
     /// Tells the other members how this node is, when it is time.
     pub(super) fn send_pulses(&mut self) {
-        let disk = (self.shared.disk(), self.shared.fitness.hangs());
-        if self.shared.pulses.take_turn(disk, self.shared.world.monotonic_ms) {
-            let others = self.groups[0].others();
-            self.shared.pulses.keep(&others);
-            let lags = self.lags();
-            match (std::mem::replace(&mut self.shared.pulses.lags, lags), lags) {
-                (false, true) => {
-                    tracing::warn!("is far behind a leader, is not heard by one, or gets no bodies")
-                }
-                (true, false) => tracing::info!("keeps up again"),
-                _ => {}
-            }
+        if self.shared.health.take_pulse_turn(self.shared.world) {
+            let (others, now_ms) = (self.groups[0].raft().others(), self.shared.now_ms());
+            self.shared.health.review(&others, |pulses| Self::lags(&self.groups, pulses, now_ms));
             self.send_pulse(self.pulse(), &others);
             self.time_slow_disk();
         }
@@ -36,10 +27,10 @@ impl<T: Token> Driver<T> {
     /// show that it is fast again.
     fn time_slow_disk(&mut self) {
         let shared = &mut self.shared;
-        let is_idle = !shared.is_writing() && self.left_ms + SLOW_DISK_TIMED_MS <= shared.world.monotonic_ms;
-        if is_idle && !shared.is_alone && shared.fitness.sync_ms() > SLOW_SYNC_MS {
-            shared.writes.push(shards_row(shared.shards));
-            shared.must_sync = true;
+        let is_idle =
+            !shared.batch.is_writing() && shared.batch.age_ms(shared.now_ms()) >= SLOW_DISK_TIMED_MS;
+        if is_idle && !shared.topology.is_alone() && shared.health.fitness().sync_ms() > SLOW_SYNC_MS {
+            shared.batch.push_synced(shards_row(shared.topology.shards()));
         }
     }
 
@@ -54,29 +45,28 @@ impl<T: Token> Driver<T> {
     }
 
     fn pulse(&self) -> Pulse {
-        let (pulses, now_ms) = (&self.shared.pulses, self.shared.world.monotonic_ms);
+        let (pulses, now_ms) = (self.shared.health.pulses(), self.shared.now_ms());
         Pulse {
             engine: *self.shared.config.engines.end(),
             upgraded_ms: self.shared.upgrade.elapsed_ms(self.ruling_engine()),
             wall_ms: self.shared.world.wall_ms,
-            disk: self.shared.disk(),
-            sync_ms: self.shared.fitness.sync_ms(),
-            stall_ms: self.shared.fitness.stall_ms(),
-            is_clock_off: self.shared.fitness.is_clock_off(),
+            disk: self.shared.health.disk(self.shared.world),
+            sync_ms: self.shared.health.fitness().sync_ms(),
+            stall_ms: self.shared.health.fitness().stall_ms(),
+            is_clock_off: self.shared.health.fitness().is_clock_off(),
             hears: pulses.present(now_ms, |_| true).collect(),
-            // Who hears nobody does not know how far behind it is, and is no better place for clients.
-            lags: pulses.lags || pulses.present(now_ms, |_| true).next().is_none(),
-            may_end: self.shared.is_stopping || self.shared.damage.is_some(),
-            is_damaged: self.groups.iter().any(Group::is_damaged),
+            lags: self.shared.health.reports_lag(now_ms),
+            may_end: self.shared.is_stopping || self.shared.health.awaits_verdict(),
+            is_damaged: self.groups.iter().any(Group::is_corrupt),
         }
     }
 
     /// Takes what a message says to the whole node, before its group gets it.
     pub(super) fn hear(&mut self, from: NodeId, body: &PeerBody) {
-        let now_ms = self.shared.world.monotonic_ms;
+        let now_ms = self.shared.now_ms();
         match body {
-            PeerBody::Pulse(pulse) if self.groups[0].has_member(from) => {
-                self.shared.pulses.hear(from, *pulse, now_ms);
+            PeerBody::Pulse(pulse) if self.groups[0].raft().has_member(from) => {
+                self.shared.health.hear(from, *pulse, now_ms);
                 self.shared.upgrade.hear(from, pulse.engine, pulse.upgraded_ms, now_ms);
             }
             // It may have started a moment ago, and must know the time before it leads.

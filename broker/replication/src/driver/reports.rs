@@ -1,5 +1,8 @@
 //! Reports on the logs, out and in. After a start, a node exchanges nothing else with another one until that has reported: whether
 //! its data is of the same lineage, and how far this node had come.
+//!
+//! So an older copy of a volume learns that it has lost entries before it votes. Members then report every second, and none helps to
+//! elect a node that lacks what a present voter has reported.
 
 use std::collections::BTreeSet;
 
@@ -15,6 +18,7 @@ use super::Driver;
 use super::lineage::History;
 use crate::group::Group;
 use crate::integrity::tails::{Report, Tail, Tails};
+use crate::log::id::LogId;
 use crate::log::keys;
 use crate::{Fatal, GroupId, NodeId, PeerBody, PeerMessage, Token};
 
@@ -34,11 +38,11 @@ pub(super) fn read_tails(store: &dyn Store) -> Result<Tails, StoreError> {
 impl<T: Token> Driver<T> {
     /// Reports to all members when it is time, and at every tick to those that were not heard yet.
     pub(super) fn send_reports(&mut self) {
-        let mut others = self.groups[0].others();
-        if self.tails.take_turn(self.shared.world.monotonic_ms) {
+        let mut others = self.groups[0].raft().others();
+        if self.tails.take_turn(self.shared.now_ms()) {
             self.tails.keep(&others);
             if let Some(row) = self.tails.take_row() {
-                self.shared.put(Tree::Meta, keys::TAILS.into(), row);
+                self.shared.batch.put(Tree::Meta, keys::TAILS.into(), row);
             }
         } else {
             others.retain(|node| !self.tails.heard.contains(node));
@@ -59,15 +63,20 @@ impl<T: Token> Driver<T> {
 
     fn send_report(&mut self, to: NodeId) {
         // Nobody can replace the data of an only voter, and a repair may shorten it.
-        let echo =
-            |(group, tail): (&Group<T>, &Tail)| if group.has_several_voters() { *tail } else { (0, 0) };
+        let echo = |(group, tail): (&Group<T>, &Tail)| {
+            if group.raft().has_several_voters() { *tail } else { (0, 0) }
+        };
         let report = Report {
             lineage: self.lineage(),
-            members_changed_ms: self.groups[0].machine.catalogue().map_or(0, Catalogue::members_changed_ms),
+            members_changed_ms: self.groups[0].machine().catalogue().map_or(0, Catalogue::members_changed_ms),
             sole_voter: self.sole_voter(),
-            own: self.groups.iter().map(Group::tail).collect(),
+            own: self
+                .groups
+                .iter()
+                .map(|group| group.raft().durably_applied().unwrap_or_default().into())
+                .collect(),
             yours: self.groups.iter().zip(self.tails.of(to)).map(echo).collect(),
-            floors: self.groups.iter().map(Group::floor).collect(),
+            floors: self.groups.iter().map(|group| group.raft().floor()).collect(),
             asks: !self.tails.heard.contains(&to),
             accepts_loss: self.shared.config.accepts_loss,
         };
@@ -95,18 +104,19 @@ impl<T: Token> Driver<T> {
 
     /// Whether a message of Raft cannot help to elect a node that lacks committed entries. Refusals pass, for they spread terms.
     fn admits_raft(&self, group: &Group<T>, raft: &Message) -> bool {
-        let has_waited = self.started_ms + MAJORITY_WITHIN_MS <= self.shared.world.monotonic_ms;
+        let has_waited = self.started_ms + MAJORITY_WITHIN_MS <= self.shared.now_ms();
         let is_trusted = !self.shared.config.accepts_loss;
         match raft.get_msg_type() {
             MsgRequestPreVote | MsgRequestVote => {
                 let heard = self.tails.heard.iter().copied().chain([self.shared.config.node]);
-                let (last, last_term) = group.last();
-                let is_refused = (raft.log_term, raft.index) < (last_term, last);
-                (has_waited || is_trusted && group.has_majority(heard))
-                    && (is_refused || !self.has_voter_ahead(group, (raft.index, raft.log_term)))
+                let candidate = LogId { index: raft.index, term: raft.log_term };
+                let is_refused = candidate.is_behind(group.raft().last());
+                (has_waited || is_trusted && group.raft().is_quorum(heard))
+                    && (is_refused || !self.has_voter_ahead(group, candidate))
             }
             MsgRequestPreVoteResponse | MsgRequestVoteResponse => {
-                (has_waited || is_trusted) && (raft.reject || !self.has_voter_ahead(group, group.last()))
+                (has_waited || is_trusted)
+                    && (raft.reject || !self.has_voter_ahead(group, group.raft().last()))
             }
             _ => true,
         }
@@ -114,13 +124,13 @@ impl<T: Token> Driver<T> {
 
     /// Whether a voter is there that has committed more than a candidate has. Raft counts on a majority to refuse such a candidate, but
     /// a repaired node, or an older copy of one, lacks the entries by which it would.
-    fn has_voter_ahead(&self, group: &Group<T>, (last, last_term): Tail) -> bool {
-        let tail = |node| self.tails.of(node).get(usize::from(group.id.0)).copied().unwrap_or_default();
-        let present = self.shared.pulses.present(self.shared.world.monotonic_ms, |_| true);
+    fn has_voter_ahead(&self, group: &Group<T>, candidate: LogId) -> bool {
+        let tail = |node| self.tails.of(node).get(usize::from(group.id().0)).copied().unwrap_or_default();
+        let present = self.shared.health.pulses().present(self.shared.now_ms(), |_| true);
         present
-            .filter(|node| group.has_vote(*node))
+            .filter(|node| group.raft().has_vote(*node))
             .map(tail)
-            .any(|(index, term)| (last_term, last) < (term, index))
+            .any(|tail| candidate.is_behind(tail.into()))
     }
 
     fn take_report(&mut self, from: NodeId, report: &Report) -> Result<(), Fatal> {
@@ -130,29 +140,25 @@ impl<T: Token> Driver<T> {
             apart @ (History::Undecided | History::Foreign) => {
                 self.tails.heard.remove(&from);
                 if apart == History::Foreign {
-                    self.tails.complain(from, self.shared.world.monotonic_ms);
+                    self.tails.complain(from, self.shared.now_ms());
                 }
                 return Ok(());
             }
         }
         if !self.shared.config.accepts_loss && !faults::is_active(Fault::TailIgnored) {
             for (group, &(committed, term)) in (0_u16..).zip(&report.yours) {
-                let (last, last_term) = self.groups.get(usize::from(group)).map_or((0, 0), Group::last);
-                if last < committed || last_term < term {
-                    return Err(Fatal::LostTail { group, committed, last });
+                let last =
+                    self.groups.get(usize::from(group)).map(|group| group.raft().last()).unwrap_or_default();
+                if last.index < committed || last.term < term {
+                    return Err(Fatal::LostTail { group, committed, last: last.index });
                 }
             }
         }
         let is_new = self.tails.heard.insert(from);
-        if self.groups[0].has_member(from) && self.groups[0].has_several_voters() {
+        if self.groups[0].raft().has_member(from) && self.groups[0].raft().has_several_voters() {
             self.tails.note(from, report);
         }
-        self.groups.iter_mut().zip(&report.floors).for_each(|(group, floor)| group.hear_floor(from, *floor));
-        let now_ms = self.shared.world.monotonic_ms;
-        self.groups
-            .iter_mut()
-            .zip(&report.own)
-            .for_each(|(group, (index, _))| group.hear_applied(from, *index, now_ms));
+        self.groups.iter_mut().for_each(|group| group.hear_report(from, report, self.shared.now_ms()));
         if report.asks {
             self.send_report(from);
         }

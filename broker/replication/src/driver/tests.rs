@@ -3,7 +3,7 @@
 mod cluster;
 mod limits;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Mutex, PoisonError};
@@ -12,7 +12,7 @@ use bytes::Bytes;
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Owner, PutMode, Realm};
 use cmq_engine::command::{NewMessage, StaleHandle};
-use cmq_storage::{ScanLimit, StoreError, Write};
+use cmq_storage::{Batch, ScanLimit, StoreError, Tree, Write};
 use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::*;
@@ -20,6 +20,7 @@ use crate::backup::NotNow;
 use crate::backup::format::{Beginning, Block, BlockReader, BlockWriter};
 use crate::backup::restore::{Successor, restore};
 use crate::bodies::BodyCache;
+use crate::log::keys;
 use crate::{PeerBody, PeerMessage, Receive, Received, Reply, Request};
 
 type Rows = BTreeMap<(Tree, Bytes), Bytes>;
@@ -255,7 +256,7 @@ fn purged_queues_are_freed_as_fast_as_they_come() {
     names.iter().for_each(|name| _ = bench.create(name));
     let purge = |name: &String| CatalogueCommand::Purge { name: name.as_str().into(), wait_ms: 0 };
     bench.settle(names.iter().map(|name| Input::Request(0, Request::Catalogue(purge(name)))).collect());
-    assert!(!bench.driver.groups[1].machine.shard().unwrap().has_remains());
+    assert!(!bench.driver.groups[1].machine().shard().unwrap().has_remains());
 }
 
 #[test]
@@ -295,7 +296,7 @@ fn a_long_poll_that_is_repeated_goes_to_the_shard_of_the_first() {
     let replies = bench.settle(vec![send(1), send(2)]);
     let [_, _, Reply::Received(first), Reply::Received(second)] = &replies[..] else { panic!("{replies:?}") };
     assert_eq!((first[0].shard, first[0].delivery.id), (second[0].shard, second[0].delivery.id));
-    assert!(bench.driver.shared.attempts.is_empty());
+    assert!(bench.driver.shared.receives.is_all_released());
 }
 
 #[test]
@@ -356,7 +357,7 @@ impl Bench {
     }
 
     fn engines(&self) -> Vec<u32> {
-        self.driver.groups.iter().map(|group| group.machine.engine().number).collect()
+        self.driver.groups.iter().map(|group| group.machine().engine().number).collect()
     }
 }
 
@@ -500,7 +501,7 @@ fn a_backup_of_a_newer_program_names_the_one_to_use() {
         Beginning { written_by: "9.9.9".into(), made_ms: 1, cluster_id: 1, shards: 1, clock_ms: None };
     let blocks = [
         Block::Beginning(beginning),
-        Block::Group { id: GroupId(1), applied: copy.applied },
+        Block::Group { id: GroupId(1), applied: copy.applied.into() },
         Block::Rows(rows.collect()),
     ];
     let mut writer = BlockWriter::default();

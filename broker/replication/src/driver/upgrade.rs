@@ -13,17 +13,17 @@ const IDLE_TURN_MS: u64 = 1_000;
 impl<T: Token> Driver<T> {
     /// The engine version that rules the catalogue; and what the newest one that this node knows waits for, if that is newer.
     pub fn engine(&self) -> (u32, Option<EngineWait>) {
-        let wait = |version| self.shared.upgrade.wait(version, self.shared.world.monotonic_ms);
+        let wait = |version| self.shared.upgrade.wait(version, self.shared.now_ms());
         (self.ruling_engine(), self.pending_engine().map(wait))
     }
 
     /// Whether the catalogue and all shards on this node have reached an engine version.
     pub fn has_reached_engine(&self, version: u32) -> bool {
-        self.groups.iter().all(|group| group.machine.engine().number >= version)
+        self.groups.iter().all(|group| group.machine().engine().number >= version)
     }
 
     pub(super) fn ruling_engine(&self) -> u32 {
-        self.groups[0].machine.engine().number
+        self.groups[0].machine().engine().number
     }
 
     fn pending_engine(&self) -> Option<u32> {
@@ -33,11 +33,12 @@ impl<T: Token> Driver<T> {
     pub(super) fn advance_upgrade(&mut self) {
         let ruling = self.ruling_engine();
         let shared = &mut self.shared;
-        let members = self.groups[0].nodes().chain(shared.placement.wanted().iter().copied());
+        let members =
+            self.groups[0].raft().nodes().chain(shared.topology.placement().wanted().iter().copied());
         let others = members.filter(|member| *member != shared.config.node).collect();
-        shared.upgrade.advance(&others, shared.world.monotonic_ms);
+        shared.upgrade.advance(&others, shared.now_ms());
         if let Some(row) = shared.upgrade.row_to_keep(ruling) {
-            shared.put(Tree::Meta, keys::UPGRADE.into(), row);
+            shared.batch.put(Tree::Meta, keys::UPGRADE.into(), row);
         }
     }
 

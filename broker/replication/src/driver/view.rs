@@ -5,12 +5,13 @@ use cmq_engine::catalogue::{Catalogue, Seat};
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::shard::{Counts, RedriveProgress, Shard};
 
-use super::{Driver, GroupState};
+use super::{Driver, GroupState, KeptClock};
 use crate::figures::{DriverFigures, Replica, SURVEY_QUEUES, Standing, SurveyCursor, SurveyPage};
 use crate::group::Group;
 use crate::leadership::fitness::DISK_HANGS_MS;
-use crate::leadership::pulse::Pulse;
+use crate::leadership::pulse::Pulses;
 use crate::membership::roles::Role;
+use crate::shared::Shared;
 use crate::{GroupId, NodeId, Token};
 
 impl<T: Token> Driver<T> {
@@ -19,18 +20,17 @@ impl<T: Token> Driver<T> {
     pub fn is_ready(&self) -> bool {
         let shared = &self.shared;
         // Nobody founds a catalogue that is not the expected one: the start is refused when it has recovered.
-        let is_founded = |known: &Catalogue| known.is_founded() || !shared.is_meant_for(known);
-        let has_begun =
-            self.catalogue().is_some_and(|known| is_founded(known) && shared.shards_due(known).is_none());
-        has_begun && self.groups.iter().all(Group::is_in_touch) && !shared.is_left_behind()
+        let is_founded = |known: &Catalogue| known.is_founded() || !shared.config.is_meant_for(known);
+        let has_begun = self.catalogue().is_some_and(|known| {
+            is_founded(known) && shared.topology.shards_due(known, &shared.config).is_none()
+        });
+        has_begun && self.groups.iter().all(Group::is_in_touch) && !shared.health.is_left_behind(shared.world)
     }
 
     /// Whether this node cannot answer in time, while others could. If all lag or stall, each of them is still better than none.
     pub fn is_held_up(&self) -> bool {
-        let (pulses, now_ms) = (&self.shared.pulses, self.shared.world.monotonic_ms);
-        let is_better =
-            |other: &Pulse| !other.lags && (self.lags() || self.shared.fitness.hangs_longer_than(other));
-        self.shared.is_left_behind() || pulses.present(now_ms, is_better).next().is_some()
+        let (health, world) = (&self.shared.health, self.shared.world);
+        health.is_held_up(|| Self::lags(&self.groups, health.pulses(), world.monotonic_ms), world)
     }
 
     /// Whether clients had better go to another node. A shard without a leader is no reason: it has none for any node.
@@ -39,79 +39,82 @@ impl<T: Token> Driver<T> {
     }
 
     /// Whether this node is far behind a leader, is not heard by one, or gets no bodies.
-    pub(super) fn lags(&self) -> bool {
-        let is_unheard =
-            |(leader, _)| self.shared.pulses.is_unheard_by(leader, self.shared.world.monotonic_ms);
-        self.groups.iter().any(|group| group.lags() || group.leader_elsewhere().is_some_and(is_unheard))
+    pub(super) fn lags(groups: &[Group<T>], pulses: &Pulses, now_ms: u64) -> bool {
+        let is_unheard = |leader| pulses.is_unheard_by(leader, now_ms);
+        groups.iter().any(|group| group.lags() || group.raft().leader_elsewhere().is_some_and(is_unheard))
     }
 
     pub(super) fn disk_hangs(&self) -> bool {
-        let is_late = self.left_ms + DISK_HANGS_MS <= self.shared.world.monotonic_ms;
-        self.shared.is_writing()
+        let is_late = self.shared.batch.age_ms(self.shared.now_ms()) >= DISK_HANGS_MS;
+        self.shared.batch.is_writing()
             && is_late
-            && !self.shared.is_alone
+            && !self.shared.topology.is_alone()
             && !faults::is_active(Fault::HungLeaderStays)
     }
 
     /// Whether everything is done that was due at `now_ms` of a clock that is turned, and the clock is on disk.
     pub fn is_level_with(&self, now_ms: u64) -> bool {
-        let is_kept = |(kept_ms, batch)| kept_ms >= now_ms && batch <= self.shared.persisted_batch;
+        let is_kept = |kept: KeptClock| kept.shown_ms >= now_ms && self.shared.batch.is_durable(kept.batch);
         let is_due = |shard: &Shard| shard.next_due_ms().is_some_and(|due_ms| due_ms <= now_ms);
         self.clock_kept.is_some_and(is_kept) && !self.shard_machines().any(is_due)
     }
 
     /// Whether all requests are answered and everything is on disk.
     pub fn is_quiet(&self) -> bool {
-        let is_settled = |group: &Group<T>| group.is_settled() && group.is_written();
-        self.has_answered() && self.shared.writes.is_empty() && self.groups.iter().all(is_settled)
+        let is_settled = |group: &Group<T>| group.is_idle() && group.is_written();
+        self.has_answered() && self.shared.batch.is_empty() && self.groups.iter().all(is_settled)
     }
 
     /// Whether the process may end after it was told to stop: its clients are answered, and what it leads somebody else does,
     /// if there is anybody. A broker that is alone has written a last checkpoint besides.
     pub fn may_end(&self) -> bool {
-        if self.shared.is_alone {
+        if self.shared.topology.is_alone() {
             return self.is_quiet();
         }
-        let has_left = |group: &Group<T>| group.is_settled() && (!group.leads() || group.has_only_vote());
+        let has_left =
+            |group: &Group<T>| group.is_idle() && (!group.raft().leads() || group.raft().has_only_vote());
         self.has_answered() && self.groups.iter().all(has_left)
     }
 
     fn has_answered(&self) -> bool {
-        let shared = &self.shared;
-        !self.shared.is_writing()
-            && shared.waiting_changes.is_empty()
-            && shared.calls.is_empty()
-            && shared.returned.is_empty()
-            && shared.reads.is_empty()
-            && shared.refreshes.is_empty()
+        let Shared { batch, forwarder, barrier, .. } = &self.shared;
+        !batch.is_writing() && forwarder.is_idle() && !barrier.awaits_round() && !barrier.awaits_revision()
     }
 
     /// The nodes that are wanted, and those that have not left yet; and whether nothing is on its way any more. All as far as this node
     /// has heard.
     pub fn membership(&self) -> (Vec<Standing>, bool) {
         let (placement, seats) =
-            (&self.shared.placement, self.catalogue().map(Catalogue::seats).unwrap_or_default());
+            (self.shared.topology.placement(), self.catalogue().map(Catalogue::seats).unwrap_or_default());
         let standing = |seat: &Seat| {
             let node = seat.node();
             let count = |is_so: &dyn Fn(&Group<T>) -> bool| {
                 self.groups.iter().filter(|group| is_so(group)).count() as u16
             };
             // Who is told that a leaving node has no votes deletes its volume. So it must not get one afterwards.
-            let leaves = !seat.is_wanted && self.groups[0].has_member(node);
-            let votes =
-                count(&|group| group.needs_vote_of(node) || leaves && group.lacks_last_order(&self.shared));
-            let follows = count(&|group| group.members().learners.contains(&node));
-            let holds = count(&|group| {
-                group.id != GroupId::CATALOGUE && group.has_member(node) && group.role(node) == Role::Holder
+            let leaves = !seat.is_wanted && self.groups[0].raft().has_member(node);
+            let votes = count(&|group| {
+                group.needs_vote_of(node)
+                    || leaves && self.shared.topology.has_newer_members_than(group.machine())
             });
-            let fills = count(&|group| match group.role(node) {
+            let follows = count(&|group| group.raft().members().learners.contains(&node));
+            let holds = count(&|group| {
+                group.id() != GroupId::CATALOGUE
+                    && group.raft().has_member(node)
+                    && group.raft().role(node) == Role::Holder
+            });
+            let fills = count(&|group| match group.raft().role(node) {
                 Role::Holder => false,
-                Role::Filling => group.has_member(node),
-                Role::Witness => placement.holders(group.id).contains(&node),
+                Role::Filling => group.raft().has_member(node),
+                Role::Witness => placement.holders(group.id()).contains(&node),
             });
             let is_reachable = node == self.shared.config.node
-                || self.shared.pulses.is_present(node, self.shared.world.monotonic_ms);
-            let leads = self.groups.iter().filter(|group| group.leader() == Some(node)).map(|group| group.id);
+                || self.shared.health.pulses().is_present(node, self.shared.now_ms());
+            let leads = self
+                .groups
+                .iter()
+                .filter(|group| group.raft().leader() == Some(node))
+                .map(|group| group.id());
             (seat.is_wanted || votes + follows > 0).then(|| Standing {
                 seat: seat.clone(),
                 votes,
@@ -131,13 +134,15 @@ impl<T: Token> Driver<T> {
     pub fn has_lost_voter(&self) -> bool {
         let seats = self.catalogue().map(Catalogue::seats).unwrap_or_default();
         let is_lost = |node: &NodeId| !seats.is_empty() && seats.iter().all(|seat| seat.node() != *node);
-        self.groups.iter().any(|group| group.nodes().filter(is_lost).any(|node| group.has_vote(node)))
+        self.groups
+            .iter()
+            .any(|group| group.raft().nodes().filter(is_lost).any(|node| group.raft().has_vote(node)))
     }
 
     /// Whether this node leads a group, and the group has the members that the catalogue names, each in its role.
     pub fn has_settled(&self, group: GroupId) -> bool {
         let group = self.groups.get(usize::from(group.0));
-        group.is_some_and(|group| group.is_serving() && group.has_settled(&self.shared.placement))
+        group.is_some_and(|group| group.is_serving() && group.has_settled(self.shared.topology.placement()))
     }
 
     /// Whether a group, as its leader here knows it, has the vote of a node, or needs it until its members have changed.
@@ -147,7 +152,7 @@ impl<T: Token> Driver<T> {
     }
 
     pub(super) fn shard_machines(&self) -> impl Iterator<Item = &Shard> + Clone {
-        self.groups.iter().filter_map(|group| group.machine.shard())
+        self.groups.iter().filter_map(|group| group.machine().shard())
     }
 
     /// How many messages of a queue are in which state, as far as this node has heard.
@@ -167,13 +172,13 @@ impl<T: Token> Driver<T> {
     pub fn is_drained(&self, queue: QueueId) -> bool {
         let closing = self.catalogue().and_then(|catalogue| catalogue.closing_revision(queue));
         closing.is_some_and(|revision| {
-            self.groups[1..].iter().all(|group| self.has_drained(group.id, queue, revision))
+            self.groups[1..].iter().all(|group| self.has_drained(group.id(), queue, revision))
         })
     }
 
     /// Whether a shard has the catalogue's `revision` and holds no message of the queue.
     pub fn has_drained(&self, shard: GroupId, queue: QueueId, revision: u64) -> bool {
-        let shard = self.groups.get(usize::from(shard.0)).and_then(|group| group.machine.shard());
+        let shard = self.groups.get(usize::from(shard.0)).and_then(|group| group.machine().shard());
         shard.is_some_and(|shard| {
             let counts = shard.counts(queue).unwrap_or_default();
             let is_level = shard.revision() >= revision || faults::is_active(Fault::ClosingUnfenced);
@@ -189,12 +194,12 @@ impl<T: Token> Driver<T> {
     /// One look at the driver and its groups.
     pub fn figures(&self) -> DriverFigures {
         let mut figures = DriverFigures {
-            groups: self.groups.iter().map(|group| group.figures(&self.shared.placement)).collect(),
-            waiters: self.shared.waiters.len(),
+            groups: self.groups.iter().map(|group| group.figures(self.shared.topology.placement())).collect(),
+            waiters: self.shared.receives.waiters().len(),
             body_bytes: self.shared.bodies.bytes(),
             ..DriverFigures::default()
         };
-        for shard in self.groups.iter().filter_map(|group| group.machine.shard()) {
+        for shard in self.groups.iter().filter_map(|group| group.machine().shard()) {
             figures.totals += shard.all_totals();
         }
         self.shared.counters.fill(&mut figures);
@@ -204,7 +209,7 @@ impl<T: Token> Driver<T> {
     /// What up to [`SURVEY_QUEUES`] queues hold and what happened on them. A queue comes once for each shard.
     pub fn survey(&self, from: SurveyCursor) -> SurveyPage {
         let SurveyCursor { group: at, after } = from;
-        let Some(shard) = self.groups.get(at).and_then(|group| group.machine.shard()) else {
+        let Some(shard) = self.groups.get(at).and_then(|group| group.machine().shard()) else {
             return SurveyPage::default();
         };
         let figures = |queue: QueueId| Some((queue, shard.counts(queue)?, shard.totals(queue)?));
@@ -219,12 +224,12 @@ impl<T: Token> Driver<T> {
 
     /// The state machine of the catalogue on this node.
     pub fn catalogue(&self) -> Option<&Catalogue> {
-        self.groups[0].machine.catalogue()
+        self.groups[0].machine().catalogue()
     }
 
     /// Who leads each group, as far as this node knows.
     pub fn leaders(&self) -> Vec<Option<NodeId>> {
-        self.groups.iter().map(Group::leader).collect()
+        self.groups.iter().map(|group| group.raft().leader()).collect()
     }
 
     /// Whether this node leads a group and answers for it.
@@ -235,6 +240,6 @@ impl<T: Token> Driver<T> {
     /// Applied index, state hash and all rows but closed chunks of a group, for comparing replicas.
     pub fn state(&self, group: GroupId) -> Option<GroupState> {
         let group = self.groups.get(usize::from(group.0))?;
-        Some((group.applied().0, group.machine.hash(), group.machine.capture().collect()))
+        Some((group.raft().applied().index, group.machine().hash(), group.machine().capture().collect()))
     }
 }

@@ -7,50 +7,42 @@ use cmq_engine::chunk::Pages;
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::message::BodyRef;
-use cmq_engine::outcome::{Delivery, Effects, Outcome};
+use cmq_engine::outcome::{Effects, Outcome};
 use cmq_engine::row::RowKey;
-use cmq_storage::{StoreError, Tree, Write};
+use cmq_storage::Tree;
 use raft::eraftpb::{self, EntryType};
 
-use super::hashes::HASH_INTERVAL;
-use super::{Group, Proposal};
-use crate::bodies::body::{self, Message};
+use super::Group;
+use crate::bodies::local;
+use crate::integrity::hashes::{HASH_INTERVAL, StateHash};
 use crate::log::entry::{self, Commands};
-use crate::membership::placement::Placement;
+use crate::log::id::LogId;
 use crate::membership::roles::Role;
 use crate::membership::upgrade::check_engine;
 use crate::requests::forwarder::CallId;
 use crate::requests::pending::Caller;
-use crate::requests::waiters::Waiter;
-use crate::shared::{Shared, WaitingChange};
+use crate::requests::proposer::{Decided, Proposal};
+use crate::requests::receives::Settled;
+use crate::shared::Shared;
 use crate::state::machine::Machine;
-use crate::{Fatal, Received, Reply, Token};
+use crate::{Fatal, Reply, Token};
 
 /// A body row that keeps no more of its entry in memory than twice its size.
 fn detached(row: Bytes, entry_bytes: usize) -> Bytes {
     if 2 * row.len() < entry_bytes { Bytes::copy_from_slice(&row) } else { row }
 }
 
-/// Those of this node's clients that wait for commands of another leader's entry.
-fn callers_elsewhere<T>(calls: &[(u32, CallId)], commands: usize, shared: &mut Shared<T>) -> Vec<Caller<T>> {
-    let mut callers = Vec::new();
-    for (position, call) in calls.iter().filter(|(_, call)| call.node == shared.config.node) {
-        if let Some(call) = shared.calls.settle(call.number) {
-            callers.resize_with(commands, || Caller::Own);
-            callers[*position as usize] = call.caller;
-        }
-    }
-    callers
-}
-
 impl<T: Token> Group<T> {
     /// Applies a committed entry and answers who asked for it.
     pub(super) fn apply(&mut self, committed: &eraftpb::Entry, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        assert_eq!(committed.index, self.applied().0 + 1, "entries are applied in order, each once");
-        let own = self.settle_proposals(committed, shared)?;
+        assert_eq!(committed.index, self.raft.applied().index + 1, "entries are applied in order, each once");
+        let own = self.settle_proposals(LogId::of(committed), shared)?;
         if committed.get_entry_type() != EntryType::EntryNormal {
-            self.apply_members(committed, shared)?;
-            self.dirty.add_entry(shared.world.monotonic_ms);
+            if let Some(before) = self.raft.apply_change(committed, &mut shared.random)? {
+                self.membership.changed(before);
+                shared.topology.invalidate();
+            }
+            self.checkpointer.changed(shared.now_ms());
         } else if !committed.data.is_empty() {
             let (stamp_ms, commands, bodies, callers) = match own {
                 // What this node wrote it need not read again.
@@ -59,26 +51,29 @@ impl<T: Token> Group<T> {
                 }
                 None => {
                     let (entry, bodies) = entry::decode(&committed.data, self.id, committed.index)?;
-                    let callers = callers_elsewhere(&entry.calls, entry.commands.len(), shared);
+                    let callers =
+                        shared.forwarder.settle_entry(self.raft.node(), &entry.calls, entry.commands.len());
                     (entry.stamp_ms, entry.commands, bodies, callers)
                 }
             };
             match commands {
                 Commands::Shard(commands) => {
-                    let bodies =
-                        (self.keep_bodies(&commands, committed.index, bodies, shared)?, committed.data.len());
+                    let kept =
+                        local::keep(bodies, &commands, committed.index, &self.raft, &mut shared.batch)?;
+                    let bodies = (kept, committed.data.len());
                     self.apply_shard(&commands, stamp_ms, committed.index, bodies, callers, shared)?;
                 }
                 Commands::Catalogue(commands) => {
                     self.apply_catalogue(&commands, stamp_ms, callers, shared);
                 }
             }
-            self.dirty.add_entry(shared.world.monotonic_ms);
+            self.checkpointer.changed(shared.now_ms());
         }
         check_engine(self.id, self.machine.engine(), &shared.config.engines)?;
-        self.raw.mut_store().set_applied(committed.index, committed.term);
+        self.raft.log_mut().set_applied(LogId::of(committed));
         if committed.index.is_multiple_of(HASH_INTERVAL) {
-            self.note_hash(committed.index, shared)?;
+            self.hashes.record(StateHash { index: committed.index, hash: self.machine.hash() });
+            self.compare_hashes(committed.index, shared)?;
         }
         Ok(())
     }
@@ -87,23 +82,19 @@ impl<T: Token> Group<T> {
     /// another leader overwrote were not done.
     fn settle_proposals(
         &mut self,
-        committed: &eraftpb::Entry,
+        committed: LogId,
         shared: &mut Shared<T>,
     ) -> Result<Option<Proposal<T>>, Fatal> {
         let mut own = None;
-        while let Some(first) =
-            self.proposals.pop_front_if(|first| first.index <= committed.index || first.term < committed.term)
-        {
-            if (first.index, first.term) == (committed.index, committed.term) {
-                self.lead.window.learn(first.uncommitted, shared.world.monotonic_ms - first.proposed_ms);
-                own = Some(first);
-            } else {
-                self.give_back(first, shared)?;
+        while let Some(decided) = self.proposer.take_decided(self.id, committed, shared.now_ms())? {
+            match decided {
+                Decided::Committed(proposal) => own = Some(proposal),
+                Decided::Overwritten(calls) => calls.into_iter().for_each(|call| shared.reroute(call)),
             }
         }
-        if committed.term > self.applied().1 {
-            for call in shared.calls.settle_before(self.id, committed.term) {
-                shared.give_back(call);
+        if committed.term > self.raft.applied().term {
+            for call in shared.forwarder.settle_before(self.id, committed.term) {
+                shared.reroute(call);
             }
         }
         Ok(own)
@@ -121,14 +112,7 @@ impl<T: Token> Group<T> {
         for command in commands {
             let (outcome, event) = catalogue.apply(command, stamp_ms);
             if matches!(command, CatalogueCommand::Found { .. }) {
-                shared.note_handle_key(catalogue);
-            }
-            match &event {
-                Some(CatalogueEvent::Members(_)) => shared.note_members(catalogue),
-                Some(CatalogueEvent::Shards(_)) => shared.placement = Placement::of(catalogue),
-                Some(CatalogueEvent::Removed(queue)) => _ = shared.woken.insert(queue.id),
-                Some(CatalogueEvent::Reloaded(_)) => shared.woken.extend(shared.waiters.queues()),
-                _ => {}
+                shared.announce_handle_key(catalogue);
             }
             let waits_for_shards = match command.unconditional() {
                 // A send to the old queue must not be taken once there may be a new one of its name.
@@ -140,17 +124,15 @@ impl<T: Token> Group<T> {
                 | CatalogueCommand::StopRedrive { .. } => true,
                 _ => false,
             };
-            shared.out.events.extend(event);
+            shared.follow_catalogue(catalogue, event);
             let Some(Caller::Client(token)) = callers.next() else { continue };
             match outcome {
                 Ok(queue) if waits_for_shards && !faults::is_active(Fault::PurgeAnsweredEarly) => {
-                    let (revision, until_ms) = (catalogue.revision(), shared.patience_ms());
-                    shared.waiting_changes.push_back(WaitingChange { revision, token, queue, until_ms });
+                    shared.barrier.await_revision(catalogue.revision(), token, queue, shared.now_ms());
                 }
-                outcome => shared.out.replies.push((token, Reply::Catalogue(outcome))),
+                outcome => shared.reply(token, Reply::Catalogue(outcome)),
             }
         }
-        shared.catalogue_revision = catalogue.revision();
     }
 
     fn apply_shard(
@@ -186,13 +168,10 @@ impl<T: Token> Group<T> {
                 rows.for_each(drop);
             }
             first.position += command.bodies() as u16;
-            if *command == Command::Expire {
-                self.lead.proposed.expire = false;
-                let due_ms = self.machine.shard().and_then(|shard| shard.next_due_ms());
-                if due_ms.is_some_and(|due_ms| due_ms <= stamp_ms) {
-                    // One command does a bounded share; what it left goes on at once.
-                    self.last_expire_ms = 0;
-                }
+            if *command == Command::Expire
+                && let Some(shard) = self.machine.shard()
+            {
+                self.proposer.expired(shard, stamp_ms);
             }
             // Before the effects, which may let go of bodies that this very entry handed out.
             if let Some(caller) = callers.next() {
@@ -227,35 +206,34 @@ impl<T: Token> Group<T> {
             self.pages.load(&keys, prefix, &*shared.store, shared.page_bytes(), pages)?;
         }
         let (outcome, effects) = shard.apply(command, first, pages);
-        // Its client may have lost the connection, and asked again here. That call must not wait behind others, for which there is nothing.
+        // Its client may have lost the connection, and asked again here.
         if let Command::Receive { queue, attempt: Some(attempt), .. } = command
             && matches!(&outcome, Outcome::Received { deliveries, .. } if !deliveries.is_empty())
-            && let Some(repeat) = shared.waiters.pop_attempt(*queue, *attempt)
         {
-            shared.retry(repeat);
+            shared.receives.retry_attempt(*queue, *attempt);
         }
         Ok((outcome, effects))
     }
 
-    /// Writes what comes of a command of the entry `index`, or of housework at that entry.
+    /// Writes what comes of a command of the entry `index`, or of garbage collection at that entry.
     pub(super) fn take_effects(&mut self, effects: Effects, index: u64, shared: &mut Shared<T>) {
-        let (prefix, is_witness) = (self.prefix(), self.role(shared.config.node) == Role::Witness);
+        let (prefix, is_witness) = (self.prefix(), self.raft.role(shared.config.node) == Role::Witness);
         for body in effects.dead_bodies {
             if faults::is_active(Fault::KeptBodies) {
                 continue;
             }
             shared.bodies.remove(self.id, body);
-            self.fill.finish(body, index);
-            if !is_witness && !self.hold.as_mut().is_some_and(|hold| hold.keep(body)) {
-                shared.writes.push(Write::Delete(Tree::Log, prefix.body(body)));
+            self.backfill.finished(body, index);
+            if !is_witness {
+                self.backup.delete_body(prefix, body, &mut shared.batch);
             }
         }
         for (key, row) in effects.closed_chunks {
             let row = Bytes::from(row);
-            self.pages.closed(key, row.clone(), shared.next_batch);
-            shared.put(Tree::State, prefix.row(&RowKey::Chunk(key)), row);
+            self.pages.closed(key, row.clone(), shared.batch.number());
+            shared.batch.put(Tree::State, prefix.row(&RowKey::Chunk(key)), row);
         }
-        shared.woken.extend(effects.woken);
+        effects.woken.into_iter().for_each(|queue| shared.receives.wake(queue));
     }
 
     fn answer(&mut self, caller: Caller<T>, outcome: Outcome, shared: &mut Shared<T>) -> Result<(), Fatal> {
@@ -264,12 +242,10 @@ impl<T: Token> Group<T> {
             Caller::Elsewhere(CallId { node, .. }) => {
                 if let Outcome::Received { deliveries, .. } = outcome
                     && !deliveries.is_empty()
-                    && self.role(node) != Role::Holder
+                    && self.raft.role(node) != Role::Holder
                 {
-                    let bodies = deliveries.iter().map(|delivery| delivery.body);
-                    let rows = self.read_bodies(&deliveries, shared).map_err(Fatal::from);
-                    let sent = rows.and_then(|rows| self.lend(node, bodies.zip(rows).collect(), shared));
-                    sent.or_else(|failure| self.outlast(failure, shared))?;
+                    self.push_bodies(node, &deliveries, shared)
+                        .or_else(|error| self.survive(error, shared))?;
                 }
             }
             Caller::Client(token) => {
@@ -281,114 +257,25 @@ impl<T: Token> Group<T> {
                     Outcome::Refused(refusal) => Reply::Refused(refusal),
                     Outcome::Done | Outcome::Received { .. } => Reply::Busy("unexpected outcome"),
                 };
-                shared.out.replies.push((token, reply));
+                shared.reply(token, reply);
             }
-            Caller::Receive(waiter) => self.answer_receive(waiter, outcome, shared)?,
+            Caller::Receive(mut waiter) => {
+                match shared.receives.settle(&mut waiter, self.id, outcome, shared.now_ms()) {
+                    Settled::Delivered(deliveries) => self.deliver(waiter, deliveries, shared)?,
+                    Settled::Retry => shared.receives.retry(waiter),
+                    Settled::Empty => shared.wait_on(waiter),
+                    Settled::Refused(refusal) => shared.reply(waiter.token, Reply::Refused(refusal)),
+                }
+            }
         }
         Ok(())
     }
 
-    fn answer_receive(
-        &mut self,
-        mut waiter: Waiter<T>,
-        outcome: Outcome,
-        shared: &mut Shared<T>,
-    ) -> Result<(), Fatal> {
-        shared.release_claim(&waiter);
-        let deliveries = match outcome {
-            Outcome::Received { deliveries, is_partial, next_bytes } => {
-                if next_bytes > 0 {
-                    shared.sizes.saw(waiter.queue, next_bytes as usize);
-                }
-                if deliveries.is_empty() {
-                    waiter.needs_bytes = next_bytes;
-                    let has_more = is_partial || next_bytes > 0;
-                    if !has_more && waiter.deadline_ms <= shared.world.monotonic_ms {
-                        waiter.misses.push(self.id);
-                    }
-                    if has_more {
-                        shared.retry(waiter)
-                    } else {
-                        shared.wait_on(waiter)
-                    }
-                    return Ok(());
-                }
-                deliveries
-            }
-            Outcome::Refused(refusal) => {
-                shared.out.replies.push((waiter.token, Reply::Refused(refusal)));
-                return Ok(());
-            }
-            Outcome::Done
-            | Outcome::Sent(_)
-            | Outcome::Deleted(_)
-            | Outcome::VisibilityChanged(_)
-            | Outcome::Handled(_) => Vec::new(),
-        };
-        let bytes: usize = deliveries.iter().map(|delivery| delivery.bytes as usize).sum();
-        shared.sizes.saw(waiter.queue, bytes / deliveries.len().max(1));
-        if !self.is_holder() {
-            return self.borrow(waiter, deliveries, shared);
+    /// Counts a receive that ended empty. It has no entry, so this changes only local statistics.
+    pub(crate) fn count_empty_receive(&mut self, queue: QueueId) {
+        if let Some(shard) = self.machine.shard_mut() {
+            shard.count_empty_receive(queue);
         }
-        match self.read_bodies(&deliveries, shared) {
-            Ok(rows) => self.hand_out(waiter, deliveries, rows, shared),
-            Err(error) => self.borrow_instead(error, waiter, deliveries, shared),
-        }
-    }
-
-    /// The body rows of messages that are being handed out.
-    fn read_bodies(&self, deliveries: &[Delivery], shared: &mut Shared<T>) -> Result<Vec<Bytes>, StoreError> {
-        let (prefix, applied) = (self.prefix(), self.applied().0);
-        let read = |Delivery { id, body, receive_count, .. }: &Delivery| {
-            let row = shared.bodies.take(
-                prefix,
-                *body,
-                (*receive_count == 1).then_some((id.queue.queue, applied)),
-                &*shared.store,
-            )?;
-            if faults::is_active(Fault::BodyDeletedEarly) {
-                shared.writes.push(Write::Delete(Tree::Log, prefix.body(*body)));
-            }
-            // An empty row says that a later entry finishes the message, and a leader that serves has applied all those.
-            row.filter(|row| !row.is_empty() || !self.is_serving()).ok_or_else(|| StoreError::Damaged {
-                place: prefix.body_name(*body),
-                detail: "the row is missing".into(),
-            })
-        };
-        deliveries.iter().map(read).collect()
-    }
-
-    /// Answers a receive with its messages. Those that others have finished by now have empty rows.
-    pub(super) fn hand_out(
-        &mut self,
-        waiter: Waiter<T>,
-        deliveries: Vec<Delivery>,
-        rows: Vec<Bytes>,
-        shared: &mut Shared<T>,
-    ) -> Result<(), Fatal> {
-        if rows.iter().all(Bytes::is_empty) {
-            shared.retry(waiter);
-            return Ok(());
-        }
-        if rows.iter().any(Bytes::is_empty) {
-            // Without the finished ones, the rest might be out of order.
-            shared.out.replies.push((waiter.token, Reply::Unknown));
-            return Ok(());
-        }
-        let mut received = Vec::with_capacity(deliveries.len());
-        for (at, row) in rows.into_iter().enumerate() {
-            let delivery = deliveries[at];
-            match body::read(row, &|| self.prefix().body_name(delivery.body)) {
-                Ok(Message { head, text }) => {
-                    received.push(Received { shard: self.id, delivery, head, body: text })
-                }
-                Err(error) => return self.borrow_instead(error, waiter, deliveries, shared),
-            }
-        }
-        shared.woken.insert(waiter.queue);
-        // A turn that reads many bodies takes milliseconds. Meanwhile other cores can write the first answers.
-        shared.out.replies.extend(waiter.token.answer_early(Reply::Received(received)));
-        Ok(())
     }
 }
 

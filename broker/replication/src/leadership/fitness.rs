@@ -27,31 +27,47 @@ const FASTER: u64 = 2;
 /// Milliseconds for which a clock must seem wrong: a pulse that was held up looks the same.
 const CLOCK_OFF_FOR_MS: u64 = 5_000;
 
+/// A slow sync.
+#[derive(Clone, Copy, Debug)]
+struct Stall {
+    ended_ms: u64,
+    took_ms: u64,
+}
+
+/// When the clock began to differ from the others, and when that was last seen.
+#[derive(Clone, Copy, Debug)]
+struct Skew {
+    since_ms: u64,
+    seen_ms: u64,
+}
+
 /// What this node has seen of its disk and its clock.
 #[derive(Debug, Default)]
 pub(crate) struct Fitness {
     /// How long the newest syncs took.
     syncs_ms: [u64; SYNCS],
-    /// When the stalls of the last [`STALLS_KEPT_MS`] ended, and how long they took.
-    stalls: VecDeque<(u64, u64)>,
+    /// The stalls of the last [`STALLS_KEPT_MS`].
+    stalls: VecDeque<Stall>,
     /// For how long the disk hangs; 0: it does not.
     hung_ms: u64,
-    /// When the clock began to differ from the others, and when that was seen last.
-    clock_off: Option<(u64, u64)>,
+    clock_off: Option<Skew>,
 }
 
 impl Fitness {
     pub(crate) fn synced(&mut self, took_ms: u64, now_ms: u64) {
         self.syncs_ms.rotate_right(1);
         (self.syncs_ms[0], self.hung_ms) = (took_ms, 0);
-        self.stalls.extend((took_ms > SLOW_SYNC_MS && took_ms <= STALL_MS_MAX).then_some((now_ms, took_ms)));
+        if took_ms > SLOW_SYNC_MS && took_ms <= STALL_MS_MAX {
+            self.stalls.push_back(Stall { ended_ms: now_ms, took_ms });
+        }
     }
 
     /// Takes what is seen at a tick.
     pub(crate) fn look(&mut self, hung_ms: u64, is_clock_off: bool, now_ms: u64) {
-        let since_ms = self.clock_off.map_or(now_ms, |(since_ms, _)| since_ms);
-        (self.hung_ms, self.clock_off) = (hung_ms, is_clock_off.then_some((since_ms, now_ms)));
-        self.stalls.retain(|(ended_ms, _)| now_ms < ended_ms + STALLS_KEPT_MS);
+        let since_ms = self.clock_off.map_or(now_ms, |skew| skew.since_ms);
+        (self.hung_ms, self.clock_off) =
+            (hung_ms, is_clock_off.then_some(Skew { since_ms, seen_ms: now_ms }));
+        self.stalls.retain(|stall| now_ms < stall.ended_ms + STALLS_KEPT_MS);
     }
 
     pub(crate) fn hangs(&self) -> bool {
@@ -77,7 +93,7 @@ impl Fitness {
 
     /// See [`Pulse::stall_ms`].
     pub(crate) fn stall_ms(&self) -> u64 {
-        let mut stalls_ms = Vec::from_iter(self.stalls.iter().map(|(_, took_ms)| *took_ms));
+        let mut stalls_ms = Vec::from_iter(self.stalls.iter().map(|stall| stall.took_ms));
         stalls_ms.sort_unstable();
         stalls_ms.into_iter().nth_back(1).unwrap_or(0)
     }
@@ -96,7 +112,7 @@ impl Fitness {
         }
         let is_slower = |took_ms: &u64| *took_ms > SLOW_SYNC_MS && other.sync_ms < took_ms / FASTER;
         let stays_off =
-            self.clock_off.is_some_and(|(since_ms, seen_ms)| since_ms + CLOCK_OFF_FOR_MS <= seen_ms);
+            self.clock_off.is_some_and(|Skew { since_ms, seen_ms }| since_ms + CLOCK_OFF_FOR_MS <= seen_ms);
         self.syncs_ms.iter().all(is_slower) || stays_off && other.is_fit()
     }
 }

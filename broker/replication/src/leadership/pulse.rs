@@ -86,6 +86,12 @@ pub enum DiskState {
     Stuck,
 }
 
+/// What the two clocks in the middle of all show; of an odd number it is the same one.
+struct MiddleClocks {
+    earlier_ms: u64,
+    later_ms: u64,
+}
+
 /// The pulses of a node.
 #[derive(Debug, Default)]
 pub(crate) struct Pulses {
@@ -94,8 +100,6 @@ pub(crate) struct Pulses {
     heard: BTreeMap<NodeId, (Pulse, u64)>,
     /// Those whose last two pulses said that they do not hear this node. One may say so of a node that has just started.
     deaf: BTreeSet<NodeId>,
-    /// Whether the own one said last that this node lags.
-    pub(crate) lags: bool,
     /// What the own one said last of the disk, whether that hung, and when.
     said: Option<((DiskState, bool), u64)>,
 }
@@ -136,6 +140,11 @@ impl Pulses {
     /// Whether another member was heard a moment ago.
     pub(crate) fn is_present(&self, member: NodeId, now_ms: u64) -> bool {
         self.says(member, now_ms, |_| true)
+    }
+
+    /// Whether a member has not been heard for some time. This node is never away.
+    pub(crate) fn is_away(&self, member: NodeId, now_ms: u64) -> bool {
+        member != self.own && !self.is_present(member, now_ms)
     }
 
     /// Whether another member is present, and its pulse is so.
@@ -197,29 +206,28 @@ impl Pulses {
         self.present(now_ms, move |pulse| pulse.disk == disk)
     }
 
-    /// What the two clocks in the middle of all show; of an odd number it is the same one.
-    fn middle_clocks(&self, world: World) -> (u64, u64) {
+    fn middle_clocks(&self, world: World) -> MiddleClocks {
         let by_now =
             |(pulse, heard_ms): &(Pulse, u64)| pulse.wall_ms.saturating_add(world.monotonic_ms - heard_ms);
         let mut clocks: Vec<u64> = self.heard.values().map(by_now).chain([world.wall_ms]).collect();
         clocks.sort_unstable();
-        (clocks[(clocks.len() - 1) / 2], clocks[clocks.len() / 2])
+        MiddleClocks { earlier_ms: clocks[(clocks.len() - 1) / 2], later_ms: clocks[clocks.len() / 2] }
     }
 
     /// The time that more than half of all clocks show at least.
     pub(crate) fn reached_by_most_ms(&self, world: World) -> u64 {
-        self.middle_clocks(world).0
+        self.middle_clocks(world).earlier_ms
     }
 
     pub(crate) fn is_clock_off(&self, world: World) -> bool {
-        let (earlier_ms, later_ms) = self.middle_clocks(world);
+        let MiddleClocks { earlier_ms, later_ms } = self.middle_clocks(world);
         world.wall_ms.clamp(earlier_ms, later_ms).abs_diff(world.wall_ms) > CLOCK_OFF_MS
     }
 
     /// The time with which a leader begins: its own, unless that is far from the median of all clocks. Of two in the middle the earlier
     /// one counts, because what has expired is gone; except when the group's newest stamp shows that it is wrong.
     pub(crate) fn wall_ms(&self, world: World, stamp_ms: u64) -> u64 {
-        let (earlier_ms, later_ms) = self.middle_clocks(world);
+        let MiddleClocks { earlier_ms, later_ms } = self.middle_clocks(world);
         let median_ms =
             if earlier_ms < stamp_ms.saturating_sub(CLOCK_ERROR_MS_MAX) { later_ms } else { earlier_ms };
         if median_ms.abs_diff(world.wall_ms) <= CLOCK_ERROR_MS_MAX {

@@ -1,4 +1,7 @@
 //! What the catalogue says of the members, in the form that groups ask for it.
+//!
+//! Each shard has `replicationFactor` holders, spread over the zones first and then evenly over the members. The engine makes this
+//! plan, and repairs it with few moves after each change of members.
 
 use std::collections::{BTreeMap, BTreeSet};
 

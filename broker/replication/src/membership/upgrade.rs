@@ -3,6 +3,10 @@
 //!
 //! Every member runs a timer of its own, stores it on its volume and sends it in its pulses. The lowest one counts. So the wait survives
 //! restarts and changes of leader, and a rollback starts it again even if some members were down and missed it.
+//!
+//! The engine version defines what commands mean, so it is part of each group's state, and a newer program behaves like the older ones
+//! until a log entry raises it. The wait is a day by default (`--upgrade-wait`), and an admin request ends it at once. After that an
+//! older program refuses the data, and names the one to use.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

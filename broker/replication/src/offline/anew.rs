@@ -16,6 +16,7 @@ use cmq_storage::{Store, Tree, Write};
 use raft::eraftpb::HardState;
 
 use super::{Damage, GroupImage, row_name};
+use crate::log::id::LogId;
 use crate::log::keys::{self, KeyPrefix};
 use crate::log::{Progress, encode_hard_state};
 use crate::state::machine::Machine;
@@ -103,8 +104,8 @@ impl GroupImage {
         let progress = Progress {
             incarnation: self.incarnation,
             clean_from: self.incarnation,
-            applied: (index, term),
-            truncated: (index, term),
+            applied: LogId { index, term },
+            truncated: LogId { index, term },
             members: self.members.clone(),
             roles: self.roles.clone(),
             ..Progress::default()

@@ -115,25 +115,40 @@ struct Open<T> {
 
 /// The calls of this node that wait for other nodes.
 #[derive(Debug)]
-pub(crate) struct Calls<T> {
+pub(crate) struct Forwarder<T> {
     first: u64,
     next: u64,
     open: BTreeMap<u64, Open<T>>,
     /// Those that nobody was looked for yet.
     fresh: Vec<u64>,
+    /// Requests that certainly did not take effect, and go to whichever node leads now.
+    rerouted: Vec<Call<T>>,
     bytes: usize,
 }
 
-impl<T> Calls<T> {
+impl<T> Forwarder<T> {
     /// None yet. `random` tells the calls of this process from those of others on this node.
     pub(crate) fn new(random: u64) -> Self {
         // Far from the end, so that numbers never wrap.
         let first = random >> 1;
-        Self { first, next: first, open: BTreeMap::new(), fresh: Vec::new(), bytes: 0 }
+        Self { first, next: first, open: BTreeMap::new(), fresh: Vec::new(), rerouted: Vec::new(), bytes: 0 }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.open.is_empty()
+    }
+
+    /// Whether no request is forwarded, or waits to be routed again.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.open.is_empty() && self.rerouted.is_empty()
+    }
+
+    pub(crate) fn reroute(&mut self, call: Call<T>) {
+        self.rerouted.push(call);
+    }
+
+    pub(crate) fn take_rerouted(&mut self) -> Vec<Call<T>> {
+        std::mem::take(&mut self.rerouted)
     }
 
     /// Whether a call with so many bytes of bodies may wait here.
@@ -159,6 +174,23 @@ impl<T> Calls<T> {
         let open = self.open.remove(&number)?;
         self.bytes -= open.call.work.body_bytes();
         Some(open.call)
+    }
+
+    /// Takes the requests of the node `own` that an entry of so many `commands` names. Returns a caller for each command, or none at all.
+    pub(crate) fn settle_entry(
+        &mut self,
+        own: NodeId,
+        named: &[(u32, CallId)],
+        commands: usize,
+    ) -> Vec<Caller<T>> {
+        let mut callers = Vec::new();
+        for (position, id) in named.iter().filter(|(_, id)| id.node == own) {
+            if let Some(call) = self.settle(id.number) {
+                callers.resize_with(commands, || Caller::Own);
+                callers[*position as usize] = call.caller;
+            }
+        }
+        callers
     }
 
     /// Takes a call that the leader of `term` refused. One that went to another leader since then is that one's.

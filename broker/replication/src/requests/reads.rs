@@ -80,11 +80,17 @@ impl<A> Reads<A> {
     }
 }
 
+/// A round that the leader has confirmed, with the entry that has to be applied for it.
+#[derive(Debug)]
+struct ReadIndex {
+    round: u64,
+    index: u64,
+}
+
 /// How far one group is with the rounds.
 #[derive(Debug)]
 pub(crate) struct Rounds {
-    /// Rounds that the leader answered, each with the entry that has to be applied for it.
-    answered: VecDeque<(u64, u64)>,
+    answered: VecDeque<ReadIndex>,
     /// Newest round that the leader was asked for.
     asked: u64,
     /// Newest round that is over.
@@ -104,14 +110,14 @@ impl Rounds {
 
     /// The leader answered a round. Answers to a former process of this node come late, with any number.
     pub(crate) fn answer(&mut self, round: u64, index: u64) {
-        if round <= self.asked && round > self.answered.back().map_or(self.over, |(last, _)| *last) {
-            self.answered.push_back((round, index));
+        if round <= self.asked && round > self.answered.back().map_or(self.over, |last| last.round) {
+            self.answered.push_back(ReadIndex { round, index });
         }
     }
 
     /// All entries up to `applied` are applied.
     pub(crate) fn applied(&mut self, applied: u64) {
-        while let Some((round, _)) = self.answered.pop_front_if(|(_, index)| *index <= applied) {
+        while let Some(ReadIndex { round, .. }) = self.answered.pop_front_if(|first| first.index <= applied) {
             self.over = round;
         }
     }

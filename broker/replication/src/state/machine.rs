@@ -1,13 +1,22 @@
 //! The state machine of a group, whichever it is.
 
+use std::ops::RangeInclusive;
+
 use cmq_engine::capture::Capture;
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::codec::DecodeError;
 use cmq_engine::row::RowKey;
 use cmq_engine::shard::Shard;
 use cmq_engine::version::EngineVersion;
+use cmq_storage::{ScanLimit, Store, StoreError, Tree};
 
 use crate::GroupId;
+use crate::log::keys::{self, KeyPrefix};
+use crate::membership::upgrade::check_engine;
+use crate::offline::row_name;
+
+/// Rows of a checkpoint that are read at once at a start.
+const RESTORED_AT_ONCE: ScanLimit = ScanLimit { rows: 4_096, bytes: 4 << 20 };
 
 /// The state machine of a group.
 #[derive(Debug)]
@@ -23,6 +32,52 @@ impl Machine {
         } else {
             Self::Shard(Box::default())
         }
+    }
+
+    /// The state machine of a group as its last checkpoint has it.
+    pub(crate) fn read(
+        prefix: KeyPrefix,
+        store: &dyn Store,
+        engines: &RangeInclusive<u32>,
+    ) -> Result<Self, StoreError> {
+        let id = prefix.group;
+        let mut machine = Self::new(id);
+        let mut from = prefix.first();
+        loop {
+            let rows = store.scan(Tree::State, &from, &prefix.chunks(), RESTORED_AT_ONCE)?;
+            let Some((last, _)) = rows.last() else { break };
+            from = keys::after(last);
+            for (key, row) in &rows {
+                let damaged = |what: String, error: &DecodeError| StoreError::Damaged {
+                    place: format!("state of group {}, {what}", id.0),
+                    detail: error.to_string(),
+                };
+                let key = RowKey::decode(KeyPrefix::strip(key))
+                    .map_err(|error| damaged("a row without a proper key".to_owned(), &error))?;
+                if key == RowKey::Machine {
+                    // The others may be ones that cannot be read.
+                    let ruling =
+                        EngineVersion::of_row(row).map_err(|error| damaged(row_name(&key), &error))?;
+                    check_engine(id, &ruling, engines)?;
+                }
+                machine.restore(&key, row).map_err(|error| damaged(row_name(&key), &error))?;
+            }
+        }
+        machine.finish_restore();
+        Ok(machine)
+    }
+
+    /// Takes the state of a snapshot, and keeps the statistics of this process.
+    pub(crate) fn replace(&mut self, mut new: Self) {
+        if let (Some(new), Some(old)) = (new.shard_mut(), self.shard()) {
+            new.inherit_totals(old);
+        }
+        *self = new;
+    }
+
+    /// Whether deleted or purged queues have yet to be freed.
+    pub(crate) fn has_remains(&self) -> bool {
+        self.shard().is_some_and(Shard::has_remains)
     }
 
     pub(crate) fn restore(&mut self, key: &RowKey, row: &[u8]) -> Result<(), DecodeError> {

@@ -102,7 +102,7 @@ fn members_that_changed_after_the_checkpoint_count() {
     for (offset, change) in [(1, joint), (2, ConfChangeV2::default())] {
         assert!(!repair(&arguments(dir, May::Lose)).unwrap(), "node 1 still votes");
         for prefix in [CATALOGUE, SHARD] {
-            let (index, term) = progress(dir, prefix.group).applied;
+            let (index, term) = progress(dir, prefix.group).applied.into();
             let (index, data) = (index + offset, change.write_to_bytes().unwrap().into());
             let entry =
                 Entry { entry_type: EntryType::EntryConfChangeV2, index, term, data, ..Entry::default() };

@@ -401,7 +401,7 @@ fn a_leader_that_went_by_a_slow_clock_corrects_that_when_the_third_is_back() {
     let behind_ms = |cluster: &mut Cluster| {
         assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
         let Bench { driver, world, .. } = cluster.node(right);
-        world.wall_ms.saturating_sub(driver.groups[1].machine.stamp_ms())
+        world.wall_ms.saturating_sub(driver.groups[1].machine().stamp_ms())
     };
     assert!(behind_ms(&mut cluster) > 99 * DAY_MS);
     cluster.nodes.insert(first, third);
@@ -480,7 +480,7 @@ fn a_message_that_raft_only_sends_to_itself_is_dropped() {
 fn requests_gather_behind_an_entry_until_it_is_committed_or_old() {
     let (mut cluster, [leader, first, second]) = Cluster::of_three();
     cluster.sync_ms.extend([(first, 500), (second, 500)]);
-    let last = |cluster: &mut Cluster| cluster.node(leader).driver.groups[1].last().0;
+    let last = |cluster: &mut Cluster| cluster.node(leader).driver.groups[1].raft().last().index;
     let before = last(&mut cluster);
     (0..10).for_each(|_| assert_eq!(cluster.send_at(leader), None));
     assert_eq!(last(&mut cluster), before + 1);

@@ -19,7 +19,7 @@ fn callers(calls: Vec<Call<u64>>) -> Vec<u64> {
 
 #[test]
 fn a_call_goes_to_the_next_leader_only_when_the_log_says_that_it_never_happened() {
-    let mut calls = Calls::new(1 << 20);
+    let mut calls = Forwarder::new(1 << 20);
     (1..=3).for_each(|token| calls.wait(call(token)));
     let numbers = calls.take_fresh();
     assert!(calls.take_fresh().is_empty());
@@ -41,7 +41,7 @@ fn a_call_goes_to_the_next_leader_only_when_the_log_says_that_it_never_happened(
 
 #[test]
 fn only_the_leader_that_has_a_call_can_reject_it() {
-    let mut calls = Calls::new(0);
+    let mut calls = Forwarder::new(0);
     calls.wait(call(1));
     let number = calls.take_fresh()[0];
     assert!(calls.settle_rejected(number, 0).is_none());
@@ -52,7 +52,7 @@ fn only_the_leader_that_has_a_call_can_reject_it() {
 
 #[test]
 fn calls_are_bounded_by_number_and_bytes() {
-    let mut calls = Calls::new(0);
+    let mut calls = Forwarder::new(0);
     assert!(calls.has_room(2 * CALL_BYTES_MAX), "one may be as large as it is");
     while calls.has_room(100) {
         calls.wait(call(0));

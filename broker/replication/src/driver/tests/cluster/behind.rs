@@ -120,9 +120,9 @@ fn pages_go_ahead_and_are_acknowledged_when_they_are_durable() {
 #[test]
 fn a_snapshot_does_not_set_counters_back() {
     let mut cluster = Cluster::with_snapshot();
-    cluster.node(BEHIND).driver.groups[1].machine.shard_mut().unwrap().count_empty_receive(QUEUE);
+    cluster.node(BEHIND).driver.groups[1].count_empty_receive(QUEUE);
     let counted = |driver: &Driver<u64>| {
-        let of_queue = driver.groups[1].machine.shard().unwrap().totals(QUEUE).unwrap();
+        let of_queue = driver.groups[1].machine().shard().unwrap().totals(QUEUE).unwrap();
         (of_queue.empty_receives, driver.figures().totals.empty_receives)
     };
     assert_eq!(counted(&cluster.node(BEHIND).driver), (1, 1));
@@ -340,7 +340,10 @@ fn the_next_leader_has_the_log_for_a_node_that_is_away() {
 
     cluster.nodes.insert(leader, former);
     (0..3).for_each(|_| cluster.fill(1, 1, 1));
-    assert!(cluster.nodes.values().all(|bench| bench.driver.groups[1].floor() > 40), "nobody lacks it now");
+    assert!(
+        cluster.nodes.values().all(|bench| bench.driver.groups[1].raft().floor() > 40),
+        "nobody lacks it now"
+    );
 }
 
 #[test]
@@ -391,8 +394,8 @@ fn a_leader_that_lacks_a_shard_lets_nobody_leave_the_catalogue() {
     assert!(cluster.order([1, 2, 3].map(member)));
     cluster.pass(40_000);
     let groups = &cluster.node(4).driver.groups;
-    assert!(groups[1].has_member(4) && !cluster.node(leader).driver.groups[1].has_member(4));
-    assert!(cluster.node(leader).driver.groups[0].has_member(4));
+    assert!(groups[1].raft().has_member(4) && !cluster.node(leader).driver.groups[1].raft().has_member(4));
+    assert!(cluster.node(leader).driver.groups[0].raft().has_member(4));
     cluster.muted = None;
     cluster.pass(15_000);
     assert!(cluster.node(leader).driver.membership().1);
@@ -407,8 +410,8 @@ fn an_election_reads_no_bodies_of_a_long_log() {
     cluster.node(1).driver.shared.config.checkpoint_interval_ms = DAY_MS;
     cluster.fill(50, 1, 10_000);
     let (disk, members) = (cluster.node(1).disk.clone(), ConfState::default());
-    let log = GroupLog::open(disk, SHARD, &members, 0, Arc::default()).unwrap();
-    let (low, high) = (log.applied.0 + 1, log.last_index().unwrap() + 1);
+    let log = GroupLog::open(disk, SHARD, &members, 0, Default::default()).unwrap();
+    let (low, high) = (log.applied.index + 1, log.last_index().unwrap() + 1);
     let entries = log.entries(low, high, None, GetEntriesContext::empty(false)).unwrap();
     assert_eq!(entries.len(), 50);
     assert!(entries.iter().map(|entry| entry.data.len()).sum::<usize>() < 20_000);
@@ -418,7 +421,7 @@ fn an_election_reads_no_bodies_of_a_long_log() {
 fn a_late_rejection_does_not_take_back_what_a_follower_has_acknowledged() {
     let (mut cluster, [leader, follower, _]) = Cluster::of_three();
     (0..3).for_each(|_| _ = cluster.send_at(leader));
-    let (index, term) = cluster.node(leader).driver.groups[1].last();
+    let (index, term) = cluster.node(leader).driver.groups[1].raft().last().into();
     let (msg_type, reject_hint) = (MessageType::MsgAppendResponse, index - 2);
     let late = Message {
         msg_type,
@@ -471,7 +474,7 @@ fn one_that_hears_nobody_is_no_better_than_those_that_lag() {
     cluster.deaf = Some((deaf, GroupId::CATALOGUE));
     cluster.pass(5_000);
     let shared = &cluster.node(leader).driver.shared;
-    assert!(shared.pulses.present(shared.world.monotonic_ms, |pulse| pulse.lags).eq([deaf]));
+    assert!(shared.health.pulses().present(shared.now_ms(), |pulse| pulse.lags).eq([deaf]));
 }
 
 #[test]
@@ -494,7 +497,7 @@ fn nobody_sends_clients_away_when_all_lag() {
     };
     let message = PeerMessage { group: GroupId::CATALOGUE, body: PeerBody::Pulse(pulse) };
     cluster.settle(BEHIND, Some(Input::Peer(LEADER, message)));
-    assert!(cluster.node(BEHIND).driver.lags() && !cluster.node(BEHIND).driver.is_held_up());
+    assert!(cluster.node(BEHIND).driver.groups[1].lags() && !cluster.node(BEHIND).driver.is_held_up());
 }
 
 #[test]
@@ -553,7 +556,7 @@ fn a_long_line_at_the_leader_hides_no_messages_from_receives_that_gave_up() {
     let (mut cluster, [leader, follower, _]) = Cluster::of_three();
     cluster.fill(RECEIVES as usize, 1, 1);
     // Such receives take a quarter of a turn each. The leader has handed out none of them yet.
-    cluster.node(follower).driver.shared.sizes.saw(QUEUE, 1 << 20);
+    cluster.node(follower).driver.shared.receives.observe_size(QUEUE, 1 << 20);
     cluster.sync_ms = (1..=3).map(|node| (node, 100)).collect();
     let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
     for ticket in 0..RECEIVES {

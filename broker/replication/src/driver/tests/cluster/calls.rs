@@ -78,7 +78,7 @@ fn a_receive_whose_client_has_left_is_neither_sent_nor_repeated() {
         (cluster.deaf, cluster.calls) = (None, None);
         cluster.pass(3_500);
         assert_eq!(cluster.node(1).driver.counts(QUEUE).in_flight, 0);
-        assert!(cluster.node(FOLLOWER).driver.shared.claims.is_empty());
+        assert!(cluster.node(FOLLOWER).driver.shared.receives.is_all_released());
     }
 }
 

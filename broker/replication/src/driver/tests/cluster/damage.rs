@@ -127,7 +127,7 @@ fn a_damaged_voter_does_not_count_on_one_that_may_give_up_too() {
     cluster.meet_damage(second);
     // The first has decided by then, and the second has not.
     cluster.pass(9_000);
-    assert!(cluster.node(first).driver.shared.damage.is_none());
+    assert!(!cluster.node(first).driver.shared.health.awaits_verdict());
 }
 
 #[test]
@@ -164,7 +164,7 @@ fn a_witness_fills_from_the_sound_voter_while_the_damaged_one_is_needed() {
     cluster.pass(60_000);
     assert!(cluster.order([leader as u8, (leader as u8 + 1) % 3 + 1, 4].map(member)));
     cluster.pass(60_000);
-    assert!(cluster.node(4).driver.groups[1].has_vote(4));
+    assert!(cluster.node(4).driver.groups[1].raft().has_vote(4));
     assert_eq!(cluster.stored()[2], MESSAGES);
 }
 
@@ -203,7 +203,8 @@ fn a_damaged_voter_does_not_count_on_one_that_has_no_room_to_catch_up() {
     cluster.nodes.insert(full, BenchOf { world, ..away });
     cluster.set_free(full, Free::LastReserve);
     cluster.pass(5_000);
-    assert_eq!(cluster.node(full).driver.shared.disk(), crate::leadership::pulse::DiskState::Stuck);
+    let shared = &cluster.node(full).driver.shared;
+    assert_eq!(shared.health.disk(shared.world), crate::leadership::pulse::DiskState::Stuck);
 
     cluster.meet_damage(damaged);
     cluster.pass(20_000);

@@ -130,7 +130,7 @@ fn an_unfit_node_lets_the_other_stand_first() {
         cluster.set_free(nodes[unfit], Free::Reserve);
         cluster.nodes.remove(&nodes[0]);
         nodes[1..].iter().for_each(|node| cluster.settle(*node, Some(Input::Lost(nodes[0]))));
-        let term = |cluster: &mut Cluster| cluster.node(nodes[1]).driver.groups[1].applied().1;
+        let term = |cluster: &mut Cluster| cluster.node(nodes[1]).driver.groups[1].raft().applied().term;
         let before = term(&mut cluster);
         cluster.pass(1_000);
         assert_eq!((cluster.leader(), term(&mut cluster)), (nodes[3 - unfit], before + 1));
@@ -156,11 +156,11 @@ fn an_unfit_heir_does_not_give_way_to_one_that_leaves() {
     let (mut cluster, [_, heir, _]) = Cluster::of_three();
     cluster.set_free(heir, Free::Reserve);
     cluster.pass(3_000);
-    let term = cluster.node(heir).driver.groups[1].applied().1;
+    let term = cluster.node(heir).driver.groups[1].raft().applied().term;
     assert!(cluster.order([member(u8::try_from(heir).unwrap())]));
     cluster.pass(10_000);
     let shard = &cluster.node(heir).driver.groups[1];
-    assert_eq!((shard.has_only_vote(), shard.applied().1), (true, term + 1));
+    assert_eq!((shard.raft().has_only_vote(), shard.raft().applied().term), (true, term + 1));
 }
 
 #[test]
@@ -171,10 +171,10 @@ fn a_leader_that_loses_its_vote_prefers_a_fit_heir() {
     let fit = NodeId::from(slots[1]);
     cluster.set_free(slots[0].into(), Free::Reserve);
     cluster.pass(3_000);
-    let term = cluster.node(fit).driver.groups[1].applied().1;
+    let term = cluster.node(fit).driver.groups[1].raft().applied().term;
     assert!(cluster.order(Vec::from_iter(slots.into_iter().map(member))));
     cluster.pass(15_000);
-    assert_eq!((cluster.leader(), cluster.node(fit).driver.groups[1].applied().1), (fit, term + 1));
+    assert_eq!((cluster.leader(), cluster.node(fit).driver.groups[1].raft().applied().term), (fit, term + 1));
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn a_follower_whose_disk_hangs_does_not_gather_answers_without_end() {
     cluster.node(follower).driver.shared.config.batch_rows = 1;
     assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
     // Each empty receive anywhere brings one.
-    let (_, term) = cluster.node(leader).driver.groups[1].last();
+    let term = cluster.node(leader).driver.groups[1].raft().last().term;
     let heartbeat = Message {
         msg_type: MessageType::MsgHeartbeat,
         from: leader,

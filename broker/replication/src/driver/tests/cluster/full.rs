@@ -137,7 +137,7 @@ fn a_node_that_stays_behind_is_probed_once_a_second() {
     for _ in 0..5_000 / TICK_MS {
         cluster.pass(TICK_MS);
         assert!(cluster.node(full).driver.is_held_up());
-        refusals.push(cluster.node(full).driver.shared.stuck_ms);
+        refusals.push(cluster.node(full).driver.shared.health.stuck_ms());
     }
     refusals.dedup();
     assert!((5..=6).contains(&refusals.len()), "{refusals:?}");
@@ -178,11 +178,11 @@ fn a_follower_without_room_keeps_as_much_of_the_log_as_its_leader() {
     cluster.nodes.remove(&away);
     cluster.nodes.values_mut().for_each(|bench| bench.driver.shared.config.log_bytes = KEPT_LOG_BYTES_MAX);
     cluster.pass(5_000);
-    let missed_from = cluster.node(leader).driver.groups[1].last().0;
+    let missed_from = cluster.node(leader).driver.groups[1].raft().last().index;
     (0..8).for_each(|_| assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..)))));
     [leader, follower].into_iter().for_each(|node| cluster.set_free(node, Free::Reserve));
     cluster.drain_at(leader, 2);
     cluster.pass(3_000);
-    let floors = [leader, follower].map(|node| cluster.node(node).driver.groups[1].floor());
+    let floors = [leader, follower].map(|node| cluster.node(node).driver.groups[1].raft().floor());
     assert!(floors.iter().all(|floor| *floor <= missed_from), "{floors:?} beyond {missed_from}");
 }

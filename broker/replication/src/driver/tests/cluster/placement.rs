@@ -38,7 +38,7 @@ impl Cluster {
     }
 
     fn role(&mut self, node: NodeId) -> Role {
-        self.node(node).driver.groups[1].role(node)
+        self.node(node).driver.groups[1].raft().role(node)
     }
 
     /// Gives a member of the first generation an empty volume; answers its new number.
@@ -53,7 +53,7 @@ impl Cluster {
     }
 
     fn voters(&mut self) -> BTreeSet<NodeId> {
-        BTreeSet::from_iter(self.node(1).driver.groups[1].members().voters)
+        BTreeSet::from_iter(self.node(1).driver.groups[1].raft().members().voters)
     }
 
     fn finish_at(&mut self, node: NodeId) {
@@ -117,7 +117,7 @@ fn the_replication_factor_goes_up_and_down() {
         assert!(cluster.takes(CatalogueCommand::SetReplicationFactor(factor)));
         cluster.pass(20_000);
         assert_eq!(cluster.stored(), stored);
-        let voters = cluster.node(1).driver.groups[1].members().voters;
+        let voters = cluster.node(1).driver.groups[1].raft().members().voters;
         assert_eq!(voters.len(), usize::from(factor));
     }
 }
@@ -130,7 +130,7 @@ fn a_member_without_room_serves_and_gets_no_vote_until_it_has_fetched_all() {
     assert!(cluster.order([1, 2, 4].map(member)));
     cluster.pass(20_000);
     assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Witness, 0));
-    assert!(cluster.node(1).driver.groups[1].has_vote(3) && cluster.node(4).driver.is_ready());
+    assert!(cluster.node(1).driver.groups[1].raft().has_vote(3) && cluster.node(4).driver.is_ready());
     assert!(cluster.node(1).driver.figures().groups[1].is_changing);
     assert!(cluster.node(1).driver.membership().0.iter().any(|one| (one.seat.node(), one.fills) == (4, 1)));
     cluster.finish_at(4);
@@ -140,7 +140,7 @@ fn a_member_without_room_serves_and_gets_no_vote_until_it_has_fetched_all() {
     cluster.pass(20_000);
     assert_eq!((cluster.role(4), cluster.stored()[3]), (Role::Holder, MESSAGES - 1));
     assert!(cluster.node(4).driver.figures().groups[1].copied_bytes >= MESSAGES - 1, "its progress shows");
-    assert!(!cluster.node(1).driver.groups[1].has_vote(3));
+    assert!(!cluster.node(1).driver.groups[1].raft().has_vote(3));
     cluster.pass(40_000);
     assert!(!cluster.node(1).driver.figures().groups[1].is_changing);
 }
@@ -202,7 +202,7 @@ fn of_two_members_the_same_one_votes_in_all_groups() {
     let mut cluster = Cluster::of_five(5);
     cluster.change_to(&[1, 2]);
     let voters =
-        BTreeSet::from_iter(cluster.node(1).driver.groups.iter().map(|group| group.members().voters));
+        BTreeSet::from_iter(cluster.node(1).driver.groups.iter().map(|group| group.raft().members().voters));
     assert_eq!(voters.len(), 1, "{voters:?}");
 }
 
@@ -232,7 +232,7 @@ fn who_leaves_serves_as_long_as_any_shard_needs_its_vote() {
     let needed = Vec::from_iter(
         [4, 5]
             .into_iter()
-            .filter(|node| cluster.node(2).driver.groups.iter().any(|group| group.has_vote(*node))),
+            .filter(|node| cluster.node(2).driver.groups.iter().any(|group| group.raft().has_vote(*node))),
     );
     assert!(!needed.is_empty() && needed.into_iter().all(|node| cluster.node(node).driver.is_ready()));
 }
@@ -246,7 +246,7 @@ fn a_witness_stands_in_only_for_a_voter_that_is_away() {
     assert_eq!(cluster.role(5), Role::Witness);
     cluster.nodes.remove(&3);
     cluster.pass(20_000);
-    assert!(cluster.node(1).driver.groups[1].has_vote(5));
+    assert!(cluster.node(1).driver.groups[1].raft().has_vote(5));
 }
 
 #[test]

@@ -18,7 +18,11 @@ impl Cluster {
     fn assert_grown(&self) {
         for (node, Bench { driver, .. }) in &self.nodes {
             assert!(driver.is_ready() && driver.membership().1, "node {node}: {driver:?}");
-            assert_eq!((driver.shared.shards, driver.counts(QueueId(0)).active), (NEW.0, 1), "node {node}");
+            assert_eq!(
+                (driver.shared.topology.shards(), driver.counts(QueueId(0)).active),
+                (NEW.0, 1),
+                "node {node}"
+            );
         }
     }
 }
@@ -97,7 +101,7 @@ fn a_broker_that_runs_alone_grows_by_its_flag_and_never_shrinks() {
         (bench.driver, _) = Driver::open(config, bench.disk.clone(), 0, bench.world).unwrap();
         bench.settle(Vec::new());
         assert!(bench.driver.is_ready());
-        assert_eq!(bench.driver.shared.shards, shards);
+        assert_eq!(bench.driver.shared.topology.shards(), shards);
     }
 }
 
@@ -110,11 +114,11 @@ fn a_new_shard_has_the_time_of_the_others_after_a_clock_was_ahead() {
     bench.send(queue, 1, 0);
     bench.world.monotonic_ms += 2_000;
     bench.settle(Vec::new());
-    let ahead_ms = bench.driver.groups[1].machine.stamp_ms();
+    let ahead_ms = bench.driver.groups[1].machine().stamp_ms();
     let config = Config::standalone(2, (1, [7; 32]));
     (bench.driver, _) = Driver::open(config, bench.disk.clone(), 0, bench.world).unwrap();
     bench.settle(Vec::new());
-    assert_eq!(bench.driver.groups[2].machine.stamp_ms(), ahead_ms);
+    assert_eq!(bench.driver.groups[2].machine().stamp_ms(), ahead_ms);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Groups with one voter, and on their way from or to one. It wins an election without asking anybody.
 
 use super::*;
-use crate::group::UNAPPLIED_MAX;
+use crate::consensus::UNAPPLIED_MAX;
 
 impl Cluster {
     fn shard(&mut self, node: NodeId) -> &Group<u64> {
@@ -20,7 +20,7 @@ impl Cluster {
     fn led_by_former_voter() -> (Self, NodeId) {
         let (mut cluster, _) = Self::of_three();
         assert!(cluster.order([member(1)]));
-        cluster.pass_until(|cluster| !cluster.shard(1).members().voters_outgoing.is_empty());
+        cluster.pass_until(|cluster| !cluster.shard(1).raft().members().voters_outgoing.is_empty());
         // Node 1 proposes the end of the joint step a second later, and does not hear that the others have it.
         cluster.pass(1_000 - TICK_MS);
         cluster.deaf = Some((1, SHARD));
@@ -28,7 +28,7 @@ impl Cluster {
         cluster.restart(1);
         cluster.deaf = None;
         (2..=3).for_each(|node| cluster.settle(node, Some(Input::Lost(1))));
-        cluster.pass_until(|cluster| cluster.shard(1).has_only_vote());
+        cluster.pass_until(|cluster| cluster.shard(1).raft().has_only_vote());
         let leader = cluster.leader();
         assert_ne!(leader, 1);
         (cluster, leader)
@@ -40,14 +40,14 @@ fn a_sole_voter_is_silent_until_its_term_is_on_disk() {
     let mut cluster = Cluster::new(1, &[1; 2]);
     assert!(cluster.order([1, 2].map(member)));
     cluster.pass(15_000);
-    let before = cluster.shard(2).last();
+    let before = cluster.shard(2).raft().last();
     cluster.sync_ms.insert(1, 6_000);
     cluster.restart(1);
     cluster.pass(5_000);
-    assert_eq!(cluster.shard(2).last(), before, "a power cut would take the term back");
+    assert_eq!(cluster.shard(2).raft().last(), before, "a power cut would take the term back");
     cluster.sync_ms.clear();
     cluster.pass(10_000);
-    assert!(cluster.shard(2).last() > before);
+    assert!(cluster.shard(2).raft().last().index > before.index);
 }
 
 #[test]
@@ -61,10 +61,10 @@ fn a_founder_does_not_win_alone_by_an_old_checkpoint() {
     (0..50).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
     assert!(cluster.order([1, 2, 3].map(member)));
     cluster.pass(15_000);
-    assert_eq!(cluster.shard(1).members().voters.len(), 3);
+    assert_eq!(cluster.shard(1).raft().members().voters.len(), 3);
     cluster.restart(1);
-    assert!(cluster.shard(1).is_only(1), "the checkpoint is an old one");
-    assert!(!cluster.shard(1).leads());
+    assert!(cluster.shard(1).raft().is_sole_member(), "the checkpoint is an old one");
+    assert!(!cluster.shard(1).raft().leads());
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn a_leader_without_a_vote_does_not_confirm_itself() {
     cluster.settle(1, Some(Input::Lost(leader)));
     cluster.pass_until(|cluster| cluster.shard(1).is_serving());
     assert!(matches!(cluster.send(SHARD), Reply::Sent(..)));
-    assert!(cluster.shard(leader).leads());
+    assert!(cluster.shard(leader).raft().leads());
     let round = cluster.shard(leader).round();
     cluster.ask_at(leader, Request::Count(QueueId(0)));
     assert_eq!(cluster.shard(leader).round(), round, "it does not know of the message");
@@ -122,7 +122,7 @@ fn a_sole_voter_applies_a_long_log_before_it_stands() {
     (config.checkpoint_interval_ms, config.checkpoint_entries) = (DAY_MS, u64::MAX);
     (0..=UNAPPLIED_MAX).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
     cluster.restart(1);
-    assert!(!cluster.shard(1).leads(), "Raft would hold all entries in memory at once");
+    assert!(!cluster.shard(1).raft().leads(), "Raft would hold all entries in memory at once");
     cluster.pass_until(|cluster| cluster.node(1).driver.is_ready());
     assert_eq!(cluster.node(1).driver.counts(QueueId(0)).active, UNAPPLIED_MAX + 1);
 }
@@ -149,7 +149,8 @@ fn a_voter_that_left_in_the_joint_step_does_not_take_itself_for_an_old_copy() {
     assert!(cluster.takes(creation("q")));
     cluster.pass(2_500);
     assert!(cluster.order([1, 2].map(member)));
-    cluster.pass_until(|cluster| !cluster.node(2).driver.groups[0].members().voters_outgoing.is_empty());
+    cluster
+        .pass_until(|cluster| !cluster.node(2).driver.groups[0].raft().members().voters_outgoing.is_empty());
     (cluster.deaf, cluster.unheard) = (Some((2, GroupId::CATALOGUE)), Some(2));
     cluster.pass(20_000);
     assert!(cluster.order([1, 2, 3, 4].map(member)));
@@ -157,7 +158,7 @@ fn a_voter_that_left_in_the_joint_step_does_not_take_itself_for_an_old_copy() {
     // Only node 1 has heard it before.
     cluster.nodes.retain(|node, _| *node <= 2);
     cluster.restart(2);
-    assert_eq!(cluster.node(2).driver.groups[0].members().voters, [1]);
+    assert_eq!(cluster.node(2).driver.groups[0].raft().members().voters, [1]);
     (cluster.deaf, cluster.unheard) = (None, None);
     cluster.pass(2_000);
     assert!(cluster.node(2).driver.tails.heard.contains(&1));

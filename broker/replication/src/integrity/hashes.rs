@@ -8,23 +8,28 @@ use std::collections::BTreeMap;
 
 use cmq_engine::faults::{self, Fault};
 
-use super::Group;
-use crate::shared::Shared;
-use crate::{Fatal, NodeId, PeerBody, Token};
+use crate::{Fatal, GroupId, NodeId};
 
 /// Applied indexes between two remembered state hashes.
-pub(super) const HASH_INTERVAL: u64 = 64;
+pub(crate) const HASH_INTERVAL: u64 = 64;
 /// Indexes of which hashes are remembered.
 const HASHES_MAX: usize = 64;
 
+/// The hash of a state at an applied index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StateHash {
+    pub(crate) index: u64,
+    pub(crate) hash: u64,
+}
+
 /// State hashes by the applied index.
 #[derive(Debug, Default)]
-pub(super) struct Hashes {
+pub(crate) struct Hashes {
     known: BTreeMap<u64, Known>,
     /// The newest index that this replica told as leader.
     announced: u64,
     /// Whether the log has a line about a difference.
-    pub(super) is_reported: bool,
+    is_reported: bool,
 }
 
 /// What is known of one index.
@@ -48,6 +53,44 @@ enum Verdict {
 }
 
 impl Hashes {
+    /// Records a hash of this replica.
+    pub(crate) fn record(&mut self, own: StateHash) {
+        self.note(own.index, |known| known.own = Some(own.hash));
+    }
+
+    /// Records a hash of another replica.
+    pub(crate) fn hear(&mut self, from: NodeId, other: StateHash) {
+        self.note(other.index, |known| _ = known.others.insert(from, other.hash));
+    }
+
+    /// Compares the hashes at an index. Returns this replica's if the others must hear it, and fails if a majority has another one.
+    pub(crate) fn compare(
+        &mut self,
+        group: GroupId,
+        index: u64,
+        voters: &[NodeId],
+    ) -> Result<Option<StateHash>, Fatal> {
+        match self.judge(index, voters) {
+            Verdict::Fine => Ok(None),
+            Verdict::Tell(hash) => {
+                if !std::mem::replace(&mut self.is_reported, true) {
+                    tracing::error!(
+                        group = group.0,
+                        index,
+                        "replicas differ: the one that differs from a majority stops; of two, nobody knows which is right"
+                    );
+                }
+                Ok(Some(StateHash { index, hash }))
+            }
+            Verdict::Wrong(peer) => Err(Fatal::Diverged { group: group.0, peer, index }),
+        }
+    }
+
+    /// Whether any replica has had another hash since the process started.
+    pub(crate) fn has_differed(&self) -> bool {
+        self.is_reported
+    }
+
     fn note(&mut self, index: u64, note: impl FnOnce(&mut Known)) {
         note(self.known.entry(index).or_default());
         if self.known.len() > HASHES_MAX {
@@ -56,7 +99,7 @@ impl Hashes {
     }
 
     /// Forgets everything: the state is another one.
-    pub(super) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.known.clear();
     }
 
@@ -79,65 +122,15 @@ impl Hashes {
     }
 
     /// What this replica tells as leader: its newest hash, once.
-    fn announce(&mut self) -> Option<(u64, u64)> {
-        let newest = self.known.iter().rev().find_map(|(index, known)| Some((*index, known.own?)));
-        let newest = newest.filter(|(index, _)| *index > self.announced)?;
-        self.announced = newest.0;
+    pub(crate) fn announce(&mut self) -> Option<StateHash> {
+        let newest = self
+            .known
+            .iter()
+            .rev()
+            .find_map(|(index, known)| Some(StateHash { index: *index, hash: known.own? }));
+        let newest = newest.filter(|newest| newest.index > self.announced)?;
+        self.announced = newest.index;
         Some(newest)
-    }
-}
-
-impl<T: Token> Group<T> {
-    /// Remembers the hash of the state at an applied index.
-    pub(super) fn note_hash(&mut self, index: u64, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        let hash = self.machine.hash();
-        self.hashes.note(index, |known| known.own = Some(hash));
-        self.compare_hashes(index, shared)
-    }
-
-    /// Takes the hash that another replica has at an index.
-    pub(super) fn hear_hash(
-        &mut self,
-        from: NodeId,
-        index: u64,
-        hash: u64,
-        shared: &mut Shared<T>,
-    ) -> Result<(), Fatal> {
-        self.hashes.note(index, |known| _ = known.others.insert(from, hash));
-        self.compare_hashes(index, shared)
-    }
-
-    /// As leader, tells the others the newest hash.
-    pub(super) fn announce_hash(&mut self, shared: &mut Shared<T>) {
-        if self.is_serving()
-            && let Some((index, hash)) = self.hashes.announce()
-        {
-            self.tell_hash(index, hash, shared);
-        }
-    }
-
-    fn tell_hash(&self, index: u64, hash: u64, shared: &mut Shared<T>) {
-        for peer in self.others() {
-            shared.send(peer, self.id, PeerBody::Hash { index, hash });
-        }
-    }
-
-    fn compare_hashes(&mut self, index: u64, shared: &mut Shared<T>) -> Result<(), Fatal> {
-        match self.hashes.judge(index, &self.members().voters) {
-            Verdict::Fine => Ok(()),
-            Verdict::Tell(own) => {
-                if !std::mem::replace(&mut self.hashes.is_reported, true) {
-                    tracing::error!(
-                        group = self.id.0,
-                        index,
-                        "replicas differ: the one that differs from a majority stops; of two, nobody knows which is right"
-                    );
-                }
-                self.tell_hash(index, own, shared);
-                Ok(())
-            }
-            Verdict::Wrong(peer) => Err(Fatal::Diverged { group: self.id.0, peer, index }),
-        }
     }
 }
 
@@ -151,7 +144,7 @@ mod tests {
         for (replica, hash) in replicas.iter_mut().zip(hashes) {
             replica.note(64, |known| known.own = Some(hash));
         }
-        let (mut told, mut stopped) = (vec![(leader, replicas[leader].announce().unwrap().1)], Vec::new());
+        let (mut told, mut stopped) = (vec![(leader, replicas[leader].announce().unwrap().hash)], Vec::new());
         assert_eq!(replicas[leader].announce(), None, "once");
         while let Some((from, hash)) = told.pop() {
             for to in (0..3).filter(|to| *to != from) {

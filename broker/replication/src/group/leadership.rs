@@ -1,0 +1,154 @@
+//! What a group does at each tick: membership changes, elections and leadership transfers.
+
+use std::collections::BTreeSet;
+
+use super::Group;
+use crate::leadership::pulse::DiskState;
+use crate::leadership::transfer::{self, Balance, Leader, Motive, Offers, Peer};
+use crate::membership::placement::Placement;
+use crate::membership::planner::{MembershipStep, Planner};
+use crate::requests::forwarder::Call;
+use crate::shared::Shared;
+use crate::{Fatal, NodeId, Token};
+
+impl<T: Token> Group<T> {
+    /// Advances the group by one tick. Nodes that are `staying` must remain members; those that are `fitter` should lead instead.
+    pub(crate) fn tick(
+        &mut self,
+        staying: &BTreeSet<NodeId>,
+        fitter: &[NodeId],
+        shared: &mut Shared<T>,
+    ) -> Result<(), Fatal> {
+        self.reconcile_members(staying, shared)?;
+        self.raft.hold_back(fitter, &mut shared.random);
+        self.raft.tick(shared.topology.is_alone() || self.is_congested(), &mut shared.random);
+        self.proposer.check_clock(self.id, shared.world, shared.health.pulses());
+        self.lag.tick(&self.raft, shared.now_ms());
+        if self.is_serving()
+            && let Some(newest) = self.hashes.announce()
+        {
+            self.broadcast_hash(newest, shared);
+        }
+        self.announce_backfill(shared);
+
+        if shared.is_stopping {
+            self.resign(shared);
+        } else {
+            self.corruption.review_transfer(&self.raft, shared.now_ms());
+            if !fitter.is_empty() || self.corruption.pending_transfer().is_some() {
+                self.offer_leadership(Motive::Yielding(fitter), shared);
+            }
+        }
+        Ok(())
+    }
+
+    /// As leader, takes one step towards the planned members for each sample of the commit index.
+    fn reconcile_members(&mut self, staying: &BTreeSet<NodeId>, shared: &mut Shared<T>) -> Result<(), Fatal> {
+        let is_due = self.membership.sample(self.raft.committed(), shared.now_ms());
+        for node in shared.health.pulses().with_disk(DiskState::Stuck, shared.now_ms()) {
+            self.raft.unstick_witness(node);
+        }
+        // This group's log may have overtaken an older catalogue, and `staying` lacks the members of shards that are being added.
+        if !is_due
+            || !shared.topology.is_known_to(&self.machine)
+            || self.proposer.is_adding_shards(&self.raft)
+        {
+            return Ok(());
+        }
+        match self.planner(shared).next_step(staying, &shared.config) {
+            Some(MembershipStep::Propose(change)) => self.raft.propose_change(change, &mut shared.random)?,
+            Some(MembershipStep::TransferTo(node)) => self.raft.transfer_leadership(node, &mut shared.random),
+            Some(MembershipStep::Resign) => self.resign(shared),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Offers leadership to any other voter. To be repeated until it has moved.
+    pub(crate) fn resign(&mut self, shared: &mut Shared<T>) {
+        self.offer_leadership(Motive::Leaving, shared);
+    }
+
+    fn offer_leadership(&mut self, motive: Motive<'_>, shared: &mut Shared<T>) {
+        if !self.raft.leads() {
+            return;
+        }
+        let (health, now_ms) = (&shared.health, shared.now_ms());
+        let (corruption, recent_index) = (self.corruption.pending_transfer(), self.membership.recent_index());
+        let leader = Leader::observe(&self.raft, corruption, recent_index, health, shared.world);
+        let peers =
+            Peer::observe_all(&self.raft, &self.planner(shared).staying_voters(), health.pulses(), now_ms);
+        if let Some(choice) = transfer::choose(motive, leader, &peers)
+            && let Some(transferee) = self.offers.next(choice, self.raft.transferee(), now_ms)
+        {
+            tracing::info!(
+                group = self.id.0,
+                heir = transferee,
+                disk = ?health.disk(shared.world),
+                sync_ms = health.fitness().sync_ms(),
+                is_clock_off = health.fitness().is_clock_off(),
+                "offers the lead"
+            );
+            self.raft.transfer_leadership(transferee, &mut shared.random);
+        }
+    }
+
+    /// Transfers leadership if that evens out the `balance`.
+    pub(crate) fn rebalance(&mut self, balance: &mut Balance, shared: &mut Shared<T>) {
+        // The next leader would restart a snapshot, and could be about to leave.
+        let is_calm =
+            self.is_serving() && self.snapshots() == 0 && self.has_settled(shared.topology.placement());
+        let Some(index) = self.membership.recent_index().filter(|_| is_calm) else { return };
+        let staying = self.planner(shared).staying_voters();
+        let is_eligible = |node: &NodeId| staying.contains(node) && self.raft.is_caught_up(*node, index);
+        if let Some(node) =
+            balance.shift(self.raft.node(), is_eligible, shared.health.pulses(), shared.now_ms())
+        {
+            self.raft.transfer_leadership(node, &mut shared.random);
+        }
+    }
+
+    /// Follows a change of leader.
+    pub(super) fn observe_leadership(&mut self, shared: &mut Shared<T>) {
+        if self.proposer.observe_leader(&self.raft) {
+            shared.receives.shard_changed();
+        }
+        let Some(unproposed) = self.proposer.observe_term(&self.raft) else { return };
+        for (caller, work) in unproposed {
+            shared.reroute(Call { caller, group: self.id, work, until_ms: shared.deadline_ms() });
+        }
+        self.offers = Offers::default();
+        if !self.raft.leads() {
+            self.snapshot_sender.abort_all();
+        }
+        shared.receives.shard_changed();
+        shared.topology.invalidate();
+    }
+
+    /// The connection to a peer broke.
+    pub(crate) fn disconnected(&mut self, peer: NodeId, shared: &mut Shared<T>) {
+        self.raft.disconnected(peer, &mut shared.random);
+    }
+
+    /// Whether this replica is too far behind for its clients, or gets no bodies for them.
+    pub(crate) fn lags(&self) -> bool {
+        self.lag.is_lagging()
+    }
+
+    /// A receive that was forwarded to the leader has timed out.
+    pub(crate) fn miss_receive(&mut self, now_ms: u64) {
+        self.lag.miss_receive(&self.raft, now_ms);
+    }
+
+    pub(crate) fn needs_vote_of(&self, node: NodeId) -> bool {
+        self.membership.needs_vote_of(node, &self.raft)
+    }
+
+    pub(crate) fn has_settled(&self, placement: &Placement) -> bool {
+        self.membership.has_settled(&self.raft, placement)
+    }
+
+    fn planner<'a>(&'a self, shared: &'a Shared<T>) -> Planner<'a> {
+        Planner::new(&self.raft, &self.membership, &shared.topology, shared.health.pulses(), shared.now_ms())
+    }
+}
