@@ -1,6 +1,7 @@
 //! Flags and environment of the process.
 
 mod access;
+mod console;
 mod help;
 
 use std::net::SocketAddr;
@@ -31,6 +32,7 @@ use crate::declare::GRACE_DEFAULT;
 use crate::health::HealthArgs;
 
 pub use access::{AccessOptions, AuditLevel};
+pub use console::ConsoleFlags;
 pub use help::command;
 
 /// Queues with series of their own in `/metrics`: about 1 MB of page.
@@ -220,6 +222,9 @@ pub struct Config {
     /// turns it (POST /api/v1/clock). Only for a broker that runs alone, on data of the same clock.
     #[arg(long, env = "CMQ_CLOCK", value_enum, default_value = "system")]
     pub clock: QueueClock,
+    /// The web console.
+    #[command(flatten)]
+    pub console: ConsoleFlags,
     /// Where HTTP subscriptions may push.
     #[command(flatten)]
     pub push: cmq_push::PushOptions,

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cmq_base::follow::{self, Follower};
-use cmq_engine::catalogue::{ObjectRef, Owner, Realm};
-use cmq_manifests::{self as manifests, DeclaredQueue, Existing, ManifestError, Manifests, Texts};
+use cmq_engine::catalogue::Realm;
+use cmq_manifests::{self as manifests, ManifestError, Manifests, Texts};
 use cmq_metrics::ManifestMetrics;
 use cmq_service::Service;
-use cmq_service::declare::{Leaving, Problem, Takeover, WantedQueue};
+use cmq_service::declare::{Leaving, Problem, WantedQueue};
 use cmq_service::types::ServiceError;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -226,22 +226,12 @@ impl Declarer {
     /// Checks manifests against the queues that exist.
     fn check(&self, service: &Service, texts: &Texts, manifests: &Manifests) -> Result<(), ManifestError> {
         let present = service.queues();
-        let existing = |name: &str, kind| Existing { name: name.into(), kind };
-        // A closed queue belongs to an object that is gone.
-        let open = || present.iter().filter(|entry| !entry.attributes.closed);
-        let by_owner: HashMap<&ObjectRef, Existing> = open()
-            .filter_map(|entry| {
-                Some((&entry.owner.as_ref()?.object, existing(&entry.name, entry.attributes.kind)))
-            })
-            .collect();
-        let by_name: HashMap<&str, Existing> =
-            open().map(|entry| (&*entry.name, existing(&entry.name, entry.attributes.kind))).collect();
-        manifests.check_changes(|namespace, object, name| {
-            by_owner.get(&REALM.object(namespace, object)).or_else(|| by_name.get(name)).cloned()
-        })?;
+        manifests.check_against(&present)?;
         let names: HashSet<&str> = manifests.queue_names().collect();
-        let would_go =
-            by_owner.iter().any(|(object, queue)| object.realm == REALM && !names.contains(&*queue.name));
+        let would_go = present.iter().filter(|queue| !queue.attributes.closed).any(|queue| {
+            queue.owner.as_ref().is_some_and(|owner| owner.object.realm == REALM)
+                && !names.contains(&*queue.name)
+        });
         would_go.then(|| texts.empty_error(&self.path)).flatten().map_or(Ok(()), Err)
     }
 
@@ -260,7 +250,7 @@ impl Declarer {
         if queues.iter().any(|queue| queue.has_placement) {
             tracing::info!("manifests say where queues run; a broker that runs alone ignores that");
         }
-        (self.wanted, self.is_refused) = (wanted(queues), false);
+        (self.wanted, self.is_refused) = (manifests::wanted(queues), false);
         self.retry_now();
         self.reported.clear();
         self.metrics.files.took(self.wanted.len());
@@ -307,23 +297,6 @@ impl Declarer {
         let present: HashSet<&str> = problems.iter().map(|problem| &*problem.queue).collect();
         self.reported.retain(|queue, _| present.contains(&**queue));
     }
-}
-
-fn wanted(queues: Vec<DeclaredQueue>) -> Vec<WantedQueue> {
-    let owner = |queue: &DeclaredQueue| REALM.object(&queue.namespace, &queue.object);
-    let owners: HashMap<String, ObjectRef> =
-        queues.iter().map(|queue| (queue.name.clone(), owner(queue))).collect();
-    let owner_of =
-        |target: String| owners.get(&target).expect("manifests declare their dead-letter queues").clone();
-    let wanted = |queue: DeclaredQueue| WantedQueue {
-        owner: Owner { object: owner(&queue), deletion: queue.deletion_policy },
-        name: queue.name.into(),
-        attributes: queue.attributes,
-        dead_letter: queue.dead_letter.map(|(target, rule)| (owner_of(target), rule)),
-        takeover: Takeover::Realm,
-        grants: queue.grants,
-    };
-    queues.into_iter().map(wanted).collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! declared queues, clients. It ends in the reverse order.
 
 mod access;
+mod console;
 mod descriptors;
 mod failure;
 mod log_fields;
@@ -140,8 +141,13 @@ async fn serve(
     let connections = descriptors::connections(descriptors)?;
     let ports = Ports::open(&config)?;
     let mut parts = Parts::new(config.clone(), connections, metrics);
+    let console_url = console::url(&config, &ports);
+    let options = console::options(&config, &ports, inputs.access.clone());
     // Probes are answered from here on, however long the recovery takes.
-    let console = parts.serve_admin(ports.admin, &inputs);
+    let console = parts.serve_admin(ports.admin, &inputs, options);
+    if let Some(listener) = ports.console {
+        parts.serve_console(listener, console::key(&config), console.clone());
+    }
 
     let (node, store, service, recovered) = tokio::select! {
         started = parts.start_node(ports.peer, inputs.peer_tls, &console, &ports.client, &inputs.client_tls) => started?,
@@ -168,6 +174,9 @@ async fn serve(
     };
     drop(putting_off);
     parts.serve_clients(ports.client, &service, inputs.access, inputs.client_tls, declarer);
+    if let Some(url) = console_url {
+        console::announce(&config, &url);
+    }
     parts.run_until_stopped(node, &service, recovered, signals).await
 }
 
@@ -212,6 +221,8 @@ impl Inputs {
 struct Ports {
     client: TcpListener,
     admin: TcpListener,
+    /// None: the admin port serves the console.
+    console: Option<TcpListener>,
     /// None: this broker runs alone.
     peer: Option<TcpListener>,
 }
@@ -224,7 +235,8 @@ impl Ports {
             true => None,
             false => Some(listen("peer", config.peer_addr)?),
         };
-        Ok(Self { client, admin, peer })
+        let console = config.console.console_addr.map(|addr| listen("console", addr)).transpose()?;
+        Ok(Self { client, admin, console, peer })
     }
 }
 
@@ -264,7 +276,8 @@ fn say_what_is_open(config: &Config) {
             "the peer port is reachable from other machines, without authentication (--peer-tls)"
         );
     }
-    if is_open(config.admin_addr, &config.admin_tls) {
+    let admin_has_key = config.console.console_key.is_some() && config.console.console_addr.is_none();
+    if is_open(config.admin_addr, &config.admin_tls) && !admin_has_key {
         tracing::warn!(
             admin_addr = %config.admin_addr,
             "the admin port is reachable from other machines, without authentication (--admin-tls)"

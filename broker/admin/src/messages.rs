@@ -91,7 +91,7 @@ pub struct GivenUp {
 pub enum Body {
     /// A body that is UTF-8.
     Text(String),
-    /// Any bytes, in Base64.
+    /// A body in Base64. That of a new message must decode to UTF-8.
     Base64(String),
     /// In responses: why the body cannot be read.
     Damaged(String),

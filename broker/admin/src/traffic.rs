@@ -9,7 +9,7 @@ use crate::{Attribute, Body, ErrorDetail, Metadata};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct SendRequest {
-    /// 1 to 16. Those of one FIFO group are stored in this order, all or none.
+    /// 1 to 16. Those of one FIFO group are stored in this order, up to the first that fails.
     pub messages: Vec<NewMessage>,
 }
 

@@ -24,7 +24,7 @@ mod query_json;
 mod queues;
 mod receive;
 mod redrive;
-mod send;
+pub(super) mod send;
 pub(super) mod signature;
 mod tags;
 pub(super) mod value;
@@ -59,7 +59,7 @@ use names::Names;
 pub(super) const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 const TRACE: HeaderName = HeaderName::from_static("x-amzn-trace-id");
 /// Bytes of a trace header that a message takes with it.
-const TRACE_BYTES_MAX: usize = 1_024;
+pub(crate) const TRACE_BYTES_MAX: usize = 1_024;
 
 /// In which form a request and its answer are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,6 +14,7 @@ use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
 
 pub use cmq_base::text::yaml::DEPTH_MAX;
+pub use declaration::wanted;
 pub use error::{ManifestError, Problem, Warning};
 pub use files::{Texts, files, read};
 pub use queue::Queue;
@@ -21,6 +22,7 @@ pub use queue::Queue;
 use definition::Kind;
 use object::{Broker, Declared, Object};
 
+mod declaration;
 pub mod definition;
 mod document;
 mod error;

@@ -1,6 +1,7 @@
 //! A Queue as a broker reads it, once its definition has nothing against it.
 
 use cmq_admin::access::Grant;
+use cmq_admin::settings::{QueueSettings, RetryBackoff};
 use cmq_engine::attributes::{self, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
 use serde::Deserialize;
@@ -44,18 +45,8 @@ pub(super) struct QueueSpec {
     grants: Vec<Grant>,
     dead_letter: Option<DeadLetter>,
     fifo: Option<Fifo>,
-    delay_seconds: u32,
-    visibility_timeout_seconds: u32,
-    retry_backoff: Option<RetryBackoff>,
-    retention_seconds: u32,
-    rewind_seconds: u32,
-    polling_wait_seconds: u32,
-    max_message_bytes: u32,
-    max_messages: u64,
-    max_in_flight: u32,
-    groups: Option<Groups>,
-    max_delayed: u32,
-    paused: bool,
+    #[serde(flatten)]
+    settings: QueueSettings,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -70,19 +61,6 @@ struct DeadLetter {
     queue_ref: QueueRef,
     max_receive_count: Option<u32>,
     max_time_to_live_seconds: Option<u32>,
-}
-
-#[derive(Clone, Copy, Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct RetryBackoff {
-    min_seconds: u32,
-    max_seconds: u32,
-}
-
-#[derive(Clone, Copy, Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Groups {
-    max_in_flight: u32,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -160,26 +138,26 @@ impl Queue {
 
     /// The attributes, except the dead-letter queue.
     pub fn attributes(&self) -> QueueAttributes {
-        let spec = &self.spec;
+        let QueueSpec { fifo, settings, .. } = &self.spec;
         QueueAttributes {
-            kind: spec.fifo.map_or(QueueKind::Standard, |fifo| QueueKind::Fifo {
+            kind: fifo.map_or(QueueKind::Standard, |fifo| QueueKind::Fifo {
                 deduplication: fifo.deduplication_scope,
             }),
-            content_based_deduplication: spec.fifo.is_some_and(|fifo| fifo.content_based_deduplication),
-            delay_seconds: spec.delay_seconds,
-            visibility_timeout_seconds: spec.visibility_timeout_seconds,
-            retry_backoff: spec.retry_backoff.map(|RetryBackoff { min_seconds, max_seconds }| {
+            content_based_deduplication: fifo.is_some_and(|fifo| fifo.content_based_deduplication),
+            delay_seconds: settings.delay_seconds,
+            visibility_timeout_seconds: settings.visibility_timeout_seconds,
+            retry_backoff: settings.retry_backoff.map(|RetryBackoff { min_seconds, max_seconds }| {
                 attributes::RetryBackoff { min_seconds, max_seconds }
             }),
-            retention_seconds: spec.retention_seconds,
-            rewind_seconds: spec.rewind_seconds,
-            polling_wait_seconds: spec.polling_wait_seconds,
-            max_message_bytes: spec.max_message_bytes,
-            max_messages: spec.max_messages,
-            max_in_flight: spec.max_in_flight,
-            group_max_in_flight: spec.groups.map(|groups| groups.max_in_flight),
-            max_delayed: spec.max_delayed,
-            paused: spec.paused,
+            retention_seconds: settings.retention_seconds,
+            rewind_seconds: settings.rewind_seconds,
+            polling_wait_seconds: settings.polling_wait_seconds,
+            max_message_bytes: settings.max_message_bytes,
+            max_messages: settings.max_messages,
+            max_in_flight: settings.max_in_flight,
+            group_max_in_flight: settings.groups.map(|groups| groups.max_in_flight),
+            max_delayed: settings.max_delayed,
+            paused: settings.paused,
             dead_letter: None,
             closed: false,
         }

@@ -5,6 +5,7 @@
 
 mod closing;
 mod plan;
+mod preview;
 mod removal;
 
 use std::collections::{HashMap, HashSet};
@@ -132,7 +133,7 @@ impl Service {
     pub async fn declare(&self, realm: Realm, wanted: &[WantedQueue], leaving: Leaving<'_>) -> Declared {
         let mut declared = Declared::default();
         let mut present = self.queues();
-        if !self.inner.rules.has_manifests {
+        if realm != Realm::Manifests && !self.inner.rules.has_manifests {
             // A member of a cluster can never read those files again, so nobody could change these queues.
             for entry in &mut present {
                 if entry.owner.as_ref().is_some_and(|owner| owner.object.realm == Realm::Manifests) {

@@ -4,7 +4,9 @@
 //! It never sees the bytes of a protocol. Start at [`Service`] and [`send`]; [`node`] opens the volume and starts the driver below it.
 
 pub mod account;
+pub mod apply;
 pub mod backup;
+mod cluster;
 mod cmq_rules;
 pub mod declare;
 mod directory;
@@ -32,6 +34,7 @@ mod receive_tests;
 pub mod reference;
 mod scope;
 pub mod send;
+pub mod stats;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub mod testing;
@@ -40,6 +43,7 @@ pub mod trail;
 pub mod types;
 pub mod upgrade;
 pub mod uuid;
+pub mod view;
 
 use std::mem::discriminant;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -205,6 +209,11 @@ impl Service {
     /// When this clock cannot be turned, or too much became due.
     pub async fn advance_clock(&self, by: Duration) -> Result<u64, AdvanceError> {
         self.inner.node.advance(by.as_millis() as u64).await
+    }
+
+    /// What holds for the calls of clients.
+    pub fn rules(&self) -> &Rules {
+        &self.inner.rules
     }
 
     /// How many queues exist.

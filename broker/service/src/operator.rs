@@ -12,9 +12,13 @@ use super::reference::{Cursor, MessageRef};
 use super::types::{MessageId, ServiceError};
 use super::{Service, failure, run_to_end};
 
+mod browse;
+mod newest;
 mod redrive;
 mod walk;
 
+pub use browse::MessageOrder;
+pub use newest::SortKey;
 pub use redrive::Redriven;
 
 /// Messages on one page.

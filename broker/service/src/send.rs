@@ -100,7 +100,7 @@ pub fn content_id(body: &[u8]) -> String {
 }
 
 /// Refuses a message that the queue never takes, before others go with it in one step.
-pub(super) fn check(entry: &QueueEntry, message: &Outgoing) -> Result<(), ServiceError> {
+pub fn check(entry: &QueueEntry, message: &Outgoing) -> Result<(), ServiceError> {
     let attributes = &entry.attributes;
     let (size, limit) = (message.size(), attributes.max_message_bytes);
     let beside = message.head.as_ref().map_or(0, |head| head.beside_bytes());

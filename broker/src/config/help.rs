@@ -16,6 +16,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Cluster", &["peers", "join", "cluster", "upgrade", "force-new-cluster"]),
     ("Queues", &["manifests", "api-queues", "queue", "manage", "recreate", "purge", "clock"]),
     ("Topics", &["topic", "api-topics", "push", "sns"]),
+    ("Console", &["console", "name", "client-url"]),
     ("Monitoring", &["log", "metrics"]),
 ];
 

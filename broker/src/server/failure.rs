@@ -47,7 +47,7 @@ pub(crate) enum Failure {
     ClockOfMany,
     #[error(
         "--manifests is for a broker that runs alone, because several would undo each other's files: leave it out, and declare the \
-         queues by the admin API (docs/admin.md)"
+         queues with `cmq apply` (docs/cli.md)"
     )]
     ManifestsOfMany,
     /// The node itself says why, when it is joined.

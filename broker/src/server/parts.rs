@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cmq_access::{self as access, Access};
 use cmq_api as api;
-use cmq_api::admin::{Console, NotReady, Readiness, Settings, VolumeState};
+use cmq_api::admin::{Console, ConsoleKey, ConsoleOptions, NotReady, Readiness, Settings, VolumeState};
 use cmq_metrics::Metrics;
 use cmq_metrics::node::Source;
 use cmq_net::http::limits::Limits;
@@ -96,13 +96,19 @@ impl Parts {
         }
     }
 
-    pub(super) fn serve_admin(&mut self, listener: TcpListener, inputs: &Inputs) -> Arc<Console> {
+    pub(super) fn serve_admin(
+        &mut self,
+        listener: TcpListener,
+        inputs: &Inputs,
+        options: ConsoleOptions,
+    ) -> Arc<Console> {
         self.admin_addr = listener.local_addr().ok();
-        let console = Arc::new(Console::new(Settings {
+        let settings = Settings {
             hides_bodies: self.config.admin_bodies == Switch::Off,
             admin_tls: inputs.admin_tls.clone(),
             client_tls: inputs.client_tls.clone(),
-        }));
+        };
+        let console = Arc::new(Console::with_options(settings, options));
         let ports = [
             (&inputs.admin_tls, &self.metrics.admin_port.tls),
             (&inputs.client_tls, &self.metrics.client_port.tls),
@@ -118,6 +124,13 @@ impl Parts {
             api::admin::serve(listener, &metrics, served, ready, stop).await;
         }));
         console
+    }
+
+    pub(super) fn serve_console(&mut self, listener: TcpListener, key: ConsoleKey, console: Arc<Console>) {
+        let (metrics, ready, stop) = (self.metrics.clone(), self.ready.subscribe(), self.stop.subscribe());
+        self.ports.push(tokio::spawn(async move {
+            api::admin::serve_console(listener, key, &metrics, console, ready, stop).await;
+        }));
     }
 
     /// Finds the other brokers, opens the volume and starts the node on it.

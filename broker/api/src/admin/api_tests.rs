@@ -10,7 +10,9 @@ use cmq_replication::browse::STEP_LOOKS_MAX;
 use cmq_replication::figures::SurveyCursor;
 use cmq_service::operator::{CALL_LOOKS_MAX, WALKS_MAX};
 use futures_util::future::join_all;
+use http_body_util::Full;
 use hyper::client::conn::http2;
+use hyper::{Request, StatusCode};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
@@ -348,18 +350,6 @@ async fn bodies_can_be_switched_off() {
         assert_eq!(broker.refused("GET", &path, "").await, "403 bodies_off");
     }
     broker.end().await;
-}
-
-#[tokio::test]
-async fn before_the_broker_is_open() {
-    let console = Console::new(Default::default());
-    let request = |host: &str| {
-        let request = hyper::Request::get("/api/v1/queues").header("host", host);
-        request.body(()).unwrap().into_parts().0
-    };
-    let code = |host: &str| console.admit(&request(host)).err().map(|error| error.code);
-    assert_eq!(code("localhost"), Some("starting"));
-    assert_eq!(code("evil.example"), Some("host_not_allowed"));
 }
 
 /// Pages through a deep backlog while it is written and read: what stays is seen exactly once, and no page costs the driver

@@ -2,21 +2,27 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
 use bytes::Bytes;
 use cmq_admin::LastBackup;
 use cmq_base::wall_clock;
-use cmq_net::http::callers::Taken;
-use cmq_service::backup::{Backup, BackupError};
+use cmq_net::http::callers::{Resource, Taken};
+use cmq_service::backup::BackupError;
 use http_body_util::Full;
 use hyper::Response;
 use hyper::body::{Frame, SizeHint};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
+use schemars::SchemaGenerator;
+use serde_json::{Value, json};
 use tokio::sync::mpsc::{self, Receiver};
-use tokio::sync::{OwnedMutexGuard, watch};
+use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
+
+use super::call::{Call, Reply, Respond};
+use super::error::ApiError;
 
 /// Blocks of about 1 MiB that wait for the caller.
 const BLOCKS_MAX: usize = 1;
@@ -83,13 +89,45 @@ impl hyper::body::Body for Body {
     }
 }
 
-/// Makes a backup while its caller reads it. At its end `alone` is let go, and `last` says so.
-pub(super) fn stream(
-    backup: Backup,
-    call: Taken,
-    alone: OwnedMutexGuard<()>,
+impl Respond for Body {
+    fn into_reply(self) -> Reply {
+        let mut response = Response::new(self);
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+        Reply::Metered(response)
+    }
+
+    fn content(_: &mut SchemaGenerator) -> Value {
+        json!({ "application/octet-stream": {} })
+    }
+}
+
+/// The backups of this process.
+#[derive(Default)]
+pub(super) struct Backups {
+    running: Arc<Mutex<()>>,
     last: watch::Sender<Option<LastBackup>>,
-) -> Response<Body> {
+}
+
+impl Backups {
+    /// The last one that was completed.
+    pub(super) fn last(&self) -> Option<LastBackup> {
+        *self.last.borrow()
+    }
+}
+
+/// Makes a backup while its caller reads it.
+pub(super) async fn stream(call: Call) -> Result<Body, ApiError> {
+    if !call.shows_bodies() {
+        return Err(ApiError::bodies_off());
+    }
+    let Backups { running, last } = call.console.backups();
+    let alone = running
+        .clone()
+        .try_lock_owned()
+        .map_err(|_| ApiError::busy("another backup is being made; retry"))?;
+    let slot =
+        call.caller.take(Resource::Calls, 1).map_err(|_| ApiError::busy("too many calls at once; retry"))?;
+    let (backup, last) = (call.service()?.begin_backup().await?, last.clone());
     let (sender, blocks) = mpsc::channel(BLOCKS_MAX);
     let making = tokio::spawn(async move {
         let (_alone, started) = (alone, Instant::now());
@@ -104,7 +142,5 @@ pub(super) fn stream(
         }
         made
     });
-    let mut response = Response::new(Body::Backup { blocks, making, _call: call });
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
-    response
+    Ok(Body::Backup { blocks, making, _call: slot })
 }

@@ -1,21 +1,37 @@
 //! What the admin API says of the broker as a whole.
 
-use cmq_admin::{BrokerInfo, BrokerTls, EngineInfo, EngineWait, LastBackup, LoadedCertificate};
+use cmq_admin::{BrokerInfo, BrokerStatus, BrokerTls, Cluster, EngineInfo, EngineWait, LoadedCertificate};
 use cmq_base::hex;
-use cmq_net::tls::Facts;
-use cmq_service::Service;
-use cmq_service::types::ServiceError;
+use cmq_net::tls::Tls;
 
-use super::VolumeState;
+use super::call::Call;
+use super::error::ApiError;
 
-/// What the broker is, for the operator; `tls` is that of the admin and of the client port.
-pub(super) async fn info(
-    service: &Service,
-    ready: bool,
-    volume: VolumeState,
-    tls: [Option<Facts>; 2],
-    last_backup: Option<LastBackup>,
-) -> Result<BrokerInfo, ServiceError> {
+pub(super) async fn status(call: Call) -> Result<BrokerStatus, ApiError> {
+    let (service, options) = (call.service()?, call.console.options());
+    Ok(BrokerStatus {
+        info: info(&call).await?,
+        name: options.name.clone(),
+        client_url: options.client_url.clone(),
+        account_id: service.account().to_string(),
+        signed: !options.access.is_open(),
+        shows_bodies: call.shows_bodies(),
+        allows_changes: call.may_change,
+        creates_queues: service.rules().creates_queues,
+        now_ms: service.clock().0,
+    })
+}
+
+pub(super) async fn cluster(call: Call) -> Result<Cluster, ApiError> {
+    let mut cluster = call.service()?.cluster(call.console.options().name.clone()).await?;
+    cluster.alone = call.console.members().is_none();
+    Ok(cluster)
+}
+
+async fn info(call: &Call) -> Result<BrokerInfo, ApiError> {
+    let (service, settings) = (call.service()?, call.console.settings());
+    let volume = (call.console.opened()?.volume)();
+    let tls = [&settings.admin_tls, &settings.client_tls].map(|tls| tls.as_ref().map(Tls::facts));
     let (version, wait) = service.engine().await?;
     let hex = |hash: [u8; 32]| hex::encode(&hash);
     let [admin, client] = tls.map(|tls| {
@@ -32,7 +48,7 @@ pub(super) async fn info(
         cluster_id: format!("{:032x}", service.cluster_id().await?),
         shards: service.shards(),
         leads: service.leads().await?,
-        ready,
+        ready: call.is_ready,
         takes_sends: volume.takes_sends,
         damaged: volume.is_damaged,
         queues: service.queue_count() as u64,
@@ -40,6 +56,6 @@ pub(super) async fn info(
         volume_bytes: volume.total_bytes,
         engine: EngineInfo { version, waits_for },
         tls: BrokerTls { admin, client },
-        last_backup,
+        last_backup: call.console.backups().last(),
     })
 }

@@ -2,35 +2,31 @@
 
 use std::time::Duration;
 
-use cmq_net::http::Response;
+use cmq_admin::Clock;
 use cmq_replication::runtime::AdvanceError;
-use cmq_service::Service;
 use cmq_service::types::ServiceError;
 use hyper::StatusCode;
-use serde::Serialize;
 
-use super::error::{ApiError, json};
+use super::call::Call;
+use super::error::ApiError;
+use super::query::{Parameter, Values};
 
 /// By how much one call may turn the clock: ten years.
 pub(super) const ADVANCE_MAX: Duration = Duration::from_secs(3_650 * 86_400);
 /// What a duration may be, for who sent something else.
 const DURATIONS: &str = "a duration of up to 3650d in ms, s, m, h and d, such as 15m, 1h30m or 14d";
 
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Clock {
-    clock: &'static str,
-    now_ms: u64,
+pub(super) const ADVANCE: &[Parameter] =
+    &[Parameter::new("advance", Values::Any, "Required: a duration such as `15m`, `1h30m` or `14d`.")];
+
+pub(super) async fn get(call: Call) -> Result<Clock, ApiError> {
+    let (now_ms, is_manual) = call.service()?.clock();
+    Ok(Clock { clock: if is_manual { "manual" } else { "system" }.into(), now_ms })
 }
 
-/// Turns the clock by `advance`, or only says what it shows.
-pub(super) async fn answer(service: &Service, advance: Option<Duration>) -> Result<Response, ApiError> {
-    let (mut now_ms, is_manual) = service.clock();
-    if let Some(by) = advance {
-        now_ms = service.advance_clock(by).await?;
-    }
-    let clock = if is_manual { "manual" } else { "system" };
-    Ok(json(StatusCode::OK, &Clock { clock, now_ms }))
+pub(super) async fn advance(call: Call) -> Result<Clock, ApiError> {
+    let by = duration(call.query.get("advance").unwrap_or_default())?;
+    Ok(Clock { now_ms: call.service()?.advance_clock(by).await?, ..get(call).await? })
 }
 
 /// Reads a duration such as `1h30m`.

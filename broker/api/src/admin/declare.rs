@@ -14,6 +14,7 @@ use cmq_service::Service;
 use cmq_service::declare::{Leaving, Takeover, WantedQueue, Withdrawal};
 use serde_json::value::RawValue;
 
+use super::call::Call;
 use super::error::{ApiError, shortened_to};
 use answer::TOLD_CHARS_MAX;
 
@@ -32,6 +33,24 @@ const REALM: Realm = Realm::Cluster;
 
 /// What is allowed as a body.
 const FORM: &str = "{\"queues\": [{\"namespace\", \"name\", \"adopt\", \"spec\"}], \"withdraw\": [{\"namespace\", \"name\", \"deletionPolicy\", \"revision\"}]}";
+
+pub(super) async fn declare(call: Call) -> Result<DeclareAnswer, ApiError> {
+    let (service, lock) = (call.service()?.clone(), call.console.begin_declaring()?);
+    // On a stale replica, a queue that exists may seem to be gone.
+    service.catch_up().await?;
+    // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
+    let work = tokio::spawn(async move {
+        let (_lock, present) = (lock, service.queues());
+        // Thousands of objects take a while, in which a worker would serve no client.
+        let reading = tokio::task::spawn_blocking(move || {
+            let declaration = Declaration::read(&call.body, present.iter().map(AsRef::as_ref));
+            drop(call);
+            declaration
+        });
+        Ok(reading.await??.carry_out(&service).await)
+    });
+    work.await?
+}
 
 /// What is declared, and what is not any more.
 #[derive(Debug, Default)]

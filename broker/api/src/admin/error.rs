@@ -2,13 +2,14 @@
 
 use bytes::Bytes;
 use cmq_admin::{ErrorAnswer, ErrorDetail};
-use cmq_net::http::Response;
+use cmq_net::http::{Response, body};
 use cmq_service::operator::OperatorError;
 use cmq_service::types::ServiceError;
 use http_body_util::Full;
 use hyper::StatusCode;
-use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
+use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use serde::Serialize;
+use tokio::task::JoinError;
 
 /// Why a call was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,13 +51,30 @@ impl ApiError {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "starting", "the broker is starting; retry")
     }
 
+    /// A bug. Its details go to the log.
+    pub(super) fn internal(error: impl std::fmt::Display) -> Self {
+        tracing::error!(%error, "an admin call failed with an internal error");
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", "internal error; the broker's log says more")
+    }
+
+    pub(super) fn bodies_off() -> Self {
+        let message =
+            "this call reads the bodies of messages, which this broker does not show (--admin-bodies off)";
+        Self::new(StatusCode::FORBIDDEN, "bodies_off", message)
+    }
+
+    pub(super) fn detail(&self) -> ErrorDetail {
+        ErrorDetail { code: self.code.into(), message: self.message.clone(), allowed: self.allowed.clone() }
+    }
+
     pub(super) fn response(&self) -> Response {
-        let (message, allowed) = (self.message.clone(), self.allowed.clone());
-        let error = ErrorDetail { code: self.code.into(), message, allowed };
-        let mut response = json(self.status, &ErrorAnswer { error });
+        let mut response = json(self.status, encode(&ErrorAnswer { error: self.detail() }));
         let headers = response.headers_mut();
         match self.status {
             StatusCode::SERVICE_UNAVAILABLE => _ = headers.insert(RETRY_AFTER, HeaderValue::from_static("1")),
+            StatusCode::UNAUTHORIZED => {
+                _ = headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))
+            }
             StatusCode::METHOD_NOT_ALLOWED => {
                 let allow = self.allowed.as_deref().and_then(|methods| HeaderValue::from_str(methods).ok());
                 headers.extend(allow.map(|methods| (ALLOW, methods)));
@@ -85,16 +103,36 @@ pub(super) fn shortened_to(value: &str, chars: usize) -> String {
 }
 
 /// An answer in JSON. What it shows changes by itself, so nobody may keep it.
-pub(super) fn json(status: StatusCode, value: &impl Serialize) -> Response {
+pub(super) fn json(status: StatusCode, body: Bytes) -> Response {
     const JSON: HeaderValue = HeaderValue::from_static("application/json");
-    let body = serde_json::to_vec(value).expect("these structures have only text keys and finite numbers");
-    let mut response = Response::new(Full::new(Bytes::from(body)));
+    let mut response = Response::new(Full::new(body));
     *response.status_mut() = status;
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, JSON);
     headers.insert("cache-control", HeaderValue::from_static("no-store"));
     headers.insert("x-content-type-options", HeaderValue::from_static("nosniff"));
     response
+}
+
+pub(super) fn encode(value: &impl Serialize) -> Bytes {
+    serde_json::to_vec(value).expect("these structures have only text keys and finite numbers").into()
+}
+
+impl From<JoinError> for ApiError {
+    fn from(panic: JoinError) -> Self {
+        Self::internal(panic)
+    }
+}
+
+impl From<body::Error> for ApiError {
+    fn from(error: body::Error) -> Self {
+        let (status, code) = match error {
+            body::Error::Busy => (StatusCode::SERVICE_UNAVAILABLE, "busy"),
+            body::Error::TooLarge(_) => (StatusCode::PAYLOAD_TOO_LARGE, "unreadable_body"),
+            body::Error::Slow | body::Error::Broken => (StatusCode::BAD_REQUEST, "unreadable_body"),
+        };
+        Self::new(status, code, error.to_string())
+    }
 }
 
 impl From<OperatorError> for ApiError {
@@ -118,7 +156,10 @@ impl From<ServiceError> for ApiError {
     fn from(error: ServiceError) -> Self {
         let (status, code) = match &error {
             ServiceError::QueueMissing(_) => (StatusCode::NOT_FOUND, "queue_not_found"),
-            ServiceError::Busy(_) | ServiceError::DiskFull => (StatusCode::SERVICE_UNAVAILABLE, "busy"),
+            ServiceError::Busy(_) | ServiceError::DiskFull | ServiceError::QueueRate => {
+                (StatusCode::SERVICE_UNAVAILABLE, "busy")
+            }
+            ServiceError::QueueExists(_) => (StatusCode::CONFLICT, "queue_exists"),
             ServiceError::Unknown => (StatusCode::SERVICE_UNAVAILABLE, "unknown"),
             ServiceError::Stopping => (StatusCode::SERVICE_UNAVAILABLE, "stopping"),
             ServiceError::Internal(_) => (StatusCode::INTERNAL_SERVER_ERROR, "internal"),

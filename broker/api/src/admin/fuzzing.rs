@@ -5,7 +5,8 @@ use cmq_service::topics::{check_declared_subscription, check_declared_topic};
 use hyper::Method;
 
 use super::declare::Declaration;
-use super::{query, route, topics};
+use super::query::Query;
+use super::{messages, queues, route, topics};
 
 pub(crate) const ADMIN_CALL: Target =
     Target { name: "admin_call", run: admin_call, seeds: || texts_as_seeds(&CALLS) };
@@ -31,13 +32,17 @@ fn admin_call(input: &[u8]) {
     let [path, query] = texts(input).map(String::from_utf8_lossy);
     for method in [Method::GET, Method::POST, Method::DELETE] {
         // Whatever is refused says something.
-        let refusal = route::call(&method, &path).err();
+        let refusal = route::find(&method, &path).err();
         assert!(refusal.is_none_or(|error| !error.message.is_empty()));
     }
-    let messages = query::messages(&query, true);
-    assert!(messages.is_ok_and(|query| query.limit > 0) || query::messages(&query, false).is_err());
-    let queues = query::queues(&query);
-    assert!(queues.is_ok_and(|list| list.limit > 0) || query::queues(&query).is_err());
+    if let Ok((read, _)) =
+        Query::parse(&query, messages::LIST).and_then(|it| messages::read_query(&it, false))
+    {
+        assert!(read.limit > 0 && read.contains.is_none());
+    }
+    if let Ok(read) = Query::parse(&query, queues::LIST) {
+        assert!(read.limit() > 0 && (read.after().is_ok() || read.get("cursor").is_some()));
+    }
 }
 
 fn declaration(input: &[u8]) {

@@ -1,20 +1,100 @@
-//! What keeps the pages of other sites, which a browser of the operator may have open, away from the admin API.
+//! Who may make which call.
 //!
-//! A page can make a browser send requests anywhere. Reading is refused to names that only a hostile page would make up for
-//! this address; changing asks for a header that a page cannot set for another origin, and for no other origin.
+//! A page of another site can make a browser send requests anywhere. So a call must have no foreign origin, a change needs a header
+//! that such a page cannot set, and a call without the key must name a host that no stranger can point here.
 
+use cmq_net::tls::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates, Tls};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
 
+use super::ConsoleKey;
 use super::error::ApiError;
+use super::route::Need;
 use crate::pages::{self, Foreign, LOCAL_HOSTS};
 
 /// The header that calls must have which change something; its value says who asks.
 pub(super) const REQUESTED_BY: &str = "x-requested-by";
 
+/// What a caller has proved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Principal {
+    /// Nothing, on a listener that asks for nothing.
+    Anonymous,
+    /// It has the console key.
+    Key,
+    /// It has the operator's certificate.
+    Operator,
+    /// It has a certificate for backups.
+    Backup,
+}
+
+/// The credentials that one listener accepts.
+#[derive(Clone)]
+pub(super) struct Guard {
+    tls: Option<Tls>,
+    key: Option<ConsoleKey>,
+    is_read_only: bool,
+}
+
+impl Guard {
+    pub(super) fn new(tls: Option<Tls>, key: Option<ConsoleKey>, is_read_only: bool) -> Self {
+        Self { tls, key, is_read_only }
+    }
+
+    /// Authenticates and authorizes a call by its head.
+    pub(super) async fn admit(&self, head: &Parts, needs: Need) -> Result<Principal, ApiError> {
+        let certified = self.tls.as_ref().map(|tls| check_certificate(tls, head, needs));
+        let principal = match (certified, &self.key) {
+            (Some(Ok(principal)), _) => principal,
+            (_, Some(key)) => key.check(head).await.map(|()| Principal::Key)?,
+            (Some(Err(refusal)), None) => return Err(refusal),
+            (None, None) => Principal::Anonymous,
+        };
+        check_browser(head, principal)?;
+        self.authorize(principal, needs).map(|()| principal)
+    }
+
+    pub(super) fn authorize(&self, principal: Principal, needs: Need) -> Result<(), ApiError> {
+        let refuse = |code, message: &str| Err(ApiError::new(StatusCode::FORBIDDEN, code, message));
+        match (principal, needs) {
+            (Principal::Operator, _)
+            | (_, Need::Backup)
+            | (Principal::Anonymous | Principal::Key, Need::Read) => Ok(()),
+            (Principal::Backup, _) | (Principal::Key, Need::Operate) => refuse(
+                "operator_only",
+                "the console key does not allow this call: use the admin port, with --admin-tls or beside --console-addr",
+            ),
+            _ if self.is_read_only => {
+                refuse("changes_off", "this console is read-only (--console-changes off)")
+            }
+            (Principal::Anonymous, _) | (Principal::Key, Need::Change) => Ok(()),
+        }
+    }
+}
+
+fn check_certificate(tls: &Tls, head: &Parts, needs: Need) -> Result<Principal, ApiError> {
+    let nobody = PeerCertificates::default();
+    let peer = head.extensions.get().unwrap_or(&nobody);
+    let checked = match tls.check_operator(peer) {
+        Err(_) if needs == Need::Backup => tls.check_backup(peer).map(|()| Principal::Backup),
+        checked => checked.map(|()| Principal::Operator),
+    };
+    checked.map_err(|refusal| {
+        let mut allowed =
+            format!("a client certificate of the authority in ca.crt with the DNS name {OPERATOR_NAME}");
+        if needs == Need::Backup {
+            allowed += &format!(" or {BACKUP_NAME}, or with all DNS names of this broker");
+        }
+        ApiError::new(StatusCode::FORBIDDEN, "certificate_not_allowed", refusal.to_string()).allowing(allowed)
+    })
+}
+
 /// Refuses what a page of another site may have sent.
-pub(super) fn check(head: &Parts) -> Result<(), ApiError> {
-    pages::check_host(head)?;
+fn check_browser(head: &Parts, principal: Principal) -> Result<(), ApiError> {
+    // DNS rebinding gives a page no key, so a console with one may stand behind a proxy with a public name.
+    if principal != Principal::Key {
+        pages::check_host(head)?;
+    }
     pages::check_page(head)?;
     let changes = head.method != Method::GET && head.method != Method::HEAD;
     let by = head.headers.get(REQUESTED_BY).map_or(&[][..], |by| by.as_bytes());
@@ -53,7 +133,9 @@ mod tests {
             for (name, value) in headers {
                 request = request.header(*name, *value);
             }
-            check(&request.body(()).unwrap().into_parts().0).err().map(|error| error.code)
+            check_browser(&request.body(()).unwrap().into_parts().0, Principal::Anonymous)
+                .err()
+                .map(|error| error.code)
         };
         let host = ("host", "127.0.0.1:9326");
         let by = ("x-requested-by", "me");

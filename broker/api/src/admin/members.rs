@@ -5,7 +5,6 @@ use std::collections::HashSet;
 use cmq_admin::{MemberStatus, MembersAnswer, MembersRequest};
 use cmq_engine::catalogue::{MEMBERS_MAX, Member, REPLICATION_FACTORS, ZONE_BYTES_MAX};
 use cmq_engine::limits::SHARDS_MAX;
-use cmq_net::http::Response;
 use cmq_peers::{Members, PeerAddress};
 use cmq_replication::GroupId;
 use cmq_replication::figures::Standing;
@@ -13,8 +12,8 @@ use cmq_service::Service;
 use cmq_service::members::Membership;
 use hyper::StatusCode;
 
-use super::calls::{Object, object_of};
-use super::error::{ApiError, json};
+use super::call::{Call, Object, object_of};
+use super::error::ApiError;
 
 /// What is allowed as a body.
 const FORM: &str = "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal digits, \"address\": \"host:port\", \"zone\": up to 63 bytes, optional}], \"shards\": 1 to 511, optional, \"replicationFactor\": 3 or 5, optional}";
@@ -68,12 +67,20 @@ pub(super) struct Own {
     pub(super) wanted: Option<u128>,
 }
 
+pub(super) async fn get(call: Call) -> Result<MembersAnswer, ApiError> {
+    answer(call.console.members(), call.service().ok(), None).await
+}
+
+pub(super) async fn set(call: Call) -> Result<MembersAnswer, ApiError> {
+    answer(call.console.members(), call.service().ok(), Some(read(&call.body)?)).await
+}
+
 /// Carries out an order, if there is one, and says how things are.
-pub(super) async fn answer(
+async fn answer(
     own: Option<&Own>,
     service: Option<&Service>,
     order: Option<MembersRequest<Member>>,
-) -> Result<Response, ApiError> {
+) -> Result<MembersAnswer, ApiError> {
     let Some(Own { members: own, wanted }) = own else {
         let message = "this broker runs alone: start it with --join to make it one of several";
         let alone = || ApiError::new(StatusCode::CONFLICT, "runs_alone", message);
@@ -126,7 +133,7 @@ pub(super) async fn answer(
         shards: service.map_or(0, Service::shards),
         members: members.into_iter().map(status).collect(),
     };
-    Ok(json(StatusCode::OK, &answer))
+    Ok(answer)
 }
 
 /// Begins a cluster. The others are taken in by the same order, once there is something to take them into.

@@ -1,110 +1,151 @@
-//! Which call a method and a path mean.
+//! What a route is, and how a request finds its own.
 
-use std::borrow::Cow;
+use std::pin::Pin;
 
 use hyper::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
+use schemars::SchemaGenerator;
+use serde_json::Value;
 
+use super::call::{Call, Reply, Respond};
 use super::error::ApiError;
-use super::topics::TopicCall;
+use super::query::Parameter;
+use super::routes::ROUTES;
+use super::{BODY_BYTES_MAX, declare};
 
-/// A call of the admin API; names and ids are as in the path, decoded.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Call {
+/// What all paths begin with.
+pub(super) const PREFIX: &str = "/api/v1";
+
+/// The right that a call needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Need {
+    Read,
+    /// To read everything at once, which the certificate of a backup job allows too.
     Backup,
-    Broker,
-    Clock,
-    AdvanceClock,
-    Declare,
-    FinishUpgrade,
-    Members,
-    SetMembers,
-    Queues,
-    Queue(String),
-    Messages(String),
-    DeleteMessage(String, String),
-    ReturnMessage(String, String),
-    Purge(String),
-    Rewind(String),
-    Redrive(String),
-    RedriveProgress(String),
-    StopRedrive(String),
-    RedriveMessage(String, String),
-    Topics(TopicCall),
+    Change,
+    /// To do the operator's work, which the console key does not allow.
+    Operate,
 }
 
-/// What all calls begin with.
-pub(super) const PREFIX: &str = "/api/v1/";
-/// The calls, for who asks for another.
-const CALLS: &str = "POST /api/v1/backup, GET /api/v1/broker, GET or POST /api/v1/clock, POST /api/v1/declare, \
-    GET or PUT /api/v1/members, POST /api/v1/upgrade/finish, \
-    GET /api/v1/queues, GET /api/v1/queues/{name}, GET /api/v1/queues/{name}/messages, \
-    DELETE /api/v1/queues/{name}/messages/{ref}, POST /api/v1/queues/{name}/messages/{ref}/return, \
-    POST /api/v1/queues/{name}/messages/{ref}/redrive, POST /api/v1/queues/{name}/purge, POST /api/v1/queues/{name}/rewind, \
-    GET, POST or DELETE /api/v1/queues/{name}/redrive, \
-    POST /api/v1/declare/topics, GET /api/v1/topics, GET /api/v1/topics/{name}, GET /api/v1/subscriptions, \
-    GET /api/v1/topics/{name}/subscriptions, GET /api/v1/topics/{name}/subscriptions/{name}, \
-    GET /api/v1/topics/{name}/subscriptions/{name}/messages";
+/// Describes a body for OpenAPI.
+type Content = fn(&mut SchemaGenerator) -> Value;
+type Serving = Pin<Box<dyn Future<Output = Result<Reply, ApiError>> + Send>>;
 
-/// Whether a call asks for a backup, whose answer is unlike all others.
-pub(super) fn is_backup(method: &Method, path: &str) -> bool {
-    call(method, path) == Ok(Call::Backup)
+/// One call of the API.
+pub(super) struct Route {
+    pub(super) method: &'static str,
+    /// Below [`PREFIX`]. A segment in braces is a parameter.
+    pub(super) path: &'static str,
+    /// The `operationId`.
+    pub(super) id: &'static str,
+    pub(super) needs: Need,
+    /// Its first sentence is the summary.
+    pub(super) description: &'static str,
+    pub(super) parameters: &'static [Parameter],
+    pub(super) request: Option<Content>,
+    pub(super) is_body_required: bool,
+    pub(super) body_bytes_max: usize,
+    pub(super) response: Content,
+    handler: Box<dyn Fn(Call) -> Serving + Send + Sync>,
 }
 
-/// The call of a method and a path.
-pub(super) fn call(method: &Method, path: &str) -> Result<Call, ApiError> {
-    let rest = path.strip_prefix(PREFIX).unwrap_or_default();
-    let parts: Vec<Cow<'_, str>> = rest.split('/').map(decoded).collect::<Option<_>>().unwrap_or_default();
-    let parts: Vec<&str> = parts.iter().map(AsRef::as_ref).collect();
-    let (allowed, found) = match parts[..] {
-        ["backup"] => ("POST", Call::Backup),
-        ["broker"] => ("GET, HEAD", Call::Broker),
-        ["clock"] => match *method {
-            Method::POST => ("GET, HEAD, POST", Call::AdvanceClock),
-            _ => ("GET, HEAD, POST", Call::Clock),
-        },
-        ["declare"] => ("POST", Call::Declare),
-        ["upgrade", "finish"] => ("POST", Call::FinishUpgrade),
-        ["members"] => match *method {
-            Method::PUT => ("GET, HEAD, PUT", Call::SetMembers),
-            _ => ("GET, HEAD, PUT", Call::Members),
-        },
-        ["queues"] => ("GET, HEAD", Call::Queues),
-        ["queues", name] if !name.is_empty() => ("GET, HEAD", Call::Queue(name.into())),
-        ["queues", name, "messages"] => ("GET, HEAD", Call::Messages(name.into())),
-        ["queues", name, "purge"] => ("POST", Call::Purge(name.into())),
-        ["queues", name, "rewind"] => ("POST", Call::Rewind(name.into())),
-        ["queues", name, "redrive"] => {
-            let name = name.into();
-            let call = match *method {
-                Method::POST => Call::Redrive(name),
-                Method::DELETE => Call::StopRedrive(name),
-                _ => Call::RedriveProgress(name),
-            };
-            ("GET, HEAD, POST, DELETE", call)
+impl Route {
+    /// `line` is a method and a path, such as `GET /queues/{queue}`.
+    pub(super) fn new<R, F>(line: &'static str, id: &'static str, needs: Need, handler: fn(Call) -> F) -> Self
+    where
+        R: Respond + 'static,
+        F: Future<Output = Result<R, ApiError>> + Send + 'static,
+    {
+        let (method, path) = line.split_once(' ').expect("a route has a method and a path");
+        Self {
+            method,
+            path,
+            id,
+            needs,
+            description: "",
+            parameters: &[],
+            request: None,
+            is_body_required: false,
+            body_bytes_max: BODY_BYTES_MAX,
+            response: R::content,
+            handler: Box::new(move |call| Box::pin(async move { handler(call).await.map(R::into_reply) })),
         }
-        ["queues", name, "messages", id, "redrive"] => ("POST", Call::RedriveMessage(name.into(), id.into())),
-        ["queues", name, "messages", id] if !id.is_empty() => {
-            ("DELETE", Call::DeleteMessage(name.into(), id.into()))
-        }
-        ["queues", name, "messages", id, "return"] => ("POST", Call::ReturnMessage(name.into(), id.into())),
-        _ => {
-            let unknown =
-                || ApiError::new(StatusCode::NOT_FOUND, "unknown_call", "no such call").allowing(CALLS);
-            let (allowed, call) = TopicCall::of(&parts).ok_or_else(unknown)?;
-            (allowed, Call::Topics(call))
-        }
-    };
-    if allowed.split(", ").any(|name| name == method.as_str()) {
-        Ok(found)
-    } else {
-        let message = "this call has another method";
-        Err(ApiError::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", message).allowing(allowed))
+    }
+
+    pub(super) fn about(self, description: &'static str) -> Self {
+        Self { description, ..self }
+    }
+
+    pub(super) fn query(self, parameters: &'static [Parameter]) -> Self {
+        Self { parameters, ..self }
+    }
+
+    pub(super) fn optional_body<T: Respond>(self) -> Self {
+        Self { request: Some(T::content), ..self }
+    }
+
+    pub(super) fn body<T: Respond>(self) -> Self {
+        Self { is_body_required: true, ..self.optional_body::<T>() }
+    }
+
+    pub(super) fn large_body<T: Respond>(self) -> Self {
+        Self { body_bytes_max: declare::BODY_BYTES_MAX, ..self.body::<T>() }
+    }
+
+    pub(super) fn serve(&self, call: Call) -> Serving {
+        (self.handler)(call)
+    }
+
+    /// The parameters in the path, each with the index of its segment.
+    pub(super) fn path_parameters(&self) -> impl Iterator<Item = (&'static str, usize)> {
+        self.path
+            .split('/')
+            .zip(0..)
+            .filter_map(|(segment, index)| Some((segment.strip_prefix('{')?.strip_suffix('}')?, index)))
+    }
+
+    fn has_path(&self, segments: &[String]) -> bool {
+        let matches = |(pattern, segment): (&str, &String)| {
+            pattern == segment || pattern.starts_with('{') && !segment.is_empty()
+        };
+        self.path.split('/').zip(segments).all(matches) && self.path.split('/').count() == segments.len()
     }
 }
 
-fn decoded(part: &str) -> Option<Cow<'_, str>> {
-    percent_decode_str(part).decode_utf8().ok()
+/// The route of a request, with the decoded segments of its path.
+pub(super) struct Matched {
+    pub(super) route: &'static Route,
+    segments: Vec<String>,
+}
+
+impl Matched {
+    pub(super) fn parameter(&self, name: &str) -> &str {
+        let found = self.route.path_parameters().find(|(known, _)| *known == name);
+        &self.segments[found.expect("a handler reads only the parameters of its route").1]
+    }
+}
+
+pub(super) fn find(method: &Method, path: &str) -> Result<Matched, ApiError> {
+    let decode = |segment: &str| percent_decode_str(segment).decode_utf8().ok().map(String::from);
+    let segments = path.strip_prefix(PREFIX).and_then(|path| path.split('/').map(decode).collect());
+    let segments: Vec<String> = segments.unwrap_or_default();
+    let method = if method == Method::HEAD { "GET" } else { method.as_str() };
+    let mut allowed = Vec::new();
+    for route in ROUTES.iter() {
+        match route.method {
+            _ if !route.has_path(&segments) => {}
+            same if same == method => return Ok(Matched { route, segments }),
+            "GET" => allowed.push("GET, HEAD"),
+            other => allowed.push(other),
+        }
+    }
+    Err(if allowed.is_empty() {
+        ApiError::new(StatusCode::NOT_FOUND, "unknown_call", "no such call")
+            .allowing("the calls that GET /api/v1/openapi.json lists")
+    } else {
+        ApiError::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", "this call has another method")
+            .allowing(allowed.join(", "))
+    })
 }
 
 #[cfg(test)]
@@ -112,30 +153,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths() {
-        let get = |path: &str| call(&Method::GET, path).map_err(|error| error.code);
-        assert_eq!(get("/api/v1/queues"), Ok(Call::Queues));
-        assert_eq!(get("/api/v1/broker"), Ok(Call::Broker));
-        assert_eq!(get("/api/v1/declare"), Err("method_not_allowed"));
-        assert!(is_backup(&Method::POST, "/api/v1/%62ackup") && !is_backup(&Method::GET, "/api/v1/backup"));
-        assert_eq!(call(&Method::POST, "/api/v1/declare"), Ok(Call::Declare));
-        assert_eq!(get("/api/v1/queues/a%20b"), Ok(Call::Queue("a b".into())));
-        assert_eq!(get("/api/v1/queues/orders/messages"), Ok(Call::Messages("orders".into())));
-        for path in ["/api/v1/", "/api/v1/queues/", "/api/v1/topics/", "/api/v1/queues/%ff", "/api/v2/queues"]
-        {
-            assert_eq!(get(path), Err("unknown_call"), "{path}");
+    fn no_route_hides_another() {
+        for route in ROUTES.iter() {
+            let found = find(&route.method.parse().unwrap(), &format!("{PREFIX}{}", route.path)).unwrap();
+            assert_eq!(found.route.id, route.id);
+            assert_eq!(ROUTES.iter().filter(|other| other.id == route.id).count(), 1, "{}", route.id);
+            assert_eq!(route.method == "GET", route.needs == Need::Read, "{}", route.id);
+            assert!(route.description.ends_with('.'), "{}", route.id);
         }
-        assert_eq!(get("/api/v1/queues/q/messages/7"), Err("method_not_allowed"));
-        let path = "/api/v1/queues/q/messages/7";
-        assert_eq!(call(&Method::DELETE, path), Ok(Call::DeleteMessage("q".into(), "7".into())));
-        let path = "/api/v1/queues/q/messages/7/return";
-        assert_eq!(call(&Method::POST, path), Ok(Call::ReturnMessage("q".into(), "7".into())));
-        let path = "/api/v1/queues/q/messages/7/redrive";
-        assert_eq!(call(&Method::POST, path), Ok(Call::RedriveMessage("q".into(), "7".into())));
-        let path = "/api/v1/queues/q/redrive";
-        assert_eq!(get(path), Ok(Call::RedriveProgress("q".into())));
-        assert_eq!(call(&Method::POST, path), Ok(Call::Redrive("q".into())));
-        assert_eq!(call(&Method::DELETE, path), Ok(Call::StopRedrive("q".into())));
-        assert_eq!(call(&Method::PUT, path).map_err(|error| error.code), Err("method_not_allowed"));
+    }
+
+    #[test]
+    fn paths_are_decoded_by_segment() {
+        assert_eq!(find(&Method::HEAD, "/api/v1/queues/a%20%2Fb").unwrap().parameter("queue"), "a /b");
+        assert_eq!(find(&Method::POST, "/api/v1/%64eclare").unwrap().route.needs, Need::Operate);
+        for path in [
+            "/api/v1",
+            "/api/v1/",
+            "/api/v1/queues/",
+            "/api/v1/queues/%ff",
+            "/api/v2/queues",
+            "/api/v11/queues",
+        ] {
+            assert_eq!(find(&Method::GET, path).err().unwrap().code, "unknown_call", "{path}");
+        }
+        let refused = find(&Method::PUT, "/api/v1/queues/q/redrive").err().unwrap();
+        assert_eq!(refused.allowed.unwrap(), "GET, HEAD, POST, DELETE");
     }
 }

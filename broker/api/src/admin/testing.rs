@@ -45,7 +45,10 @@ impl Broker {
     }
 
     pub async fn start_with(shards: u16, console: Console) -> Self {
-        let running = TestNode::start(shards, Rules::default()).await;
+        Self::on(TestNode::start(shards, Rules::default()).await, console).await
+    }
+
+    pub async fn on(running: TestNode, console: Console) -> Self {
         let (node, service) = (running.handle.clone(), running.service.clone());
         let console = Arc::new(console);
         let volume = VolumeState { takes_sends: true, is_damaged: false, free_bytes: 1, total_bytes: 2 };
@@ -85,16 +88,12 @@ impl Broker {
     }
 
     pub async fn ask_with(&self, method: &str, target: &str, headers: &str, body: &str) -> (u16, Value) {
-        let mut stream = TcpStream::connect(self.address).await.unwrap();
-        let head = format!("{method} {target} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: close\r\n");
-        let request = format!("{head}{headers}content-length: {}\r\n\r\n{body}", body.len());
-        stream.write_all(request.as_bytes()).await.unwrap();
-        let mut answer = Vec::new();
-        timeout(SOON, stream.read_to_end(&mut answer)).await.expect("an answer").unwrap();
-        let answer = String::from_utf8(answer).unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        let (head, response) = exchange(self.address, &format!("{method} {target}"), headers, body).await;
         assert!(head.contains("content-type: application/json"), "{head}");
-        (head[9..12].parse().unwrap(), serde_json::from_str(body).unwrap())
+        let (status, response) = (head[9..12].parse().unwrap(), serde_json::from_str(&response).unwrap());
+        #[cfg(test)]
+        super::tests::openapi::assert_documented(method, target, body, status, &response);
+        (status, response)
     }
 
     pub async fn get(&self, path: &str) -> Value {
@@ -120,4 +119,17 @@ impl Broker {
         self.running.end().await;
         self.serving.await.unwrap();
     }
+}
+
+/// Sends one request, whose `line` is a method and a target. Returns the head and the body of the response.
+pub async fn exchange(address: SocketAddr, line: &str, headers: &str, body: &str) -> (String, String) {
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    let host = if headers.contains("host:") { "" } else { "host: 127.0.0.1\r\n" };
+    let head = format!("{line} HTTP/1.1\r\n{host}connection: close\r\n{headers}");
+    stream.write_all(format!("{head}content-length: {}\r\n\r\n{body}", body.len()).as_bytes()).await.unwrap();
+    let mut response = Vec::new();
+    timeout(SOON, stream.read_to_end(&mut response)).await.expect("a response").unwrap();
+    let response = String::from_utf8_lossy(&response);
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
+    (head.into(), body.into())
 }

@@ -2,109 +2,78 @@
 
 use std::sync::Arc;
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use cmq_admin::topics::{DeclareRequest, SubscriptionPage, TopicPage};
+use cmq_admin::MessagePage;
+use cmq_admin::topics::{
+    DeclareRequest, DeclareResponse, SubscriptionPage, SubscriptionRow, TopicPage, TopicRow,
+};
 use cmq_engine::catalogue::Realm;
-use cmq_net::http::Response;
-use cmq_service::Service;
-use cmq_service::topics::{SubscriptionKey, TopicError};
+use cmq_service::topics::{Subscription, SubscriptionKey, TopicError};
 use hyper::StatusCode;
 
-use super::answer::Messages;
+use super::call::{Call, object_of};
 use super::declare::OBJECTS_MAX;
-use super::error::{ApiError, json, shortened_to};
-use super::query::{self, QueueList};
+use super::error::ApiError;
+use super::messages;
+use super::query::{CURSOR, LIMIT, Parameter, Query, SEARCH, Values, cursor_after};
 
 /// What is allowed as the body of a declare call.
 const FORM: &str =
     r#"{"topics": […], "subscriptions": […], "withdrawTopics": […], "withdrawSubscriptions": […]}"#;
-/// Characters of a JSON error that are repeated to the caller.
-const ERROR_CHARS_MAX: usize = 400;
 
-/// A call about topics, with the names of the topic and the subscription in its path.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum TopicCall {
-    Declare,
-    Topics,
-    Topic(String),
-    Subscriptions(Option<String>),
-    Subscription(String, String),
-    Outbox(String, String),
+pub(super) const LIST: &[Parameter] = &[SEARCH, CURSOR, LIMIT];
+pub(super) const SUBSCRIPTIONS: &[Parameter] =
+    &[SEARCH, CURSOR, LIMIT, Parameter::new("failing", Values::Flag, "Only those with a `failure`.")];
+
+pub(super) async fn list(call: Call) -> Result<TopicPage, ApiError> {
+    let service = call.service()?;
+    let (topics, cursor) = page(service.topics().await?, &call.query, |topic| topic.name.clone())?;
+    Ok(TopicPage { topics: service.topic_rows(&topics).await?, cursor })
 }
 
-impl TopicCall {
-    /// The call of a path, with its methods.
-    pub(super) fn of(path: &[&str]) -> Option<(&'static str, Self)> {
-        let read = match *path {
-            ["declare", "topics"] => return Some(("POST", Self::Declare)),
-            ["topics"] => Self::Topics,
-            ["topics", topic] if !topic.is_empty() => Self::Topic(topic.into()),
-            ["subscriptions"] => Self::Subscriptions(None),
-            ["topics", topic, "subscriptions"] => Self::Subscriptions(Some(topic.into())),
-            ["topics", topic, "subscriptions", name] => Self::Subscription(topic.into(), name.into()),
-            ["topics", topic, "subscriptions", name, "messages"] => Self::Outbox(topic.into(), name.into()),
-            _ => return None,
-        };
-        Some(("GET, HEAD", read))
-    }
+pub(super) async fn get(call: Call) -> Result<TopicRow, ApiError> {
+    let service = call.service()?;
+    Ok(service.topic_rows(&[service.topic(call.path("topic")).await?]).await?.remove(0))
+}
 
-    pub(super) async fn serve(
-        self,
-        service: &Service,
-        parameters: &str,
-        body: &[u8],
-        shows_bodies: bool,
-    ) -> Result<Response, ApiError> {
-        if matches!(self, Self::Declare | Self::Topic(_) | Self::Subscription(..)) {
-            query::none(parameters)?;
-        }
-        Ok(match self {
-            Self::Declare => {
-                json(StatusCode::OK, &service.declare_topics(Realm::Cluster, &read_declaration(body)?).await?)
-            }
-            Self::Topics => {
-                let list = query::queues(parameters)?;
-                let (topics, cursor) = page(service.topics().await?, &list, |topic| topic.name.clone());
-                json(StatusCode::OK, &TopicPage { topics: service.topic_rows(&topics).await?, cursor })
-            }
-            Self::Topic(name) => {
-                json(StatusCode::OK, &service.topic_rows(&[service.topic(&name).await?]).await?[0])
-            }
-            Self::Subscriptions(topic) => {
-                let (list, all) =
-                    (query::queues(parameters)?, service.subscriptions(topic.as_deref()).await?);
-                // A space sorts before every character of a name, so the keys are in the order of the list.
-                let (found, cursor) = page(all, &list, |one| format!("{} {}", one.topic_name, one.name));
-                json(
-                    StatusCode::OK,
-                    &SubscriptionPage { subscriptions: service.subscription_rows(&found).await?, cursor },
-                )
-            }
-            Self::Subscription(topic, name) => {
-                let subscription = service.subscription(&topic, SubscriptionKey::Name(&name)).await?;
-                json(StatusCode::OK, &service.subscription_rows(&[subscription]).await?[0])
-            }
-            Self::Outbox(topic, name) => {
-                let query = query::messages(parameters, shows_bodies)?;
-                let subscription = service.subscription(&topic, SubscriptionKey::Name(&name)).await?;
-                let part = query.body;
-                json(
-                    StatusCode::OK,
-                    &Messages::new(service.outbox_messages(&subscription, query).await?, part, |_| None),
-                )
-            }
-        })
+pub(super) async fn all_subscriptions(call: Call) -> Result<SubscriptionPage, ApiError> {
+    subscription_page(&call, None).await
+}
+
+pub(super) async fn subscriptions(call: Call) -> Result<SubscriptionPage, ApiError> {
+    subscription_page(&call, Some(call.path("topic"))).await
+}
+
+async fn subscription_page(call: &Call, topic: Option<&str>) -> Result<SubscriptionPage, ApiError> {
+    let service = call.service()?;
+    let mut all = service.subscriptions(topic).await?;
+    if call.query.flag("failing") {
+        all = service.failing(all).await?;
     }
+    // A space sorts before every character of a name, so the keys are in the order of the list.
+    let (found, cursor) = page(all, &call.query, |one| format!("{} {}", one.topic_name, one.name))?;
+    Ok(SubscriptionPage { subscriptions: service.subscription_rows(&found).await?, cursor })
+}
+
+pub(super) async fn subscription(call: Call) -> Result<SubscriptionRow, ApiError> {
+    Ok(call.service()?.subscription_rows(&[named(&call).await?]).await?.remove(0))
+}
+
+pub(super) async fn outbox(call: Call) -> Result<MessagePage, ApiError> {
+    let (query, order) = messages::read_query(&call.query, call.shows_bodies())?;
+    let subscription = named(&call).await?;
+    Ok(call.service()?.outbox_messages(&subscription, query, order).await?)
+}
+
+async fn named(call: &Call) -> Result<Arc<Subscription>, ApiError> {
+    Ok(call.service()?.subscription(call.path("topic"), SubscriptionKey::Name(call.path("name"))).await?)
+}
+
+pub(super) async fn declare(call: Call) -> Result<DeclareResponse, ApiError> {
+    Ok(call.service()?.declare_topics(Realm::Cluster, &read_declaration(&call.body)?).await?)
 }
 
 pub(super) fn read_declaration(body: &[u8]) -> Result<DeclareRequest, ApiError> {
-    // A list would be taken for the fields in their order.
-    if body.trim_ascii_start().first() != Some(&b'{') {
-        return Err(ApiError::body("the body is not a JSON object", FORM));
-    }
-    let request: DeclareRequest = serde_json::from_slice(body)
-        .map_err(|error| ApiError::body(shortened_to(&error.to_string(), ERROR_CHARS_MAX), FORM))?;
+    let request: DeclareRequest = object_of(body, FORM)?;
     let DeclareRequest { topics, subscriptions, withdraw_topics, withdraw_subscriptions } = &request;
     let lengths = [topics.len(), subscriptions.len(), withdraw_topics.len(), withdraw_subscriptions.len()];
     if lengths.into_iter().any(|length| length > OBJECTS_MAX) {
@@ -118,15 +87,15 @@ pub(super) fn read_declaration(body: &[u8]) -> Result<DeclareRequest, ApiError> 
 
 /// One page of items that are sorted by `key`, and the cursor of the next.
 fn page<T>(
-    items: Vec<Arc<T>>,
-    list: &QueueList,
+    items: Vec<T>,
+    query: &Query,
     key: impl Fn(&T) -> String,
-) -> (Vec<Arc<T>>, Option<String>) {
-    let start = list.after.as_ref().map_or(0, |after| items.partition_point(|item| key(item) <= *after));
-    let mut matching = items.into_iter().skip(start).filter(|item| key(item).contains(&list.search));
-    let page = Vec::from_iter(matching.by_ref().take(list.limit));
-    let cursor = matching.next().and(page.last()).map(|last| URL_SAFE_NO_PAD.encode(key(last)));
-    (page, cursor)
+) -> Result<(Vec<T>, Option<String>), ApiError> {
+    let start = query.after()?.map_or(0, |after| items.partition_point(|item| key(item) <= after));
+    let mut matching = items.into_iter().skip(start).filter(|item| key(item).contains(query.search()));
+    let page = Vec::from_iter(matching.by_ref().take(query.limit()));
+    let cursor = matching.next().and(page.last()).map(|last| cursor_after(key(last)));
+    Ok((page, cursor))
 }
 
 impl From<TopicError> for ApiError {
@@ -135,6 +104,9 @@ impl From<TopicError> for ApiError {
             TopicError::Service(error) => return error.into(),
             TopicError::TopicMissing(_) => (StatusCode::NOT_FOUND, "topic_not_found"),
             TopicError::SubscriptionMissing => (StatusCode::NOT_FOUND, "subscription_not_found"),
+            TopicError::Invalid(_) | TopicError::MessageTooLarge { .. } => {
+                (StatusCode::BAD_REQUEST, "invalid_body")
+            }
             _ => (StatusCode::CONFLICT, "refused"),
         };
         Self::new(status, code, error.to_string())

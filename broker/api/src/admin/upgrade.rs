@@ -1,17 +1,21 @@
 //! `POST /api/v1/upgrade/finish`.
 
 use cmq_admin::EngineInfo;
-use cmq_net::http::Response;
 use cmq_service::Service;
 use cmq_service::upgrade::FinishError;
 use hyper::StatusCode;
 
-use super::error::{ApiError, json};
+use super::call::Call;
+use super::error::ApiError;
+
+pub(super) async fn serve(call: Call) -> Result<EngineInfo, ApiError> {
+    finish(call.service()?).await
+}
 
 /// Ends the time in which the brokers can be rolled back.
-pub(super) async fn finish(service: &Service) -> Result<Response, ApiError> {
+async fn finish(service: &Service) -> Result<EngineInfo, ApiError> {
     match service.finish_upgrade().await {
-        Ok(version) => Ok(json(StatusCode::OK, &EngineInfo { version, waits_for: None })),
+        Ok(version) => Ok(EngineInfo { version, waits_for: None }),
         Err(FinishError::Service(error)) => Err(error.into()),
         Err(error @ FinishError::MembersNotReady(_)) => {
             Err(ApiError::new(StatusCode::CONFLICT, "members_not_ready", error.to_string()))

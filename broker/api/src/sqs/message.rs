@@ -64,6 +64,15 @@ pub(super) fn shown(attributes: Vec<Attribute>) -> Values {
     attributes.into_iter().map(shown).collect()
 }
 
+/// Applies the rules of SQS to attributes that came another way, so that every SQS client can read them.
+pub(crate) fn checked(attributes: Vec<Attribute>) -> Result<Vec<Attribute>, Error> {
+    let (given, values) = (attributes.len(), shown(attributes));
+    if values.len() < given {
+        return Err(invalid("Two message attributes have the same name.".into()));
+    }
+    read(Some(if given > ATTRIBUTES_MAX { FewByName::TooMany(given) } else { FewByName::All(values) }))
+}
+
 impl Value {
     fn size(&self) -> usize {
         self.data_type.as_ref().map_or(0, String::len)

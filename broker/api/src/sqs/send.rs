@@ -219,7 +219,7 @@ fn system_attributes(values: Option<GivenValues>) -> Result<Vec<Attribute>, Erro
 }
 
 /// An id of a message, a group or an attempt.
-pub(super) fn checked_id(name: &str, id: String) -> Result<Box<str>, Error> {
+pub(crate) fn checked_id(name: &str, id: String) -> Result<Box<str>, Error> {
     if (1..=ID_CHARS_MAX).contains(&id.len()) && id.bytes().all(|character| character.is_ascii_graphic()) {
         return Ok(id.into());
     }

@@ -3,7 +3,6 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
-use cmq_api::admin::answer::{Attributes, DeadLetter, Message, declared_by, kind, message_counts};
 use cmq_base::text::escape;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::browse::Seen;
@@ -11,6 +10,7 @@ use cmq_engine::catalogue::{QueueEntry, Role};
 use cmq_replication::browse::LookedUp;
 use cmq_replication::offline::GroupImage;
 use cmq_service::operator::{BodyPart, SeenMessage};
+use cmq_service::view;
 use cmq_storage::offline::SideFileState;
 use cmq_storage::{StoreError, Tree};
 use serde_json::{Value, json};
@@ -72,12 +72,12 @@ fn queues(volume: &Volume, is_listed: fn(&Role) -> bool) -> Vec<Value> {
         json!({
             "name": &*entry.name,
             "id": entry.id.0,
-            "kind": kind(attributes),
-            "declaredBy": entry.owner.as_ref().map(|owner| declared_by(owner.object.clone())),
+            "kind": view::kind(attributes),
+            "declaredBy": entry.owner.as_ref().map(|owner| view::declared_by(&owner.object)),
             "closed": attributes.closed,
-            "counts": message_counts(&counts, now_ms),
-            "attributes": Attributes::new(attributes),
-            "deadLetter": DeadLetter::new(attributes, target),
+            "counts": view::counts(&counts, now_ms),
+            "attributes": view::attributes(attributes),
+            "deadLetter": attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, target)),
         })
     };
     volume.catalogue().queues().filter(|entry| is_listed(&entry.role)).map(show).collect()
@@ -118,7 +118,7 @@ pub(super) fn messages(
                     });
                     let is_elsewhere = body == Some(LookedUp::Gone);
                     let seen = SeenMessage::new(group.id, message, body);
-                    let mut line = json!(Message::new(seen, BodyPart::Whole, &|id| name_of(volume, id)));
+                    let mut line = json!(view::message(seen, BodyPart::Whole, |id| name_of(volume, id)));
                     if is_elsewhere {
                         line["body"] = json!({"elsewhere": "other brokers store it"});
                     }

@@ -7,10 +7,11 @@ use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
 use cmq_replication::GroupId;
 use cmq_replication::browse::{Filter, LookedUp, Stretch, Walk};
 use memchr::memmem;
+use tokio::sync::SemaphorePermit;
 
 use super::{
     BodyPart, CALL_LOOKS_MAX, Cursor, MessagePage, MessageQuery, OperatorError, PAGE_BODY_BYTES_MAX,
-    PAGE_MESSAGES_MAX, SEARCHED_BYTES_MAX, SEARCHED_MESSAGES_MAX, SeenMessage,
+    PAGE_MESSAGES_MAX, SEARCHED_BYTES_MAX, SEARCHED_MESSAGES_MAX, SeenMessage, SortKey,
 };
 use crate::Service;
 use crate::types::{MessageId, ServiceError};
@@ -30,53 +31,45 @@ impl Service {
     pub async fn messages(&self, queue: &str, query: MessageQuery) -> Result<MessagePage, OperatorError> {
         self.catch_up().await?;
         let entry = self.find(queue).await?;
-        self.messages_of(&entry, query).await
+        let mut page = self.begin_page(&query)?;
+        let cursor = self.fill(&entry, &query, &mut page).await?;
+        let messages = page.messages.into_iter().map(|(message, _)| message).collect();
+        Ok(MessagePage { messages, cursor, looked_at: page.looked_at })
     }
 
-    /// A page of the messages of any catalogue entry, an outbox included.
-    pub async fn messages_of(
-        &self,
-        entry: &QueueEntry,
-        query: MessageQuery,
-    ) -> Result<MessagePage, OperatorError> {
-        if query.cursor.is_some_and(|cursor| cursor.place.queue.queue != entry.id) {
-            return Err(OperatorError::CursorElsewhere);
-        }
-        let place = self.inner.walks.try_acquire();
-        let _place = place.map_err(|_| ServiceError::Busy("as many walks over messages as may be"))?;
-        let mut page = Page {
+    /// An empty page, which holds one of the permits for walks.
+    pub(super) fn begin_page<'a>(&'a self, query: &'a MessageQuery) -> Result<Page<'a>, ServiceError> {
+        let permit = self.inner.walks.try_acquire();
+        Ok(Page {
+            _permit: permit.map_err(|_| ServiceError::Busy("as many walks over messages as may be"))?,
             limit: query.limit.clamp(1, PAGE_MESSAGES_MAX),
             part: query.body,
             contains: query.contains.as_deref().map(|text| memmem::Finder::new(text.as_bytes())),
             body_bytes: 0,
             searched: (0, 0),
             looked_at: 0,
+            last_considered: None,
             messages: Vec::new(),
-        };
-        let cursor = self.fill(entry, &query, &mut page).await?;
-        Ok(MessagePage { messages: page.messages, cursor, looked_at: page.looked_at })
+        })
     }
 
     /// Walks until the page is full, a bound is reached or the queue ends; answers where to go on.
-    async fn fill(
+    pub(super) async fn fill(
         &self,
         entry: &QueueEntry,
         query: &MessageQuery,
         page: &mut Page<'_>,
     ) -> Result<Option<Cursor>, OperatorError> {
+        if query.cursor.is_some_and(|cursor| cursor.place.queue.queue != entry.id) {
+            return Err(OperatorError::CursorElsewhere);
+        }
         let wanted = query.id.map(MessageId::place);
         let shards = match wanted {
             Some((shard, _)) if shard.0 == 0 || shard.0 > self.shards() => return Ok(None),
             Some((shard, _)) => shard.0..=shard.0,
             None => 1..=self.shards(),
         };
-        let filter = Filter {
-            sent_after_ms: query.sent_after_ms,
-            sent_before_ms: query.sent_before_ms,
-            min_receives: query.min_receives,
-            body: wanted.map(|(_, body)| body),
-            group: query.group.as_deref().map(Into::into),
-        };
+        let filter = query.filter();
         let first = query.cursor.map_or(*shards.start(), |cursor| cursor.shard.0);
         for shard in shards.skip_while(|shard| *shard < first).map(GroupId) {
             let start = query.cursor.filter(|cursor| cursor.shard == shard);
@@ -121,14 +114,16 @@ impl Service {
     }
 
     /// Puts what a stretch found on the page; answers where to go on when the page is full.
-    async fn take(
+    pub(super) async fn take(
         &self,
         shard: GroupId,
         stretch: &Stretch,
         page: &mut Page<'_>,
     ) -> Result<Option<Place>, OperatorError> {
         if !page.reads_bodies() {
-            let seen = stretch.found.iter().map(|view| SeenMessage::new(shard, view.clone(), None));
+            let seen =
+                stretch.found.iter().map(|view| (SeenMessage::new(shard, view.clone(), None), Bytes::new()));
+            page.last_considered = stretch.found.last().map(|view| SortKey::of(shard, view));
             page.messages.extend(seen);
             let last = stretch.found.last().filter(|_| page.messages.len() >= page.limit);
             return Ok(last.map(behind));
@@ -144,10 +139,13 @@ impl Service {
             page.searched.0 += batch.len();
             page.searched.1 += bytes;
             let bodies = batch.iter().map(|view| view.slot.body).collect();
-            let looked_up = self.inner.node.look_up(stretch, bodies).await?;
-            for (view, body) in batch.iter().zip(looked_up) {
+            let looked_up = self.inner.node.look_up_with_heads(stretch, bodies).await?;
+            for (view, (body, head)) in batch.iter().zip(looked_up) {
+                page.last_considered = Some(SortKey::of(shard, view));
                 if let Some(body) = page.part_of(body) {
-                    page.messages.push(SeenMessage::new(shard, view.clone(), body));
+                    let head = if page.part == BodyPart::Whole { head } else { Bytes::new() };
+                    page.body_bytes += head.len();
+                    page.messages.push((SeenMessage::new(shard, view.clone(), body), head));
                     if page.messages.len() >= page.limit {
                         return Ok(Some(behind(view)));
                     }
@@ -158,16 +156,32 @@ impl Service {
     }
 }
 
+impl MessageQuery {
+    pub(super) fn filter(&self) -> Filter {
+        Filter {
+            sent_after_ms: self.sent_after_ms,
+            sent_before_ms: self.sent_before_ms,
+            min_receives: self.min_receives,
+            body: self.id.map(|id| id.place().1),
+            group: self.group.as_deref().map(Into::into),
+        }
+    }
+}
+
 /// A page that is being filled.
-struct Page<'a> {
+pub(super) struct Page<'a> {
+    _permit: SemaphorePermit<'a>,
     limit: usize,
     part: BodyPart,
     contains: Option<memmem::Finder<'a>>,
     body_bytes: usize,
     /// Messages and bytes.
     searched: (usize, usize),
-    looked_at: usize,
-    messages: Vec<SeenMessage>,
+    pub(super) looked_at: usize,
+    /// The last message that was put on the page, or left out for its body.
+    pub(super) last_considered: Option<SortKey>,
+    /// Each with its encoded head, which is empty unless whole bodies were requested.
+    pub(super) messages: Vec<(SeenMessage, Bytes)>,
 }
 
 impl Page<'_> {
@@ -176,7 +190,7 @@ impl Page<'_> {
     }
 
     /// Messages that the next stretch may find.
-    fn wanted(&self) -> usize {
+    pub(super) fn wanted(&self) -> usize {
         if self.contains.is_some() { SEARCHED_AT_ONCE } else { self.limit - self.messages.len() }
     }
 

@@ -1,5 +1,6 @@
 //! Declared topics and subscriptions: an owner says what they are to be, many in one call.
 
+mod preview;
 mod spec;
 
 use std::collections::HashSet;
@@ -89,7 +90,8 @@ impl Declaration<'_> {
         committed(self.service.delete_entry(entry, IfSubscribed::Unsubscribe).await?)
     }
 
-    async fn declare_topic(&self, wanted: &DeclaredTopic) -> Result<Arc<Topic>, Problem> {
+    /// Checks a declaration, and returns the topic that has its name.
+    fn topic_to_replace(&self, wanted: &DeclaredTopic) -> Result<Option<Arc<Topic>>, Problem> {
         check_declared_topic(wanted)?;
         self.check_engine()?;
         let (owner, name) = (self.owner(&wanted.object), &wanted.topic_name);
@@ -100,6 +102,12 @@ impl Declaration<'_> {
         if let Some(foreign) = old.as_ref().filter(|old| old.owner.as_ref() != Some(&owner)) {
             self.check_takeover(foreign, wanted)?;
         }
+        Ok(old)
+    }
+
+    async fn declare_topic(&self, wanted: &DeclaredTopic) -> Result<Arc<Topic>, Problem> {
+        let old = self.topic_to_replace(wanted)?;
+        let (owner, name) = (self.owner(&wanted.object), &wanted.topic_name);
         let labels = old.as_ref().map(|old| old.labels.clone()).unwrap_or_default();
         let labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
         let draft = Draft { settings: spec::topic_settings(wanted), labels, owner: Some(owner) };
@@ -115,8 +123,11 @@ impl Declaration<'_> {
 
     fn check_takeover(&self, topic: &Topic, wanted: &DeclaredTopic) -> Result<(), Problem> {
         // Files that the broker no longer reads own nothing, or nobody could ever change their topics.
-        let is_alive =
-            |owner: &&ObjectRef| owner.realm != Realm::Manifests || self.service.inner.rules.has_manifests;
+        let is_alive = |owner: &&ObjectRef| {
+            owner.realm == self.realm
+                || owner.realm != Realm::Manifests
+                || self.service.inner.rules.has_manifests
+        };
         match topic.owner.as_ref().filter(is_alive) {
             None if wanted.adopt => Ok(()),
             None => Err(Problem {

@@ -164,14 +164,10 @@ impl Service {
     ) -> Result<Commit, TopicError> {
         match old {
             Some(old) if old.draft() == draft => return Ok(Commit::Done),
-            Some(old) if old.settings.fifo.is_some() != draft.settings.fifo.is_some() => {
-                return Err(TopicError::Immutable("the FIFO mode of a topic"));
-            }
-            Some(old) if old.settings.filter_type != draft.settings.filter_type => {
-                return Err(TopicError::Immutable("the filter type of a topic"));
-            }
-            _ => validate::topic(name, &draft.settings)?,
+            Some(old) => old.settings.check_change(&draft.settings)?,
+            None => {}
         }
+        validate::topic(name, &draft.settings)?;
         self.put_entry(draft.into_put(name, old)).await
     }
 
@@ -217,6 +213,19 @@ impl Service {
             }
         };
         run_to_end(change).await?
+    }
+}
+
+impl TopicSettings {
+    /// Refuses a change of what is fixed when a topic is created.
+    pub(super) fn check_change(&self, new: &Self) -> Result<(), TopicError> {
+        if self.fifo.is_some() != new.fifo.is_some() {
+            return Err(TopicError::Immutable("the FIFO mode of a topic"));
+        }
+        if self.filter_type != new.filter_type {
+            return Err(TopicError::Immutable("the filter type of a topic"));
+        }
+        Ok(())
     }
 }
 

@@ -3,18 +3,18 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use cmq_admin::DeclaredBy;
+use cmq_admin::MessagePage;
 use cmq_admin::topics::{Failure, SubscriptionRow, TopicRow};
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{ObjectRef, Realm};
 use cmq_engine::shard::Counts;
 use cmq_replication::figures::SURVEY_QUEUES;
 
 use super::deliver::queue_missing;
 use super::{FailureCause, Subscription, Target, Topic, TopicError};
 use crate::Service;
-use crate::operator::{MessagePage, MessageQuery, OperatorError};
+use crate::operator::{MessageOrder, MessageQuery, OperatorError};
 use crate::types::ServiceError;
+use crate::view::declared_by;
 
 /// What some hidden queues hold.
 #[derive(Debug)]
@@ -81,7 +81,21 @@ impl Service {
         Ok(subscriptions.iter().map(|subscription| self.subscription_row(subscription, &backlogs)).collect())
     }
 
-    /// As [`Service::messages`], for an outbox.
+    /// The subscriptions that do not deliver.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn failing(
+        &self,
+        mut subscriptions: Vec<Arc<Subscription>>,
+    ) -> Result<Vec<Arc<Subscription>>, ServiceError> {
+        let queues = Vec::from_iter(subscriptions.iter().map(|subscription| subscription.backlog_queue()));
+        let backlogs = self.backlogs(&queues).await?;
+        subscriptions.retain(|subscription| self.failure_of(subscription, &backlogs).is_some());
+        Ok(subscriptions)
+    }
+
+    /// As [`Service::browse`], for an outbox.
     ///
     /// # Errors
     /// As there.
@@ -89,9 +103,22 @@ impl Service {
         &self,
         subscription: &Subscription,
         query: MessageQuery,
+        order: MessageOrder,
     ) -> Result<MessagePage, OperatorError> {
         self.catch_up().await?;
-        self.messages_of(&subscription.entry, query).await
+        let mut page = self.browse_entry(&subscription.entry, &query, order).await?;
+        for message in &mut page.messages {
+            // An outbox keeps the publish id and the kind of a message in these two fields.
+            (message.metadata.deduplication_id, message.metadata.sender) = (None, None);
+        }
+        Ok(page)
+    }
+
+    /// The queues that take the dead letters of subscriptions.
+    pub(crate) fn subscription_dead_letter_queues(&self) -> impl Iterator<Item = QueueId> {
+        self.index().subscriptions().into_iter().filter_map(|subscription| {
+            Some(self.directory.find(subscription.settings.dead_letter_queue.as_ref()?)?.id)
+        })
     }
 
     pub(super) async fn backlogs(&self, queues: &[QueueId]) -> Result<Backlogs, ServiceError> {
@@ -173,12 +200,4 @@ impl Service {
         };
         Some(Failure { cause, failing_since_ms, last_error })
     }
-}
-
-fn declared_by(object: &ObjectRef) -> DeclaredBy {
-    let realm = match object.realm {
-        Realm::Manifests => cmq_admin::Realm::Manifests,
-        Realm::Cluster => cmq_admin::Realm::Cluster,
-    };
-    DeclaredBy { realm, namespace: object.namespace.to_string(), name: object.name.to_string() }
 }

@@ -149,18 +149,24 @@ impl Service {
         validate::subscription(&topic.settings, &draft.settings)?;
         self.authorize_targets(&mut draft).await?;
         let has_new_target = old.is_none_or(|old| old.settings.target != draft.settings.target);
-        if has_new_target
-            && let Target::Http(http) = &draft.settings.target
-            && let Some(endpoints) = self.inner.topics.endpoints.get()
-        {
-            let namespace = draft.owner.as_ref().map(|owner| &*owner.namespace);
-            endpoints.check(http, namespace).map_err(TopicError::Endpoint)?;
+        if has_new_target {
+            self.check_target(&draft.settings.target, draft.owner.as_ref().map(|owner| &*owner.namespace))?;
         }
         let commit = self.put_entry(draft.into_put(topic, name, old)).await?;
         if let Some(old) = old.filter(|_| has_new_target && commit == Commit::Done) {
             old.activity.clear_failure();
         }
         Ok(commit)
+    }
+
+    /// Refuses an endpoint that the subscriptions of a namespace may not push to.
+    pub(super) fn check_target(&self, target: &Target, namespace: Option<&str>) -> Result<(), TopicError> {
+        match (target, self.inner.topics.endpoints.get()) {
+            (Target::Http(http), Some(endpoints)) => {
+                endpoints.check(http, namespace).map_err(TopicError::Endpoint)
+            }
+            _ => Ok(()),
+        }
     }
 
     fn known_subscription(

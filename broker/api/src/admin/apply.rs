@@ -1,0 +1,69 @@
+//! `POST /api/v1/apply`: the text of manifests becomes declarations.
+
+use std::path::Path;
+
+use cmq_admin::{ApplyRequest, ApplyResponse, ManifestFile};
+use cmq_manifests::{FILES_MAX, ManifestError, Texts};
+use cmq_service::Service;
+use cmq_service::apply::{ApplyMode, Desired};
+use hyper::StatusCode;
+
+use super::call::Call;
+use super::error::ApiError;
+
+const FORM: &str = r#"{"files": [{"name", "text"}], "dryRun", "prune", "acceptLoss"}"#;
+
+pub(super) async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
+    let (service, request) = (call.service()?.clone(), call.json::<ApplyRequest>(FORM)?);
+    if !(1..=FILES_MAX).contains(&request.files.len()) {
+        return Err(ApiError::body(
+            format!("there are {} files", request.files.len()),
+            format!("1 to {FILES_MAX}"),
+        ));
+    }
+    let mode = match request {
+        ApplyRequest { dry_run: true, .. } => ApplyMode::DryRun,
+        _ if service.rules().has_manifests => {
+            let message =
+                "this broker follows its own files (--manifests), which would undo the change: edit those";
+            return Err(ApiError::new(StatusCode::CONFLICT, "follows_manifests", message));
+        }
+        ApplyRequest { accept_loss: true, .. } => ApplyMode::AcceptLoss,
+        _ => ApplyMode::Lossless,
+    };
+    let lock = call.console.begin_declaring()?;
+    service.catch_up().await?;
+    // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
+    let work = tokio::spawn(async move {
+        let (_lock, reader) = (lock, service.clone());
+        let (desired, warnings) = tokio::task::spawn_blocking(move || read(&request, &reader)).await??;
+        Ok(ApplyResponse { warnings, ..service.apply(desired, mode).await? })
+    });
+    work.await?
+}
+
+/// What the files declare, and their warnings.
+fn read(request: &ApplyRequest, service: &Service) -> Result<(Desired, Vec<String>), ManifestError> {
+    let text = |file: &ManifestFile| Texts::from_reader(Path::new(&file.name), file.text.as_bytes());
+    let texts: Texts = request.files.iter().map(text).collect::<Result<_, _>>()?;
+    // An empty file may be the output of a program that failed.
+    if request.prune
+        && let Some(error) = texts.empty_error(Path::new(""))
+    {
+        return Err(error);
+    }
+    let manifests = cmq_manifests::parse(&texts)?;
+    manifests.check_against(&service.queues())?;
+    let warnings = manifests.warnings().iter().map(ToString::to_string).collect();
+    let topics = manifests.topic_declarations().clone();
+    Ok((
+        Desired { queues: cmq_manifests::wanted(manifests.into_queues()), topics, prunes: request.prune },
+        warnings,
+    ))
+}
+
+impl From<ManifestError> for ApiError {
+    fn from(error: ManifestError) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, "invalid_manifests", error.to_string())
+    }
+}

@@ -1,0 +1,106 @@
+//! What a handler gets, and what it may return.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cmq_net::http::Response;
+use cmq_net::http::callers::{Caller, Taken};
+use cmq_service::Service;
+use hyper::StatusCode;
+use schemars::{JsonSchema, SchemaGenerator};
+use serde::de::{DeserializeOwned, Error};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
+use super::Console;
+use super::backup::Body;
+use super::error::{ApiError, encode, json, shortened_to};
+use super::query::Query;
+use super::route::Matched;
+
+/// Characters of a JSON error that are repeated to the caller.
+const ERROR_CHARS_MAX: usize = 400;
+
+/// A request that is authorized, and whose parameters are within their bounds.
+pub(super) struct Call {
+    pub(super) console: Arc<Console>,
+    pub(super) caller: Caller,
+    pub(super) matched: Matched,
+    pub(super) query: Query,
+    pub(super) body: Bytes,
+    /// Counts the body against the memory of the port.
+    pub(super) _memory: Taken,
+    pub(super) may_change: bool,
+    pub(super) is_ready: bool,
+}
+
+impl Call {
+    pub(super) fn service(&self) -> Result<&Service, ApiError> {
+        Ok(&self.console.opened()?.service)
+    }
+
+    /// The part of the path that the route calls `{name}`.
+    pub(super) fn path(&self, name: &str) -> &str {
+        self.matched.parameter(name)
+    }
+
+    /// The body. `form` shows it to a caller who sent something else.
+    pub(super) fn json<T: DeserializeOwned>(&self, form: &str) -> Result<T, ApiError> {
+        object_of(&self.body, form)
+    }
+
+    /// As [`Call::json`], for a body that may be empty.
+    pub(super) fn json_or_default<T: DeserializeOwned + Default>(&self, form: &str) -> Result<T, ApiError> {
+        if self.body.is_empty() { Ok(T::default()) } else { self.json(form) }
+    }
+
+    pub(super) fn shows_bodies(&self) -> bool {
+        !self.console.settings().hides_bodies
+    }
+}
+
+/// A successful response.
+pub(super) enum Reply {
+    /// One that the port has yet to count against its memory.
+    Whole(Response),
+    /// One that bounds its memory itself.
+    Metered(hyper::Response<Body>),
+}
+
+/// The return type of a handler. The OpenAPI document takes the schema from it, so the two cannot differ.
+pub(super) trait Respond {
+    fn into_reply(self) -> Reply;
+
+    /// The `content` of the response in OpenAPI.
+    fn content(schemas: &mut SchemaGenerator) -> Value;
+}
+
+impl<T: Serialize + JsonSchema> Respond for T {
+    fn into_reply(self) -> Reply {
+        Reply::Whole(json(StatusCode::OK, encode(&self)))
+    }
+
+    fn content(schemas: &mut SchemaGenerator) -> Value {
+        serde_json::json!({ "application/json": { "schema": schemas.subschema_for::<T>() } })
+    }
+}
+
+/// What has to be an object: a list of its fields without names would do too otherwise.
+pub(super) struct Object<T>(pub(super) T);
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Object<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let object = serde_json::Map::deserialize(deserializer)?;
+        T::deserialize(serde_json::Value::Object(object)).map(Self).map_err(D::Error::custom)
+    }
+}
+
+/// Reads a body, which has to be a JSON object.
+pub(super) fn object_of<T: DeserializeOwned>(body: &[u8], form: &str) -> Result<T, ApiError> {
+    // serde would take a list for the fields in their order.
+    if body.trim_ascii_start().first() != Some(&b'{') {
+        return Err(ApiError::body("the body is not a JSON object", form));
+    }
+    serde_json::from_slice(body)
+        .map_err(|error| ApiError::body(shortened_to(&error.to_string(), ERROR_CHARS_MAX), form))
+}

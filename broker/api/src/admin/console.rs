@@ -1,0 +1,170 @@
+//! What all calls of the admin API share, on both listeners.
+
+use std::convert::Infallible;
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+
+use cmq_access::Access;
+use cmq_net::tls::Tls;
+use cmq_peers::Members;
+use cmq_service::Service;
+use cmq_service::stats::Monitor;
+use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce};
+
+use super::backup::Backups;
+use super::error::ApiError;
+use super::{Assets, ConsoleKey, members};
+
+/// What the admin API works on, once the broker is open.
+pub struct Console {
+    settings: Settings,
+    options: ConsoleOptions,
+    opened: SetOnce<Opened>,
+    /// What the volume knows of its cluster; nothing where the broker runs alone.
+    members: OnceLock<members::Own>,
+    declaring: Arc<Mutex<()>>,
+    backups: Backups,
+}
+
+/// What the flags of the process say to the admin API.
+#[derive(Debug, Default)]
+pub struct Settings {
+    /// Whether operators may not look into messages.
+    pub hides_bodies: bool,
+    /// With it the port speaks TLS, and calls below `/api/` need the operator's certificate.
+    pub admin_tls: Option<Tls>,
+    /// That of the client port, which is only told of.
+    pub client_tls: Option<Tls>,
+}
+
+/// How the web console is served, and what it tells about the broker.
+#[derive(Debug)]
+pub struct ConsoleOptions {
+    /// The listener that serves it.
+    pub port: ConsolePort,
+    /// Whether that listener refuses changes, except those of the operator.
+    pub is_read_only: bool,
+    /// Its files.
+    pub assets: Assets,
+    /// What people call this broker.
+    pub name: String,
+    /// Where SDKs connect.
+    pub client_url: String,
+    /// Who may call the client port.
+    pub access: Access,
+}
+
+impl Default for ConsoleOptions {
+    fn default() -> Self {
+        Self {
+            port: ConsolePort::Admin(None),
+            is_read_only: false,
+            assets: |_| None,
+            name: String::new(),
+            client_url: String::new(),
+            access: Access::open(),
+        }
+    }
+}
+
+/// The listener that serves the console.
+#[derive(Debug)]
+pub enum ConsolePort {
+    /// The admin port, whose API then asks for this key.
+    Admin(Option<ConsoleKey>),
+    /// The one of [`super::serve_console`].
+    Own,
+}
+
+pub(super) struct Opened {
+    pub(super) service: Service,
+    pub(super) monitor: Monitor,
+    pub(super) volume: Box<dyn Fn() -> VolumeState + Send + Sync>,
+}
+
+/// How it stands with the volume.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VolumeState {
+    /// Whether it has room for more messages.
+    pub takes_sends: bool,
+    /// Whether it is known to hold damaged data.
+    pub is_damaged: bool,
+    /// Bytes that are free.
+    pub free_bytes: u64,
+    /// Bytes in all.
+    pub total_bytes: u64,
+}
+
+impl fmt::Debug for Console {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Console").field("settings", &self.settings).finish_non_exhaustive()
+    }
+}
+
+impl Console {
+    /// One without a broker yet.
+    pub fn new(settings: Settings) -> Self {
+        Self::with_options(settings, ConsoleOptions::default())
+    }
+
+    /// As [`Console::new`], with a web console.
+    pub fn with_options(settings: Settings, options: ConsoleOptions) -> Self {
+        Self {
+            settings,
+            options,
+            opened: SetOnce::new(),
+            members: OnceLock::new(),
+            declaring: Arc::default(),
+            backups: Backups::default(),
+        }
+    }
+
+    /// Says that the broker is open. The first one stays.
+    pub fn open(&self, service: Service, volume: impl Fn() -> VolumeState + Send + Sync + 'static) {
+        // A process has one broker.
+        let _ = self.opened.set(Opened {
+            monitor: Monitor::new(service.clone()),
+            service,
+            volume: Box::new(volume),
+        });
+    }
+
+    /// Says what the volume knows of its cluster, which may have to be ordered first, and which cluster it must be of. The first
+    /// one stays.
+    pub fn meet(&self, members: Members, wanted: Option<u128>) {
+        // A process has one volume.
+        let _ = self.members.set(members::Own { members, wanted });
+    }
+
+    pub(super) fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    pub(super) fn options(&self) -> &ConsoleOptions {
+        &self.options
+    }
+
+    pub(super) fn opened(&self) -> Result<&Opened, ApiError> {
+        self.opened.get().ok_or_else(ApiError::starting)
+    }
+
+    pub(super) fn members(&self) -> Option<&members::Own> {
+        self.members.get()
+    }
+
+    pub(super) fn backups(&self) -> &Backups {
+        &self.backups
+    }
+
+    /// The lock of the one declare or apply call that may run: each plans by the queues that it found at its start.
+    pub(super) fn begin_declaring(&self) -> Result<OwnedMutexGuard<()>, ApiError> {
+        self.declaring
+            .clone()
+            .try_lock_owned()
+            .map_err(|_| ApiError::busy("another declare call is under way; retry"))
+    }
+
+    pub(super) async fn record_history(&self) -> Infallible {
+        self.opened.wait().await.monitor.record().await
+    }
+}

@@ -1,0 +1,174 @@
+//! Looking at messages, and changing single ones.
+
+use cmq_admin::{Message, MessageDone, MessagePage};
+use cmq_engine::browse::Visited;
+use cmq_service::operator::{BodyPart, MessageName, MessageOrder, MessageQuery, SortKey};
+use cmq_service::reference::{Cursor, MessageRef};
+use cmq_service::types::MessageId;
+
+use super::call::Call;
+use super::error::ApiError;
+use super::operations::redrive_target;
+use super::query::Values::{Any, Number, OneOf, Text};
+use super::query::{CURSOR, LIMIT, Parameter, Query, TEXT_MAX};
+
+const PREFIX_BYTES_DEFAULT: u64 = 256;
+/// A time below this would be in 1973, so its sender means seconds.
+const UNIX_MS_MIN: u64 = 100_000_000_000;
+
+pub(super) const LIST: &[Parameter] = &[
+    Parameter::new("state", OneOf(&["any", "ready", "in_flight", "delayed"]), "Only messages in this state."),
+    Parameter::new("order", OneOf(&["stored", "newest"]), "By shard and position, or the newest first."),
+    LIMIT,
+    CURSOR,
+    Parameter::new("sent_after", Number(0, u64::MAX >> 1), "Sent at this Unix millisecond or later."),
+    Parameter::new("sent_before", Number(0, u64::MAX >> 1), "Sent before this Unix millisecond."),
+    Parameter::new("min_receives", Number(0, u32::MAX as u64), "Received at least so often."),
+    Parameter::new("id", Any, "Only the message with this CMQ or SQS id."),
+    Parameter::new("group", Text(128), "Only this message group."),
+    Parameter::new("contains", Text(TEXT_MAX), "Only messages whose body contains this text."),
+    Parameter::new(
+        "body",
+        OneOf(&["none", "prefix", "full"]),
+        "How much to show. `full` adds the attributes.",
+    ),
+    Parameter::new("prefix", Number(1, 4_096), "The bytes that `body=prefix` shows. Default: 256."),
+];
+
+pub(super) async fn list(call: Call) -> Result<MessagePage, ApiError> {
+    let (query, order) = read_query(&call.query, call.shows_bodies())?;
+    Ok(call.service()?.browse(call.path("queue"), query, order).await?)
+}
+
+pub(super) async fn get(call: Call) -> Result<Message, ApiError> {
+    let body = if call.shows_bodies() { BodyPart::Whole } else { BodyPart::None };
+    Ok(call.service()?.message(call.path("queue"), named(&call)?, body).await?)
+}
+
+pub(super) async fn delete(call: Call) -> Result<MessageDone, ApiError> {
+    Ok(done(call.service()?.remove_message(call.path("queue"), named(&call)?).await?, "deleted"))
+}
+
+pub(super) async fn make_ready(call: Call) -> Result<MessageDone, ApiError> {
+    Ok(done(call.service()?.return_message(call.path("queue"), named(&call)?).await?, "returned"))
+}
+
+pub(super) async fn redrive(call: Call) -> Result<MessageDone, ApiError> {
+    let (message, to) = (named(&call)?, redrive_target(&call)?);
+    Ok(done(call.service()?.redrive_message(call.path("queue"), message, to.as_deref()).await?, "redriven"))
+}
+
+fn done(message: MessageRef, done: &str) -> MessageDone {
+    MessageDone { reference: message.encode(), done: done.into() }
+}
+
+/// The message in the path: its `ref`, or its id.
+fn named(call: &Call) -> Result<MessageName, ApiError> {
+    let text = call.path("ref");
+    let name = MessageRef::decode(text)
+        .map(MessageName::Reference)
+        .or_else(|| MessageId::parse(text).map(MessageName::Id));
+    name.ok_or_else(|| ApiError::parameter("message", text, "the ref of a listed message, or a message id"))
+}
+
+pub(super) fn read_query(
+    query: &Query,
+    shows_bodies: bool,
+) -> Result<(MessageQuery, MessageOrder), ApiError> {
+    let body = match query.get("body") {
+        Some("prefix") => BodyPart::Prefix(query.number("prefix").unwrap_or(PREFIX_BYTES_DEFAULT) as usize),
+        Some("full") => BodyPart::Whole,
+        _ => BodyPart::None,
+    };
+    let contains = query.get("contains").map(str::to_owned);
+    if !shows_bodies && (body != BodyPart::None || contains.is_some()) {
+        return Err(ApiError::bodies_off().allowing("body=none, no contains"));
+    }
+    let id = query.decoded("id", "a message id, as CMQ or SQS tells it", MessageId::parse)?;
+    let (order, cursor) = match query.get("order") {
+        // One message has no order, and only the stored order is sure to reach it.
+        Some("newest") if id.is_none() => (MessageOrder::Newest(query.cursor(SortKey::decode)?), None),
+        _ => (MessageOrder::Stored, query.cursor(Cursor::decode)?),
+    };
+    let visits = |state: &str| query.get("state").is_none_or(|given| given == "any" || given == state);
+    let unix_ms = |text: &str| text.parse::<u64>().ok().filter(|time| !(1..UNIX_MS_MIN).contains(time));
+    let time = |name| query.decoded(name, "Unix time in milliseconds, as sentMs of a message", unix_ms);
+    let messages = MessageQuery {
+        visited: Visited {
+            ready: visits("ready"),
+            in_flight: visits("in_flight"),
+            delayed: visits("delayed"),
+            deleted: false,
+        },
+        limit: query.limit(),
+        cursor,
+        sent_after_ms: time("sent_after")?,
+        sent_before_ms: time("sent_before")?,
+        min_receives: query.number("min_receives").unwrap_or(0) as u32,
+        id,
+        group: query.get("group").map(str::to_owned),
+        contains,
+        body,
+    };
+    Ok((messages, order))
+}
+
+#[cfg(test)]
+mod tests {
+    use hyper::StatusCode;
+
+    use super::*;
+
+    fn messages(query: &str, shows_bodies: bool) -> Result<MessageQuery, ApiError> {
+        Ok(read_query(&Query::parse(query, LIST)?, shows_bodies)?.0)
+    }
+
+    #[test]
+    fn each_parameter_has_its_bounds() {
+        let refused = |query: &str| {
+            let error = messages(query, true).unwrap_err();
+            assert_eq!((error.status, error.code), (StatusCode::BAD_REQUEST, "invalid_parameter"), "{query}");
+            (error.message, error.allowed.unwrap())
+        };
+        assert_eq!(
+            refused("state=gone"),
+            ("state=gone is not allowed".into(), "any, ready, in_flight, delayed".into())
+        );
+        assert_eq!(refused("limit=0").1, "a whole number from 1 to 100");
+        for query in [
+            "limit=101",
+            "limit=",
+            "limit=+5",
+            "limit=5&limit=6",
+            "cursor=x",
+            "sent_after=1700000000",
+            "sent_before=x",
+            "min_receives=-1",
+            "id=9223372036854775808",
+            "group=",
+            "contains=",
+            "body=all",
+            "prefix=0",
+            "prefix=4097",
+            "offset=1",
+            "order=newest&cursor=1",
+        ] {
+            refused(query);
+        }
+        assert!(refused(&format!("contains={}", "x".repeat(257))).0.ends_with("… is not allowed"));
+        let query =
+            messages("state=in_flight&limit=7&min_receives=3&body=prefix&contains=a%20b+c", true).unwrap();
+        assert_eq!(query.visited, Visited { ready: false, delayed: false, ..Visited::STORED });
+        assert_eq!((query.limit, query.min_receives, query.body), (7, 3, BodyPart::Prefix(256)));
+        assert_eq!(query.contains.as_deref(), Some("a b c"));
+        assert_eq!(messages("", true).unwrap().limit, 20);
+    }
+
+    #[test]
+    fn bodies_can_be_off() {
+        assert!(messages("body=none", false).is_ok());
+        for query in ["body=full", "body=prefix", "contains=x"] {
+            assert_eq!(messages(query, false).unwrap_err().code, "bodies_off");
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The OpenAPI document, generated from the routes and their types.
+
+use cmq_admin::ErrorAnswer;
+use schemars::SchemaGenerator;
+use schemars::generate::SchemaSettings;
+use serde_json::{Value, json};
+
+use super::call::{Call, Respond};
+use super::error::ApiError;
+use super::query::{Parameter, Values};
+use super::route::{Need, PREFIX, Route};
+use super::routes::ROUTES;
+
+pub(super) async fn serve(_: Call) -> Result<Value, ApiError> {
+    Ok(document())
+}
+
+pub(super) fn document() -> Value {
+    let settings =
+        SchemaSettings::draft2020_12().with(|it| it.definitions_path = "/components/schemas".into());
+    let mut requests = settings.clone().for_deserialize().into_generator();
+    let mut responses = settings.for_serialize().into_generator();
+    let mut paths = json!({});
+    for route in ROUTES.iter() {
+        paths[route.path][route.method.to_lowercase()] = operation(route, &mut requests, &mut responses);
+    }
+    let error = json!({ "description": "The call failed.", "content": ErrorAnswer::content(&mut responses) });
+    // A type that goes both ways gets the schema of requests, which requires fewer fields.
+    let mut schemas = responses.take_definitions(true);
+    schemas.extend(requests.take_definitions(true));
+    json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "CMQ admin API",
+            "version": "1",
+            "description": "Times are Unix milliseconds, and sizes are bytes. Newer brokers may add fields to responses.",
+        },
+        "servers": [{ "url": PREFIX }],
+        "security": [{}, { "consoleKey": [] }, { "certificate": [] }],
+        "paths": paths,
+        "components": {
+            "schemas": schemas,
+            "responses": { "Error": error },
+            "parameters": {
+                "RequestedBy": {
+                    "name": "X-Requested-By",
+                    "in": "header",
+                    "required": true,
+                    "description": "Any text that says who calls. A page of another site cannot set it.",
+                    "schema": { "type": "string", "minLength": 1 },
+                },
+            },
+            "securitySchemes": {
+                "consoleKey": { "type": "http", "scheme": "bearer", "description": "With `--console-addr` or `--console-key`." },
+                "certificate": { "type": "mutualTLS", "description": "With `--admin-tls`." },
+            },
+        },
+    })
+}
+
+fn operation(route: &Route, requests: &mut SchemaGenerator, responses: &mut SchemaGenerator) -> Value {
+    let in_path = |(name, _): (&str, usize)| json!({ "name": name, "in": "path", "required": true, "schema": { "type": "string" } });
+    let mut parameters = Vec::from_iter(route.path_parameters().map(in_path));
+    parameters.extend(route.parameters.iter().map(in_query));
+    if route.method != "GET" {
+        parameters.push(json!({ "$ref": "#/components/parameters/RequestedBy" }));
+    }
+    let (summary, details) = route.description.split_once(". ").unzip();
+    let mut operation = json!({
+        "operationId": route.id,
+        "summary": summary.unwrap_or(route.description.trim_end_matches('.')),
+        "parameters": parameters,
+        "responses": {
+            "200": { "description": "Success.", "content": (route.response)(responses) },
+            "default": { "$ref": "#/components/responses/Error" },
+        },
+    });
+    if let Some(details) = details {
+        operation["description"] = details.into();
+    }
+    if let Some(content) = route.request {
+        operation["requestBody"] = json!({
+            "description": format!("At most {} KiB.", route.body_bytes_max >> 10),
+            "required": route.is_body_required,
+            "content": content(requests),
+        });
+    }
+    if route.needs == Need::Operate {
+        operation["security"] = json!([{}, { "certificate": [] }]);
+    }
+    operation
+}
+
+fn in_query(parameter: &Parameter) -> Value {
+    let schema = match parameter.values {
+        Values::Any => json!({ "type": "string" }),
+        Values::Text(max) => json!({ "type": "string", "minLength": 1, "maxLength": max }),
+        Values::Number(min, max) => json!({ "type": "integer", "minimum": min, "maximum": max }),
+        Values::OneOf(words) => json!({ "type": "string", "enum": words, "default": words[0] }),
+        Values::Flag => json!({ "type": "boolean", "default": false }),
+    };
+    json!({ "name": parameter.name, "in": "query", "description": parameter.description, "schema": schema })
+}

@@ -1,0 +1,239 @@
+//! What a listener does with a request: an API call, a probe, the metrics, or a file of the console.
+
+use std::sync::Arc;
+
+use cmq_metrics::Metrics;
+use cmq_net::http::callers::{Caller, Resource};
+use cmq_net::http::limits::{ANSWER_ALWAYS_BYTES_MAX, BODY_WITHIN};
+use cmq_net::http::{Handler, Response, body, text};
+use http_body_util::{BodyExt, Full};
+use hyper::body::Incoming;
+use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue};
+use hyper::http::request::Parts;
+use hyper::{Method, Request, StatusCode};
+use prometheus::{TEXT_FORMAT, TextEncoder};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::backup::Body;
+use super::call::{Call, Reply};
+use super::error::ApiError;
+use super::guard::{Guard, Principal};
+use super::query::Query;
+use super::route::{self, Matched, Need};
+use super::{Console, ConsoleKey, ConsolePort, Readiness, assets};
+use crate::pages;
+
+/// What the port serves, for callers who ask for something else.
+const PATHS: &str = "this port serves GET /livez, /readyz and /metrics, and the admin API below /api/v1/. SDKs use \
+    the client port (--client-addr)\n";
+const CONSOLE_PATHS: &str = "this port serves the console at /, and the admin API below /api/v1/\n";
+
+#[derive(Clone)]
+pub(super) struct Port {
+    console: Arc<Console>,
+    guard: Guard,
+    /// None on the console's own listener, which has no probes either.
+    metrics: Option<Metrics>,
+    has_pages: bool,
+    ready: watch::Receiver<Readiness>,
+}
+
+impl Handler for Port {
+    type Form = ();
+    type Body = Body;
+
+    async fn handle(self, caller: Caller, request: Request<Incoming>) -> hyper::Response<Body> {
+        let (head, mut body) = request.into_parts();
+        let reply = if head.uri.path().starts_with("/api/") {
+            self.call(&head, &mut body, &caller).await
+        } else {
+            self.page(&head, &caller).await.map(Reply::Whole)
+        };
+        let response = match reply {
+            Ok(Reply::Metered(response)) => return response,
+            Ok(Reply::Whole(response)) => response,
+            Err(error) => error.response(),
+        };
+        hold(response, &caller).await.map(Into::into)
+    }
+
+    fn is_probe(&self, request: &Request<Incoming>) -> bool {
+        matches!(request.uri().path(), "/livez" | "/readyz")
+    }
+
+    fn form(&self, _request: &Request<Incoming>) {}
+
+    fn busy(&self, (): ()) -> Response {
+        text(StatusCode::SERVICE_UNAVAILABLE, "too many calls at once; retry\n")
+    }
+
+    fn panicked(&self, (): ()) -> Response {
+        text(StatusCode::INTERNAL_SERVER_ERROR, "internal error; the broker's log says more\n")
+    }
+}
+
+impl Port {
+    pub(super) fn admin(metrics: Metrics, console: Arc<Console>, ready: watch::Receiver<Readiness>) -> Self {
+        let (tls, options) = (console.settings().admin_tls.clone(), console.options());
+        let (has_pages, guard) = match &options.port {
+            // A browser has no client certificate, so with TLS the console needs a key.
+            ConsolePort::Admin(key) => {
+                (tls.is_none() || key.is_some(), Guard::new(tls, key.clone(), options.is_read_only))
+            }
+            ConsolePort::Own => (false, Guard::new(tls, None, false)),
+        };
+        Self { console, guard, metrics: Some(metrics), has_pages, ready }
+    }
+
+    pub(super) fn console(key: ConsoleKey, console: Arc<Console>, ready: watch::Receiver<Readiness>) -> Self {
+        let guard = Guard::new(None, Some(key), console.options().is_read_only);
+        Self { console, guard, metrics: None, has_pages: true, ready }
+    }
+
+    /// Serves a call below `/api/`. One that is refused costs no memory for its body.
+    async fn call(&self, head: &Parts, body: &mut Incoming, caller: &Caller) -> Result<Reply, ApiError> {
+        let by = Instant::now() + BODY_WITHIN;
+        let (principal, matched, query) = match self.admit(head).await {
+            Ok(admitted) => admitted,
+            Err(error) => {
+                body::drain(head, body, by, caller).await;
+                return Err(error);
+            }
+        };
+        let route = matched.route;
+        let (body, memory) = body::read(head, body, route.body_bytes_max, by, caller).await?;
+        let call = Call {
+            console: self.console.clone(),
+            caller: caller.clone(),
+            matched,
+            query,
+            body,
+            _memory: memory,
+            may_change: self.guard.authorize(principal, Need::Change).is_ok(),
+            is_ready: self.ready.borrow().is_ok(),
+        };
+        route.serve(call).await
+    }
+
+    async fn admit(&self, head: &Parts) -> Result<(Principal, Matched, Query), ApiError> {
+        let matched = route::find(&head.method, head.uri.path());
+        let needs = matched.as_ref().map_or(Need::Read, |matched| matched.route.needs);
+        let principal = self.guard.admit(head, needs).await?;
+        let matched = matched?;
+        let query = Query::parse(head.uri.query().unwrap_or_default(), matched.route.parameters)?;
+        Ok((principal, matched, query))
+    }
+
+    async fn page(&self, head: &Parts, caller: &Caller) -> Result<Response, ApiError> {
+        let paths = if self.metrics.is_some() { PATHS } else { CONSOLE_PATHS };
+        let is_read = head.method == Method::GET || head.method == Method::HEAD;
+        Ok(match (head.uri.path(), &self.metrics) {
+            ("/livez" | "/readyz" | "/metrics", Some(_)) if !is_read => {
+                let mut response = text(StatusCode::METHOD_NOT_ALLOWED, paths);
+                response.headers_mut().insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
+                response
+            }
+            ("/livez", Some(_)) => text(StatusCode::OK, "ok\n"),
+            ("/readyz", Some(_)) => self.readiness(),
+            ("/metrics", Some(metrics)) => {
+                pages::check(head, caller.peer())?;
+                self.metrics_page(metrics.clone()).await?
+            }
+            (path, _)
+                if is_read
+                    && self.has_pages
+                    && let Some(file) = assets::find(self.console.options().assets, path) =>
+            {
+                file
+            }
+            _ => text(StatusCode::NOT_FOUND, paths),
+        })
+    }
+
+    fn readiness(&self) -> Response {
+        match *self.ready.borrow() {
+            Ok(()) => text(StatusCode::OK, "ok\n"),
+            Err(why) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {why}\n")),
+        }
+    }
+
+    async fn metrics_page(&self, metrics: Metrics) -> Result<Response, ApiError> {
+        metrics.set_ready(self.ready.borrow().is_ok());
+        metrics.set_last_backup(self.console.backups().last().map_or(0, |backup| backup.completed_ms));
+        metrics.node.refresh().await;
+        // Thousands of series take milliseconds to write, in which a worker would serve no client.
+        let page = tokio::task::spawn_blocking(move || {
+            TextEncoder::new().encode_to_string(&metrics.registry().gather())
+        });
+        let mut response = text(StatusCode::OK, page.await?.map_err(ApiError::internal)?);
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(TEXT_FORMAT));
+        Ok(response)
+    }
+}
+
+/// Counts an answer against the memory for answers until its client has read it.
+async fn hold(response: Response, caller: &Caller) -> Response {
+    let (head, body) = response.into_parts();
+    let Ok(body) = body.collect().await;
+    let body = body.to_bytes();
+    match caller.take(Resource::AnswerBytes, body.len()) {
+        Ok(memory) => Response::from_parts(head, Full::new(memory.hold(body))),
+        // It may say that something was done.
+        Err(_) if body.len() <= ANSWER_ALWAYS_BYTES_MAX => Response::from_parts(head, Full::new(body)),
+        Err(_) => {
+            ApiError::busy("the broker is busy: answers that clients have not read yet; retry").response()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use cmq_net::http::callers::Callers;
+    use prometheus::IntCounter;
+
+    use super::*;
+    use crate::admin::{NotReady, Settings};
+
+    async fn check(ready: Readiness, method: &Method, path: &str, status: u16) -> Response {
+        let port =
+            Port::admin(Metrics::new(), Arc::new(Console::new(Settings::default())), watch::channel(ready).1);
+        let callers = Callers::new([1, 1, 0, 0, 0], IntCounter::new("closed", "closed").unwrap());
+        let entered = callers.enter(Ipv4Addr::LOCALHOST.into()).unwrap();
+        let (head, ()) = Request::builder().method(method).uri(path).body(()).unwrap().into_parts();
+        let response = port.page(&head, entered.caller()).await.unwrap();
+        assert_eq!(response.status().as_u16(), status, "{method} {path}");
+        response
+    }
+
+    #[tokio::test]
+    async fn what_was_done_is_said_without_memory_for_answers() {
+        let callers = Callers::new([1, 1, 0, 0, 0], IntCounter::new("closed", "closed").unwrap());
+        let entered = callers.enter(Ipv4Addr::LOCALHOST.into()).unwrap();
+        let answer = hold(text(StatusCode::OK, "done"), entered.caller()).await;
+        assert_eq!(answer.status(), StatusCode::OK);
+    }
+
+    #[tokio::test]
+    async fn a_broker_that_is_not_ready_says_why() {
+        let body = check(Err(NotReady::DiskHangs), &Method::GET, "/readyz", 503).await.into_body();
+        let text = body.collect().await.unwrap().to_bytes();
+        assert_eq!(text, "not ready: the disk does not answer: check the volume\n");
+    }
+
+    #[tokio::test]
+    async fn pages() {
+        check(Err(NotReady::Starting), &Method::GET, "/livez", 200).await;
+        check(Err(NotReady::Starting), &Method::GET, "/readyz", 503).await;
+        check(Ok(()), &Method::GET, "/readyz", 200).await;
+        check(Ok(()), &Method::HEAD, "/readyz", 200).await;
+        let metrics = check(Err(NotReady::Starting), &Method::GET, "/metrics", 200).await;
+        assert_eq!(metrics.headers()[CONTENT_TYPE], TEXT_FORMAT);
+        check(Ok(()), &Method::GET, "/", 404).await;
+        check(Ok(()), &Method::POST, "/v2/index.php", 404).await;
+        let refused = check(Ok(()), &Method::POST, "/metrics", 405).await;
+        assert_eq!(refused.headers()[ALLOW], "GET, HEAD");
+    }
+}

@@ -1,0 +1,130 @@
+//! Listing, describing and creating queues.
+
+use cmq_admin::{History, QueueDetails, QueueList, QueueSettings, ShardCounts, Totals};
+use cmq_base::wall_clock;
+use cmq_engine::attributes::{DeadLetterPolicy, QueueAttributes, QueueId};
+use cmq_engine::catalogue::Labels;
+use cmq_manifests::Queue;
+use cmq_service::stats::{QueueQuery, Ranking};
+use cmq_service::view;
+use serde_json::{Map, Value, json};
+
+use super::call::Call;
+use super::error::{ApiError, shortened};
+use super::query::Values::{Flag, OneOf, Text};
+use super::query::{CURSOR, LIMIT, Parameter, SEARCH, TEXT_MAX, cursor_after};
+
+/// The spec of a Queue, which its resource definition validates.
+pub(super) type Spec = Map<String, Value>;
+
+const SPEC_FORM: &str = "nothing, or the settings, fifo and deadLetter of a Queue's spec";
+
+pub(super) const LIST: &[Parameter] = &[
+    SEARCH,
+    CURSOR,
+    LIMIT,
+    Parameter::new("sort", OneOf(&["name", "backlog", "age"]), "The largest backlog or age comes first."),
+    Parameter::new("dead_letters", Flag, "Only dead-letter queues."),
+    Parameter::new("history", Flag, "Adds the last hour of each queue."),
+];
+
+pub(super) const HISTORY: &[Parameter] =
+    &[Parameter::new("queue", Text(TEXT_MAX), "Default: the sum of all queues.")];
+
+pub(super) async fn list(call: Call) -> Result<QueueList, ApiError> {
+    let query = QueueQuery {
+        search: call.query.search().into(),
+        only_dead_letters: call.query.flag("dead_letters"),
+        ranking: match call.query.get("sort") {
+            Some("backlog") => Some(Ranking::Backlog),
+            Some("age") => Some(Ranking::Age),
+            _ => None,
+        },
+        after: call.query.after()?,
+        limit: call.query.limit(),
+        with_history: call.query.flag("history"),
+    };
+    let list = call.console.opened()?.monitor.list(&query).await?;
+    Ok(QueueList { cursor: list.cursor.map(cursor_after), ..list })
+}
+
+pub(super) async fn totals(call: Call) -> Result<Totals, ApiError> {
+    Ok(call.console.opened()?.monitor.totals().await?)
+}
+
+pub(super) async fn history(call: Call) -> Result<History, ApiError> {
+    let queue = match call.query.get("queue") {
+        Some(name) => Some(call.service()?.find(name).await?.id),
+        None => None,
+    };
+    Ok(call.console.opened()?.monitor.history(queue))
+}
+
+pub(super) async fn get(call: Call) -> Result<QueueDetails, ApiError> {
+    let (service, name) = (call.service()?, call.path("queue"));
+    let (queue, details) = (service.describe_queue(name).await?, service.details(name).await?);
+    let entry = service.find(name).await?;
+    let stats = service.stats_of(std::slice::from_ref(&entry)).await?[0];
+    let (now_ms, _) = service.clock();
+    let shards = details
+        .shards
+        .iter()
+        .map(|(shard, counts)| ShardCounts { shard: shard.0, counts: view::counts(counts, now_ms) });
+    Ok(QueueDetails {
+        name: queue.name,
+        id: queue.id.0,
+        kind: view::kind(&queue.attributes),
+        declared_by: details.owner.as_ref().map(view::declared_by),
+        created_ms: queue.created_ms,
+        modified_ms: queue.modified_ms,
+        attributes: view::attributes(&queue.attributes),
+        dead_letter: queue
+            .attributes
+            .dead_letter
+            .map(|policy| view::dead_letter(policy.rule, queue.dead_letter_queue)),
+        dead_letter_sources: details.dead_letter_sources,
+        counts: view::counts(&queue.counts, now_ms),
+        shards: shards.collect(),
+        counters: view::counters(&stats.totals),
+        waiting_here: stats.waiting,
+        at_ms: wall_clock::now_ms(),
+    })
+}
+
+pub(super) async fn create(call: Call) -> Result<QueueDetails, ApiError> {
+    let (name, spec) = (call.path("queue").to_owned(), call.json_or_default(SPEC_FORM)?);
+    // The first validation compiles the rules of the definition.
+    let (attributes, target) = tokio::task::spawn_blocking(move || read_spec(name, spec)).await??;
+    call.service()?
+        .create_queue(call.path("queue"), attributes, Labels::default(), target.as_deref())
+        .await?;
+    get(call).await
+}
+
+/// The attributes of a new queue, and the name of its dead-letter queue.
+fn read_spec(name: String, mut spec: Spec) -> Result<(QueueAttributes, Option<String>), ApiError> {
+    let settings = json!(QueueSettings::default());
+    let applies = |field: &str| matches!(field, "fifo" | "deadLetter") || settings.get(field).is_some();
+    if let Some(field) = spec.keys().find(|field| !applies(field)) {
+        return Err(ApiError::body(
+            format!("{} is unknown, or only for declared queues", shortened(field)),
+            SPEC_FORM,
+        ));
+    }
+    if name.ends_with(".fifo") {
+        spec.entry("fifo").or_insert(json!({}));
+    }
+    spec.insert("queueName".into(), name.into());
+    // Here the reference is a name on the wire, which the definition might refuse as the name of an object.
+    let target = match spec.get_mut("deadLetter").and_then(|policy| policy.pointer_mut("/queueRef/name")) {
+        Some(Value::String(name)) => Some(std::mem::replace(name, "target".into())),
+        _ => None,
+    };
+    let queue = Queue::read_spec("default", "queue", spec.into()).map_err(|errors| {
+        let first = &errors[0];
+        ApiError::body(format!("{}: {}", first.path, first.problem), &first.allowed)
+    })?;
+    // The catalogue fills in the id that belongs to the name.
+    let dead_letter = queue.dead_letter().map(|(_, rule)| DeadLetterPolicy { queue: QueueId(0), rule });
+    Ok((QueueAttributes { dead_letter, ..queue.attributes() }, target))
+}

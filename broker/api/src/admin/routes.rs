@@ -1,0 +1,150 @@
+//! All calls of the admin API. Routing, authorization, the checks of parameters and the OpenAPI document come from this table.
+
+use std::sync::LazyLock;
+
+use cmq_admin::{
+    AcknowledgeRequest, ApplyRequest, DeclareRequest, MembersRequest, PublishRequest, ReceiveRequest,
+    RedriveRequest, RewindRequest, SendRequest,
+};
+
+use super::queues::Spec;
+use super::route::Need::{Backup, Change, Operate, Read};
+use super::route::Route;
+use super::{
+    apply, backup, broker, clock, declare, members, messages, openapi, operations, queues, topics, traffic,
+    upgrade,
+};
+
+pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
+    vec![
+        // Queues
+        Route::new("GET /queues", "listQueues", Read, queues::list)
+            .query(queues::LIST)
+            .about("List queues. The list needs no quorum, and may be a moment behind other brokers."),
+        Route::new("GET /queues/{queue}", "getQueue", Read, queues::get).about("Describe a queue."),
+        Route::new("PUT /queues/{queue}", "createQueue", Change, queues::create)
+            .optional_body::<Spec>()
+            .about(
+                "Create a queue, as a client would. The body has the settings, `fifo` and `deadLetter` \
+                 of a Queue's spec. A name that ends in `.fifo` makes a FIFO queue.",
+            ),
+        Route::new("GET /totals", "getTotals", Read, queues::totals)
+            .about("Sum up all queues. With more than 256 queues, the sums are up to two seconds old."),
+        Route::new("GET /history", "getHistory", Read, queues::history)
+            .query(queues::HISTORY)
+            .about("Get the last hour of one queue, or of all."),
+        Route::new("POST /queues/{queue}/purge", "purgeQueue", Change, operations::purge)
+            .about("Delete all messages. A rewind does not bring them back."),
+        Route::new("POST /queues/{queue}/rewind", "rewindQueue", Change, operations::rewind)
+            .body::<RewindRequest>()
+            .about("Bring deleted messages back. The queue needs `rewindSeconds` above 0."),
+        Route::new("GET /queues/{queue}/redrive", "getRedrive", Read, operations::redrive_progress)
+            .about("Get the progress of the latest redrive."),
+        Route::new("POST /queues/{queue}/redrive", "startRedrive", Change, operations::start_redrive)
+            .optional_body::<RedriveRequest>()
+            .about(
+                "Send dead letters back, in the background. Their receive count and retention start \
+                 again.",
+            ),
+        Route::new("DELETE /queues/{queue}/redrive", "stopRedrive", Change, operations::stop_redrive)
+            .about("Stop a redrive."),
+        // Messages
+        Route::new("GET /queues/{queue}/messages", "listMessages", Read, messages::list)
+            .query(messages::LIST)
+            .about("List messages without receiving them. Follow the cursors until one is null."),
+        Route::new("POST /queues/{queue}/messages", "sendMessages", Change, traffic::send)
+            .large_body::<SendRequest>()
+            .about("Send messages."),
+        Route::new("POST /queues/{queue}/receive", "receiveMessages", Change, traffic::receive)
+            .optional_body::<ReceiveRequest>()
+            .about("Receive messages."),
+        Route::new("POST /queues/{queue}/acknowledge", "acknowledgeMessages", Change, traffic::acknowledge)
+            .body::<AcknowledgeRequest>()
+            .about("Delete received messages."),
+        Route::new("GET /queues/{queue}/messages/{ref}", "getMessage", Read, messages::get).about(
+            "Get a whole message without receiving it. In all paths, `ref` may also be a message \
+                 id, which is searched among the first 65,536 messages and groups.",
+        ),
+        Route::new("DELETE /queues/{queue}/messages/{ref}", "deleteMessage", Change, messages::delete).about(
+            "Delete a message in any state. Its receipt handle becomes invalid. A rewind brings it \
+                 back, without its delay.",
+        ),
+        Route::new(
+            "POST /queues/{queue}/messages/{ref}/return",
+            "returnMessage",
+            Change,
+            messages::make_ready,
+        )
+        .about(
+            "Make a delayed or in-flight message ready. Its receive count stays. Only SQS clients \
+                 of a standard queue can still use its receipt handle. Refused if the message was \
+                 received again since it was listed.",
+        ),
+        Route::new(
+            "POST /queues/{queue}/messages/{ref}/redrive",
+            "redriveMessage",
+            Change,
+            messages::redrive,
+        )
+        .optional_body::<RedriveRequest>()
+        .about("Send one dead letter back. It must be ready."),
+        // Topics
+        Route::new("GET /topics", "listTopics", Read, topics::list).query(topics::LIST).about("List topics."),
+        Route::new("GET /topics/{topic}", "getTopic", Read, topics::get).about("Describe a topic."),
+        Route::new("POST /topics/{topic}/messages", "publishMessage", Change, traffic::publish)
+            .large_body::<PublishRequest>()
+            .about("Publish a message."),
+        Route::new("GET /subscriptions", "listAllSubscriptions", Read, topics::all_subscriptions)
+            .query(topics::SUBSCRIPTIONS)
+            .about("List the subscriptions of all topics."),
+        Route::new("GET /topics/{topic}/subscriptions", "listSubscriptions", Read, topics::subscriptions)
+            .query(topics::SUBSCRIPTIONS)
+            .about("List the subscriptions of a topic."),
+        Route::new("GET /topics/{topic}/subscriptions/{name}", "getSubscription", Read, topics::subscription)
+            .about(
+                "Describe a subscription. Its status is replicated about a second late, so a broker \
+                 that is killed loses its last second of counts.",
+            ),
+        Route::new("GET /topics/{topic}/subscriptions/{name}/messages", "listOutbox", Read, topics::outbox)
+            .query(messages::LIST)
+            .about("List the messages that wait for delivery."),
+        // Declarations
+        Route::new("POST /apply", "applyManifests", Change, apply::apply).large_body::<ApplyRequest>().about(
+            "Apply manifests to the whole cluster. It never changes what the operator declares. A \
+                 broker with `--manifests` takes only dry runs.",
+        ),
+        Route::new("POST /declare", "declareQueues", Operate, declare::declare)
+            .large_body::<DeclareRequest<Spec>>()
+            .about(
+                "Declare and withdraw Queue objects. Each list may have 10,000, and an invalid one \
+                 stops no other.",
+            ),
+        Route::new("POST /declare/topics", "declareTopics", Operate, topics::declare)
+            .large_body::<cmq_admin::topics::DeclareRequest>()
+            .about(
+                "Declare and withdraw Topic and Subscription objects. Each list may have 10,000. \
+                 Withdrawals come first.",
+            ),
+        // The broker and its cluster
+        Route::new("GET /broker", "getBroker", Read, broker::status).about("Describe this broker."),
+        Route::new("GET /cluster", "getCluster", Read, broker::cluster)
+            .about("Get the reachability, leadership and disk space of all members."),
+        Route::new("GET /members", "getMembers", Read, members::get).about(
+            "Get the membership. A broker with `--join` responds before it belongs to a cluster. \
+                 Without a quorum the call takes three seconds, and lists no members.",
+        ),
+        Route::new("PUT /members", "setMembers", Operate, members::set).body::<MembersRequest>().about(
+            "Change the membership, in the background. A member that is left out leaves the \
+                 cluster.",
+        ),
+        Route::new("POST /upgrade/finish", "finishUpgrade", Change, upgrade::serve)
+            .about("Begin the next engine version now. After that, no rollback is possible."),
+        Route::new("POST /backup", "backUp", Backup, backup::stream)
+            .about("Stream a backup of everything. If it fails, the response is cut off."),
+        Route::new("GET /clock", "getClock", Read, clock::get).about("Read the clock that queues use."),
+        Route::new("POST /clock", "advanceClock", Change, clock::advance)
+            .query(clock::ADVANCE)
+            .about("Advance the clock of `--clock manual`."),
+        Route::new("GET /openapi.json", "getOpenApi", Read, openapi::serve).about("Get this document."),
+    ]
+});

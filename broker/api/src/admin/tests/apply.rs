@@ -1,0 +1,129 @@
+//! `POST /apply`.
+
+use cmq_service::Rules;
+use cmq_service::testing::TestNode;
+use cmq_service::topics::testing::subscribe;
+use serde_json::{Value, json};
+
+use super::{Broker, each};
+use crate::admin::{Console, Settings};
+
+async fn start() -> Broker {
+    let node = TestNode::start(2, Rules { has_manifests: false, ..Rules::default() }).await;
+    Broker::on(node, Console::new(Settings::default())).await
+}
+
+fn object(kind: &str, name: &str, spec: &str) -> String {
+    format!("---\napiVersion: cmq.dev/v1alpha1\nkind: {kind}\nmetadata: {{name: {name}}}\nspec: {{{spec}}}\n")
+}
+
+fn request(text: &str, flags: &[&str]) -> Value {
+    let mut request = json!({"files": [{"name": "a.yaml", "text": text}]});
+    flags.iter().for_each(|flag| request[*flag] = true.into());
+    request
+}
+
+/// Asserts whether the text is applied, and returns the objects of the response.
+async fn apply(broker: &Broker, text: &str, flags: &[&str], is_applied: bool) -> Value {
+    let mut response = broker.call("POST apply", request(text, flags)).await;
+    assert_eq!(response["applied"], is_applied, "{response}");
+    assert!(!is_applied || each(&response["objects"], "/problem").iter().all(Value::is_null), "{response}");
+    response["objects"].take()
+}
+
+async fn queues(broker: &Broker) -> Vec<Value> {
+    each(&broker.get("queues").await["queues"], "/name")
+}
+
+#[tokio::test]
+async fn a_dry_run_says_what_the_real_one_does() {
+    let broker = start().await;
+    broker.queue("dead", |_| ()).await;
+    let text = [
+        object("Queue", "dead", ""),
+        object("Queue", "q", "deadLetter: {queueRef: {name: dead}, maxReceiveCount: 3}"),
+        object("Topic", "t", "brokerRef: {name: main}"),
+        object("Subscription", "s", "topicRef: {name: t}, queueRef: {name: q}"),
+    ]
+    .concat();
+    let plan = apply(&broker, &text, &["dryRun"], false).await;
+    assert_eq!(each(&plan, "/action"), ["adopt", "create", "create", "create"]);
+    assert_eq!(queues(&broker).await, ["dead"]);
+    assert_eq!(apply(&broker, &text, &[], true).await, plan);
+
+    let before = broker.service.queues();
+    assert_eq!(each(&apply(&broker, &text, &["prune"], true).await, "/action"), ["unchanged"; 4]);
+    assert_eq!(broker.service.queues(), before);
+    assert_eq!(each(&apply(&broker, "# none", &["prune"], true).await, "/action"), ["delete"; 4]);
+    assert!(queues(&broker).await.is_empty() && broker.service.topics().await.unwrap().is_empty());
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn messages_are_dropped_only_if_the_loss_is_accepted() {
+    let broker = start().await;
+    for (name, policy) in [("a", "Delete"), ("b", "DeleteIfEmpty"), ("c", "Retain")] {
+        apply(&broker, &object("Queue", name, &format!("deletionPolicy: {policy}")), &[], true).await;
+        broker.send(name, &[b"1", b"2"], None).await;
+    }
+    let plan = apply(&broker, &object("Queue", "b", "retentionSeconds: 60"), &[], false).await;
+    assert_eq!(plan[0]["changes"], json!([{"field": "retentionSeconds", "from": "345600", "to": "60"}]));
+    assert_eq!(plan[0]["drops"], 2);
+    broker.assert_fails("POST apply", request("", &["prune", "acceptLoss"]), 400, "a.yaml: is empty").await;
+
+    let plan = apply(&broker, "# none", &["prune"], false).await;
+    assert_eq!(each(&plan, "/action"), ["delete", "close", "release"]);
+    assert_eq!(each(&plan, "/drops"), [2, 0, 0]);
+    assert_eq!(apply(&broker, "# none", &["prune", "acceptLoss"], true).await, plan);
+    assert_eq!(queues(&broker).await, ["b", "c"]);
+    broker.service.purge_queue("b").await.unwrap();
+    apply(&broker, "# none", &["prune"], true).await;
+    assert_eq!(queues(&broker).await, ["c"]);
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn what_others_own_is_left_alone() {
+    let broker = start().await;
+    broker.queue("of-client", |_| ()).await;
+    broker.call("POST declare", json!({"queues": [{"namespace": "default", "name": "q", "spec": {}}]})).await;
+    let plan =
+        apply(&broker, &(object("Queue", "q", "paused: true") + &object("Queue", "new", "")), &[], false)
+            .await;
+    assert!(plan[0]["problem"].as_str().unwrap().contains("declared by Queue default/q (cluster)"), "{plan}");
+    apply(&broker, &object("Topic", "t", "brokerRef: {name: main}"), &["prune", "acceptLoss"], true).await;
+    assert_eq!(queues(&broker).await, ["of-client", "q"]);
+
+    subscribe(&broker.service, "t", "of-client", |_| ()).await;
+    let plan = apply(&broker, "# none", &["prune", "acceptLoss"], false).await;
+    assert!(plan[0]["problem"].as_str().unwrap().contains("has subscriptions"), "{plan}");
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn a_broker_that_follows_files_takes_only_dry_runs() {
+    let broker = Broker::start(1, true).await;
+    broker
+        .assert_fails("POST apply", request(&object("Queue", "q", ""), &[]), 409, "follows_manifests")
+        .await;
+    let wrong = request(&object("Queue", "q", "delaySeconds: -1"), &["dryRun"]);
+    broker.assert_fails("POST apply", wrong, 400, "a.yaml:5: spec.delaySeconds").await;
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn a_plan_shows_no_credential() {
+    let broker = start().await;
+    let text = |secret: &str| {
+        let http =
+            format!("url: 'http://127.0.0.1:1/?{secret}', authorizationSecretRef: {{name: s, key: k}}");
+        format!("{{apiVersion: v1, kind: Secret, metadata: {{name: s}}, stringData: {{k: {secret}}}}}\n")
+            + &object("Topic", "t", "brokerRef: {name: main}")
+            + &object("Subscription", "s", &format!("topicRef: {{name: t}}, http: {{{http}}}"))
+    };
+    apply(&broker, &text("sesame-1"), &[], true).await;
+    let plan = apply(&broker, &text("sesame-2"), &["dryRun"], false).await;
+    assert_eq!(each(&plan[1]["changes"], "/field"), ["target.http.authorization", "target.http.url"]);
+    assert!(!plan.to_string().contains("sesame"), "{plan}");
+    broker.end().await;
+}

@@ -1,0 +1,158 @@
+//! Send, receive, acknowledge and publish.
+
+mod content;
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cmq_admin::{
+    AcknowledgeRequest, AcknowledgeResponse, PublishResponse, ReceiveRequest, ReceiveResponse,
+    ReceivedMessage, SendRequest, SendResponse, SendResult, Sent,
+};
+use cmq_engine::attributes::VISIBILITY_TIMEOUT_SECONDS;
+use cmq_engine::command::StaleHandle;
+use cmq_service::operator::BodyPart;
+use cmq_service::types::{BATCH_MESSAGES_MAX, Outgoing, ServiceError};
+use cmq_service::view;
+use hyper::StatusCode;
+use schemars::SchemaGenerator;
+use serde_json::Value;
+
+use super::call::{Call, Reply, Respond};
+use super::error::{ApiError, encode, json};
+
+const BATCH: RangeInclusive<usize> = 1..=BATCH_MESSAGES_MAX;
+const WAIT_SECONDS: RangeInclusive<u32> = 0..=20;
+/// Bytes of the messages that are stored in one step. The log is sized for the batches of SQS, which have no more.
+const STEP_BYTES_MAX: usize = 1 << 20;
+
+const SEND_FORM: &str =
+    r#"{"messages": [{"body": {"text": …}, "attributes", "group", "deduplicationId", "delaySeconds"}]}"#;
+const PUBLISH_FORM: &str =
+    r#"{"body": {"text": …}, "subject", "attributes", "group", "deduplicationId", "tags", "routingKey"}"#;
+
+pub(super) async fn send(call: Call) -> Result<SendResponse, ApiError> {
+    let (service, SendRequest { messages }) = (call.service()?, call.json(SEND_FORM)?);
+    let count = within("the number of messages", messages.len(), BATCH)?;
+    let (queue, uuids) = (service.find(call.path("queue")).await?, service.uuids()?);
+    let mut valid = Vec::with_capacity(count);
+    for (index, message) in messages.into_iter().enumerate() {
+        valid.push(
+            content::outgoing(message, &queue).map_err(|why| invalid(format!("messages[{index}]: {why}")))?,
+        );
+    }
+
+    let mut stored = Vec::with_capacity(count);
+    for step in steps(valid) {
+        match service.send_each(&queue.name, step).await {
+            Ok(outcomes) => stored.extend(outcomes),
+            Err(error) => stored.push(Err(error)),
+        }
+        // The later messages of a FIFO group must not overtake one that failed.
+        if let Some(failure) = stored.iter().find(|outcome| outcome.is_err()).cloned() {
+            stored.resize(count, failure);
+            break;
+        }
+    }
+    let results = stored.into_iter().map(|outcome| match outcome {
+        Ok(id) => SendResult::Sent(Sent { id: id.0.to_string(), sqs_id: uuids.of(id) }),
+        Err(error) => SendResult::Error(ApiError::from(error).detail()),
+    });
+    Ok(SendResponse { results: results.collect() })
+}
+
+fn steps(messages: Vec<Outgoing>) -> Vec<Vec<Outgoing>> {
+    let mut steps: Vec<Vec<Outgoing>> = Vec::new();
+    for message in messages {
+        match steps.last_mut() {
+            Some(step)
+                if step.iter().map(Outgoing::size).sum::<usize>() + message.size() <= STEP_BYTES_MAX =>
+            {
+                step.push(message)
+            }
+            _ => steps.push(vec![message]),
+        }
+    }
+    steps
+}
+
+/// An encoded [`ReceiveResponse`]. Its memory was reserved before its messages were leased, so the port cannot refuse it.
+pub(super) struct Received(Bytes);
+
+impl Respond for Received {
+    fn into_reply(self) -> Reply {
+        Reply::Metered(json(StatusCode::OK, self.0).map(Into::into))
+    }
+
+    fn content(schemas: &mut SchemaGenerator) -> Value {
+        ReceiveResponse::content(schemas)
+    }
+}
+
+pub(super) async fn receive(call: Call) -> Result<Received, ApiError> {
+    if !call.shows_bodies() {
+        return Err(ApiError::bodies_off());
+    }
+    let request: ReceiveRequest =
+        call.json_or_default(r#"nothing, or {"max", "waitSeconds", "visibilitySeconds"}"#)?;
+    let max = within("max", request.max.map_or(1, usize::from), BATCH)?;
+    let wait = within("waitSeconds", request.wait_seconds.unwrap_or(0), WAIT_SECONDS)?;
+    within("visibilitySeconds", request.visibility_seconds.unwrap_or(0), VISIBILITY_TIMEOUT_SECONDS)?;
+    let [wait, visibility] =
+        [Some(wait), request.visibility_seconds].map(|seconds| Some(Duration::from_secs(seconds?.into())));
+
+    let service = call.service()?;
+    let (uuids, mut memory) = (service.uuids()?, call.caller.answer_share());
+    let received = service.receive(call.path("queue"), max, wait, visibility, &mut memory).await?;
+    let messages = received.into_iter().map(|message| ReceivedMessage {
+        id: message.id.0.to_string(),
+        sqs_id: uuids.of(message.id),
+        receipt_handle: message.receipt_handle,
+        body: view::body(&message.body, BodyPart::Whole),
+        group: message.head.group.as_deref().map(Into::into),
+        sent_ms: message.sent_ms,
+        receive_count: message.receive_count,
+        visible_again_ms: message.visible_again_ms,
+        metadata: view::metadata(message.head),
+    });
+    let response = encode(&ReceiveResponse { messages: messages.collect() });
+    // Only a response without messages has no reservation.
+    Ok(Received(call.caller.hold_answer(memory, response.clone()).unwrap_or(response)))
+}
+
+pub(super) async fn acknowledge(call: Call) -> Result<AcknowledgeResponse, ApiError> {
+    let AcknowledgeRequest { receipt_handles } = call.json(r#"{"receiptHandles": […]}"#)?;
+    within("the number of receipt handles", receipt_handles.len(), BATCH)?;
+    let handles = Vec::from_iter(receipt_handles.iter().map(String::as_str));
+    let outcomes = call.service()?.delete(call.path("queue"), &handles, StaleHandle::Accept).await?;
+    let errors = outcomes.into_iter().map(|outcome| match outcome {
+        // A repeated acknowledgement succeeds.
+        Ok(()) | Err(ServiceError::MessageGone) => None,
+        Err(error) => Some(ApiError::from(error).detail()),
+    });
+    Ok(AcknowledgeResponse { errors: errors.collect() })
+}
+
+pub(super) async fn publish(call: Call) -> Result<PublishResponse, ApiError> {
+    let request = call.json(PUBLISH_FORM)?;
+    let publisher = call.service()?.publisher(call.path("topic")).await?;
+    let message = content::publication(request, &publisher.topic().settings).map_err(invalid)?;
+    let published = publisher.publish(vec![message]).await?.remove(0)?;
+    Ok(PublishResponse { id: published.id.to_string(), matched: published.matched })
+}
+
+fn invalid(message: String) -> ApiError {
+    ApiError::new(StatusCode::BAD_REQUEST, "invalid_body", message)
+}
+
+fn within<T: PartialOrd + std::fmt::Display>(
+    name: &str,
+    value: T,
+    range: RangeInclusive<T>,
+) -> Result<T, ApiError> {
+    if range.contains(&value) {
+        return Ok(value);
+    }
+    Err(ApiError::body(format!("{name} is {value}"), format!("{} to {}", range.start(), range.end())))
+}

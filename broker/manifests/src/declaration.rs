@@ -1,0 +1,51 @@
+//! Manifests as declarations for the service, whether the broker follows their files or a call applies them.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
+use cmq_service::declare::{Takeover, WantedQueue};
+
+use super::{DeclaredQueue, Existing, ManifestError, Manifests};
+
+const REALM: Realm = Realm::Manifests;
+
+impl Manifests {
+    /// [`Manifests::check_changes`] for the queues of a broker.
+    ///
+    /// # Errors
+    /// Everything that would change, and may not.
+    pub fn check_against(&self, present: &[Arc<QueueEntry>]) -> Result<(), ManifestError> {
+        let existing = |name: &str, kind| Existing { name: name.into(), kind };
+        // A closed queue belongs to an object that is gone.
+        let open = || present.iter().filter(|entry| !entry.attributes.closed);
+        let by_owner: HashMap<&ObjectRef, Existing> = open()
+            .filter_map(|entry| {
+                Some((&entry.owner.as_ref()?.object, existing(&entry.name, entry.attributes.kind)))
+            })
+            .collect();
+        let by_name: HashMap<&str, Existing> =
+            open().map(|entry| (&*entry.name, existing(&entry.name, entry.attributes.kind))).collect();
+        self.check_changes(|namespace, object, name| {
+            by_owner.get(&REALM.object(namespace, object)).or_else(|| by_name.get(name)).cloned()
+        })
+    }
+}
+
+/// The declarations of all queues of [`Manifests::into_queues`].
+pub fn wanted(queues: Vec<DeclaredQueue>) -> Vec<WantedQueue> {
+    let owner = |queue: &DeclaredQueue| REALM.object(&queue.namespace, &queue.object);
+    let owners: HashMap<String, ObjectRef> =
+        queues.iter().map(|queue| (queue.name.clone(), owner(queue))).collect();
+    let owner_of =
+        |target: String| owners.get(&target).expect("manifests declare their dead-letter queues").clone();
+    let wanted = |queue: DeclaredQueue| WantedQueue {
+        owner: Owner { object: owner(&queue), deletion: queue.deletion_policy },
+        name: queue.name.into(),
+        attributes: queue.attributes,
+        dead_letter: queue.dead_letter.map(|(target, rule)| (owner_of(target), rule)),
+        takeover: Takeover::Realm,
+        grants: queue.grants,
+    };
+    queues.into_iter().map(wanted).collect()
+}

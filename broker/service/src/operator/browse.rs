@@ -1,0 +1,98 @@
+//! Messages as the admin API lists them, with their attributes.
+
+use cmq_admin::{Body, Message, MessagePage};
+use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::head::MessageHead;
+
+use super::{BodyPart, Cursor, MessageName, MessageQuery, MessageRef, OperatorError, SeenMessage, SortKey};
+use crate::uuid::Uuids;
+use crate::{Service, view};
+
+/// The order of a list of messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageOrder {
+    /// By shard and position, from [`MessageQuery::cursor`] on.
+    Stored,
+    /// The newest first, beginning below this key.
+    Newest(Option<SortKey>),
+}
+
+impl Service {
+    /// One page of the messages of a queue. It receives none of them.
+    ///
+    /// # Errors
+    /// As [`Service::messages`].
+    pub async fn browse(
+        &self,
+        queue: &str,
+        query: MessageQuery,
+        order: MessageOrder,
+    ) -> Result<MessagePage, OperatorError> {
+        self.catch_up().await?;
+        let entry = self.find(queue).await?;
+        self.browse_entry(&entry, &query, order).await
+    }
+
+    pub(crate) async fn browse_entry(
+        &self,
+        entry: &QueueEntry,
+        query: &MessageQuery,
+        order: MessageOrder,
+    ) -> Result<MessagePage, OperatorError> {
+        let (uuids, mut page) = (self.uuids()?, self.begin_page(query)?);
+        let (cursor, partial) = match order {
+            MessageOrder::Stored => {
+                (self.fill(entry, query, &mut page).await?.map(|cursor| cursor.encode()), false)
+            }
+            MessageOrder::Newest(below) => {
+                let (cursor, partial) = self.fill_newest(entry.id, query, below, &mut page).await?;
+                (cursor.map(SortKey::encode), partial)
+            }
+        };
+        let messages =
+            page.messages.into_iter().map(|(seen, head)| self.show(seen, &head, query.body, &uuids));
+        Ok(MessagePage { messages: messages.collect(), cursor, looked_at: page.looked_at, partial })
+    }
+
+    /// One message of a queue.
+    ///
+    /// # Errors
+    /// Queue or message missing, or the broker cannot take the call now.
+    pub async fn message(
+        &self,
+        queue: &str,
+        name: MessageName,
+        body: BodyPart,
+    ) -> Result<Message, OperatorError> {
+        self.catch_up().await?;
+        let (entry, wanted) = (self.find(queue).await?, self.locate(queue, name).await?);
+        let cursor = Some(Cursor { shard: wanted.shard, place: wanted.delivery });
+        let query = MessageQuery { cursor, body, ..MessageQuery::all(1) };
+        let mut page = self.begin_page(&query)?;
+        match self.fill(&entry, &query, &mut page).await {
+            Ok(_) | Err(OperatorError::CursorOutdated) => {}
+            Err(error) => return Err(error),
+        }
+        // If the message is gone, the walk finds its successor. A receive changes only the generation of a ref.
+        let position = |it: MessageRef| (it.shard, it.delivery.lane, it.delivery.sequence);
+        let found = page.messages.pop().filter(|(seen, _)| position(seen.reference) == position(wanted));
+        let (seen, head) = found.ok_or(OperatorError::MessageMissing)?;
+        Ok(self.show(seen, &head, body, &self.uuids()?))
+    }
+
+    fn show(&self, seen: SeenMessage, head: &[u8], part: BodyPart, uuids: &Uuids) -> Message {
+        let message =
+            Message { sqs_id: uuids.of(seen.id), ..view::message(seen, part, |queue| self.name_of(queue)) };
+        if head.is_empty() {
+            return message;
+        }
+        match MessageHead::decode(head) {
+            Ok(head) => Message {
+                group: head.group.as_deref().map(Into::into),
+                metadata: view::metadata(head),
+                ..message
+            },
+            Err(error) => Message { body: Some(Body::Damaged(error.to_string())), ..message },
+        }
+    }
+}

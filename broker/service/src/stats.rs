@@ -1,0 +1,185 @@
+//! Counts and counters of all queues, for consoles: sums, sorted lists and the last hour.
+//!
+//! Every broker has a replica of every shard, so these are the figures of the whole cluster, and need no other broker.
+
+mod history;
+mod snapshot;
+
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use cmq_admin::{History, QueueList, QueueRow, QueueSummary};
+use cmq_base::wall_clock;
+use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::outcome::Totals;
+use cmq_engine::shard::Counts;
+use cmq_replication::figures::SURVEY_QUEUES;
+use tokio::time::{interval, sleep};
+
+use crate::types::ServiceError;
+use crate::{Service, view};
+use history::Recorder;
+use snapshot::Snapshot;
+
+pub use snapshot::Ranking;
+
+/// The pause before a sample that failed is taken again.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// One queue, summed over all shards.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct QueueStats {
+    /// Its messages.
+    pub counts: Counts,
+    /// What this broker's replicas have applied since it started.
+    pub totals: Totals,
+    /// Receives that wait at this broker.
+    pub waiting: u64,
+}
+
+/// Messages that are ready, in flight or delayed.
+pub(crate) fn backlog(counts: &Counts) -> u64 {
+    counts.active + counts.in_flight + counts.delayed
+}
+
+/// Which queues are listed.
+#[derive(Debug, Default)]
+pub struct QueueQuery {
+    /// A part of the name.
+    pub search: String,
+    /// Whether only dead-letter queues are listed.
+    pub only_dead_letters: bool,
+    /// None: by name.
+    pub ranking: Option<Ranking>,
+    /// The cursor of the page before.
+    pub after: Option<String>,
+    /// Queues on the page.
+    pub limit: usize,
+    /// Whether each queue comes with its history.
+    pub with_history: bool,
+}
+
+impl Service {
+    /// The stats of each queue, in order. The driver goes on with its work between pages of them.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn stats_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<QueueStats>, ServiceError> {
+        let mut stats = Vec::with_capacity(queues.len());
+        for page in queues.chunks(SURVEY_QUEUES) {
+            let ids = Vec::from_iter(page.iter().map(|queue| queue.id));
+            let page = self.inner.node.query(move |driver| {
+                Vec::from_iter(ids.into_iter().map(|id| {
+                    let mut totals = Totals::default();
+                    for shard in driver.shard_machines() {
+                        totals += shard.replica_totals(id).unwrap_or_default();
+                    }
+                    QueueStats {
+                        counts: driver.counts(id),
+                        totals,
+                        waiting: driver.waiting_receives(id) as u64,
+                    }
+                }))
+            });
+            stats.extend(page.await?);
+        }
+        Ok(stats)
+    }
+}
+
+/// Keeps the history of all queues, and the snapshot of them that all callers share.
+#[derive(Debug)]
+pub struct Monitor {
+    service: Service,
+    latest: tokio::sync::Mutex<Option<Arc<Snapshot>>>,
+    recorder: Mutex<Recorder>,
+}
+
+impl Monitor {
+    /// A monitor without history.
+    pub fn new(service: Service) -> Self {
+        Self { service, latest: Default::default(), recorder: Mutex::default() }
+    }
+
+    /// Samples all queues every minute. Missed samples are made up for, so the history stays aligned with the clock.
+    pub async fn record(&self) -> Infallible {
+        let mut ticks = interval(history::STEP);
+        loop {
+            ticks.tick().await;
+            while self.sample().await.is_err() {
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+
+    async fn sample(&self) -> Result<(), ServiceError> {
+        let snapshot = Snapshot::take(&self.service).await?;
+        self.recorder().add(snapshot.stats(), self.service.clock().0, wall_clock::now_ms());
+        Ok(())
+    }
+
+    /// The last hour of a queue, or of all together.
+    pub fn history(&self, queue: Option<QueueId>) -> History {
+        self.recorder().history(queue)
+    }
+
+    /// The sums over all queues.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn totals(&self) -> Result<cmq_admin::Totals, ServiceError> {
+        Ok(self.snapshot().await?.totals().clone())
+    }
+
+    /// One page of queues. Their figures are always current; a ranking is that of the snapshot.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn list(&self, query: &QueueQuery) -> Result<QueueList, ServiceError> {
+        let (snapshot, after) = (self.snapshot().await?, query.after.as_deref());
+        let matches = |queue: &QueueEntry| {
+            (!query.only_dead_letters || snapshot.is_dead_letter_queue(queue.id))
+                && queue.name.contains(&query.search)
+        };
+        let (queues, cursor) = match query.ranking {
+            Some(ranking) => snapshot.page(ranking, after, query.limit, matches),
+            None => {
+                let (queues, has_more) = self.service.directory.page_after(after, query.limit, matches);
+                let cursor = queues.last().filter(|_| has_more).map(|last| last.name.to_string());
+                (queues, cursor)
+            }
+        };
+        let stats = self.service.stats_of(&queues).await?;
+        let (now_ms, _) = self.service.clock();
+        let summaries = queues.iter().zip(stats).map(|(queue, stats)| QueueSummary {
+            row: QueueRow {
+                name: queue.name.to_string(),
+                kind: view::kind(&queue.attributes),
+                declared_by: queue.owner.as_ref().map(|owner| view::declared_by(&owner.object)),
+                counts: view::counts(&stats.counts, now_ms),
+            },
+            counters: view::counters(&stats.totals),
+            waiting_here: stats.waiting,
+            paused: queue.attributes.paused,
+            dead_letter_queue: queue.attributes.dead_letter.and_then(|it| self.service.name_of(it.queue)),
+            is_dead_letter_queue: snapshot.is_dead_letter_queue(queue.id),
+            history: query.with_history.then(|| self.history(Some(queue.id))),
+        });
+        Ok(QueueList { queues: summaries.collect(), cursor, at_ms: wall_clock::now_ms() })
+    }
+
+    async fn snapshot(&self) -> Result<Arc<Snapshot>, ServiceError> {
+        let mut latest = self.latest.lock().await;
+        if let Some(snapshot) = latest.as_ref().filter(|snapshot| snapshot.is_reusable()) {
+            return Ok(snapshot.clone());
+        }
+        let snapshot = Arc::new(Snapshot::take(&self.service).await?);
+        Ok(latest.insert(snapshot).clone())
+    }
+
+    fn recorder(&self) -> MutexGuard<'_, Recorder> {
+        self.recorder.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,79 @@
+//! Turns the console's flags into its options, and tells the user how to get in.
+
+use std::io;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use cmq_access::Access;
+use cmq_api::admin::{ConsoleKey, ConsoleOptions, ConsolePort};
+use tokio::net::TcpListener;
+
+use super::Ports;
+use crate::config::{Config, Switch};
+
+/// The generated key, in the data directory.
+const KEY_FILE: &str = "console.key";
+
+pub(super) fn key(config: &Config) -> ConsoleKey {
+    ConsoleKey::new(config.console.console_key.clone().unwrap_or_else(|| config.data_dir.join(KEY_FILE)))
+}
+
+pub(super) fn options(config: &Config, ports: &Ports, access: Access) -> ConsoleOptions {
+    let flags = &config.console;
+    let host_name = || rustix::system::uname().nodename().to_string_lossy().into_owned();
+    ConsoleOptions {
+        port: match ports.console {
+            Some(_) => ConsolePort::Own,
+            None => ConsolePort::Admin(flags.console_key.clone().map(ConsoleKey::new)),
+        },
+        is_read_only: flags.console_changes == Switch::Off,
+        assets: cmq_console::file,
+        name: flags.name.clone().unwrap_or_else(host_name),
+        client_url: flags
+            .client_url
+            .clone()
+            .or_else(|| local_url(&ports.client, config.client_tls.is_some()))
+            .unwrap_or_default(),
+        access,
+    }
+}
+
+/// Where a browser finds the console. None: the admin port takes only certificates.
+pub(super) fn url(config: &Config, ports: &Ports) -> Option<String> {
+    match &ports.console {
+        Some(listener) => local_url(listener, false),
+        None if config.admin_tls.is_some() && config.console.console_key.is_none() => None,
+        None => local_url(&ports.admin, config.admin_tls.is_some()),
+    }
+}
+
+/// Logs the link, after generating the key if that is due. Without a usable key the console stays shut, and clients are served.
+pub(super) fn announce(config: &Config, url: &str) {
+    match login(config) {
+        Ok(login) => tracing::info!("console: {url}/{login}"),
+        Err(error) => {
+            tracing::warn!("console: {url}/ refuses all calls: {}: {error}", key(config).path().display())
+        }
+    }
+}
+
+/// What follows the link. Only a new key is logged, because an image without a shell has no easier way to show it.
+fn login(config: &Config) -> io::Result<String> {
+    let key = key(config);
+    match (&config.console.console_key, config.console.console_addr) {
+        (None, None) => Ok(String::new()),
+        (None, Some(_)) if let Some(generated) = key.generate_if_missing()? => {
+            Ok(format!("#key={generated}"))
+        }
+        _ => key.read().map(|_| format!(" (the key is in {})", key.path().display())),
+    }
+}
+
+fn local_url(listener: &TcpListener, has_tls: bool) -> Option<String> {
+    let mut address = listener.local_addr().ok()?;
+    match &mut address {
+        SocketAddr::V4(any) if any.ip().is_unspecified() => any.set_ip(Ipv4Addr::LOCALHOST),
+        SocketAddr::V6(any) if any.ip().is_unspecified() => any.set_ip(Ipv6Addr::LOCALHOST),
+        _ => {}
+    }
+    Some(format!("{}://{address}", if has_tls { "https" } else { "http" }))
+}
