@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+#[path = "cluster/console.rs"]
+mod console;
 #[path = "cluster/quorum.rs"]
 mod quorum;
 

@@ -77,3 +77,30 @@ fn local_url(listener: &TcpListener, has_tls: bool) -> Option<String> {
     }
     Some(format!("{}://{address}", if has_tls { "https" } else { "http" }))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::MetadataExt;
+
+    use clap::Parser;
+
+    use super::*;
+    use crate::config::Cli;
+
+    #[test]
+    fn only_the_default_key_is_generated_and_it_is_logged_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut config = Config { data_dir: dir.path().into(), ..Cli::parse_from(["cmq-broker"]).serve };
+        assert_eq!(login(&config).unwrap(), "");
+
+        config.console.console_addr = Some(config.admin_addr);
+        let (first, second) = (login(&config).unwrap(), login(&config).unwrap());
+        let generated = key(&config).read().unwrap();
+        assert_eq!(first, format!("#key={generated}"));
+        assert!(second.contains(KEY_FILE) && !second.contains(&generated), "{second}");
+        assert_eq!(key(&config).path().metadata().unwrap().mode() & 0o777, 0o600);
+
+        config.console.console_key = Some(dir.path().join("not-mounted"));
+        assert_eq!(login(&config).unwrap_err().kind(), io::ErrorKind::NotFound);
+    }
+}

@@ -25,7 +25,7 @@ fn joining() -> Program {
     Program::new(BROKER).with(&["--join"])
 }
 
-async fn until(what: &str, holds: impl AsyncFn() -> bool) {
+pub(super) async fn until(what: &str, holds: impl AsyncFn() -> bool) {
     let deadline = Instant::now() + ELECTED_WITHIN;
     while !holds().await {
         assert!(Instant::now() < deadline, "never seen: {what}");
