@@ -85,6 +85,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
         PeerBody::Pulse(Pulse {
             engine: 1,
             upgraded_ms: 0,
+            space: None,
             wall_ms: 0,
             disk: DiskState::Full,
             sync_ms: 0,
@@ -98,6 +99,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
         PeerBody::Pulse(Pulse {
             engine: 2,
             upgraded_ms: 86_400_000,
+            space: None,
             wall_ms: 1 << 40,
             disk: DiskState::Stuck,
             sync_ms: 900,

@@ -12,7 +12,7 @@ use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::command::Command;
 use cmq_engine::message::BodyRef;
 use cmq_replication::copy::relay::{Relay, Word};
-use cmq_replication::pulse::{DiskState, Pulse, Slots};
+use cmq_replication::pulse::{DiskSpace, DiskState, Pulse, Slots};
 use cmq_replication::tails::Report;
 use cmq_replication::transfer::{Page, Range, Transfer};
 use cmq_replication::{
@@ -96,6 +96,7 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
         PeerBody::Pulse(Pulse {
             engine,
             upgraded_ms,
+            space,
             wall_ms,
             disk,
             sync_ms,
@@ -114,8 +115,11 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
             out.int(sync_ms).int(stall_ms).u8(u8::from(is_clock_off)).int(hears.0.into());
             out.u8(u8::from(lags)).u8(u8::from(may_end)).u8(u8::from(is_damaged));
             // Release 0.1.0 reads a pulse up to here, and ignores the rest.
-            if upgraded_ms > 0 {
+            if upgraded_ms > 0 || space.is_some() {
                 out.int(upgraded_ms);
+            }
+            if let Some(space) = space {
+                out.int(space.free_bytes).int(space.total_bytes);
             }
         }
     }
@@ -293,6 +297,10 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
             is_damaged: from.flag()?,
             // Where the field is left out, this reads the number of bodies, which is 0.
             upgraded_ms: from.int()?,
+            space: match from.rest() {
+                [] | [_] => None,
+                _ => Some(DiskSpace { free_bytes: from.int()?, total_bytes: from.int()? }),
+            },
         }),
         8 => PeerBody::Report(Box::new(Report::decode(&mut from)?)),
         9 => PeerBody::Transfer(Box::new(get_transfer(frame, &mut from)?)),

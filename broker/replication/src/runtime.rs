@@ -192,6 +192,7 @@ impl Turning {
         let (mut stops_at, mut ready_until) = (None, Instant::now());
         loop {
             let started = Instant::now();
+            self.driver.report_space(self.store.free_bytes(), self.store.total_bytes());
             let output = self.driver.turn(inputs.drain(..), world(&self.clock, &self.store));
             self.inbox.counters.turned(started.elapsed());
             if let Some(fatal) = output.fatal {

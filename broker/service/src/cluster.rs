@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use cmq_admin::{Cluster, ClusterMember, MemberHealth};
 use cmq_engine::catalogue::Catalogue;
 use cmq_replication::figures::Standing;
-use cmq_replication::pulse::{DiskState, Pulse};
+use cmq_replication::leadership::pulse::{DiskState, Pulse};
 use cmq_replication::{GroupId, NodeId};
 
 use crate::Service;
@@ -84,14 +84,13 @@ fn only_member(name: String, node: NodeId, shards: u16) -> ClusterMember {
 }
 
 fn health(status: &Pulse) -> MemberHealth {
-    let reports_space = status.volume_bytes > 0;
     MemberHealth {
         takes_sends: status.disk == DiskState::HasRoom,
         damaged: status.is_damaged,
         lags: status.lags,
         sync_ms: status.sync_ms,
-        free_bytes: reports_space.then_some(status.free_bytes),
-        volume_bytes: reports_space.then_some(status.volume_bytes),
+        free_bytes: status.space.map(|space| space.free_bytes),
+        volume_bytes: status.space.map(|space| space.total_bytes),
     }
 }
 

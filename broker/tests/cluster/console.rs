@@ -19,7 +19,10 @@ async fn each_broker_shows_the_whole_cluster_or_names_what_is_missing() {
     let first = brokers[0].0;
     let text = "{apiVersion: cmq.dev/v1alpha1, kind: Queue, metadata: {name: orders}, spec: {}}";
     let files = json!({"files": [{"name": "orders.yaml", "text": text}]});
-    until("the queue", async || call(&first, "apply", Some(files.clone())).await["objects"][0]["action"] == "unchanged").await;
+    until("the queue", async || {
+        call(&first, "apply", Some(files.clone())).await["objects"][0]["action"] == "unchanged"
+    })
+    .await;
     must(&mut Client::new(first.client), "SendMessage", "orders", &[("msgBody", "one")]).await;
 
     let disks = |cluster: &Value| {
@@ -27,7 +30,10 @@ async fn each_broker_shows_the_whole_cluster_or_names_what_is_missing() {
         members.filter(|member| member["health"]["freeBytes"].is_u64()).count()
     };
     for (ports, _) in &brokers {
-        until("the send is counted", async || call(ports, "totals", None).await["counters"]["sent"].as_u64() > Some(0)).await;
+        until("the send is counted", async || {
+            call(ports, "totals", None).await["counters"]["sent"].as_u64() > Some(0)
+        })
+        .await;
         until("three disks and a leader", async || {
             let cluster = call(ports, "cluster", None).await;
             disks(&cluster) == 3 && cluster["leaderlessShards"] == json!([])

@@ -13,7 +13,7 @@ use cmq_admin::{
 use cmq_engine::attributes::VISIBILITY_TIMEOUT_SECONDS;
 use cmq_engine::command::StaleHandle;
 use cmq_service::operator::BodyPart;
-use cmq_service::types::{BATCH_MESSAGES_MAX, Outgoing, ServiceError};
+use cmq_service::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
 use cmq_service::view;
 use hyper::StatusCode;
 use schemars::SchemaGenerator;
@@ -43,7 +43,7 @@ pub(super) async fn send(call: Call) -> Result<SendResponse, ApiError> {
         );
     }
 
-    let mut stored = Vec::with_capacity(count);
+    let mut stored: Vec<Result<MessageId, ServiceError>> = Vec::with_capacity(count);
     for step in steps(valid) {
         match service.send_each(&queue.name, step).await {
             Ok(outcomes) => stored.extend(outcomes),

@@ -5,7 +5,7 @@ use raft::eraftpb::MessageType;
 use super::Driver;
 use crate::group::Group;
 use crate::leadership::fitness::SLOW_SYNC_MS;
-use crate::leadership::pulse::Pulse;
+use crate::leadership::pulse::{DiskSpace, Pulse};
 use crate::offline::shards_row;
 use crate::{GroupId, NodeId, PeerBody, Token};
 
@@ -44,6 +44,19 @@ impl<T: Token> Driver<T> {
         self.send_pulse(Pulse { hears: pulse.hears.with(node), ..pulse }, &[node]);
     }
 
+    /// What a member, or this node, last reported of itself, and how many milliseconds ago.
+    pub fn node_status(&self, node: NodeId) -> Option<(Pulse, u64)> {
+        if node == self.shared.config.node {
+            return Some((self.pulse(), 0));
+        }
+        self.shared.health.pulses().latest(node, self.shared.now_ms())
+    }
+
+    /// Sets the disk space that the next pulses report.
+    pub(crate) fn report_space(&mut self, free_bytes: u64, total_bytes: u64) {
+        self.shared.health.measured(DiskSpace { free_bytes, total_bytes });
+    }
+
     fn pulse(&self) -> Pulse {
         let (pulses, now_ms) = (self.shared.health.pulses(), self.shared.now_ms());
         Pulse {
@@ -51,6 +64,7 @@ impl<T: Token> Driver<T> {
             upgraded_ms: self.shared.upgrade.elapsed_ms(self.ruling_engine()),
             wall_ms: self.shared.world.wall_ms,
             disk: self.shared.health.disk(self.shared.world),
+            space: self.shared.health.space(),
             sync_ms: self.shared.health.fitness().sync_ms(),
             stall_ms: self.shared.health.fitness().stall_ms(),
             is_clock_off: self.shared.health.fitness().is_clock_off(),

@@ -151,7 +151,13 @@ impl<T: Token> Driver<T> {
         group.is_some_and(|group| group.is_serving() && group.needs_vote_of(node))
     }
 
-    pub(super) fn shard_machines(&self) -> impl Iterator<Item = &Shard> + Clone {
+    /// How many receives wait at this node for a message of a queue.
+    pub fn waiting_receives(&self, queue: QueueId) -> usize {
+        self.shared.receives.waiters().of(queue)
+    }
+
+    /// The state machines of all shards on this node, from shard 1 on.
+    pub fn shard_machines(&self) -> impl Iterator<Item = &Shard> + Clone {
         self.groups.iter().filter_map(|group| group.machine().shard())
     }
 

@@ -5,7 +5,7 @@ use std::mem;
 use cmq_storage::StoreError;
 
 use super::fitness::{DAMAGE_PAUSE_MS, Fitness};
-use super::pulse::{DiskState, PRESENT_MS, Pulse, Pulses};
+use super::pulse::{DiskSpace, DiskState, PRESENT_MS, Pulse, Pulses};
 use crate::{NodeId, World};
 
 /// Corruption that this node has survived so far.
@@ -20,6 +20,7 @@ struct Finding {
 pub(crate) struct Health {
     pulses: Pulses,
     fitness: Fitness,
+    space: Option<DiskSpace>,
     /// When this node last refused entries or a snapshot for lack of space.
     stuck_ms: Option<u64>,
     /// Whether this node lagged at its last periodic pulse.
@@ -39,6 +40,14 @@ impl Health {
 
     pub(crate) fn fitness(&self) -> &Fitness {
         &self.fitness
+    }
+
+    pub(crate) fn space(&self) -> Option<DiskSpace> {
+        self.space
+    }
+
+    pub(crate) fn measured(&mut self, space: DiskSpace) {
+        self.space = Some(space);
     }
 
     pub(crate) fn hear(&mut self, member: NodeId, pulse: Pulse, now_ms: u64) {

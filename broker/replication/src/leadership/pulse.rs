@@ -41,6 +41,17 @@ pub struct Pulse {
     pub may_end: bool,
     /// Whether it has met damage since it started. As a leader it could not fill others.
     pub is_damaged: bool,
+    /// None: the member runs release 0.1, which does not report it.
+    pub space: Option<DiskSpace>,
+}
+
+/// How full a volume is. It is only shown to people; decisions go by [`DiskState`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// Bytes that are free.
+    pub free_bytes: u64,
+    /// Bytes in all.
+    pub total_bytes: u64,
 }
 
 impl Pulse {
@@ -135,6 +146,11 @@ impl Pulses {
     /// Whether a member that is present does not hear this node.
     pub(crate) fn is_unheard_by(&self, member: NodeId, now_ms: u64) -> bool {
         self.deaf.contains(&member) && self.is_present(member, now_ms)
+    }
+
+    /// The latest pulse of another member, and its age in milliseconds.
+    pub(crate) fn latest(&self, member: NodeId, now_ms: u64) -> Option<(Pulse, u64)> {
+        self.heard.get(&member).map(|(pulse, heard_ms)| (*pulse, now_ms - heard_ms))
     }
 
     /// Whether another member was heard a moment ago.
@@ -267,6 +283,7 @@ mod tests {
                     Pulse {
                         engine: 1,
                         upgraded_ms: 0,
+                        space: None,
                         wall_ms,
                         disk,
                         sync_ms: 0,

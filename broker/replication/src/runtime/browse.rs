@@ -159,6 +159,18 @@ impl NodeHandle {
         stretch: &Stretch,
         bodies: Vec<BodyRef>,
     ) -> Result<Vec<LookedUp>, BrowseError> {
+        Ok(self.look_up_with_heads(stretch, bodies).await?.into_iter().map(|(body, _)| body).collect())
+    }
+
+    /// As [`NodeHandle::look_up`], with the encoded head of each message; empty where it has none.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn look_up_with_heads(
+        &self,
+        stretch: &Stretch,
+        bodies: Vec<BodyRef>,
+    ) -> Result<Vec<(LookedUp, Bytes)>, BrowseError> {
         let Some(prefix) = stretch.prefix else { return Ok(Vec::new()) };
         if let Some(applied) = stretch.witnessed {
             // An address that a caller made up may be of no entry yet.
@@ -211,12 +223,12 @@ fn looked_up(
     row: Result<Option<Bytes>, StoreError>,
     prefix: KeyPrefix,
     body: BodyRef,
-) -> Result<LookedUp, BrowseError> {
-    let text = |row| Ok(body::read(row, &|| prefix.body_name(body))?.text);
-    match row.and_then(|row| row.filter(|row| !row.is_empty()).map(text).transpose()) {
-        Ok(Some(body)) => Ok(LookedUp::Found(body)),
-        Ok(None) => Ok(LookedUp::Gone),
-        Err(error @ StoreError::Damaged { .. }) => Ok(LookedUp::Damaged(error.to_string())),
+) -> Result<(LookedUp, Bytes), BrowseError> {
+    let read = |row| body::read(row, &|| prefix.body_name(body));
+    match row.and_then(|row| row.filter(|row| !row.is_empty()).map(read).transpose()) {
+        Ok(Some(message)) => Ok((LookedUp::Found(message.text), message.head)),
+        Ok(None) => Ok((LookedUp::Gone, Bytes::new())),
+        Err(error @ StoreError::Damaged { .. }) => Ok((LookedUp::Damaged(error.to_string()), Bytes::new())),
         Err(error) => Err(error.into()),
     }
 }
