@@ -26,6 +26,15 @@ pub const ENDPOINT_PATTERN: &str = r"^https?://[^\s/?#@]+([/?]\S*)?$";
 /// Concurrent requests to an endpoint.
 pub const MAX_CONCURRENCY: Bounds<i32> = Bounds::new(1, 1_000);
 
+/// Entries of a Broker's deny list.
+pub const DENIED_MAX: u32 = 1_024;
+/// Quotas of a Broker.
+pub const QUOTAS_MAX: u32 = 1_024;
+/// Queues that a quota allows.
+pub const QUOTA_QUEUES: Bounds<i32> = Bounds::new(0, 1_000_000);
+/// Messages per second that a quota allows.
+pub const QUOTA_SENDS_PER_SECOND: Bounds<i32> = Bounds::new(1, 1_000_000_000);
+
 /// Pods of a Broker: a cluster of brokers has no more members.
 pub const REPLICAS: Bounds<i32> = Bounds::new(1, 9);
 /// Pods that store each message: an even number is no safer than the one below it.
@@ -53,6 +62,13 @@ pub const OBJECT_NAME_PATTERN: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9
 pub const NAMESPACE_LENGTH_MAX: u32 = 63;
 /// A DNS label.
 pub const NAMESPACE_PATTERN: &str = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$";
+/// A namespace, or `*` for all.
+pub const NAMESPACE_OR_ALL_PATTERN: &str = r"^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$";
+/// Characters of `NAMESPACE/NAME`.
+pub const IDENTITY_LENGTH_MAX: u32 = NAMESPACE_LENGTH_MAX + 1 + OBJECT_NAME_LENGTH_MAX;
+/// `NAMESPACE/NAME` of a ServiceAccount, or `NAMESPACE/*`.
+pub const IDENTITY_PATTERN: &str =
+    r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?/(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)$";
 /// Characters of a class of load balancers: a DNS subdomain, `/` and a name.
 pub const LOAD_BALANCER_CLASS_LENGTH_MAX: u32 = 317;
 /// A label's key, which a class of load balancers is.

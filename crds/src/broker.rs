@@ -7,16 +7,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::bounds::{
     BROKER_NAME_LENGTH_MAX, BROKER_NAME_PATTERN, BYTE_SIZE_LENGTH_MAX, BYTE_SIZE_PATTERN, CLOSED_SECONDS,
-    IMAGE_LENGTH_MAX, REPLICAS, REPLICATION_FACTORS, SHARDS,
+    IMAGE_LENGTH_MAX, QUOTAS_MAX, REPLICAS, REPLICATION_FACTORS, SHARDS,
 };
-use crate::reference::SecretRef;
+use crate::reference::{SecretKeyRef, SecretRef};
 use crate::rule::rule;
 use backup::{Backup, Restore};
 use network::{ClientService, NamespaceSelection, NetworkPolicy, PodMonitor};
 use placement::Placement;
 use pods::{PodTemplate, Resources};
 use push::Push;
-use security::{Access, Tls};
+use quota::Quota;
+use security::{Access, Audit, ServiceAccounts, Tls};
 use storage::Storage;
 
 pub mod backup;
@@ -24,6 +25,7 @@ pub mod network;
 pub mod placement;
 pub mod pods;
 pub mod push;
+pub mod quota;
 pub mod security;
 pub mod status;
 pub mod storage;
@@ -91,7 +93,8 @@ pub use status::BrokerStatus;
     validation = restore_before_data()
 )]
 #[schemars(extend("x-kubernetes-validations" = [
-    replicas_in_range(), shards_only_grow(), issuer_changes_while_stopped(), no_latest_image(), outside_reaches_pods()
+    replicas_in_range(), shards_only_grow(), issuer_changes_while_stopped(), no_latest_image(), outside_reaches_pods(),
+    security::tokens_are_encrypted()
 ]))]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerSpec {
@@ -147,6 +150,18 @@ pub struct BrokerSpec {
     /// Who may call. Default: everybody, and signatures are not checked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access: Option<Access>,
+    /// Writes an audit log to the standard output of the pods. `Changes`: token exchanges, refusals and management calls. `All`:
+    /// also calls about messages. A change restarts the pods. Default: `None`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Audit")]
+    pub audit: Option<Audit>,
+    /// Limits for each namespace. Adding the first or removing the last restarts the pods; other changes take effect in about a minute.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = QUOTAS_MAX),
+        extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["namespace"])
+    )]
+    pub quotas: Vec<Quota>,
     /// Whether clients may create queues.
     pub api_queues: ApiQueues,
     /// AWS account id in queue URLs and ARNs: 12 digits, in quotes. Default: `000000000000`.
@@ -189,6 +204,16 @@ pub struct BrokerSpec {
 }
 
 impl BrokerSpec {
+    /// The Secret of the static access keys, if the Broker has any.
+    pub fn access_keys(&self) -> Option<&SecretKeyRef> {
+        self.access.as_ref()?.keys()
+    }
+
+    /// The settings of the token exchange, if it is on.
+    pub fn service_accounts(&self) -> Option<&ServiceAccounts> {
+        self.access.as_ref()?.service_accounts.as_ref()
+    }
+
     /// The larger of `replicationFactor` and the deprecated `maxVoters`. In a stored object either may be a default of 3 that
     /// the API server filled in, so only a 5 shows intent.
     pub fn effective_replication_factor(&self) -> i32 {
@@ -215,6 +240,8 @@ impl Default for BrokerSpec {
             service: None,
             tls: Tls::default(),
             access: None,
+            audit: None,
+            quotas: Vec::new(),
             api_queues: ApiQueues::default(),
             account_id: None,
             allowed_namespaces: None,

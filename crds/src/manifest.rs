@@ -130,13 +130,14 @@ fn tidy(schema: &mut Value) {
 
 /// Has server-side apply treat an optional object that may be empty as one value. Otherwise the API server makes a null of it when
 /// the last field in it goes, and then refuses that null. `broker` stays as it is, for `kubectl scale` owns a single field of it.
+/// `access` is never empty, and its deny list may have another owner than the rest.
 fn applied_whole(schema: &mut Value) {
     let Some(properties) = schema["properties"].as_object_mut() else { return };
     for (name, property) in properties {
         let may_be_empty = property["type"] == "object"
             && property.get("default").is_none()
             && property.get("required").is_none()
-            && name != "broker";
+            && !matches!(name.as_str(), "broker" | "access");
         if may_be_empty {
             property["x-kubernetes-map-type"] = json!("atomic");
         } else {

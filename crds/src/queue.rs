@@ -12,6 +12,7 @@ use crate::bounds::{
     WIRE_NAME_LENGTH_MAX, WIRE_NAME_PATTERN,
 };
 use crate::broker::BrokerSpec;
+use crate::grant::{self, GRANTS_MAX, Grant};
 use crate::reference::{BrokerRef, QueueRef};
 
 mod own_broker;
@@ -101,6 +102,8 @@ pub use status::QueueStatus;
 #[schemars(extend("x-kubernetes-validations" = [
     rules::one_broker(),
     rules::broker_kept(),
+    rules::broker_settings_kept(),
+    rules::binding_has_name(),
     rules::queue_name_kept(),
     rules::fifo_queue_name(),
     rules::fifo_kept(),
@@ -120,7 +123,7 @@ pub struct QueueSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub broker_ref: Option<BrokerRef>,
     /// Settings of the Broker that a queue without `brokerRef` gets for itself, and that is deleted with it. That Broker has
-    /// the name of this object, with `-` for each dot, or a shortened one. A broker that runs alone ignores it.
+    /// the name of this object, with `-` for each dot, or a shortened one. Cannot be removed. A broker that runs alone ignores it.
     /// No counterpart in CMQ and SQS.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub broker: Option<BrokerSpec>,
@@ -173,7 +176,7 @@ pub struct QueueSpec {
     /// order, nor with `rewindSeconds`. Default: no limits. No counterpart in CMQ and SQS.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub groups: Option<Groups>,
-    /// Largest number of delayed messages. Beyond it, sends with a delay are refused. CMQ: the limit of error 10690,
+    /// Largest number of delayed messages on each shard. Beyond it, sends with a delay are refused. CMQ: the limit of error 10690,
     /// no attribute. SQS: no counterpart.
     #[schemars(range(min = MAX_DELAYED.min, max = MAX_DELAYED.max))]
     pub max_delayed: i32,
@@ -195,6 +198,26 @@ pub struct QueueSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
     pub binding_secret_name: Option<String>,
+    /// How programs authenticate with the Secret of `bindingSecretName`. `AccessKey`: it holds a key. `ServiceAccount`: it holds
+    /// nothing secret, and SDKs use the pod's token. Default: `AccessKey`, unless the Broker has only `access.serviceAccounts`.
+    /// No counterpart in CMQ and SQS.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "BindingCredentials")]
+    pub binding_credentials: Option<BindingCredentials>,
+    /// Rights of ServiceAccounts on this queue. They have no others, also in their own namespace. Access keys without
+    /// `serviceAccount` are not affected. CMQ: no counterpart. SQS: takes the place of `Policy`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = GRANTS_MAX), extend("x-kubernetes-validations" = [grant::rights_not_empty()]))]
+    pub grants: Vec<Grant>,
+}
+
+/// How programs authenticate with a binding Secret.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BindingCredentials {
+    /// By a static key in the Secret.
+    AccessKey,
+    /// By the projected token of their pod.
+    ServiceAccount,
 }
 
 impl Default for QueueSpec {
@@ -235,6 +258,8 @@ impl Default for QueueSpec {
             fifo: None,
             dead_letter: None,
             binding_secret_name: None,
+            binding_credentials: None,
+            grants: Vec::new(),
         }
     }
 }

@@ -55,7 +55,7 @@ pub struct SecretRef {
 }
 
 /// Names one key of a Secret in the namespace of the object that holds this reference.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretKeyRef {
     /// `metadata.name` of the Secret.

@@ -10,6 +10,7 @@ use crate::bounds::{
     ADDRESS_LENGTH_MAX, MAX_MESSAGE_BYTES, NAMESPACE_LENGTH_MAX, NAMESPACE_PATTERN, TOPIC_NAME_LENGTH_MAX,
     TOPIC_NAMESPACES_MAX, WIRE_NAME_PATTERN,
 };
+use crate::grant::{self, GRANTS_MAX, Grant};
 use crate::queue::Fifo;
 use crate::reference::BrokerRef;
 use crate::rule::rule;
@@ -79,6 +80,11 @@ pub struct TopicSpec {
         extend("x-kubernetes-list-type" = "set")
     )]
     pub subscribers: Vec<String>,
+    /// Rights of ServiceAccounts on this topic. `send` publishes, and `manage` subscribes by API calls. `receive` for the
+    /// ServiceAccount `*` has the effect of listing its namespace in `subscribers`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = GRANTS_MAX), extend("x-kubernetes-validations" = [grant::rights_not_empty()]))]
+    pub grants: Vec<Grant>,
 }
 
 impl Topic {
@@ -91,6 +97,7 @@ impl Topic {
     pub fn admits_subscriber(&self, namespace: &str) -> bool {
         self.metadata.namespace.as_deref() == Some(namespace)
             || self.spec.subscribers.iter().any(|name| name == namespace)
+            || self.spec.grants.iter().any(|grant| grant.admits_subscriptions_of(namespace))
     }
 }
 

@@ -6,8 +6,8 @@ use std::fmt::Write;
 use std::path::Path;
 
 use cmq_crds::bounds::{
-    BROKER_NAME_PATTERN, BYTE_SIZE_PATTERN, FILE_PATH_PATTERN, NAMESPACE_PATTERN, OBJECT_NAME_PATTERN,
-    QUANTITY_PATTERN,
+    BROKER_NAME_PATTERN, BYTE_SIZE_PATTERN, FILE_PATH_PATTERN, IDENTITY_PATTERN, NAMESPACE_OR_ALL_PATTERN,
+    NAMESPACE_PATTERN, OBJECT_NAME_PATTERN, QUANTITY_PATTERN,
 };
 use cmq_crds::{annotation, manifest};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
@@ -134,6 +134,8 @@ fn text_bounds(schema: &Value) -> String {
         OBJECT_NAME_PATTERN => ", a DNS subdomain".into(),
         FILE_PATH_PATTERN => ", letters, digits and `-._`, with `/` between folders".into(),
         NAMESPACE_PATTERN => ", a DNS label".into(),
+        NAMESPACE_OR_ALL_PATTERN => ", a DNS label or `*`".into(),
+        IDENTITY_PATTERN => ", `NAMESPACE/NAME` or `NAMESPACE/*`".into(),
         BROKER_NAME_PATTERN => ", a DNS label that begins with a letter".into(),
         _ => format!(", `{}`", pattern.replace('|', "\\|")),
     });

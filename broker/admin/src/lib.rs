@@ -14,6 +14,7 @@ mod members;
 mod messages;
 mod operations;
 mod queues;
+pub mod quotas;
 pub mod settings;
 mod size;
 mod stats;

@@ -4,13 +4,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::bounds::{
-    ADDRESS_RANGE_LENGTH_MAX, ADDRESS_RANGE_PATTERN, NAMESPACE_LENGTH_MAX, OBJECT_NAME_LENGTH_MAX,
-    OBJECT_NAME_PATTERN,
+    ADDRESS_RANGE_LENGTH_MAX, ADDRESS_RANGE_PATTERN, NAMESPACE_LENGTH_MAX, NAMESPACE_OR_ALL_PATTERN,
+    OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN,
 };
 use crate::reference::SecretRef;
-
-/// A namespace, or `*` for all.
-const NAMESPACE_OR_ALL_PATTERN: &str = r"^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$";
 
 /// Settings for delivery to HTTP endpoints.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]

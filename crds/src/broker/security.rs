@@ -1,10 +1,12 @@
-//! Certificates and access keys.
+//! Certificates, authentication and the audit log.
 
 use kube::core::Rule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::bounds::{OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN};
+use crate::bounds::{
+    DENIED_MAX, IDENTITY_LENGTH_MAX, IDENTITY_PATTERN, OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN,
+};
 use crate::reference::{IssuerRef, SecretKeyRef, SecretRef};
 use crate::rule::rule;
 
@@ -57,13 +59,75 @@ pub struct ClientCertificate {
 }
 
 /// Who may call.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[schemars(extend("x-kubernetes-validations" = [some_credentials()]))]
+#[serde(rename_all = "camelCase", default)]
 pub struct Access {
-    /// The access keys: a key of a Secret with a YAML list of `{id, secret}`. Every call must then be signed with one
-    /// of them. One that also has a list `namespaces` reaches only the queues that Queues of these namespaces declare.
+    /// The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches
+    /// only the queues that Queues of these namespaces declare. One with `serviceAccount` has the grants of that identity.
     /// CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key.
+    // Not an `Option`, because programs written against 0.1.0 read the field. `Access::keys` tells whether it is set.
+    #[serde(skip_serializing_if = "is_unset")]
     pub keys_secret_ref: SecretKeyRef,
+    /// Lets pods exchange their ServiceAccount token for a temporary key. They have the rights that Queues and Topics list in
+    /// `grants`. `{}` turns it on, and needs `tls.client`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service_accounts: Option<ServiceAccounts>,
+    /// ServiceAccounts that are refused whatever their grants. A change takes effect in about a minute.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = DENIED_MAX),
+        inner(length(min = 1, max = IDENTITY_LENGTH_MAX), regex(pattern = IDENTITY_PATTERN)),
+        extend("x-kubernetes-list-type" = "set")
+    )]
+    pub deny: Vec<String>,
+}
+
+impl Access {
+    /// The Secret of the static access keys, if there is one.
+    pub fn keys(&self) -> Option<&SecretKeyRef> {
+        (!is_unset(&self.keys_secret_ref)).then_some(&self.keys_secret_ref)
+    }
+}
+
+fn is_unset(reference: &SecretKeyRef) -> bool {
+    reference.name.is_empty()
+}
+
+/// Settings of the token exchange.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ServiceAccounts {
+    /// Allows the exchange without `tls.client`. Tokens and keys are secrets: set this only if a service mesh encrypts the traffic.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_plain_http: bool,
+}
+
+/// Which calls the audit log records.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Audit {
+    /// No call.
+    None,
+    /// Token exchanges, refusals and management calls.
+    Changes,
+    /// Also sends, receives and deletes.
+    All,
+}
+
+fn some_credentials() -> Rule {
+    rule(
+        "has(self.keysSecretRef) || has(self.serviceAccounts)",
+        "access has keysSecretRef, serviceAccounts, or both",
+    )
+}
+
+pub(super) fn tokens_are_encrypted() -> Rule {
+    rule(
+        "!has(self.access) || !has(self.access.serviceAccounts) || has(self.tls.client) || \
+         (has(self.access.serviceAccounts.allowPlainHttp) && self.access.serviceAccounts.allowPlainHttp)",
+        "access.serviceAccounts needs tls.client, or allowPlainHttp if a service mesh encrypts the traffic",
+    )
+    .field_path(".access.serviceAccounts")
 }
 
 fn one_source() -> Rule {

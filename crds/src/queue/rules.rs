@@ -59,6 +59,23 @@ pub(super) fn broker_kept() -> Rule {
     )
 }
 
+/// A block that is dropped by mistake must not scale the Broker down and open it to everybody.
+pub(super) fn broker_settings_kept() -> Rule {
+    rule(
+        "has(self.broker) || !has(oldSelf.broker)",
+        "broker cannot be removed; 'broker: {}' resets it to the defaults: one replica, no TLS and no access keys",
+    )
+    .field_path(".broker")
+}
+
+pub(super) fn binding_has_name() -> Rule {
+    rule(
+        "!has(self.bindingCredentials) || has(self.bindingSecretName)",
+        "bindingCredentials needs bindingSecretName",
+    )
+    .field_path(".bindingCredentials")
+}
+
 pub(super) fn queue_name_kept() -> Rule {
     rule(
         "has(self.queueName) == has(oldSelf.queueName) && (!has(self.queueName) || self.queueName == oldSelf.queueName)",

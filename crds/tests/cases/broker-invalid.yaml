@@ -106,3 +106,27 @@ apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: short-account}
 spec: {accountId: "123"}
+---
+# spec.access: keysSecretRef, serviceAccounts, or both
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: only-deny}
+spec: {access: {deny: [old/*]}}
+---
+# spec.access.serviceAccounts: needs tls.client
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: plain-tokens}
+spec: {access: {serviceAccounts: {}}}
+---
+# spec.access.deny[0]: NAMESPACE/NAME
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: deny-without-namespace}
+spec: {access: {keysSecretRef: {name: a, key: b}, deny: [web]}}
+---
+# spec.quotas[0].sendsPerSecond: from 1
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: no-rate}
+spec: {quotas: [{namespace: shop, sendsPerSecond: 0}]}

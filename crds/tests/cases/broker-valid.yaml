@@ -73,3 +73,14 @@ apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: external-issuer}
 spec: {tls: {client: {issuerRef: {name: a, kind: AWSPCAIssuer, group: awspca.cert-manager.io}, dnsNames: [a.example], omitServiceNames: true}}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: service-accounts}
+spec: {tls: {client: {}}, access: {serviceAccounts: {}, deny: [old/*, shop/web]}, audit: Changes,
+  quotas: [{namespace: "*", queues: 100, sendsPerSecond: 2000, backlog: 5Gi}, {namespace: shop}]}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: behind-a-mesh}
+spec: {access: {serviceAccounts: {allowPlainHttp: true}, keysSecretRef: {name: a, key: b}}}

@@ -509,3 +509,25 @@ apiVersion: cmq.dev/v1alpha1
 kind: Subscription
 metadata: {name: retargeted}
 spec: {topicRef: {name: letters}, http: {url: "https://hook.shop.svc/a?b"}}
+---
+# spec.broker: as before
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: settings-removed}
+spec: {broker: {replicas: 3, access: {keysSecretRef: {name: a, key: b}}}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: settings-removed}
+spec: {}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: settings-reset}
+spec: {broker: {replicas: 3, access: {keysSecretRef: {name: a, key: b}}}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: settings-reset}
+spec: {broker: {}}

@@ -484,3 +484,27 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: no-name-of-a-secret}
 spec: {brokerRef: {name: other}, bindingSecretName: Orders_binding}
+---
+# spec.grants: at least one right
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: no-rights}
+spec: {grants: [{serviceAccount: web, rights: []}]}
+---
+# spec.grants[0].rights[0]: one of view, send, receive, manage
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: unknown-right}
+spec: {grants: [{serviceAccount: web, rights: [write]}]}
+---
+# spec.grants[0].serviceAccount: without its namespace
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: qualified-account}
+spec: {grants: [{serviceAccount: shop/web, rights: [send]}]}
+---
+# spec.bindingCredentials: needs bindingSecretName
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: no-binding}
+spec: {bindingCredentials: ServiceAccount}

@@ -13,3 +13,8 @@ apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: with.dots}
 spec: {brokerRef: {name: other}, topicName: Orders_1, filter: RoutingKey, maxMessageBytes: 1024, publishers: [a], subscribers: [a, b]}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: granted}
+spec: {brokerRef: {name: other}, grants: [{serviceAccount: web, rights: [send]}]}

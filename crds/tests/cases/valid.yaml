@@ -284,3 +284,9 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: deprecated-inline}
 spec: {broker: {paused: true, maxVoters: 5, purgeWaitSeconds: 60, recreateWaitSeconds: 30}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: granted}
+spec: {bindingSecretName: a, bindingCredentials: ServiceAccount,
+  grants: [{serviceAccount: web, rights: [send]}, {serviceAccount: "*", namespace: billing, rights: [receive, manage]}]}

@@ -85,6 +85,7 @@ pub(super) fn request(queue: &Queue, may_adopt: bool) -> DeclaredQueue {
         broker: None,
         broker_ref: Some(broker_ref),
         binding_secret_name: None,
+        binding_credentials: None,
         ..queue.spec.clone()
     };
     let adopt = may_adopt && labels::is_on(queue, labels::ADOPT);

@@ -23,6 +23,11 @@ const PATTERNS: &[(&str, &str)] = &[
     (r"^[A-Za-z0-9_-]+(\.fifo)?$", "letters, digits, '-' and '_', and it may end in '.fifo'"),
     (r"^https?://[^\s/?#@]+([/?]\S*)?$", "an http:// or https:// URL without user and password"),
     (r"^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$", "the name of a namespace, or '*'"),
+    (r"^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$", "the name of a ServiceAccount without its namespace, or '*'"),
+    (
+        r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?/(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)$",
+        "NAMESPACE/NAME of a ServiceAccount, or NAMESPACE/*",
+    ),
     ("^[-0-9A-Z_a-z]+$", "letters, digits, '-' and '_'"),
     ("^[-.0-9A-Z_a-z]+$", "letters, digits, '-', '_' and '.'"),
     ("^[-._a-zA-Z0-9]+$", "letters, digits, '-', '_' and '.'"),

@@ -1,0 +1,36 @@
+//! `GET /api/v1/quotas`.
+
+use serde::{Deserialize, Serialize};
+
+/// Usage and quotas of the namespaces.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+pub struct QuotaList {
+    /// Each namespace that declares something or has a quota of its own, sorted by name.
+    pub namespaces: Vec<NamespaceUsage>,
+}
+
+/// Usage and quota of one namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct NamespaceUsage {
+    /// Name of the namespace.
+    pub namespace: String,
+    /// Queues that it declares.
+    pub queues: Usage,
+    /// Bytes of the messages in its queues, topics and subscriptions.
+    pub backlog_bytes: Usage,
+    /// Messages per second that all brokers together admit; null: unlimited.
+    pub sends_per_second: Option<u32>,
+}
+
+/// How much of a resource is used.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+pub struct Usage {
+    /// The amount in use, which may exceed the limit.
+    pub used: u64,
+    /// The quota; null: unlimited.
+    pub limit: Option<u64>,
+}
