@@ -78,10 +78,10 @@ def belongs(document):
 
 def restrained(document):
     for rule in document.get("rules", []) if document["kind"] in ("Role", "ClusterRole") else []:
-        for part in ("apiGroups", "resources", "verbs"):
-            assert "*" not in rule[part], rule
+        for part in ("apiGroups", "resources", "nonResourceURLs", "verbs"):
+            assert "*" not in rule.get(part, []), rule
         assert not {"escalate", "bind", "impersonate"} & set(rule["verbs"]), rule
-        if "secrets" in rule["resources"]:
+        if "secrets" in rule.get("resources", []):
             assert not {"list", "watch"} & set(rule["verbs"]), rule
 
 

@@ -27,11 +27,12 @@ use crate::context::Context;
 use crate::queue::neighbours::Part;
 use crate::reason::Reason;
 use crate::wakes::Key;
-use crate::{apply, finalizer, labels, retry, watch};
+use crate::{apply, finalizer, issuer, labels, retry, watch};
 use observe::Observed;
 use refusal::Refusal;
 use status::Outcome;
 
+mod access;
 mod advance;
 mod backup;
 pub mod build;
@@ -295,6 +296,7 @@ fn seen<'a>(broker: &Broker, observed: &'a Observed) -> Outcome<'a> {
         claims: &observed.claims,
         infos: &observed.infos,
         backups: observed.backups.clone(),
+        lacks_policy: served::lacks_policy(broker, observed),
         set: observed.set.as_ref().map(roll::SetView::of),
         ..Outcome::default()
     }
@@ -305,12 +307,15 @@ fn seen<'a>(broker: &Broker, observed: &'a Observed) -> Outcome<'a> {
 fn wait(broker: &Broker, context: &Context, outcome: &Outcome<'_>) -> Duration {
     let key = Key::of(broker);
     let next = next(broker, outcome);
-    let Some(most) = wait_max(outcome) else {
-        context.broker_failures.forget(&key);
-        return next;
+    let wait = match wait_max(outcome) {
+        Some(most) => next.max((context.broker_failures.waits(&key).since.elapsed() / 4).min(most)),
+        None => {
+            context.broker_failures.forget(&key);
+            next
+        }
     };
-    let waited = context.broker_failures.waits(&key).since.elapsed();
-    next.max((waited / 4).min(most))
+    // No watch reports a new key of the token issuer.
+    if broker.spec.service_accounts().is_some() && !outcome.paused { wait.min(issuer::REFRESH) } else { wait }
 }
 
 /// The longest wait before the next look at a Broker that waits for what may never come; nothing for others.

@@ -13,6 +13,7 @@ use kube::{Api, Client, Resource};
 use crate::admin::{Batcher, BrokerConnector, CallError, Identities, PodAddress};
 use crate::broker::turns::Turns;
 use crate::events::Events;
+use crate::issuer::IssuerCache;
 use crate::metrics::Metrics;
 use crate::pki::{IdentityError, Source};
 use crate::queue::counts::Counts;
@@ -81,6 +82,8 @@ pub struct Context {
     pub batcher: Batcher,
     /// The operator's certificates for the Brokers.
     pub(crate) identities: Identities,
+    /// The issuer of ServiceAccount tokens.
+    pub(crate) issuer: IssuerCache,
     /// What Queues have to do with each other.
     pub neighbours: Neighbours,
     /// What is in the queues, coarsely.
@@ -134,6 +137,7 @@ impl Context {
             pubsub: PubSub::new(&settings.scope),
             batcher: Batcher::new(connector.clone()),
             identities: Identities::new(client.clone(), clock.clone()),
+            issuer: IssuerCache::default(),
             neighbours: Neighbours::default(),
             counts: Counts::default(),
             broker_wakes: wakes(),

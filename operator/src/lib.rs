@@ -37,6 +37,7 @@ pub mod finalizer;
 pub mod health;
 pub mod helm;
 pub mod http;
+mod issuer;
 pub mod kinds;
 pub mod labels;
 pub mod lease;

@@ -67,6 +67,11 @@ pub fn backup_tls_secret(broker: &str) -> String {
     format!("{broker}-{SUFFIX}-backup-tls")
 }
 
+/// The Secret with the token issuer, the signing key, the deny list and the quotas.
+pub fn access_secret(broker: &str) -> String {
+    format!("{broker}-{SUFFIX}-access")
+}
+
 /// The pod of an ordinal.
 pub fn pod(broker: &str, ordinal: i32) -> String {
     format!("{broker}-{SUFFIX}-{ordinal}")

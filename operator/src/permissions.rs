@@ -85,9 +85,10 @@ const fn cluster(group: &'static str, resource: &'static str, verbs: &'static [&
 mod tests {
     use std::collections::BTreeSet;
 
-    use serde_json::Value;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::issuer::{DISCOVERY_PATH, JWKS_PATH};
 
     /// Group, resource and verb of every right that a golden file of the chart gives to the operator by roles of a kind.
     fn given(golden: &str, kind: &str, name: &str) -> BTreeSet<(String, String, String)> {
@@ -97,6 +98,10 @@ mod tests {
         let role = objects.iter().find(|o| o["kind"] == kind && o["metadata"]["name"] == name).unwrap();
         let mut rights = BTreeSet::new();
         for rule in role["rules"].as_array().unwrap() {
+            if let Some(paths) = rule.get("nonResourceURLs") {
+                assert_eq!((paths, &rule["verbs"]), (&json!([DISCOVERY_PATH, JWKS_PATH]), &json!(["get"])));
+                continue;
+            }
             let words = |part: &str| {
                 rule[part].as_array().unwrap().iter().map(|word| word.as_str().unwrap().to_owned())
             };

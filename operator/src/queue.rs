@@ -41,6 +41,8 @@ mod status;
 mod validate;
 mod verdict;
 
+pub(crate) use status::is_open;
+
 /// Queues looked at at once, all parts of the scope together. Most of them wait at the batcher, where the calls of one Broker become one.
 const CONCURRENCY: u16 = 256;
 /// Queues looked at at once in one part of the scope, however many parts there are.

@@ -138,8 +138,12 @@ reasons! {
         => "Create the Secret. The operator sees it within a minute.",
     SecretInvalid: "The data of a Secret is wrong."
         => "Correct the Secret. The message says what is wrong.",
-    CallsNotChecked: "The spec names access keys, but pods from before still take calls without a signature."
+    CallsNotChecked: "The spec has access, but pods from before still take calls without a signature."
         => "This ends when all pods have changed. If it lasts, the other conditions of the Broker say why they do not.",
+    PolicyNotEnforced: "Pods did not start with the serviceAccounts, deny, quotas or audit of the spec. They run without these, or are stopped if they would be open to everybody."
+        => "The message says why. These fields need a broker of version 0.2.0 or later: change or remove spec.image.",
+    IssuerUnavailable: "The operator cannot read the public keys of ServiceAccount tokens. Pods keep those that they have, and do not start without any."
+        => "Bind the ClusterRole system:service-account-issuer-discovery to the operator. The --service-account-issuer of the API server must be an https URL.",
     KindNotInstalled: "The spec needs a kind of object that is not installed in this cluster."
         => "Install what has this kind (Prometheus Operator, cert-manager), or remove the field.",
     CertificatesPending: "Certificates are not there yet."
@@ -163,7 +167,7 @@ reasons! {
     Forbidden: "The operator lacks a permission."
         => "Give it the permission that the message names. The roles of the chart have all permissions.",
     QuotaExceeded: "A quota of the namespace is used up."
-        => "Raise the ResourceQuota that the message names, or delete what nobody needs.",
+        => "Delete what nobody needs, or raise the quota that the message names: a ResourceQuota, or one in the quotas of the Broker.",
     Refused: "The API server refused an object that the spec needs."
         => "Correct the spec, or the admission policy that the message names.",
     ForceDeleted: "The annotation cmq.dev/force-delete deleted the object. A Queue's own Broker goes with it, and its volumes if \
@@ -216,6 +220,10 @@ reasons! {
         => "Wait.",
     BindingWithoutKey: "The Broker has no access key for this namespace, so the Secret of spec.bindingSecretName has none."
         => "Ask the owner of the Broker to add an access key whose namespaces are this one and no other.",
+    ServiceAccountsOff: "spec.bindingCredentials is ServiceAccount, but the Broker does not accept tokens. The binding Secret is not written."
+        => "Ask the owner of the Broker to set access.serviceAccounts, or remove spec.bindingCredentials.",
+    GrantsNotEnforced: "The object has grants, but its Broker lets everybody call."
+        => "Ask the owner of the Broker to set access, or remove spec.grants.",
     NotEmpty: "The queue will be deleted when it is empty. Until then it refuses sends."
         => "Receive or purge the messages, or set spec.deletionPolicy to Delete. To keep them, see docs/uninstall.md#a-queue-was-deleted-by-mistake.",
     BrokerGone: "The object was deleted without telling its broker, which is deleted, stopped or does not answer."
@@ -231,7 +239,7 @@ reasons! {
     DriftCorrected: "The queue on the broker had changed, and is as declared again."
         => "If it happens again, find out who changes it.",
 
-    EngineWaits: "Topics need engine version 2, and the upgrade of the Broker is not finished."
+    EngineWaits: "Topics and grants need engine version 2, and the upgrade of the Broker is not finished."
         => "Run version 0.2.0 or later. The upgrade finishes 24 hours after that, or by the annotation cmq.dev/finish-upgrade: see docs/upgrade.md.",
     TopicExists: "A client created a topic of this name, which the operator does not change."
         => "Delete it as a client, or choose another name. A Topic in the Broker's namespace takes it over if the annotation cmq.dev/adopt is \"true\".",

@@ -90,6 +90,7 @@ fn bindings() -> String {
         binding::entries(&own, &Broker::new("orders", Default::default()), Some(&key("any", "any")), None),
         binding::entries(&shared, &secured, Some(&key("AKIDshop", "a b=c")), Some("(authorities)\n".into())),
         binding::entries(&shared, &secured, None, None),
+        binding::token_entries(&shared, &secured, Some("(authorities)\n".into())),
     ];
     for name in all.iter().flat_map(|entries| entries.keys()) {
         // What Kubernetes before 1.34 takes for the name of a variable; it leaves out all others.

@@ -72,6 +72,9 @@
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get]
+# The public keys of ServiceAccount tokens. Kubernetes gives this to all ServiceAccounts, unless that binding was removed.
+- nonResourceURLs: [/.well-known/openid-configuration, /openid/v1/jwks]
+  verbs: [get]
 # Whether volumes of a class can grow.
 - apiGroups: [storage.k8s.io]
   resources: [storageclasses]

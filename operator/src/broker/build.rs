@@ -18,6 +18,7 @@ pub mod monitor;
 pub mod network;
 pub mod overrides;
 pub mod pod;
+pub(super) mod policy;
 pub(super) mod push;
 mod scheduling;
 pub mod services;

@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{PodSpec, SecretVolumeSource};
 use kube::ResourceExt;
 
 use super::build::pod::{ACCESS_VOLUME, CLIENT_TLS_VOLUME, broker_of};
+use super::build::policy;
 use super::observe::Observed;
 use super::roll::SetView;
 use super::set;
@@ -19,7 +20,7 @@ use crate::names;
 pub(super) struct Served {
     /// The spec of its pods.
     pub(super) pod: Option<PodSpec>,
-    /// Whether pods take any call, though the spec names access keys.
+    /// Whether pods take any call, though the spec has `access`.
     pub(super) is_open: bool,
 }
 
@@ -55,6 +56,13 @@ pub(super) async fn read(context: &Context, broker: &Broker, observed: &Observed
     Ok(Served { pod, is_open: broker.spec.access.is_some() && lacks_keys })
 }
 
+/// Whether a rollback has left the pods without the ServiceAccounts, deny list, quotas or audit log of the spec. Pure.
+pub(super) fn lacks_policy(broker: &Broker, observed: &Observed) -> bool {
+    let rolled_back = observed.set.as_ref().filter(|set| SetView::of(set).memory.refused.is_some());
+    let pod = rolled_back.and_then(|set| set.spec.as_ref()?.template.spec.as_ref());
+    pod.is_some_and(|pod| !policy::is_enforced_by(&broker.spec, pod))
+}
+
 /// The Secrets by which pods know their clients, and clients the pods.
 #[derive(Debug, Default)]
 pub(crate) struct ClientSecrets {
@@ -62,6 +70,8 @@ pub(crate) struct ClientSecrets {
     pub(crate) keys: Option<SecretKeyRef>,
     /// The name of that of the certificate.
     pub(crate) tls: Option<String>,
+    /// Whether the pods also have that of the token issuer.
+    pub(crate) checks_tokens: bool,
 }
 
 /// Whether pods may serve with other [`ClientSecrets`] than the spec names. Pure.
@@ -88,6 +98,7 @@ pub(crate) async fn former_secrets(context: &Context, broker: &Broker) -> kube::
     let set = context.api::<StatefulSet>(&namespace).get_opt(&names::child(&broker.name_any())).await?;
     let current = set.map(|set| SetView::of(&set).current).unwrap_or_default();
     let pod = set::revision(context, &namespace, &current).await?.and_then(|template| template.spec);
+    let checks_tokens = pod.as_ref().is_some_and(policy::checks_tokens);
     let volumes = pod.and_then(|pod| pod.volumes).unwrap_or_default();
     let secret = |name: &str| volumes.iter().find(|volume| volume.name == name)?.secret.clone();
     let keys = |keys: SecretVolumeSource| {
@@ -96,12 +107,13 @@ pub(crate) async fn former_secrets(context: &Context, broker: &Broker) -> kube::
     Ok(ClientSecrets {
         keys: secret(ACCESS_VOLUME).and_then(keys),
         tls: secret(CLIENT_TLS_VOLUME).and_then(|tls| tls.secret_name),
+        checks_tokens,
     })
 }
 
 fn is_open(pod: &PodSpec) -> bool {
     let mut variables = broker_of(pod).into_iter().flat_map(|broker| broker.env.iter().flatten());
-    !variables.any(|variable| variable.name == "CMQ_ACCESS_KEYS")
+    !variables.any(|variable| variable.name == "CMQ_ACCESS_KEYS") && !policy::checks_tokens(pod)
 }
 
 #[cfg(test)]

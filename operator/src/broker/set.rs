@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::advance::end_pod;
-use super::build::{pod, stateful_set};
+use super::build::{pod, policy, stateful_set};
 use super::model::Model;
 use super::observe::Observed;
 use super::pods::{PodView, Trouble};
@@ -58,6 +58,11 @@ pub(super) struct Done {
 }
 
 impl Done {
+    /// Whether all pods run the wanted template.
+    pub(super) fn is_in_force(&self) -> bool {
+        self.step == Step::Settled && self.given_up.is_none() && self.waits.is_none()
+    }
+
     fn waiting() -> Self {
         Self { step: Step::Wait, given_up: None, waits: None, absence: None }
     }
@@ -121,9 +126,12 @@ pub(super) async fn ensure(
     }
     // Without pods, a template at once becomes the one to go back to. So the image of a new version waits for pods that try it.
     if pods == 0 && model.spec.image.is_none() && model.restore.is_none() && !view.memory.refuses(&wanted) {
-        let current = revision(context, model.namespace, &view.current).await?;
-        keep_broker_image(&mut template, &current.unwrap_or_else(|| live(set)));
-        wanted = digest(&template);
+        let current = revision(context, model.namespace, &view.current).await?.unwrap_or_else(|| live(set));
+        // The former image may not know flags that it has never run with.
+        if current.spec.as_ref().is_some_and(|pod| policy::is_enforced_by(model.spec, pod)) {
+            keep_broker_image(&mut template, &current);
+            wanted = digest(&template);
+        }
     }
     keep_restarted_at(&mut template, set);
     let mut staying: Vec<_> = observed.pods.iter().filter(|pod| pod.ordinal < pods).cloned().collect();

@@ -61,8 +61,10 @@ pub(super) struct Outcome<'a> {
     pub(super) backups: backup::Runs,
     /// Queues that refer to the Broker.
     pub(super) queues: usize,
-    /// Whether pods take any call, though the spec names access keys.
+    /// Whether pods take any call, though the spec has `access`.
     pub(super) is_open: bool,
+    /// See [`super::served::lacks_policy`].
+    pub(super) lacks_policy: bool,
     /// Whether somebody asked for no writes.
     pub(super) paused: bool,
     /// What holds up a deletion, and whether there is one.
@@ -355,6 +357,13 @@ fn ready(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
     }
     if serving > 0 && outcome.is_open {
         return finding(State::False, Reason::CallsNotChecked, Reason::CallsNotChecked.meaning().into());
+    }
+    if outcome.lacks_policy {
+        let message = outcome
+            .given_up
+            .as_deref()
+            .map_or_else(|| Reason::PolicyNotEnforced.meaning().into(), taken_back);
+        return finding(State::False, Reason::PolicyNotEnforced, message);
     }
     // A pod is ready only while it reaches most of the others.
     if serving > 0 {

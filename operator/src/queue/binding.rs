@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 pub use cmq_admin::AccessKey;
-use cmq_admin::check_access_keys;
+use cmq_admin::access::{StaticKey, check_static_keys};
 use cmq_crds::broker::Broker;
 use cmq_crds::queue::status::Binding;
-use cmq_crds::queue::{Queue, QueueStatus};
+use cmq_crds::queue::{BindingCredentials, Queue, QueueStatus};
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, ResourceExt};
@@ -16,19 +16,19 @@ use super::neighbours::broker_of;
 use super::status::address;
 use super::verdict::{Error, Kind, Verdict};
 use crate::apply::{self, ApplyError};
-use crate::broker::served;
+use crate::broker::served::{self, ClientSecrets};
 use crate::context::Context;
 use crate::names;
 use crate::pki::identity::text;
 use crate::pki::store::{self, Wanted};
 use crate::reason::Reason;
 
+mod content;
+
+pub use content::{entries, token_entries};
+
 /// Type of the Secret, as servicebinding.io wants it: the entry `type` is its end. Cannot be changed.
 const SECRET_TYPE: &str = "servicebinding.io/sqs";
-/// Any region will do for a broker, but SDKs do not start without one.
-const REGION: &str = "us-east-1";
-/// The account in the URLs of queues, unless the Broker has `spec.accountId`.
-const DEFAULT_ACCOUNT: &str = "000000000000";
 /// Bytes of the authorities at most. `envFrom` makes a variable of them too, and no process starts with one of 128 KiB.
 const AUTHORITIES_BYTES_MAX: usize = 64 << 10;
 
@@ -36,12 +36,12 @@ const AUTHORITIES_BYTES_MAX: usize = 64 << 10;
 ///
 /// # Errors
 /// With what is wrong, where the broker refuses the list too; never shows a secret.
-pub(crate) fn access_keys(bytes: &[u8]) -> Result<Vec<AccessKey>, String> {
+pub(crate) fn access_keys(bytes: &[u8]) -> Result<Vec<StaticKey>, String> {
     let text = str::from_utf8(bytes).map_err(|_| "not text in UTF-8".to_owned())?;
-    let keys: Option<Vec<AccessKey>> =
-        serde_saphyr::from_str(text).map_err(|_| "not a list of {id, secret}".to_owned())?;
+    let keys: Option<Vec<StaticKey>> =
+        serde_saphyr::from_str(text).map_err(|_| "not a list of {id, secret}, each optionally with either namespaces or serviceAccount: NAMESPACE/NAME".to_owned())?;
     let keys = keys.unwrap_or_default();
-    check_access_keys(&keys).map(|()| keys)
+    check_static_keys(&keys).map(|()| keys)
 }
 
 /// How the Secret stands.
@@ -119,17 +119,24 @@ async fn write(
 ) -> Result<Option<Verdict>, Error> {
     // A change of the spec may wait for long, or be taken back. Programs have to reach the pods as they are.
     let former = served::former_secrets(context, broker).await?;
-    let (key, trouble) = match (access_key(context, queue, broker, former.keys).await, existing) {
+    let uses_token =
+        credentials(queue, broker, &former).map_err(Error::Verdict)? == BindingCredentials::ServiceAccount;
+    let key = if uses_token { Ok(None) } else { access_key(context, queue, broker, former.keys).await };
+    let (key, trouble) = match (key, existing) {
         // The pods keep their keys too. Their authority may change meanwhile.
         (Err(Error::Verdict(verdict)), Some(existing)) => (bound_key(existing), Some(verdict)),
         (key, _) => (key?, None),
     };
     let encrypted = address(broker, queue).starts_with("https:");
     let authorities = if encrypted { authorities(context, broker, former.tls).await? } else { None };
-    let data = entries(queue, broker, key.as_ref(), authorities);
+    let data = if uses_token {
+        token_entries(queue, broker, authorities)
+    } else {
+        entries(queue, broker, key.as_ref(), authorities)
+    };
     let wanted = Wanted { name: name.to_owned(), kind: SECRET_TYPE, data, annotations: BTreeMap::new() };
     store::write(secrets, queue, &broker.name_any(), existing, wanted).await.map_err(Error::of_write)?;
-    if key.is_some() || trouble.is_some() {
+    if uses_token || key.is_some() || trouble.is_some() {
         return Ok(trouble);
     }
     let (at, namespace) = (broker_of(queue), queue.namespace().unwrap_or_default());
@@ -139,6 +146,26 @@ async fn write(
     Ok(Some(Verdict { kind: Kind::Settled, reason: Reason::BindingWithoutKey, detail, reachable: None }))
 }
 
+/// How programs authenticate. The default stays with what the pods accept until a rollout has ended. Pure.
+fn credentials(
+    queue: &Queue,
+    broker: &Broker,
+    former: &ClientSecrets,
+) -> Result<BindingCredentials, Verdict> {
+    use BindingCredentials::{AccessKey, ServiceAccount};
+    let takes_tokens = former.checks_tokens || broker.spec.service_accounts().is_some();
+    let takes_keys = former.keys.is_some() || (!former.checks_tokens && broker.spec.access_keys().is_some());
+    match queue.spec.binding_credentials {
+        Some(ServiceAccount) if !takes_tokens => {
+            let detail = format!("Broker {} does not accept ServiceAccount tokens", broker_of(queue));
+            Err(Verdict::user_error(Reason::ServiceAccountsOff, detail))
+        }
+        Some(chosen) => Ok(chosen),
+        None if takes_tokens && !takes_keys => Ok(ServiceAccount),
+        None => Ok(AccessKey),
+    }
+}
+
 /// The access key for programs: the first of the Broker's that fits, or any where the Broker checks none.
 async fn access_key(
     context: &Context,
@@ -146,9 +173,10 @@ async fn access_key(
     broker: &Broker,
     former: Option<SecretKeyRef>,
 ) -> Result<Option<AccessKey>, Error> {
-    let wanted = broker.spec.access.as_ref().map(|access| &access.keys_secret_ref);
+    let wanted = broker.spec.access_keys();
     let Some(SecretKeyRef { name, key }) = former.as_ref().or(wanted) else {
-        return Ok(Some(AccessKey { id: "any".into(), secret: "any".into(), namespaces: None }));
+        let placeholder = AccessKey { id: "any".into(), secret: "any".into(), namespaces: None };
+        return Ok(broker.spec.access.is_none().then_some(placeholder));
     };
     let Some(keys) = secret_of(context, broker, name).await?.and_then(|secret| secret.data?.remove(key))
     else {
@@ -161,7 +189,7 @@ async fn access_key(
         return Err(Error::Verdict(Verdict::waiting(Reason::SecretMissing, detail)));
     };
     match access_keys(&keys.0) {
-        Ok(keys) => Ok(keys.into_iter().find(|key| fits(key, queue, broker))),
+        Ok(keys) => Ok(keys.into_iter().find(|key| fits(key, queue, broker)).map(|entry| entry.key)),
         Err(problem) => {
             let detail = format!("Secret {name}: {key}: {problem}");
             Err(Error::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)))
@@ -179,7 +207,11 @@ fn bound_key(binding: &Secret) -> Option<AccessKey> {
 }
 
 /// Whether a key reaches the queue, and is for its namespace to know: none leaves the Broker's namespace that reaches queues of others.
-fn fits(key: &AccessKey, queue: &Queue, broker: &Broker) -> bool {
+fn fits(StaticKey { key, service_account }: &StaticKey, queue: &Queue, broker: &Broker) -> bool {
+    // Whoever may create a Queue must not get the grants of an identity by that.
+    if service_account.is_some() {
+        return false;
+    }
     let own = queue.namespace().unwrap_or_default();
     if broker.namespace() == queue.namespace() {
         key.namespaces.as_ref().is_none_or(|namespaces| namespaces.contains(&own))
@@ -219,36 +251,4 @@ async fn authorities(
 async fn secret_of(context: &Context, broker: &Broker, name: &str) -> kube::Result<Option<Secret>> {
     let secrets = context.api(&broker.namespace().unwrap_or_default());
     secrets.get_opt(name).await
-}
-
-/// What the Secret holds: variables that SDKs read, and the entries of servicebinding.io. Each name can be that of a variable, or
-/// `envFrom` would leave it out. Pure.
-pub fn entries(
-    queue: &Queue,
-    broker: &Broker,
-    key: Option<&AccessKey>,
-    authorities: Option<String>,
-) -> BTreeMap<String, String> {
-    let (address, at) = (address(broker, queue), broker_of(queue));
-    let account = broker.spec.account_id.as_deref().unwrap_or(DEFAULT_ACCOUNT);
-    let external = broker.spec.tls.external_host().map(str::to_owned);
-    let url = format!("{address}/{account}/{}", queue.wire_name());
-    let mut entries = vec![
-        ("AWS_ENDPOINT_URL_SQS", address),
-        ("AWS_REGION", REGION.into()),
-        ("AWS_DEFAULT_REGION", REGION.into()),
-        ("QUEUE_NAME", queue.wire_name().into()),
-        ("QUEUE_URL", url.clone()),
-        ("type", "sqs".into()),
-        ("provider", "cmq".into()),
-        ("uri", url),
-        ("host", external.unwrap_or_else(|| names::client_host(&at.name, &at.namespace))),
-        ("port", names::CLIENT_PORT.to_string()),
-    ];
-    if let Some(AccessKey { id, secret, .. }) = key {
-        entries.extend([("AWS_ACCESS_KEY_ID", id.clone()), ("AWS_SECRET_ACCESS_KEY", secret.clone())]);
-        entries.extend([("username", id.clone()), ("password", secret.clone())]);
-    }
-    entries.extend(authorities.map(|text| ("ca.crt", text)));
-    entries.into_iter().map(|(name, text)| (name.to_owned(), text)).collect()
 }

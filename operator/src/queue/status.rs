@@ -196,14 +196,10 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Findi
         Kind::Resting => {}
     }
     bind(found, &mut findings);
-    if findings[0].state == State::True && found.broker.is_some_and(is_open) {
-        let reason = Reason::CallsNotChecked;
-        findings[0] = Finding::new(
-            ConditionType::Ready,
-            State::False,
-            reason,
-            of_broker(queue, reason, reason.meaning()),
-        );
+    if findings[0].state == State::True
+        && let Some((reason, message)) = found.broker.and_then(|broker| unenforced(queue, broker))
+    {
+        findings[0] = Finding::new(ConditionType::Ready, State::False, reason, message);
     }
     if found.deleting {
         findings.push(finding(ConditionType::DeletionBlocked, State::True));
@@ -253,11 +249,30 @@ pub(super) fn volume_trouble(broker: &Broker) -> Option<(Reason, &str)> {
         .then_some((reason, &said.message))
 }
 
-/// Whether a Broker takes any call, though its spec names access keys.
-pub(super) fn is_open(broker: &Broker) -> bool {
-    let ready =
-        broker.status.as_ref().and_then(|status| condition::find(&status.conditions, ConditionType::Ready));
-    ready.is_some_and(|ready| ready.reason == Reason::CallsNotChecked.as_str())
+/// Whether a Broker takes any call, though its spec has `access`.
+pub(crate) fn is_open(broker: &Broker) -> bool {
+    ready_reason(broker) == Some(Reason::CallsNotChecked)
+}
+
+pub(super) fn ready_reason(broker: &Broker) -> Option<Reason> {
+    Reason::named(&condition::find(&broker.status.as_ref()?.conditions, ConditionType::Ready)?.reason)
+}
+
+/// Why the queue is less protected than the specs say. It is not ready then, although it serves.
+fn unenforced(queue: &Queue, broker: &Broker) -> Option<(Reason, String)> {
+    let passed_on = |reason: Reason| Some((reason, of_broker(queue, reason, reason.meaning())));
+    match ready_reason(broker) {
+        Some(reason @ Reason::CallsNotChecked) => passed_on(reason),
+        Some(reason @ Reason::PolicyNotEnforced)
+            if queue.has_own_broker() || !queue.spec.grants.is_empty() =>
+        {
+            passed_on(reason)
+        }
+        _ if broker.spec.access.is_none() && !queue.spec.grants.is_empty() => {
+            Some((Reason::GrantsNotEnforced, told(Reason::GrantsNotEnforced, "")))
+        }
+        _ => None,
+    }
 }
 
 /// Why the pods of a Queue with a Broker of its own are not yet as the spec says, of which they are a part.

@@ -105,7 +105,7 @@ impl Verdict {
             ProblemCode::DeadLetterSources => (Kind::UserError, Reason::DeadLetterSources),
             ProblemCode::DeadLetterType => (Kind::UserError, Reason::DeadLetterTypeMismatch),
             ProblemCode::Wait => (Kind::Waiting, Reason::NameClosed),
-            ProblemCode::EngineWaits => (Kind::Waiting, Reason::EngineWaits),
+            ProblemCode::EngineWaits => (Kind::Failing, Reason::EngineWaits),
             ProblemCode::Busy => (Kind::Failing, Reason::BrokerBusy),
             ProblemCode::TooManyQueues => (Kind::Failing, Reason::TooManyQueues),
             ProblemCode::Internal | ProblemCode::Other => (Kind::Failing, Reason::BrokerRefused),

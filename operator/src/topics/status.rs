@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cmq_admin::topics::{FailureCause, SubscriptionRow, TopicRow};
+use cmq_crds::broker::Broker;
 use cmq_crds::subscription::{Subscription, SubscriptionStatus};
 use cmq_crds::topic::{Topic, TopicStatus};
 use jiff::Timestamp;
@@ -10,9 +11,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::Resource;
 
 use super::blocker::{Blocker, Severity};
-use super::is_deleting;
+use super::{is_deleting, references};
 use crate::condition::{self, ConditionType, Finding, State};
 use crate::queue::coarse::two_digits;
+use crate::queue::is_open;
 use crate::reason::Reason;
 
 /// Bytes of an error in a status. A condition has room for this and a remedy.
@@ -33,27 +35,33 @@ pub(super) enum Report {
 pub(super) fn of_topic(
     topic: &Topic,
     outcome: &Result<TopicRow, Blocker>,
-    address: Option<String>,
+    broker: Option<&Broker>,
     now: Timestamp,
 ) -> TopicStatus {
     let mut status = topic.status.clone().unwrap_or_default();
     let findings = match outcome {
         Ok(row) => {
-            status.address = address;
+            status.address = broker.and_then(references::address);
             status.arn = Some(row.arn.clone());
             status.subscriptions = Some(row.subscriptions.into());
-            vec![finding(
-                ConditionType::Ready,
-                State::True,
-                Reason::Declared,
-                "The topic is on the broker as declared",
-            )]
+            vec![declared(topic, broker)]
         }
         Err(blocker) => blocked(topic, blocker),
     };
     let generation = topic.metadata.generation.unwrap_or_default();
     let conditions = condition::merge(&status.conditions, &findings, generation, now);
     TopicStatus { observed_generation: Some(generation), conditions, ..status }
+}
+
+/// `Ready` of a topic that the broker has accepted.
+fn declared(topic: &Topic, broker: Option<&Broker>) -> Finding {
+    if !topic.spec.grants.is_empty()
+        && broker.is_some_and(|broker| broker.spec.access.is_none() || is_open(broker))
+    {
+        let reason = Reason::GrantsNotEnforced;
+        return finding(ConditionType::Ready, State::False, reason, reason.meaning());
+    }
+    finding(ConditionType::Ready, State::True, Reason::Declared, "The topic is on the broker as declared")
 }
 
 pub(super) fn of_subscription(

@@ -74,8 +74,8 @@ impl Declarable for Topic {
     }
 
     fn next_status(&self, context: &Context, outcome: &Result<TopicRow, Blocker>) -> TopicStatus {
-        let address = context.brokers.get(&broker_key(self)).and_then(|broker| references::address(&broker));
-        status::of_topic(self, outcome, address, context.clock.now())
+        let broker = context.brokers.get(&broker_key(self));
+        status::of_topic(self, outcome, broker.as_deref(), context.clock.now())
     }
 }
 
@@ -95,7 +95,7 @@ fn declaration(topic: &Topic) -> DeclaredTopic {
         max_message_bytes: u32::try_from(spec.max_message_bytes).ok(),
         publishers: spec.publishers.clone(),
         subscribers: spec.subscribers.clone(),
-        grants: Vec::new(),
+        grants: spec.grants.clone(),
     }
 }
 

@@ -16,6 +16,7 @@ use super::references::{self, broker_key, topic_key};
 use super::{Declarable, controller, is_deleting};
 use crate::condition::{self, ConditionType};
 use crate::context::Context;
+use crate::queue::is_open;
 use crate::wakes::Key;
 
 const TICK: Duration = Duration::from_secs(2);
@@ -72,6 +73,7 @@ fn hash_broker(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
     let Some(broker) = context.brokers.get(key) else { return };
     hash_metadata(&*broker, hasher);
     references::check_serving(&broker).is_ok().hash(hasher);
+    is_open(&broker).hash(hasher);
     broker.status.as_ref().map(|status| (&status.address, &status.cluster_id, status.shards)).hash(hasher);
 }
 

@@ -20,6 +20,7 @@ mod budget;
 mod defaults;
 mod discovery;
 mod fields;
+pub(crate) mod issuer;
 pub(crate) mod kinds;
 mod patch;
 pub(crate) mod refusal;
@@ -93,7 +94,9 @@ impl Server {
     /// Answers a call.
     pub(crate) fn answer(self: &Arc<Self>, request: Request<Bytes>) -> Response<Body> {
         let path = request.uri().path().to_owned();
-        if let Some(document) = discovery::document(&path, &self.absent) {
+        if let Some(document) =
+            discovery::document(&path, &self.absent).or_else(|| issuer::document(&path, &self.read()))
+        {
             return whole(200, Bytes::from(document.to_string()));
         }
         match Call::parse(request, &self.absent).and_then(|call| self.serve(call)) {

@@ -9,6 +9,7 @@ use crate::api::store::Deletion;
 use crate::scenario::Scenario;
 use crate::world::World;
 
+mod access;
 mod backups;
 mod bindings;
 mod children;
@@ -45,6 +46,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         guards::SCENARIOS,
         topics::SCENARIOS,
         trust::SCENARIOS,
+        access::SCENARIOS,
         bindings::SCENARIOS,
         children::SCENARIOS,
         console::SCENARIOS,

@@ -84,7 +84,12 @@ fn broker(world: &World, object: &Value) -> Vec<String> {
         let memory = spec.memory.as_deref().map(|memory| bytes(&memory.into()).to_string());
         compare(format!("memory budget of {pod_name}"), memory.into(), setting("CMQ_MEMORY"));
         let signed = !setting("CMQ_ACCESS_KEYS").is_null();
-        compare(format!("signed calls of {pod_name}"), spec.access.is_some().into(), signed.into());
+        compare(format!("signed calls of {pod_name}"), spec.access_keys().is_some().into(), signed.into());
+        for (name, is_wanted) in
+            [("CMQ_IDENTITY", spec.service_accounts().is_some()), ("CMQ_QUOTAS", !spec.quotas.is_empty())]
+        {
+            compare(format!("{name} of {pod_name}"), is_wanted.into(), setting(name).is_string().into());
+        }
         let encrypted = !setting("CMQ_CLIENT_TLS").is_null();
         compare(format!("TLS of {pod_name}"), spec.tls.client.is_some().into(), encrypted.into());
         let claim = get("PersistentVolumeClaim", &format!("data-{pod_name}"));

@@ -16,7 +16,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
 use super::backup::{Reach, reach};
-use super::{config, console, overrides, push, scheduling};
+use super::{config, console, overrides, policy, push, scheduling};
 use crate::broker::model::Model;
 use crate::labels::{self, RESTART_AT};
 use crate::names::{
@@ -83,7 +83,14 @@ pub fn template(model: &Model<'_>) -> Result<PodTemplateSpec, String> {
             overrides::apply(&merged, &needs(&base, &merged))?
         }
     };
-    let spec = serde_json::from_value(spec).map_err(|error| format!("spec.podTemplate.spec: {error}"))?;
+    let mut spec: PodSpec =
+        serde_json::from_value(spec).map_err(|error| format!("spec.podTemplate.spec: {error}"))?;
+    // After the overrides, because a patch replaces the arguments as a whole.
+    if let Some(broker) = spec.containers.iter_mut().find(|container| container.name == CONTAINER) {
+        for flag in policy::flags(model.spec) {
+            broker.args.get_or_insert_default().push(flag);
+        }
+    }
     Ok(PodTemplateSpec { metadata: Some(metadata(model)), spec: Some(spec) })
 }
 
@@ -95,7 +102,8 @@ pub fn inputs(model: &Model<'_>) -> Value {
         config::settings(model)
             .into_iter()
             .chain(config::optional_settings(model))
-            .chain(push::variables(model)),
+            .chain(push::variables(model))
+            .chain(policy::flags(spec).into_iter().map(|flag| ("flag", Some(flag)))),
     );
     json!([image, spec.resources, spec.placement, spec.pod_template, settings, secrets(model)])
 }
@@ -296,7 +304,7 @@ fn probe(path: &str, period_seconds: i32, timeout_seconds: i32, failures: i32) -
 
 fn environment(model: &Model<'_>) -> Vec<EnvVar> {
     let every = if model.settings.ipv6 { "[::]" } else { "0.0.0.0" };
-    let access = model.spec.access.as_ref().map(|access| &access.keys_secret_ref.key);
+    let access = model.spec.access_keys().map(|keys| &keys.key);
     [
         ("CMQ_DATA_DIR", Some(DATA_DIR.to_owned())),
         ("CMQ_CLIENT_ADDR", Some(format!("{every}:{CLIENT_PORT}"))),
@@ -328,12 +336,10 @@ fn secrets(model: &Model<'_>) -> Vec<(&'static str, String, Option<String>)> {
         let given = client.secret_ref.as_ref().map(|secret| secret.name.clone());
         (CLIENT_TLS_VOLUME, given.unwrap_or_else(|| names::client_tls_secret(model.name)), None)
     });
-    let access = spec.access.as_ref().map(|access| {
-        let keys = &access.keys_secret_ref;
-        (ACCESS_VOLUME, keys.name.clone(), Some(keys.key.clone()))
-    });
+    let access = spec.access_keys().map(|keys| (ACCESS_VOLUME, keys.name.clone(), Some(keys.key.clone())));
+    let policy = policy::needs_secret(spec).then(|| (policy::VOLUME, names::access_secret(model.name), None));
     let signing = push::signing_secret(model).map(|name| (push::SIGNING_VOLUME, name, None));
-    [Some((TLS_VOLUME, names::tls_secret(model.name), None)), client, access, signing]
+    [Some((TLS_VOLUME, names::tls_secret(model.name), None)), client, access, policy, signing]
         .into_iter()
         .flatten()
         .collect()

@@ -94,7 +94,14 @@ fn start(store: &Store, brokers: &mut Brokers, timers: &mut Timers, pod: &Value)
             }
         }
     }
-    let environment = environment(store, &namespace, container)?;
+    let mut environment = environment(store, &namespace, container)?;
+    for flag in container["args"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        let (flag, value) = flag.split_once('=').unwrap_or((flag, "true"));
+        if image.ends_with(":0.1.0") {
+            return Err(State::Crashed(format!("error: unexpected argument '{flag}' found")));
+        }
+        environment.insert(flag.replace("--", "CMQ_").replace('-', "_").to_uppercase(), value.into());
+    }
     restore(store, brokers, pod, &uid(claim))?;
     if !timers.over(format!("start {}", uid(pod)), 2) {
         return Err(State::Waiting("ContainerCreating", String::new()));

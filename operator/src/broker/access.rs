@@ -1,0 +1,105 @@
+//! The Secrets by which pods authenticate and limit callers: the user's access keys, and the operator's `NAME-cmq-access`.
+
+use std::collections::BTreeMap;
+
+use cmq_admin::access::{ISSUER_FILE, Issuer, SIGNING_KEY_BYTES, SIGNING_KEY_FILE};
+use cmq_crds::broker::Broker;
+use cmq_crds::reference::SecretKeyRef;
+use k8s_openapi::api::core::v1::Secret;
+use serde_json::json;
+
+use super::Error;
+use super::build::policy::{self, DENY_FILE, QUOTAS_FILE};
+use super::model::Model;
+use super::refusal::Refusal;
+use crate::context::Context;
+use crate::names;
+use crate::pki::identity::text;
+use crate::pki::store::{self, Wanted};
+use crate::queue::binding::access_keys;
+use crate::reason::Reason;
+
+/// The state of the issuer's public keys in the Secret.
+pub(super) enum IssuerKeys {
+    /// Up to date, or not needed.
+    Current,
+    /// The refresh failed. Pods work with the earlier keys.
+    Stale(Refusal),
+    /// There are none, so no pod can start.
+    Missing(Refusal),
+}
+
+/// Writes the operator's Secret. Denials and quotas reach it also while the issuer is unavailable.
+pub(super) async fn ensure_secret(
+    context: &Context,
+    broker: &Broker,
+    model: &Model<'_>,
+) -> Result<IssuerKeys, Error> {
+    let spec = model.spec;
+    if !policy::needs_secret(spec) {
+        return Ok(IssuerKeys::Current);
+    }
+    let (secrets, name) = (context.api::<Secret>(model.namespace), names::access_secret(model.name));
+    let existing = store::get(&secrets, broker, &name).await?;
+    let stored = |file| text(existing.as_ref()?, file).ok();
+    // Both stay when the spec drops `serviceAccounts`: pods of the previous revision need them to start.
+    let mut signing_key = stored(SIGNING_KEY_FILE).filter(|key| key.len() >= SIGNING_KEY_BYTES);
+    let mut issuer = stored(ISSUER_FILE).and_then(|json| serde_json::from_str::<Issuer>(&json).ok());
+    let mut state = IssuerKeys::Current;
+    if spec.service_accounts().is_some() {
+        signing_key.get_or_insert_with(new_signing_key);
+        state = refresh(context, model, &mut issuer).await;
+    }
+    let deny = spec.access.as_ref().map(|access| access.deny.as_slice()).unwrap_or_default();
+    let files = [
+        (DENY_FILE, Some(json!(deny).to_string())),
+        (QUOTAS_FILE, Some(json!(spec.quotas).to_string())),
+        (ISSUER_FILE, issuer.map(|issuer| json!(issuer).to_string())),
+        (SIGNING_KEY_FILE, signing_key),
+    ];
+    let data = files.into_iter().filter_map(|(file, content)| Some((file.to_owned(), content?))).collect();
+    let wanted = Wanted { name, kind: "Opaque", data, annotations: BTreeMap::new() };
+    store::write(&secrets, broker, model.name, existing.as_ref(), wanted).await?;
+    Ok(state)
+}
+
+async fn refresh(context: &Context, model: &Model<'_>, issuer: &mut Option<Issuer>) -> IssuerKeys {
+    // Each Broker has its own audience, so that its owner cannot use the tokens of its clients anywhere else.
+    let audience = names::client_host(model.name, model.namespace);
+    let trusted = issuer.as_ref().map(|issuer| issuer.keys.clone()).unwrap_or_default();
+    let unavailable = |message: String| Refusal::waiting(Reason::IssuerUnavailable, message);
+    match context.issuer.get(&context.client, audience, trusted).await {
+        Ok(current) => {
+            *issuer = Some(current);
+            IssuerKeys::Current
+        }
+        Err(cause) if issuer.is_some() => {
+            IssuerKeys::Stale(unavailable(format!("{cause}; pods use the keys that were read before")))
+        }
+        Err(cause) => IssuerKeys::Missing(unavailable(cause)),
+    }
+}
+
+fn new_signing_key() -> String {
+    let mut bytes = [0; SIGNING_KEY_BYTES];
+    let random = rustls::crypto::ring::default_provider().secure_random;
+    random.fill(&mut bytes).expect("the system has a source of random bytes");
+    bytes.map(|byte| format!("{byte:02x}")).concat()
+}
+
+/// What is wrong with the access keys. A pod that runs follows good changes only: with others it keeps the keys that it had, also
+/// those that were withdrawn, and one that starts ends at once.
+pub(super) async fn check_keys(context: &Context, model: &Model<'_>) -> Result<Option<Refusal>, Error> {
+    let Some(SecretKeyRef { name, key }) = model.spec.access_keys() else { return Ok(None) };
+    let secrets = context.api::<Secret>(model.namespace);
+    let data = secrets.get_opt(name).await?.and_then(|secret| secret.data?.remove(key));
+    let Some(data) = data else {
+        let message = format!("Secret {name} with the key {key} does not exist yet");
+        return Ok(Some(Refusal::waiting(Reason::SecretMissing, message)));
+    };
+    let problem = access_keys(&data.0).err();
+    Ok(problem.map(|problem| {
+        let message = format!("Secret {name}: {key}: {problem}; pods that run keep the keys that they had");
+        Refusal::waiting(Reason::SecretInvalid, message)
+    }))
+}

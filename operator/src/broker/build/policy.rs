@@ -1,0 +1,56 @@
+//! ServiceAccounts, the deny list, quotas and the audit log, as flags of the broker.
+//!
+//! An older image would ignore environment variables, and serve everybody. With a flag that it does not know, it exits.
+
+use cmq_crds::broker::BrokerSpec;
+use cmq_crds::broker::security::Audit;
+use k8s_openapi::api::core::v1::PodSpec;
+
+use super::pod::{CONFIG_DIR, broker_of};
+
+/// The volume of [`crate::names::access_secret`].
+pub(super) const VOLUME: &str = "cmq-policy";
+pub(crate) const DENY_FILE: &str = "deny.yaml";
+pub(crate) const QUOTAS_FILE: &str = "quotas.yaml";
+
+/// Empty for a spec that uses none of these features, whose pod template therefore stays the same.
+pub(crate) fn flags(spec: &BrokerSpec) -> Vec<String> {
+    let accounts = spec.service_accounts();
+    let flags = [
+        (accounts.is_some(), identity_flag()),
+        (accounts.is_some_and(|accounts| accounts.allow_plain_http), "--identity-allow-plain-http".into()),
+        (has_deny_file(spec), format!("--deny={CONFIG_DIR}/{VOLUME}/{DENY_FILE}")),
+        (!spec.quotas.is_empty(), format!("--quotas={CONFIG_DIR}/{VOLUME}/{QUOTAS_FILE}")),
+        (spec.audit == Some(Audit::Changes), "--audit=changes".into()),
+        (spec.audit == Some(Audit::All), "--audit=all".into()),
+    ];
+    flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).collect()
+}
+
+/// Whether the pods mount [`VOLUME`].
+pub(crate) fn needs_secret(spec: &BrokerSpec) -> bool {
+    has_deny_file(spec) || !spec.quotas.is_empty()
+}
+
+/// Whether a pod has all flags that the spec asks for.
+pub(crate) fn is_enforced_by(spec: &BrokerSpec, pod: &PodSpec) -> bool {
+    flags(spec).iter().all(|flag| has_flag(pod, flag))
+}
+
+/// Whether a pod exchanges ServiceAccount tokens.
+pub(crate) fn checks_tokens(pod: &PodSpec) -> bool {
+    has_flag(pod, &identity_flag())
+}
+
+/// With ServiceAccounts the file exists from the start, so that the first denial needs no restart.
+fn has_deny_file(spec: &BrokerSpec) -> bool {
+    spec.access.as_ref().is_some_and(|access| access.service_accounts.is_some() || !access.deny.is_empty())
+}
+
+fn identity_flag() -> String {
+    format!("--identity={CONFIG_DIR}/{VOLUME}")
+}
+
+fn has_flag(pod: &PodSpec, flag: &str) -> bool {
+    broker_of(pod).is_some_and(|broker| broker.args.iter().flatten().any(|arg| arg == flag))
+}
