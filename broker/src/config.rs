@@ -160,6 +160,10 @@ pub struct Config {
     /// Memory for buffers and caches, such as 512MiB; at least 64MiB. Default: half of the cgroup's limit, at most 512MiB.
     #[arg(long, env = "CMQ_MEMORY", value_name = "SIZE", value_parser = memory)]
     pub memory: Option<u64>,
+    /// YAML file with a list of {namespace, queues, sendsPerSecond, backlog}: limits for what each namespace declares. Changes take
+    /// effect without a restart. Default: no quotas.
+    #[arg(long, env = "CMQ_QUOTAS", value_name = "FILE")]
+    pub quotas: Option<PathBuf>,
     /// YAML file with a list of {id, secret}: every call must be signed with one of these keys. Changes take effect
     /// without a restart. Default: signatures are not checked.
     #[arg(long, env = "CMQ_ACCESS_KEYS", value_name = "FILE")]

@@ -25,6 +25,7 @@ use cmq_net::tls::{self, Tls};
 use cmq_peers as peers;
 use cmq_service::envelope::{KeyFiles, SigningKey};
 use cmq_service::node;
+use cmq_service::quotas::QuotaFile;
 use cmq_storage::disk::DiskStore;
 use cmq_storage::offline::format1;
 use tokio::net::{TcpListener, TcpSocket};
@@ -158,6 +159,7 @@ async fn serve(
     crate::container::warn_of_mistakes(&config);
     parts.enforce(inputs.access_files, &service);
     parts.sign_with(inputs.signing_key, &service);
+    parts.enforce_quotas(inputs.quotas, &service);
     let putting_off = parts.put_off_while_recovering(&ports.client, &inputs.client_tls)?;
     let declared = tokio::select! {
         declared = parts.declare(inputs.manifests, &service, store, recovered.clone(), &console) => declared.map(Some),
@@ -172,6 +174,7 @@ async fn serve(
             return early.map(drop);
         }
     };
+    service.refresh_quota_usage().await;
     drop(putting_off);
     parts.serve_clients(ports.client, &service, inputs.access, inputs.client_tls, declarer);
     if let Some(url) = console_url {
@@ -186,6 +189,7 @@ struct Inputs {
     access: Access,
     access_files: AccessFiles,
     signing_key: Option<SigningKey>,
+    quotas: Option<QuotaFile>,
     client_tls: Option<Tls>,
     admin_tls: Option<Tls>,
     peer_tls: Option<Tls>,
@@ -210,6 +214,7 @@ impl Inputs {
                 (Some(key), Some(certificates)) => Some(SigningKey::read(&KeyFiles { key, certificates })?),
                 _ => None,
             },
+            quotas: config.quotas.as_deref().map(QuotaFile::read).transpose()?,
             client_tls: tls(&config.client_tls, tls::Peers::Anonymous)?,
             admin_tls: tls(&config.admin_tls, tls::Peers::MayShowCertificate)?,
             peer_tls: tls(&config.peer_tls, tls::Peers::MustShowCertificate)?,

@@ -13,6 +13,9 @@ use cmq_harness::process::Program;
 use serde_json::Value;
 use tempfile::TempDir;
 
+#[path = "metrics/quotas.rs"]
+mod quotas;
+
 fn project(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
 }
@@ -76,7 +79,9 @@ fn documented() -> BTreeMap<String, (String, BTreeSet<String>)> {
 
 /// A broker that has served some calls of every outcome.
 fn busy_broker(dir: &TempDir) -> Broker {
-    let broker = start(dir, &[]);
+    let quotas = dir.path().join("quotas.yaml");
+    fs::write(&quotas, "[{namespace: shop, queues: 1}]").unwrap();
+    let broker = start(dir, &["--quotas", quotas.to_str().unwrap()]);
     let ok = |form: &str| {
         let answer = broker.call(form);
         assert_eq!(answer["code"], 0, "{form}: {answer}");

@@ -160,6 +160,8 @@ pub enum ProblemCode {
     TooManyQueues,
     /// It has grants, and the upgrade to engine version 2 is not finished.
     EngineWaits,
+    /// The namespace has as many queues as its quota allows.
+    QuotaExceeded,
     /// Try again.
     Busy,
     /// Damage or a bug; the broker's log has more.

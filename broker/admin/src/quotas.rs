@@ -1,18 +1,17 @@
 //! `GET /api/v1/quotas`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Usage and quotas of the namespaces.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct QuotaList {
     /// Each namespace that declares something or has a quota of its own, sorted by name.
     pub namespaces: Vec<NamespaceUsage>,
 }
 
 /// Usage and quota of one namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NamespaceUsage {
     /// Name of the namespace.
@@ -26,8 +25,7 @@ pub struct NamespaceUsage {
 }
 
 /// How much of a resource is used.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Usage {
     /// The amount in use, which may exceed the limit.
     pub used: u64,

@@ -13,7 +13,7 @@ pub struct FileMetrics {
 
 impl FileMetrics {
     /// `cmq_<subject>`, `cmq_<subject>_errors_total`, `cmq_<subject>_refused`, `cmq_<subject>_last_success_timestamp_seconds`.
-    fn new(registry: &Registry, subject: &str, items: &str) -> Self {
+    pub(super) fn new(registry: &Registry, subject: &str, items: &str) -> Self {
         let name = |end: &str| format!("{NAMESPACE}_{subject}{end}");
         let errors = "Changes of the files that were refused; the state before them stays.";
         let last_success = "Unix time at which the files were taken last; 0: there are none to follow.";

@@ -10,6 +10,7 @@ mod files;
 pub mod node;
 mod process;
 pub mod queues;
+pub mod quotas;
 mod shards;
 mod storage;
 pub mod topics;
@@ -41,6 +42,8 @@ pub struct Metrics {
     pub access: AccessMetrics,
     /// Manifests.
     pub manifests: ManifestMetrics,
+    /// The file of quotas.
+    pub quotas: FileMetrics,
     ready: IntGauge,
     backup: IntGauge,
     data_given_up: IntGauge,
@@ -68,6 +71,7 @@ impl Metrics {
         let data_given_up = register(&registry, IntGauge::with_opts(given_up));
         let (access, manifests) = (AccessMetrics::new(&registry), ManifestMetrics::new(&registry));
         Self {
+            quotas: FileMetrics::new(&registry, "quotas", "Entries in the file of quotas."),
             registry,
             client_port,
             admin_port,

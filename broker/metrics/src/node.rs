@@ -14,6 +14,7 @@ use prometheus::core::{Collector, Desc};
 use prometheus::proto::MetricFamily;
 
 use super::queues::QueuesFigures;
+use super::quotas::{self, QuotaStats};
 use super::topics::TopicsFigures;
 use super::{queues, shards, storage, topics};
 
@@ -24,6 +25,8 @@ pub struct NodeFigures {
     pub queues: QueuesFigures,
     /// Its topics and subscriptions.
     pub topics: TopicsFigures,
+    /// The quotas in force.
+    pub quotas: Vec<QuotaStats>,
     /// Its driver and groups.
     pub driver: DriverFigures,
     /// What runs the driver.
@@ -90,6 +93,7 @@ impl Collector for NodeMetrics {
         let families = [
             queues::families(&figures.queues),
             topics::families(&figures.topics),
+            quotas::families(&figures.quotas),
             shards::families(&figures.driver, &figures.runtime),
             storage::families(&figures),
             storage::memory(&figures),

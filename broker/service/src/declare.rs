@@ -6,6 +6,7 @@
 mod closing;
 mod plan;
 mod preview;
+mod quota;
 mod removal;
 
 use std::collections::{HashMap, HashSet};
@@ -150,7 +151,7 @@ impl Service {
             false => None,
         };
         for stage in steps.stages {
-            let (hopeless, tried): (Vec<_>, Vec<_>) =
+            let (hopeless, mut tried): (Vec<_>, Vec<_>) =
                 stage.into_iter().partition(|step| step.lacks(&failed).is_some());
             for step in hopeless {
                 if let Some(error) = step.lacks(&failed) {
@@ -158,6 +159,7 @@ impl Service {
                     declared.problems.push(step.problem(error));
                 }
             }
+            let refused = self.refuse_beyond_quota(&mut tried);
             let done = in_parallel(tried, |step: Step| {
                 let service = self.clone();
                 let refusal = engine_refusal.clone().filter(|_| step.has_grants());
@@ -169,7 +171,7 @@ impl Service {
                     (step, result)
                 }
             });
-            for (step, result) in done.await {
+            for (step, result) in done.await.into_iter().chain(refused) {
                 if result.is_ok() {
                     step.log();
                     declared.changes.extend(step.changed());

@@ -78,7 +78,14 @@ impl Service {
         let shown = deepest(queues, queues_max).into_iter().filter_map(figures).collect();
         let queues = QueuesFigures { count, shown, all };
         let topics = self.topic_figures(hidden, queues_max);
-        Some(NodeFigures { queues, topics, driver, runtime: node.figures(), ..NodeFigures::default() })
+        Some(NodeFigures {
+            queues,
+            topics,
+            quotas: self.inner.quotas.stats(),
+            driver,
+            runtime: node.figures(),
+            ..NodeFigures::default()
+        })
     }
 }
 

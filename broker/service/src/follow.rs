@@ -61,6 +61,7 @@ impl Service {
             let is_fifo = entry.attributes.kind != QueueKind::Standard;
             return Err(FollowError::OtherShard { queue: queue.to_owned(), is_fifo });
         }
+        self.admit_successor(source.as_deref(), &entry).map_err(ServiceError::Quota)?;
         // Where the queue is gone, the call may still be one that was done before.
         let stale = source.map_or(StaleHandle::Refuse, |source| stale_handle(&source, StaleHandle::Accept));
         let content = content_hash(&next);

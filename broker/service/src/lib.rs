@@ -28,6 +28,7 @@ pub mod node;
 pub mod operator;
 mod place;
 mod queues;
+pub mod quotas;
 mod rates;
 #[cfg(test)]
 mod receive_tests;
@@ -130,6 +131,7 @@ struct Inner {
     node: NodeHandle,
     rules: Rules,
     limiter: Limiter,
+    quotas: quotas::Quotas,
     /// Places for walks over messages.
     walks: Semaphore,
     /// Looks at redrives that wait for the driver. Clients cause them too, and must leave places for metrics.
@@ -150,6 +152,7 @@ impl Service {
             node,
             rules,
             limiter,
+            quotas: quotas::Quotas::default(),
             walks,
             redrive_looks: Semaphore::new(QUERIES_MAX / 4),
             denied: grants::DenyList::default(),

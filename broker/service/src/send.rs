@@ -26,6 +26,7 @@ impl Service {
     pub async fn send(&self, queue: &str, messages: Vec<Outgoing>) -> Result<Vec<MessageId>, ServiceError> {
         let entry = self.find_for_send(queue).await?;
         messages.iter().try_for_each(|message| check(&entry, message))?;
+        self.admit_messages(&entry, messages.len())?;
         self.store(&entry, messages).await
     }
 
@@ -40,6 +41,7 @@ impl Service {
         messages: Vec<Outgoing>,
     ) -> Result<Vec<Result<MessageId, ServiceError>>, ServiceError> {
         let entry = self.find_for_send(queue).await?;
+        self.admit_messages(&entry, messages.len())?;
         let mut sent: Vec<_> = messages.iter().map(|_| Err(ServiceError::Unknown)).collect();
         let mut together: BTreeMap<_, (Vec<usize>, Vec<Outgoing>)> = BTreeMap::new();
         for (at, message) in messages.into_iter().enumerate() {

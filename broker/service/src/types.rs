@@ -262,6 +262,9 @@ pub enum ServiceError {
     /// The queue is called more often than it may be (`--queue-rate`).
     #[error("too many calls of this queue")]
     QueueRate,
+    /// The namespace of the queue or topic has reached a quota (`--quotas`).
+    #[error(transparent)]
+    Quota(#[from] crate::quotas::QuotaExceeded),
     /// Calls about queues come more often than they may (`--manage-rate`).
     #[error("too many calls that manage queues")]
     ManageRate,

@@ -14,7 +14,7 @@ const GROUPS: &[(&str, &[&str])] = &[
         &["access", "identity", "deny", "audit", "account", "clock-skew", "replay", "strict", "admin-bodies"],
     ),
     ("Cluster", &["peers", "join", "cluster", "upgrade", "force-new-cluster"]),
-    ("Queues", &["manifests", "api-queues", "queue", "manage", "recreate", "purge", "clock"]),
+    ("Queues", &["manifests", "api-queues", "queue", "quotas", "manage", "recreate", "purge", "clock"]),
     ("Topics", &["topic", "api-topics", "push", "sns"]),
     ("Console", &["console", "name", "client-url"]),
     ("Monitoring", &["log", "metrics"]),

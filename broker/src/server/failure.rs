@@ -27,6 +27,8 @@ pub(crate) enum Failure {
     #[error("--deny would refuse nobody, because calls are not signed: add --identity or --access-keys")]
     DenyWhileOpen,
     #[error(transparent)]
+    Quotas(#[from] cmq_service::quotas::QuotaFileError),
+    #[error(transparent)]
     Tls(#[from] tls::Error),
     #[error(transparent)]
     SigningKey(#[from] cmq_service::envelope::KeyError),

@@ -21,6 +21,7 @@ use cmq_replication::runtime::{HANG_LOOKS_EVERY, Node, NodeHandle};
 use cmq_service::dispatch;
 use cmq_service::envelope::SigningKey;
 use cmq_service::node::{self, Meeting};
+use cmq_service::quotas::QuotaFile;
 use cmq_service::types::ServiceError;
 use cmq_service::{Feed, Service};
 use cmq_storage::Room;
@@ -212,6 +213,12 @@ impl Parts {
     /// Puts the files about identities into force, and follows them.
     pub(super) fn enforce(&mut self, files: AccessFiles, service: &Service) {
         self.tasks.extend(files.enforce(service, &self.metrics.access, &self.stop.subscribe()));
+    }
+
+    /// Puts quotas in force, and watches their file.
+    pub(super) fn enforce_quotas(&mut self, file: Option<QuotaFile>, service: &Service) {
+        let (metrics, stop) = (self.metrics.quotas.clone(), self.stop.subscribe());
+        self.tasks.extend(file.map(|file| tokio::spawn(file.enforce(service.clone(), metrics, stop))));
     }
 
     /// Has the service sign SNS messages, and follows the files of the key.

@@ -108,6 +108,7 @@ impl Verdict {
             ProblemCode::EngineWaits => (Kind::Failing, Reason::EngineWaits),
             ProblemCode::Busy => (Kind::Failing, Reason::BrokerBusy),
             ProblemCode::TooManyQueues => (Kind::Failing, Reason::TooManyQueues),
+            ProblemCode::QuotaExceeded => (Kind::Failing, Reason::QuotaExceeded),
             ProblemCode::Internal | ProblemCode::Other => (Kind::Failing, Reason::BrokerRefused),
         };
         let allowed = problem.allowed.iter().map(|allowed| format!("; allowed: {allowed}"));

@@ -12,6 +12,7 @@ use std::ops::RangeInclusive;
 use cmq_access::Repeated;
 use cmq_engine::attributes::{DELAY_SECONDS, MAX_TIME_TO_LIVE_SECONDS};
 use cmq_service::filter::{FilterError, KEY_BYTES_MAX, TAG_CHARS_MAX};
+use cmq_service::quotas::QuotaExceeded;
 use cmq_service::topics::TopicError;
 use cmq_service::types::{BATCH_MESSAGES_MAX, ServiceError};
 
@@ -232,6 +233,9 @@ impl From<ServiceError> for Error {
             R::HeapFull => Self::HEAP_FULL,
             R::TooManyInFlightOrDelayed => Self::IN_FLIGHT_OR_DELAYED,
             R::QueueRate => Self::QUEUE_RATE,
+            R::Quota(QuotaExceeded::Queues(..)) => Self::QUEUES.because(&refusal),
+            R::Quota(QuotaExceeded::Rate(..)) => Self::QUEUE_RATE.because(&refusal),
+            R::Quota(QuotaExceeded::Backlog(..)) => Self::HEAP_FULL.because(&refusal),
             R::ManageRate => Self::MANAGE_RATE,
             R::HandleInvalid | R::HandleStale | R::MessageGone | R::HiddenTooLong => Self::HANDLE,
             R::Busy(_) | R::Unknown | R::DiskFull | R::Stopping => Self::retry(&refusal),

@@ -155,7 +155,11 @@ impl From<FilterError> for Error {
 
 impl From<ServiceError> for Error {
     fn from(error: ServiceError) -> Self {
-        sqs::Error::from(error).into()
+        match error {
+            // SNS has no code for a full topic, and with `InvalidParameter` publishers would discard the message.
+            ServiceError::Quota(quota) => Self::new(Code::Throttling, quota.to_string()),
+            error => sqs::Error::from(error).into(),
+        }
     }
 }
 

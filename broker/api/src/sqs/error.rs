@@ -6,6 +6,7 @@ use std::fmt::{Debug, Display};
 
 use cmq_access::Repeated;
 use cmq_net::http::body;
+use cmq_service::quotas::QuotaExceeded;
 use cmq_service::types::ServiceError;
 use hyper::{Method, StatusCode};
 
@@ -258,7 +259,8 @@ impl From<ServiceError> for Error {
             R::TooManyQueues(_) | R::LabelsTooLarge(_) | R::HeapFull | R::TooManyInFlightOrDelayed => {
                 Kind::OverLimit
             }
-            R::QueueRate | R::ManageRate => Kind::RequestThrottled,
+            R::QueueRate | R::ManageRate | R::Quota(QuotaExceeded::Rate(..)) => Kind::RequestThrottled,
+            R::Quota(_) => Kind::OverLimit,
             R::QueuesAreDeclared(_)
             | R::Declared(..)
             | R::GrantsNeedUpgrade

@@ -105,6 +105,19 @@ impl Index {
         &self.totals
     }
 
+    /// Each hidden queue, with the entry whose namespace is charged for it. A topic pays for its undeclared subscriptions.
+    pub(crate) fn charged_queues(&self) -> Vec<(QueueId, Arc<QueueEntry>)> {
+        let (tables, mut charged) = (self.read(), Vec::new());
+        for topic in tables.topics.values() {
+            charged.push((topic.id, topic.entry.clone()));
+            for subscription in tables.by_topic.get(&topic.id).into_iter().flat_map(BTreeMap::values) {
+                let payer = if subscription.owner.is_some() { &subscription.entry } else { &topic.entry };
+                charged.push((subscription.id, payer.clone()));
+            }
+        }
+        charged
+    }
+
     pub(super) fn tokens(&self) -> Option<Tokens> {
         self.read().tokens.clone()
     }

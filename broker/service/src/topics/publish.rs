@@ -94,6 +94,7 @@ impl Publisher {
         messages: Vec<Publication>,
     ) -> Result<Vec<Result<Published, ServiceError>>, TopicError> {
         require(messages.len() <= BATCH_MESSAGES_MAX, "a batch has too many messages")?;
+        self.service.admit_messages(&self.topic.entry, messages.len()).map_err(ServiceError::Quota)?;
         let routed =
             messages.into_iter().map(|message| self.route(message)).collect::<Result<Vec<_>, _>>()?;
         let outcomes = match self.topic.settings.fifo {

@@ -39,6 +39,12 @@ impl Broker {
         serde_json::from_str(&answer).unwrap_or_else(|error| panic!("{form}: {error} in {answer}"))
     }
 
+    /// Makes an SQS or SNS call in the Query protocol: its status and XML.
+    #[must_use]
+    pub fn query(&self, form: &str) -> (u16, String) {
+        self.exchange(&self.server.client, &http::post("/", cmq::FORM, form.as_bytes()))
+    }
+
     /// Gets a page of the admin port: its status and text.
     #[must_use]
     pub fn admin(&self, path: &str) -> (u16, String) {

@@ -337,6 +337,16 @@ groups:
             stay valid.
           runbook_url: docs/metrics.md#cmqaccesskeysnotapplied
 
+      - alert: CmqBacklogQuotaNearlyFull
+        expr: max by (namespace, job, tenant) (cmq_quota_used{resource="backlog_bytes"} / cmq_quota_limit) > 0.9
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Namespace {{ $labels.tenant }} uses more than 90 % of its backlog quota.
+          description: At the quota, {{ $labels.job }} refuses sends to its queues and topics.
+          runbook_url: docs/metrics.md#cmqbacklogquotanearlyfull
+
       - alert: CmqCertificateExpiring
         expr: >-
           cmq_tls_certificate_expiry_timestamp_seconds > 0

@@ -809,6 +809,24 @@ tests:
               description: For 5 minutes nobody has applied changes of Brokers and Queues, or written their status.
               runbook_url: docs/metrics.md#cmqoperatorwithoutleader
 
+  - name: a namespace approaches its backlog quota
+    interval: 1m
+    input_series:
+      - series: cmq_quota_used{job="cmq", instance="a", resource="backlog_bytes", tenant="shop"}
+        values: 80x10 95x10
+      - series: cmq_quota_limit{job="cmq", instance="a", resource="backlog_bytes", tenant="shop"}
+        values: 100x21
+    alert_rule_test:
+      - {eval_time: 10m, alertname: CmqBacklogQuotaNearlyFull, exp_alerts: []}
+      - eval_time: 20m
+        alertname: CmqBacklogQuotaNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, tenant: shop}
+            exp_annotations:
+              summary: Namespace shop uses more than 90 % of its backlog quota.
+              description: At the quota, cmq refuses sends to its queues and topics.
+              runbook_url: docs/metrics.md#cmqbacklogquotanearlyfull
+
   - name: a volume that is enlarged, and goes on filling as fast
     interval: 1m
     input_series:

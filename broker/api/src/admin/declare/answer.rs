@@ -126,6 +126,7 @@ fn problem(dead_letter_queue: Option<&str>, problem: declare::Problem) -> Proble
         E::LabelsTooLarge(_) => (P::Invalid, None),
         E::RecreatedTooSoon(_) => (P::Wait, None),
         E::TooManyQueues(_) => (P::TooManyQueues, None),
+        E::Quota(_) => (P::QuotaExceeded, None),
         E::RewindAboveRetention(_) | E::RewindFifo(_) | E::TimeToLiveNotBelowRetention(_) => {
             (P::Invalid, None)
         }

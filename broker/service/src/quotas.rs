@@ -1,0 +1,97 @@
+//! Limits for each namespace: queues, send rate and stored bytes.
+//!
+//! Each broker enforces them for the calls that it receives, without coordination: its replicas count the bytes of all shards, and
+//! the rate is divided equally. Only new messages and new queues are refused, so a namespace can always get below its quota again.
+
+mod file;
+mod ledger;
+mod policy;
+#[cfg(test)]
+mod tests;
+mod usage;
+
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+
+use cmq_engine::catalogue::QueueEntry;
+use cmq_metrics::quotas::QuotaStats;
+use tokio::time::Instant;
+
+use crate::Service;
+use ledger::Ledger;
+
+pub use file::{QuotaFile, QuotaFileError};
+pub(crate) use policy::Policy;
+
+/// Why a quota refuses a call.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum QuotaExceeded {
+    /// The namespace, and the queues that it may declare.
+    #[error(
+        "namespace {0} has reached its quota of {1} queues on this broker; delete one, or have the quota raised"
+    )]
+    Queues(Box<str>, u32),
+    /// The namespace, and the messages per second that all brokers together admit.
+    #[error(
+        "namespace {0} exceeds its quota of {1} messages a second, which the brokers share equally; retry later, or have the quota raised"
+    )]
+    Rate(Box<str>, u32),
+    /// The namespace, and the bytes that it may store.
+    #[error(
+        "namespace {0} has reached its backlog quota of {1} bytes; consume or purge its messages, or have the quota raised"
+    )]
+    Backlog(Box<str>, u64),
+}
+
+/// The quota state of one broker. Without a policy, sends take no lock.
+#[derive(Debug, Default)]
+pub(crate) struct Quotas(OnceLock<Mutex<Ledger>>);
+
+impl Quotas {
+    fn set_policy(&self, policy: Policy) {
+        lock(self.0.get_or_init(Mutex::default)).set_policy(policy);
+    }
+
+    fn ledger(&self) -> Option<MutexGuard<'_, Ledger>> {
+        self.0.get().map(lock)
+    }
+
+    /// Checks that a namespace with `existing` queues may have one more.
+    pub(crate) fn admit_queue(&self, namespace: &str, existing: u64) -> Result<(), QuotaExceeded> {
+        self.ledger().map_or(Ok(()), |mut ledger| ledger.admit_queue(namespace, existing))
+    }
+
+    pub(crate) fn stats(&self) -> Vec<QuotaStats> {
+        self.ledger().map(|ledger| ledger.stats()).unwrap_or_default()
+    }
+}
+
+fn lock(ledger: &Mutex<Ledger>) -> MutexGuard<'_, Ledger> {
+    ledger.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Service {
+    /// Charges new messages to the namespace that declares a queue or topic.
+    pub(crate) fn admit_messages(&self, target: &QueueEntry, count: usize) -> Result<(), QuotaExceeded> {
+        let Some((namespace, mut ledger)) = target.namespace().zip(self.inner.quotas.ledger()) else {
+            return Ok(());
+        };
+        ledger.check_backlog(namespace)?;
+        ledger.take_rate(namespace, count, self.directory.wanted(), Instant::now())
+    }
+
+    /// Charges a message that completes one of `source`. Within a namespace the backlog quota does not apply, or a pipeline at its
+    /// quota could never drain.
+    pub(crate) fn admit_successor(
+        &self,
+        source: Option<&QueueEntry>,
+        target: &QueueEntry,
+    ) -> Result<(), QuotaExceeded> {
+        if source.and_then(QueueEntry::namespace) != target.namespace() {
+            return self.admit_messages(target, 1);
+        }
+        let Some((namespace, mut ledger)) = target.namespace().zip(self.inner.quotas.ledger()) else {
+            return Ok(());
+        };
+        ledger.take_rate(namespace, 1, self.directory.wanted(), Instant::now())
+    }
+}

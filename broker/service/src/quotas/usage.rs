@@ -1,0 +1,83 @@
+//! Measures what each namespace stores, by the replicas of this broker.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU32;
+use std::sync::Arc;
+
+use cmq_admin::quotas::{NamespaceUsage, QuotaList, Usage};
+use cmq_engine::catalogue::Role;
+use cmq_replication::runtime::{HANGS_AFTER, QueryError};
+use tokio::time::timeout;
+
+use super::Policy;
+use super::ledger::Footprint;
+use crate::Service;
+use crate::types::ServiceError;
+
+/// Queues times shards in one query. The driver serves requests between two queries.
+const COUNTS_PER_QUERY: usize = 1_024;
+
+impl Service {
+    /// Usage and quota of each namespace.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn quota_usage(&self) -> Result<QuotaList, ServiceError> {
+        let policy = self.quota_policy();
+        let row = |(namespace, footprint): (String, Footprint)| {
+            let limits = policy.limits(&namespace);
+            NamespaceUsage {
+                namespace,
+                queues: Usage { used: footprint.queues, limit: limits.queues.map(u64::from) },
+                backlog_bytes: Usage { used: footprint.bytes, limit: limits.backlog_bytes },
+                sends_per_second: limits.sends_per_second.map(NonZeroU32::get),
+            }
+        };
+        let footprints = self.measure(&policy, |_| true).await?;
+        Ok(QuotaList { namespaces: footprints.into_iter().map(row).collect() })
+    }
+
+    /// Updates the usage by which sends are admitted. If the driver does not respond, the last measurement stays in force.
+    pub async fn refresh_quota_usage(&self) {
+        let Some(policy) = self.inner.quotas.ledger().map(|ledger| ledger.policy()) else { return };
+        let measured =
+            self.measure(&policy, |namespace| policy.limits(namespace).backlog_bytes.is_some()).await;
+        if let (Ok(footprints), Some(mut ledger)) = (measured, self.inner.quotas.ledger()) {
+            ledger.record(&footprints);
+        }
+    }
+
+    fn quota_policy(&self) -> Arc<Policy> {
+        self.inner.quotas.ledger().map(|ledger| ledger.policy()).unwrap_or_default()
+    }
+
+    async fn measure(
+        &self,
+        policy: &Policy,
+        needs_bytes: impl Fn(&str) -> bool,
+    ) -> Result<BTreeMap<String, Footprint>, ServiceError> {
+        let mut footprints =
+            BTreeMap::from_iter(policy.namespaces().map(|name| (name.to_owned(), Footprint::default())));
+        let mut charged = self.directory.topics().charged_queues();
+        charged.extend(self.queues().into_iter().map(|queue| (queue.id, queue)));
+        let mut to_measure = Vec::new();
+        for (id, payer) in &charged {
+            let Some(namespace) = payer.namespace() else { continue };
+            footprints.entry(namespace.to_owned()).or_default().queues +=
+                u64::from(payer.role == Role::Queue);
+            to_measure.extend(needs_bytes(namespace).then_some((*id, namespace)));
+        }
+        for page in to_measure.chunks(COUNTS_PER_QUERY.div_ceil(self.shards().max(1).into())) {
+            let ids = Vec::from_iter(page.iter().map(|(id, _)| *id));
+            let query = self
+                .inner
+                .node
+                .query(move |driver| Vec::from_iter(ids.iter().map(|id| driver.counts(*id).bytes)));
+            let sizes = timeout(HANGS_AFTER, query).await.unwrap_or(Err(QueryError::Hangs))?;
+            for ((_, namespace), bytes) in page.iter().zip(sizes) {
+                footprints.get_mut(*namespace).expect("it was inserted above").bytes += bytes;
+            }
+        }
+        Ok(footprints)
+    }
+}
