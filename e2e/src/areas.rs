@@ -17,6 +17,7 @@ mod operator;
 mod pods;
 mod quorum;
 mod roll;
+mod service_accounts;
 mod smoke;
 mod three_pods;
 mod topics;
@@ -70,6 +71,18 @@ pub(crate) const AREAS: &[Area] = &[
         "an open Broker stops while its keys are missing, and starts only with them",
         false,
         access::closed,
+    ),
+    area(
+        "service-accounts",
+        "boto3 with a projected token: grants, revocation, quotas, and no operator",
+        true,
+        service_accounts::run,
+    ),
+    area(
+        "keys-to-tokens",
+        "three pods go from access keys to ServiceAccounts under load: no failed call",
+        false,
+        service_accounts::migrate,
     ),
     area("client-tls", "clients over TLS, and their certificate replaced", false, certificates::client),
     area("volume-grown", "a volume grows under load; one that cannot says so", true, volumes::grown)

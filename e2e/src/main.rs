@@ -13,6 +13,7 @@ mod kubectl;
 mod load;
 mod release;
 mod scene;
+mod sdk;
 mod wait;
 mod wire;
 

@@ -1,0 +1,50 @@
+"""boto3 with the environment and the projected files of a pod, and nothing else.
+
+The first line of standard input has these as JSON. Each further line is a call, and gets one line with its outcome.
+"""
+
+import json
+import os
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+import boto3
+from botocore.exceptions import BotoCoreError, ClientError
+
+
+def enter(pod, folder):
+    for name, text in pod["files"].items():
+        Path(folder, name).write_text(text)
+    os.environ.clear()
+    for line in pod["environment"].splitlines():
+        if line.startswith(("AWS_", "QUEUE_")):
+            name, value = line.split("=", 1)
+            os.environ[name] = value.replace(pod["mountPath"], folder)
+    os.environ.update(HOME=folder, AWS_EC2_METADATA_DISABLED="true")
+    # A binding with a static key leaves these to the program.
+    os.environ.setdefault("AWS_CA_BUNDLE", f"{folder}/ca.crt")
+    for service in ("STS", "SNS"):
+        os.environ.setdefault(f"AWS_ENDPOINT_URL_{service}", os.environ["AWS_ENDPOINT_URL_SQS"])
+
+
+def serve():
+    clients = {service: boto3.client(service) for service in ("sqs", "sns", "sts")}
+    for line in sys.stdin:
+        service, method, parameters = json.loads(line)
+        if service == "sqs":
+            parameters.setdefault("QueueUrl", os.environ["QUEUE_URL"])
+        started = time.monotonic()
+        try:
+            outcome = {"code": "Ok", "response": getattr(clients[service], method)(**parameters)}
+        except ClientError as error:
+            outcome = {"code": error.response["Error"]["Code"], "response": str(error)}
+        except BotoCoreError as error:
+            outcome = {"code": type(error).__name__, "response": str(error)}
+        print(json.dumps({**outcome, "seconds": time.monotonic() - started}), flush=True)
+
+
+with tempfile.TemporaryDirectory() as mount:
+    enter(json.loads(sys.stdin.readline()), mount)
+    serve()

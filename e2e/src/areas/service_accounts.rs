@@ -1,0 +1,229 @@
+//! The example for ServiceAccounts, with a second team on the same Broker; and the migration of docs/service-accounts.md.
+
+use std::panic::resume_unwind;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::failure::Result;
+use crate::kubectl::{self, Kubectl};
+use crate::scene::{PODS, Scene};
+use crate::sdk::Sdk;
+use crate::{check, command, wait};
+
+const EXAMPLE: &str = include_str!("../../../examples/service-accounts.yaml");
+const BROKER: &str = "shared";
+const QUEUE: &str = "payments";
+/// Longer than a rollout, and than the kubelet takes to update a mounted Secret.
+const WAIT_SECONDS: u64 = 240;
+
+pub(super) fn run(shop: &Scene<'_>) -> Result<()> {
+    let billing = Scene::open(shop.flags, shop.release, "billing")?;
+    install(shop, &billing)?;
+    let mut web = start_pod(shop, shop, "web", QUEUE)?;
+    let mut worker = start_pod(shop, &billing, "worker", "invoices")?;
+    only_granted_calls_succeed(shop, &mut web, &mut worker)?;
+    a_removed_grant_ends_a_long_poll(&billing, &mut worker)?;
+    a_quota_stops_one_team(&billing, &mut web, &mut worker)?;
+    tokens_work_without_the_operator(shop, &mut web)?;
+    a_denial_stops_one_identity(shop, &mut web, &mut worker)?;
+    billing.kubectl.run(&["delete", "queues", "--all"])?;
+    billing.close().map(drop)
+}
+
+/// The example without its pod, and the pod.
+fn example() -> (&'static str, &'static str) {
+    EXAMPLE.rsplit_once("---\n").expect("the pod is the last document")
+}
+
+fn install(shop: &Scene<'_>, billing: &Scene<'_>) -> Result<()> {
+    let team = billing.kubectl.namespace();
+    let quota = format!(
+        "  allowedNamespaces: {{names: [{team}]}}\n  quotas:\n    - {{namespace: {team}, queues: 1, backlog: 64Ki}}"
+    );
+    shop.kubectl
+        .apply(&example().0.replace("billing", team).replace("10Gi", "1Gi").replace("  quotas:", &quota))?;
+    shop.kubectl.declare(
+        "Topic",
+        "news",
+        json!({ "brokerRef": { "name": BROKER }, "grants": grant("web", &["send"]) }),
+    )?;
+    let broker = json!({ "name": BROKER, "namespace": shop.kubectl.namespace() });
+    let grants = grant("worker", &["send", "receive"]);
+    let spec = json!({ "brokerRef": broker, "bindingSecretName": "invoices", "grants": grants, "deletionPolicy": "Delete" });
+    billing.kubectl.declare("Queue", "invoices", spec)?;
+    shop.settle("queue", QUEUE, WAIT_SECONDS)?;
+    billing.settle("queue", "invoices", WAIT_SECONDS)?;
+    billing.kubectl.declare("Queue", "one-too-many", json!({ "brokerRef": broker }))
+}
+
+fn grant(account: &str, rights: &[&str]) -> Value {
+    json!([{ "serviceAccount": account, "rights": rights }])
+}
+
+fn change(scene: &Scene<'_>, kind: &str, name: &str, spec: Value) -> Result<()> {
+    scene.kubectl.patch(kind, name, &json!({ "spec": spec }))?;
+    scene.settle(kind, name, WAIT_SECONDS).map(drop)
+}
+
+/// Starts the example's pod for a ServiceAccount of `team`, and boto3 with its credentials.
+fn start_pod(owner: &Scene<'_>, team: &Scene<'_>, account: &str, binding: &str) -> Result<Sdk> {
+    let domain = format!("{}.svc", owner.kubectl.namespace());
+    let yaml = example().1.replace("web", account).replace(QUEUE, binding).replace("default.svc", &domain);
+    let convert = [
+        "create",
+        "--namespace",
+        team.kubectl.namespace(),
+        "--dry-run=client",
+        "--output=json",
+        "--filename=-",
+    ];
+    let mut pod: Value = serde_json::from_str(&command::output_with_input("kubectl", &convert, &yaml)?)?;
+    pod["spec"]["terminationGracePeriodSeconds"] = json!(1);
+    let container = &mut pod["spec"]["containers"][0];
+    (container["image"], container["command"]) =
+        (json!(team.flags.busybox_image), json!(["sh", "-c", "sleep 3600"]));
+    container["securityContext"] = json!({
+        "runAsNonRoot": true, "runAsUser": 65532, "seccompProfile": { "type": "RuntimeDefault" },
+        "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] },
+    });
+    team.kubectl.apply(
+        &json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": account } }).to_string(),
+    )?;
+    team.kubectl.apply(&pod.to_string())?;
+    wait::until("the pod runs", WAIT_SECONDS, || team.kubectl.get("pod", account), kubectl::is_ready)?;
+    Sdk::of_pod(team.flags, &team.kubectl, account)
+}
+
+fn only_granted_calls_succeed(shop: &Scene<'_>, web: &mut Sdk, worker: &mut Sdk) -> Result<()> {
+    let binding = shop.kubectl.get("secret", QUEUE)?["data"].take();
+    check::that(
+        binding["AWS_ACCESS_KEY_ID"].is_null() && binding["password"].is_null(),
+        "the binding has a key",
+    )?;
+    let identity = format!("{}/web", shop.kubectl.namespace());
+    let caller = web.call("sts", "get_caller_identity", json!({}))?.is("Ok")?;
+    check::that(kubectl::text(&caller.response, "/Arn").ends_with(&identity), format!("{caller:?}"))?;
+    web.send("paid")?.is("Ok")?;
+    check::fact(format!("a receive without the right: {}", web.receive(0)?.is("AccessDenied")?.response));
+
+    let (_, topic) = shop.settle("ctopic", "news", WAIT_SECONDS)?;
+    let publication = json!({ "TopicArn": topic["status"]["arn"], "Message": "m" });
+    web.call("sns", "publish", publication.clone())?.is("Ok")?;
+    worker.call("sns", "publish", publication)?.is("NotFound")?;
+    let url = format!("{}/000000000000/{QUEUE}", kubectl::text(&topic, "/status/address"));
+    let received = worker.call("sqs", "receive_message", json!({ "QueueUrl": url }))?.is("Ok")?;
+    check::same("the other team's message", &"paid", &kubectl::text(&received.response, "/Messages/0/Body"))?;
+
+    let log = || shop.kubectl.run(&["logs", &format!("{BROKER}-cmq-0")]);
+    let has_refusal =
+        |log: &String| log.lines().any(|line| line.contains("ReceiveMessage") && line.contains(&identity));
+    wait::until("the audit log has the refusal", WAIT_SECONDS, log, has_refusal).map(drop)
+}
+
+fn a_removed_grant_ends_a_long_poll(billing: &Scene<'_>, worker: &mut Sdk) -> Result<()> {
+    let poll = thread::scope(|scope| {
+        let poll = scope.spawn(|| worker.receive(20));
+        wait::seconds(2);
+        change(billing, "queue", "invoices", json!({ "grants": grant("worker", &["send", "manage"]) }))?;
+        poll.join().unwrap_or_else(|panic| resume_unwind(panic))
+    })?;
+    let seconds = poll.is("AccessDenied")?.seconds;
+    check::fact(format!("a long poll whose grant was removed after 2 s ended after {seconds:.1} s"));
+    check::that(seconds < 20.0, "the long poll ran to its end")
+}
+
+fn a_quota_stops_one_team(billing: &Scene<'_>, web: &mut Sdk, worker: &mut Sdk) -> Result<()> {
+    billing.wait_for_reason("queue", "one-too-many", "QuotaExceeded", WAIT_SECONDS)?;
+    let body = "x".repeat(64 << 10);
+    wait::until("the backlog is full", WAIT_SECONDS, || worker.send(&body), |sent| sent.code == "OverLimit")?;
+    web.send(&body)?.is("Ok")?;
+    worker.call("sqs", "purge_queue", json!({}))?.is("Ok")?;
+    wait::until("a purge makes room", WAIT_SECONDS, || worker.send("m"), |sent| sent.code == "Ok").map(drop)
+}
+
+/// A restarted broker accepts earlier temporary keys, and issues new ones.
+fn tokens_work_without_the_operator(shop: &Scene<'_>, web: &mut Sdk) -> Result<()> {
+    shop.release.scale(0)?;
+    shop.kubectl.run(&["delete", "pod", "--selector", PODS])?;
+    let mut restarted = Sdk::of_pod(shop.flags, &shop.kubectl, "web")?;
+    wait::until("a new exchange", WAIT_SECONDS, || restarted.send("m"), |sent| sent.code == "Ok")?;
+    web.send("m")?.is("Ok")?;
+    shop.release.scale(1)
+}
+
+fn a_denial_stops_one_identity(shop: &Scene<'_>, web: &mut Sdk, worker: &mut Sdk) -> Result<()> {
+    change(
+        shop,
+        "broker",
+        BROKER,
+        json!({ "access": { "deny": [format!("{}/web", shop.kubectl.namespace())] } }),
+    )?;
+    refresh_mounts(&shop.kubectl)?;
+    wait::until("the denial", WAIT_SECONDS, || web.send("m"), |sent| sent.code.contains("AccessDenied"))?;
+    worker.send("m")?.is("Ok").map(drop)
+}
+
+/// Any change of a pod makes the kubelet update its mounted Secrets now, instead of within a minute or two.
+fn refresh_mounts(kubectl: &Kubectl) -> Result<()> {
+    kubectl.run(&["annotate", "pod", "--selector", PODS, "refreshed=true"]).map(drop)
+}
+
+pub(super) fn migrate(scene: &Scene<'_>) -> Result<()> {
+    let kubectl = &scene.kubectl;
+    kubectl.run(&[
+        "create",
+        "secret",
+        "generic",
+        "keys",
+        "--from-literal=keys=- {id: AKIDold, secret: a-long-random-text}",
+    ])?;
+    let access = json!({ "keysSecretRef": { "name": "keys", "key": "keys" } });
+    let spec =
+        json!({ "replicas": 3, "storage": { "size": "1Gi" }, "tls": { "client": {} }, "access": access });
+    kubectl.declare("Broker", BROKER, spec)?;
+    kubectl.declare(
+        "Queue",
+        QUEUE,
+        json!({ "brokerRef": { "name": BROKER }, "bindingSecretName": QUEUE }),
+    )?;
+    scene.settle("broker", BROKER, WAIT_SECONDS)?;
+
+    let mut old = start_pod(scene, scene, "old", QUEUE)?;
+    while_sending(&mut old, || {
+        change(scene, "broker", BROKER, json!({ "access": { "serviceAccounts": {} } }))?;
+        change(
+            scene,
+            "queue",
+            QUEUE,
+            json!({ "grants": grant("web", &["send"]), "bindingCredentials": "ServiceAccount" }),
+        )
+    })?;
+    let mut web = start_pod(scene, scene, "web", QUEUE)?;
+    while_sending(&mut web, || {
+        change(scene, "broker", BROKER, json!({ "access": { "keysSecretRef": null } }))
+    })?;
+    old.send("m")?.is("InvalidClientTokenId").map(drop)
+}
+
+/// Fails if any send fails during the step.
+fn while_sending(sdk: &mut Sdk, step: impl FnOnce() -> Result<()>) -> Result<()> {
+    let (running, stop) = mpsc::channel::<()>();
+    thread::scope(|scope| {
+        let sender = scope.spawn(move || -> Result<u64> {
+            let mut sent = 0;
+            while stop.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
+                sdk.send("m")?.is("Ok")?;
+                sent += 1;
+            }
+            Ok(sent)
+        });
+        let outcome = step();
+        drop(running);
+        let sent = sender.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+        check::fact(format!("{sent} sends during a rollout, and none failed"));
+        outcome
+    })
+}

@@ -1,0 +1,89 @@
+//! boto3 with the credentials of a pod. It runs beside the load program, so the pod needs no image with Python.
+
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, ChildStdout, Command, Stdio};
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::check;
+use crate::failure::{Failure, Result};
+use crate::flags::Flags;
+use crate::kubectl::Kubectl;
+
+const SCRIPT: &str = include_str!("../clients/python/pod_sdk.py");
+const MOUNT_PATH: &str = "/var/run/secrets/cmq.dev";
+
+/// One process, which keeps its temporary key between calls.
+pub(crate) struct Sdk {
+    process: Child,
+    output: BufReader<ChildStdout>,
+}
+
+/// The outcome of a call, after the SDK's own retries.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Outcome {
+    /// `Ok`, or the code of the error.
+    pub(crate) code: String,
+    pub(crate) response: Value,
+    pub(crate) seconds: f64,
+}
+
+impl Outcome {
+    pub(crate) fn is(self, code: &str) -> Result<Self> {
+        check::that(self.code.contains(code), format!("expected {code}, found {self:?}")).map(|()| self)
+    }
+}
+
+impl Sdk {
+    pub(crate) fn of_pod(flags: &Flags, kubectl: &Kubectl, pod: &str) -> Result<Self> {
+        let read = |file| kubectl.run(&["exec", pod, "--", "cat", &format!("{MOUNT_PATH}/{file}")]);
+        let files = json!({ "token": read("token")?, "ca.crt": read("ca.crt")? });
+        let environment = kubectl.run(&["exec", pod, "--", "env"])?;
+        let words = Vec::from_iter(flags.client.split_whitespace());
+        let [program, python @ .., _load_program] = &words[..] else {
+            return Err(Failure::new("--client says how Python is run"));
+        };
+        let mut process = Command::new(program)
+            .args(python)
+            .args(["-c", SCRIPT])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()?;
+        let output = BufReader::new(process.stdout.take().expect("it is piped"));
+        let mut sdk = Self { process, output };
+        sdk.write(&json!({ "environment": environment, "files": files, "mountPath": MOUNT_PATH }))?;
+        Ok(sdk)
+    }
+
+    /// Calls a method of boto3. SQS calls go to the queue of the binding unless they name another.
+    pub(crate) fn call(&mut self, service: &str, method: &str, parameters: Value) -> Result<Outcome> {
+        self.write(&json!([service, method, parameters]))?;
+        let mut line = String::new();
+        check::that(self.output.read_line(&mut line)? > 0, "the SDK's process has ended")?;
+        Ok(serde_json::from_str(&line)?)
+    }
+
+    pub(crate) fn send(&mut self, body: &str) -> Result<Outcome> {
+        self.call("sqs", "send_message", json!({ "MessageBody": body }))
+    }
+
+    pub(crate) fn receive(&mut self, wait_seconds: u32) -> Result<Outcome> {
+        self.call(
+            "sqs",
+            "receive_message",
+            json!({ "WaitTimeSeconds": wait_seconds, "VisibilityTimeout": 3600 }),
+        )
+    }
+
+    fn write(&mut self, line: &Value) -> Result<()> {
+        Ok(writeln!(self.process.stdin.as_mut().expect("it is piped"), "{line}")?)
+    }
+}
+
+impl Drop for Sdk {
+    fn drop(&mut self) {
+        // `wait` closes the standard input, at which the script ends.
+        _ = self.process.wait();
+    }
+}
