@@ -59,7 +59,7 @@ reasons! {
     ReplicasSpread: "No node and no zone has a majority of the replicas."
         => "Nothing to do.",
     MajorityOnOneNode: "One node has enough pods to hold a majority of the replicas of a shard."
-        => "Add a node, set spec.placement.spread to Require, and move a pod: see docs/operate.md#spread-over-nodes-and-zones.",
+        => "Add a node, set spec.placement.spread to Require, and move a pod: see docs/scaling.md#spread-over-nodes-and-zones.",
     MajorityInOneZone: "One zone has a majority of the replicas. The Broker survives the loss of a node, but not of that zone."
         => "To survive the loss of a zone, run the pods in three zones.",
     ZonesUnknown: "No node has a majority of the replicas, but the zones of the pods are unknown."
@@ -151,7 +151,7 @@ reasons! {
     CertificatesRotating: "Certificates are being replaced, without a restart."
         => "Wait. All pods must be ready for it: until then, the old certificates stay valid.",
     CertificatesNotRotated: "A rotation was ordered, but cert-manager makes the internal certificates."
-        => "Give the issuer a new CA, as docs/operate.md says, and remove the annotation cmq.dev/rotate-certificates.",
+        => "Give the issuer a new CA, as docs/certificates.md says, and remove the annotation cmq.dev/rotate-certificates.",
     CertificatesValid: "Certificates are in use, and are renewed automatically."
         => "Nothing to do.",
     CertificateExpired: "A certificate has expired, so new connections to its port fail."

@@ -1,4 +1,4 @@
-//! Backups that are made under load, and Brokers that begin with them: what docs/operate.md says.
+//! Backups that are made under load, and Brokers that begin with them: what docs/backup.md says.
 
 use serde_json::{Value, json};
 
