@@ -4,6 +4,9 @@
 //! what exists is worked out in `plan`, and asked of the catalogue with many commands to an entry of its log.
 
 mod closing;
+#[cfg(any(test, feature = "test-support"))]
+#[doc(hidden)]
+pub mod in_memory;
 mod plan;
 mod preview;
 mod quota;
@@ -86,6 +89,19 @@ pub struct Declared {
     pub problems: Vec<Problem>,
     /// What became of the queues of [`Leaving::Named`], except those that `problems` names.
     pub withdrawn: Vec<Withdrawn>,
+}
+
+impl Declared {
+    /// One queue may change, or fail, in two stages; the first reason is the cause.
+    fn deduplicated(mut self) -> Self {
+        let mut seen = HashSet::new();
+        self.problems.retain(|problem| seen.insert((problem.queue.clone(), problem.owner.clone())));
+        self.problems.sort_by(|one, other| one.queue.cmp(&other.queue));
+        let mut seen = HashSet::new();
+        self.changes.retain(|change| seen.insert(change.queue.clone()));
+        self.changes.sort_by(|one, other| one.queue.cmp(&other.queue));
+        self
+    }
 }
 
 /// A queue that was made what it should be.
@@ -193,14 +209,7 @@ impl Service {
             declared.withdrawn = withdrawn;
             declared.problems.extend(problems);
         }
-        // One queue may change, or fail, in two stages; the first reason is the cause.
-        let mut seen = HashSet::new();
-        declared.problems.retain(|problem| seen.insert((problem.queue.clone(), problem.owner.clone())));
-        declared.problems.sort_by(|one, other| one.queue.cmp(&other.queue));
-        let mut seen = HashSet::new();
-        declared.changes.retain(|change| seen.insert(change.queue.clone()));
-        declared.changes.sort_by(|one, other| one.queue.cmp(&other.queue));
-        declared
+        declared.deduplicated()
     }
 
     async fn carry_out(&self, step: &Step) -> Result<(), ServiceError> {

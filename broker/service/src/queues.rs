@@ -280,7 +280,12 @@ fn names(entries: &[Arc<QueueEntry>]) -> Vec<String> {
     entries.iter().map(|entry| entry.name.to_string()).collect()
 }
 
-fn catalogue_error(refusal: CatalogueRefusal, name: String, target: String, waits: Waits) -> ServiceError {
+pub(crate) fn catalogue_error(
+    refusal: CatalogueRefusal,
+    name: String,
+    target: String,
+    waits: Waits,
+) -> ServiceError {
     match refusal {
         CatalogueRefusal::NameTaken => ServiceError::QueueExists(name),
         CatalogueRefusal::TooManyQueues => ServiceError::TooManyQueues(cmq_engine::limits::QUEUES_MAX),

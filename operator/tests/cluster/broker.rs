@@ -3,21 +3,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cmq_admin::{DeclaredBy, EngineInfo, MessageCounts, QUEUES_PAGE_MAX, QueueKind, QueueRow, Realm};
-use cmq_crds::queue::QueueSpec;
+use cmq_admin::EngineInfo;
 use cmq_operator::admin::{
     BrokerInfo, BrokerTls, CallError, DeclareAnswer, DeclareRequest, PodAddress, QueuePage,
 };
 use serde_json::{Map, Value};
 
 mod contract;
-mod declare;
 mod members;
+mod queues;
 mod restore;
 pub(crate) mod tls;
 pub(crate) mod topics;
 
 use members::Cluster;
+pub(crate) use queues::Queue;
+use queues::Queues;
 use tls::Loaded;
 
 /// All processes and all volumes of a cluster.
@@ -34,7 +35,7 @@ pub(crate) struct Brokers {
     /// Clusters that were begun so far. Their ids stand in objects, so they may not hang on how many volumes there were.
     begun: u64,
     /// Backups, by claim and file.
-    backups: BTreeMap<String, BTreeMap<String, Queue>>,
+    backups: BTreeMap<String, Queues>,
     /// Topics and subscriptions, by the name of the Broker.
     pub(crate) topics: BTreeMap<String, topics::Topics>,
     /// Changes of what clusters are and hold.
@@ -72,35 +73,6 @@ struct Volume {
     member: Option<(String, u64)>,
     /// The volume that its cluster was founded on; empty as long as this one is.
     founder: String,
-}
-
-/// A queue, by its name on the wire in the cluster.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Queue {
-    /// Namespace and name of the object that declares it.
-    pub(crate) declared_by: Option<(String, String)>,
-    pub(crate) spec: QueueSpec,
-    pub(crate) messages: u64,
-    /// Whether it takes no sends any more, and goes when it may.
-    pub(crate) closed: bool,
-    /// Name on the wire of its dead-letter queue.
-    pub(crate) dead_letter: Option<String>,
-    /// When it was changed last; sends do not count.
-    pub(crate) revision: u64,
-}
-
-impl Queue {
-    /// One that no object declares.
-    pub(crate) fn of_a_client(messages: u64) -> Self {
-        Self {
-            declared_by: None,
-            spec: QueueSpec::default(),
-            messages,
-            closed: false,
-            dead_letter: None,
-            revision: 0,
-        }
-    }
 }
 
 #[derive(Clone)]
@@ -193,7 +165,7 @@ impl Brokers {
         let whole: Vec<String> = self.clusters.keys().filter(|id| self.is_kept(id)).cloned().collect();
         self.volumes.retain(|claim, _| claims.contains(claim));
         for id in whole {
-            let held: u64 = self.clusters[&id].queues.values().map(|queue| queue.messages).sum();
+            let held: u64 = self.clusters[&id].queues.all().values().map(|queue| queue.messages).sum();
             if held > 0 && !self.is_kept(&id) {
                 self.lost.push(format!("volumes of a cluster with {held} messages"));
             }
@@ -219,25 +191,24 @@ impl Brokers {
 
     /// Puts messages into a queue of every cluster that has it, as a client would.
     pub(crate) fn put_messages(&mut self, wire_name: &str, messages: u64) {
-        let queues = self.clusters.values_mut().filter_map(|cluster| cluster.queues.get_mut(wire_name));
-        queues.for_each(|queue| queue.messages = messages);
+        self.clusters.values_mut().for_each(|cluster| cluster.queues.set_messages(wire_name, messages));
         self.revision += 1;
     }
 
     /// Makes a queue by an API call in every cluster.
     pub(crate) fn make_queue(&mut self, wire_name: &str, messages: u64) {
         for cluster in self.clusters.values_mut() {
-            cluster.queues.insert(wire_name.into(), Queue::of_a_client(messages));
+            cluster.queues.create(wire_name, messages);
         }
         self.revision += 1;
     }
 
     /// What each volume of a member holds, in the order of the claims.
-    pub(crate) fn contents(&self) -> Vec<(&str, &BTreeMap<String, Queue>)> {
+    pub(crate) fn contents(&self) -> Vec<(&str, BTreeMap<String, Queue>)> {
         let of_members = self.volumes.iter().filter_map(|(claim, volume)| {
             let (id, node) = volume.member.as_ref()?;
             let cluster = self.clusters.get(id).filter(|cluster| cluster.has(*node))?;
-            Some((claim.as_str(), &cluster.queues))
+            Some((claim.as_str(), cluster.queues.all()))
         });
         of_members.collect()
     }
@@ -285,12 +256,12 @@ impl Brokers {
         let certificate = |loaded: &Option<Loaded>| loaded.as_ref().map(Loaded::certificate);
         Ok(BrokerInfo {
             version: "0.1.0".into(),
-            shards: self.clusters[&cluster_id].shards,
+            shards: self.clusters[&cluster_id].membership.shards(),
             leads: self.leads.get(&process.pod).copied().unwrap_or(0),
             ready: !self.behind.contains(&process.pod),
             takes_sends: !self.are_full,
             damaged: self.damaged.contains(&process.pod),
-            queues: self.clusters[&cluster_id].queues.len() as u64,
+            queues: self.clusters[&cluster_id].queues.0.catalogue.queues().count() as u64,
             cluster_id,
             free_bytes: 5 << 30,
             volume_bytes: 10 << 30,
@@ -319,9 +290,10 @@ impl Brokers {
     ) -> Result<DeclareAnswer, CallError> {
         let (_, id) = self.serving(address)?;
         let queues = &mut self.clusters.get_mut(&id).expect("it serves").queues;
-        let (before, revision, queues_max) = (queues.clone(), self.revision + 1, self.queues_max);
-        let answer = declare::Call { queues, revision, queues_max, lost: &mut self.lost }.answer(request);
-        self.revision += u64::from(*queues != before);
+        let before = queues.0.catalogue.revision();
+        queues.0.queues_max = self.queues_max;
+        let answer = queues.declare(request, &mut self.lost);
+        self.revision += u64::from(queues.0.catalogue.revision() != before);
         Ok(answer)
     }
 
@@ -331,7 +303,7 @@ impl Brokers {
         cursor: Option<&str>,
     ) -> Result<QueuePage, CallError> {
         let (process, id) = self.serving(address)?;
-        let mut page = page(&self.clusters[&id].queues, cursor);
+        let mut page = self.clusters[&id].queues.page(cursor);
         if self.behind.contains(&process.pod) {
             page.queues.iter_mut().for_each(|row| row.counts.ready = 0);
         }
@@ -344,20 +316,4 @@ impl Process {
         let message = code.replace('_', " ");
         CallError::Refused { pod: self.pod.clone(), status, code: code.into(), message }
     }
-}
-
-/// `GET /api/v1/queues`.
-fn page(queues: &declare::Queues, cursor: Option<&str>) -> QueuePage {
-    let by = |(namespace, name): (String, String)| DeclaredBy { realm: Realm::Cluster, namespace, name };
-    let row = |(name, queue): (&String, &Queue)| QueueRow {
-        name: name.clone(),
-        kind: if queue.spec.fifo.is_some() { QueueKind::Fifo } else { QueueKind::Standard },
-        declared_by: queue.declared_by.clone().map(by),
-        counts: MessageCounts { ready: queue.messages, ..MessageCounts::default() },
-    };
-    let mut rest =
-        queues.iter().filter(|(name, _)| cursor.is_none_or(|cursor| name.as_str() > cursor)).map(row);
-    let page: Vec<QueueRow> = rest.by_ref().take(QUEUES_PAGE_MAX).collect();
-    let cursor = rest.next().and(page.last()).map(|row| row.name.clone());
-    QueuePage { queues: page, cursor }
 }

@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 
 use crate::api::kinds::named;
 use crate::api::store::place;
-use crate::broker::Queue;
 use crate::world::World;
 
 /// Objects by kind, namespace and name, and what the brokers hold.
@@ -37,7 +36,6 @@ pub(crate) fn of(world: &World) -> End {
     let brokers = world.brokers();
     for (uid, queues) in brokers.contents() {
         for (name, queue) in queues {
-            let queue = Queue { revision: 0, ..queue.clone() };
             end.insert(format!("queue {name} on {}", claim(uid)), json!(format!("{queue:?}")));
         }
     }

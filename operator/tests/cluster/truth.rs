@@ -1,13 +1,15 @@
 //! No object says that its spec is in force when it is not: looked at whenever a cluster is at rest.
 
 use cmq_crds::broker::{ApiQueues, Broker, BrokerSpec};
+use cmq_crds::queue::Queue;
 use cmq_crds::queue::status::EffectiveAttributes;
-use cmq_crds::queue::{Queue, QueueSpec};
+use cmq_engine::attributes::QueueAttributes;
 use serde_json::Value;
 
 use crate::api::admission::bytes;
 use crate::api::kinds::named;
 use crate::api::store::place;
+use crate::broker::Queue as HeldQueue;
 use crate::scenarios::decoded;
 use crate::world::World;
 
@@ -149,19 +151,22 @@ fn queue(world: &World, object: &Value) -> Vec<String> {
     let (namespace, name) = place(object);
     let queue = serde_json::from_value::<Queue>(object.clone()).expect("it was admitted");
     let spec = queue.spec.clone();
-    let by = Some((namespace.clone(), name.clone()));
     let mut lies = Vec::new();
-    let attributes = |spec: &QueueSpec| EffectiveAttributes::of(spec, true);
-    let brokers = world.brokers();
-    let mut declared = brokers.contents().into_iter().flat_map(|(_, queues)| queues.values());
-    match declared.find(|queue| queue.declared_by == by) {
+    let is_its = |found: &HeldQueue| found.is_declared_by(&namespace, &name);
+    let held =
+        world.brokers().contents().into_iter().map(|(_, queues)| queues).find(|all| all.values().any(is_its));
+    match held.iter().find_map(|all| Some((all, all.get(queue.wire_name()).filter(|found| is_its(found))?))) {
         None => lies.push("no broker has it".into()),
-        Some(found) if attributes(&found.spec) != attributes(&spec) => {
-            lies.push(format!("the broker has {:?}", attributes(&found.spec)));
+        Some((all, found)) => {
+            let has_target = match (&spec.dead_letter, &found.dead_letter) {
+                (Some(rule), Some(target)) => all[target].is_declared_by(&namespace, &rule.queue_ref.name),
+                (rule, target) => rule.is_none() && target.is_none(),
+            };
+            if !has_target || effective(&found.attributes) != EffectiveAttributes::of(&spec, false) {
+                lies.push(format!("the broker has {found:?}"));
+            }
         }
-        Some(_) => {}
     }
-    drop(brokers);
     if let Some(binding) = &spec.binding_secret_name {
         let secret = world.server.read().get(named("Secret"), &namespace, binding).cloned();
         let address = secret.map(|secret| decoded(&secret["data"]["AWS_ENDPOINT_URL_SQS"]));
@@ -182,4 +187,20 @@ fn queue(world: &World, object: &Value) -> Vec<String> {
         }
     }
     lies
+}
+
+fn effective(attributes: &QueueAttributes) -> EffectiveAttributes {
+    EffectiveAttributes {
+        delay_seconds: attributes.delay_seconds.cast_signed(),
+        visibility_timeout_seconds: attributes.visibility_timeout_seconds.cast_signed(),
+        retention_seconds: attributes.retention_seconds.cast_signed(),
+        rewind_seconds: attributes.rewind_seconds.cast_signed(),
+        polling_wait_seconds: attributes.polling_wait_seconds.cast_signed(),
+        max_message_bytes: attributes.max_message_bytes.cast_signed(),
+        max_messages: attributes.max_messages.cast_signed(),
+        max_in_flight: attributes.max_in_flight.cast_signed(),
+        max_delayed: attributes.max_delayed.cast_signed(),
+        paused: attributes.paused,
+        dead_letter_queue: None,
+    }
 }

@@ -182,6 +182,19 @@ impl Declaration {
     }
 }
 
+/// The same call on a broker without a node.
+#[cfg(any(test, feature = "test-support"))]
+pub fn declare_in_memory(
+    broker: &mut cmq_service::declare::in_memory::InMemory,
+    body: &[u8],
+) -> DeclareAnswer {
+    let present = broker.catalogue.queues().map(AsRef::as_ref);
+    let mut declaration = Declaration::read(body, present).expect("the body is a valid request");
+    declaration.add_outcome(broker.declare(REALM, &declaration.wanted, &declaration.withdrawals));
+    let revision = broker.catalogue.queues().map(|entry| entry.revision).max().unwrap_or(0);
+    DeclareAnswer { revision: Some(revision), ..declaration.answer }
+}
+
 /// Whether a queue differs from what the object wants in something that cannot be changed. Then that object never declared it.
 fn is_of_former_object(queue: &QueueEntry, item: &cmq_admin::Withdrawal) -> bool {
     let scope = match queue.attributes.kind {

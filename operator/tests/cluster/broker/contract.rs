@@ -7,11 +7,13 @@ use cmq_admin::{DeclareAnswer, QueuePage, WaitReason};
 use cmq_broker::service::types::IfInUse;
 use cmq_broker::testing::SOON;
 use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
+use cmq_engine::attributes::QueueKind;
+use cmq_engine::catalogue::CatalogueCommand;
 use cmq_operator::admin::{DeclareRequest, DeclaredQueue, Withdrawal};
 use fastrand::Rng;
 use serde_json::{Value, json};
 
-use super::declare::{Call, Queues, scope, wire_name};
+use super::Queues;
 use real::Real;
 
 mod members;
@@ -54,7 +56,7 @@ async fn both_withdraw_a_source_before_its_dead_letter_queue() {
         let withdraw = queues.iter().map(withdrawal).collect();
         both.call(DeclareRequest { queues, withdraw: Vec::new() }, 0).await;
         both.real.broker.send("dead", &[b"body"], None).await;
-        both.memory.get_mut("dead").unwrap().messages += 1;
+        both.memory.set_messages("dead", 1);
         both.call(DeclareRequest { queues: Vec::new(), withdraw }, 0).await;
     }
     both.real.broker.end().await;
@@ -101,8 +103,8 @@ fn withdrawal(object: &DeclaredQueue) -> Withdrawal {
     Withdrawal {
         namespace: object.namespace.clone(),
         name: object.name.clone(),
-        queue_name: Some(wire_name(object).into()),
-        deduplication_scope: scope(&object.spec),
+        queue_name: Some(object.spec.queue_name.as_ref().unwrap_or(&object.name).clone()),
+        deduplication_scope: object.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope),
         deletion_policy: Some(object.spec.deletion_policy),
         revision: None,
     }
@@ -128,9 +130,15 @@ fn random_object(rng: &mut Rng, name: &str, queues: &Queues) -> DeclaredQueue {
     let namespace = if rng.u8(..12) == 0 { "other" } else { "shop" };
     let mut object = DeclaredQueue { namespace: namespace.into(), adopt: rng.bool(), ..queue(name, spec) };
     // Mostly it is the object that declared a queue, and not a new one of its name.
-    let by = Some((namespace.into(), name.into()));
-    if let Some(has) = queues.values().find(|queue| queue.declared_by == by).filter(|_| rng.u8(..4) > 0) {
-        (object.spec.queue_name, object.spec.fifo) = (has.spec.queue_name.clone(), has.spec.fifo.clone());
+    let declared = queues.all().into_iter().find(|(_, queue)| queue.is_declared_by(namespace, name));
+    if let Some((wire_name, has)) = declared.filter(|_| rng.u8(..4) > 0) {
+        object.spec.queue_name = Some(wire_name);
+        object.spec.fifo = match has.attributes.kind {
+            QueueKind::Standard => None,
+            QueueKind::Fifo { deduplication } => {
+                serde_json::from_value(json!({ "deduplicationScope": format!("{deduplication:?}") })).unwrap()
+            }
+        };
     }
     object
 }
@@ -165,7 +173,7 @@ struct Both {
 
 impl Both {
     async fn start() -> Self {
-        Self { real: Real::start().await, memory: Queues::new(), revisions: vec![[Some(0); 2]] }
+        Self { real: Real::start().await, memory: Queues::default(), revisions: vec![[Some(0); 2]] }
     }
 
     /// Makes a call at both, and compares. Its withdrawals come `age` calls late.
@@ -177,8 +185,7 @@ impl Both {
             request
         });
         let revision = self.revisions.len() as u64;
-        let call = Call { queues: &mut self.memory, revision, queues_max: None, lost: &mut Vec::new() };
-        let (memory, real) = (call.answer(&to_memory), self.ask_real(to_real).await);
+        let (memory, real) = (self.memory.declare(&to_memory, &mut Vec::new()), self.ask_real(to_real).await);
         println!("call {revision}: {:?}", essence(&real));
         assert_eq!(essence(&memory), essence(&real), "in memory, and in fact: {}", json!(to_memory));
         self.revisions.push([real.revision, memory.revision]);
@@ -211,7 +218,7 @@ impl Both {
         let mut cursors: [Option<String>; 2] = [None, None];
         loop {
             let real = client.queues(pod, cursors[0].as_deref()).await.unwrap();
-            let memory = super::page(&self.memory, cursors[1].as_deref());
+            let memory = self.memory.page(cursors[1].as_deref());
             cursors = [real.cursor.clone(), memory.cursor.clone()];
             assert_eq!(rows(memory), rows(real), "in memory, and in fact");
             if cursors[0].is_none() {
@@ -219,14 +226,14 @@ impl Both {
             }
         }
         // What the list does not show, and scenarios look at.
-        let entries = broker.service.queues();
+        let (entries, queues) = (broker.service.queues(), self.memory.all());
         for entry in &entries {
             let target =
                 entry.attributes.dead_letter.and_then(|to| entries.iter().find(|it| it.id == to.queue));
             let (memory, real) =
-                (&self.memory[&*entry.name], (entry.attributes.closed, target.map(|it| &*it.name)));
+                (&queues[&*entry.name], (entry.attributes.closed, target.map(|it| &*it.name)));
             assert_eq!(
-                (memory.closed, memory.dead_letter.as_deref()),
+                (memory.attributes.closed, memory.dead_letter.as_deref()),
                 real,
                 "{} in memory, and in fact",
                 entry.name
@@ -236,23 +243,24 @@ impl Both {
 
     /// May send to a queue, empty it, or delete it.
     async fn act_as_client(&mut self, rng: &mut Rng) {
-        let Some((name, queue)) = rng.choice(&mut self.memory) else { return };
-        let (name, broker) = (name.clone(), &self.real.broker);
-        if queue.declared_by.is_none() && rng.bool() {
+        let Some((name, queue)) = rng.choice(self.memory.all()) else { return };
+        let broker = &self.real.broker;
+        if queue.owner.is_none() && rng.bool() {
             if broker.service.delete_queue(&name, IfInUse::Refuse).await.is_ok() {
-                self.memory.remove(&name);
+                self.memory.0.apply(&CatalogueCommand::Delete { name: name.into(), unbinds: false }).unwrap();
             }
         } else if queue.messages > 0 && rng.bool() {
             broker.service.purge_queue(&name).await.unwrap();
-            (queue.messages, queue.revision) = (0, self.revisions.len() as u64);
+            self.memory.0.apply(&CatalogueCommand::Purge { name: name.as_str().into(), wait_ms: 0 }).unwrap();
+            self.memory.set_messages(&name, 0);
             let started = Instant::now();
             while broker.service.describe_queue(&name).await.unwrap().counts.active > 0 {
                 assert!(started.elapsed() < SOON, "{name} is not purged");
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-        } else if queue.spec.fifo.is_none() && !queue.closed {
+        } else if queue.attributes.kind == QueueKind::Standard && !queue.attributes.closed {
             broker.send(&name, &[b"body"], None).await;
-            queue.messages += 1;
+            self.memory.set_messages(&name, queue.messages + 1);
         }
     }
 }

@@ -1,11 +1,12 @@
 //! `GET` and `PUT /api/v1/members`, and what clusters then do by themselves.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use cmq_admin::{Member, MemberStatus, MembersAnswer, MembersRequest};
+use cmq_admin::{Member, MemberStatus, MembersAnswer, MembersRequest, long_id};
+use cmq_engine::catalogue::{self, Catalogue, CatalogueCommand, Growth, Seat};
 use cmq_operator::admin::{CallError, PodAddress};
 
-use super::{Brokers, Process, Queue};
+use super::{Brokers, Process, Queues};
 
 /// Seconds until data and votes have moved.
 const MOVE_SECONDS: i64 = 3;
@@ -15,31 +16,14 @@ const FAREWELL_SECONDS: i64 = 30;
 /// What the members of a cluster have in common.
 #[derive(Clone, Default)]
 pub(super) struct Cluster {
-    seats: Vec<Seat>,
+    /// The wanted members, the shards and the replication factor. Its placement is ignored: here all voters have all shards.
+    pub(super) membership: Catalogue,
     founder: String,
     /// The nodes that are members now, whatever is ordered; none before it serves for the first time.
     members: BTreeSet<u64>,
     /// Those of them that vote.
     voters: BTreeSet<u64>,
-    pub(super) shards: u16,
-    /// Shards are not placed by it: here all that vote have all of them.
-    replication_factor: u8,
-    pub(super) queues: BTreeMap<String, Queue>,
-}
-
-/// What the catalogue knows of a slot.
-#[derive(Clone, PartialEq)]
-struct Seat {
-    member: Member,
-    /// How often it got another volume.
-    life: u64,
-    wanted: bool,
-}
-
-impl Seat {
-    fn node(&self) -> u64 {
-        u64::from(self.member.slot) | self.life << 8
-    }
+    pub(super) queues: Queues,
 }
 
 impl Cluster {
@@ -48,7 +32,7 @@ impl Cluster {
     }
 
     fn wanted(&self) -> BTreeSet<u64> {
-        self.seats.iter().filter(|seat| seat.wanted).map(Seat::node).collect()
+        self.membership.members().map(Seat::node).collect()
     }
 
     /// Who is to vote: those that do already, as far as they are wanted, then the first of the others.
@@ -60,57 +44,64 @@ impl Cluster {
             _ => 5,
         };
         let mut wanted = Vec::from_iter(wanted);
-        // The lowest byte of a node is its slot.
-        wanted.sort_by_key(|node| (!self.voters.contains(node), *node as u8));
+        wanted.sort_by_key(|node| (!self.voters.contains(node), Seat::slot_of(*node)));
         wanted.into_iter().take(votes).collect()
     }
 
-    /// Wants these members and no others, as the catalogue does; false: it refuses.
-    fn order(&mut self, members: &[Member]) -> bool {
-        let slots: BTreeSet<u8> = members.iter().map(|member| member.slot).collect();
-        let stays = |member: &Member| {
-            let same = |seat: &Seat| {
-                (seat.member.slot, &seat.member.volume) == (member.slot, &member.volume) && seat.wanted
-            };
-            self.seats.iter().any(same)
+    /// Orders members, shards and replication factor; false: the catalogue refuses the members.
+    fn order(&mut self, request: &MembersRequest) -> bool {
+        let member = |member: &Member| catalogue::Member {
+            slot: member.slot,
+            volume: long_id(&member.volume).expect("it was validated"),
+            address: member.address.as_str().into(),
+            zone: member.zone.as_str().into(),
         };
-        if slots.len() != members.len() || !members.iter().any(stays) {
-            return false;
-        }
-        self.seats.iter_mut().for_each(|seat| seat.wanted &= slots.contains(&seat.member.slot));
-        for member in members {
-            match self.seats.iter_mut().find(|seat| seat.member.slot == member.slot) {
-                Some(seat) => {
-                    let life = seat.life + u64::from(seat.member.volume != member.volume);
-                    *seat = Seat { member: member.clone(), life, wanted: true };
-                }
-                None => self.seats.push(Seat { member: member.clone(), life: 0, wanted: true }),
-            }
-        }
-        self.seats.sort_by_key(|seat| seat.member.slot);
-        true
+        let commands = [
+            Some(CatalogueCommand::SetMembers { members: request.members.iter().map(member).collect() }),
+            request.shards.map(|shards| CatalogueCommand::Grow(Growth::to(shards))),
+            request.replication_factor.map(CatalogueCommand::SetReplicationFactor),
+        ];
+        commands.iter().flatten().all(|command| self.membership.apply(command, 0).0.is_ok())
+    }
+
+    /// Makes a volume the only member, and returns its node. Its address comes with the next order.
+    fn bootstrap(&mut self, slot: u8, volume: &str) -> u64 {
+        let old = std::mem::take(&mut self.membership);
+        assert!(self.order(&MembersRequest {
+            members: vec![Member { slot, volume: volume.into(), ..Member::default() }],
+            shards: Some(old.shards()),
+            replication_factor: Some(old.replication_factor()),
+        }));
+        (self.members, self.voters, self.founder) = (BTreeSet::new(), BTreeSet::new(), volume.into());
+        self.membership.seats()[0].node()
     }
 
     /// The members that are wanted, and those that have not left yet.
     fn standings(&self) -> Vec<MemberStatus> {
+        let shards = self.membership.shards();
         let status = |seat: &Seat| {
             let node = seat.node();
             let votes = self.voters.contains(&node);
             MemberStatus {
                 slot: seat.member.slot,
-                volume: seat.member.volume.clone(),
-                address: seat.member.address.clone(),
-                zone: seat.member.zone.clone(),
+                volume: format!("{:032x}", seat.member.volume),
+                address: seat.member.address.to_string(),
+                zone: seat.member.zone.to_string(),
                 node,
-                wanted: seat.wanted,
-                votes: (1 + self.shards) * u16::from(votes),
-                follows: (1 + self.shards) * u16::from(self.has(node) && !votes),
-                holds: self.shards * u16::from(votes),
+                wanted: seat.is_wanted,
+                votes: (1 + shards) * u16::from(votes),
+                follows: (1 + shards) * u16::from(self.has(node) && !votes),
+                holds: shards * u16::from(votes),
                 fills: 0,
                 ..MemberStatus::default()
             }
         };
-        self.seats.iter().filter(|seat| seat.wanted || self.has(seat.node())).map(status).collect()
+        self.membership
+            .seats()
+            .iter()
+            .filter(|seat| seat.is_wanted || self.has(seat.node()))
+            .map(status)
+            .collect()
     }
 }
 
@@ -137,10 +128,10 @@ impl Brokers {
 
     /// Whether most of those that vote for a shard have their volumes, wherever the shard is.
     pub(super) fn is_kept(&self, id: &str) -> bool {
-        let Cluster { voters, replication_factor, .. } = &self.clusters[id];
+        let Cluster { voters, membership, .. } = &self.clusters[id];
         let members = self.volumes.values().filter_map(|volume| volume.member.as_ref());
         let kept = members.filter(|(own, node)| own == id && voters.contains(node)).count();
-        2 * voters.len().saturating_sub(kept) < voters.len().min(usize::from(*replication_factor))
+        2 * voters.len().saturating_sub(kept) < voters.len().min(usize::from(membership.replication_factor()))
     }
 
     /// The cluster that a process serves.
@@ -157,12 +148,12 @@ impl Brokers {
 
     /// Shards of the cluster that a pod serves.
     pub(crate) fn shards(&self, pod: &str) -> Option<u16> {
-        Some(self.clusters[&self.served_by(self.processes.get(pod)?)?].shards)
+        Some(self.clusters[&self.served_by(self.processes.get(pod)?)?].membership.shards())
     }
 
     /// Replication factor of the cluster that a pod serves.
     pub(crate) fn replication_factor(&self, pod: &str) -> Option<u8> {
-        Some(self.clusters[&self.served_by(self.processes.get(pod)?)?].replication_factor)
+        Some(self.clusters[&self.served_by(self.processes.get(pod)?)?].membership.replication_factor())
     }
 
     /// Takes in and lets go who was ordered, a while after it can be done. `over` says whether something that takes so many
@@ -198,11 +189,13 @@ impl Brokers {
 
     /// Gives empty volumes their numbers as nodes, where the members find them at the addresses that were ordered.
     fn invite(&mut self, id: &str) {
-        for seat in self.clusters[id].seats.iter().filter(|seat| seat.wanted) {
-            let there = self.processes.values().find(|process| process.peer_address() == seat.member.address);
+        for seat in self.clusters[id].membership.members() {
+            let there =
+                self.processes.values().find(|process| process.peer_address() == *seat.member.address);
             let volume = there.and_then(|process| self.volumes.get_mut(&process.volume));
-            let empty =
-                volume.filter(|volume| volume.member.is_none() && volume.number == seat.member.volume);
+            let empty = volume.filter(|volume| {
+                volume.member.is_none() && long_id(&volume.number) == Some(seat.member.volume)
+            });
             if let Some(volume) = empty {
                 volume.member = Some((id.to_owned(), seat.node()));
                 volume.founder.clone_from(&self.clusters[id].founder);
@@ -228,8 +221,8 @@ impl Brokers {
             answer.settled = cluster.members == cluster.wanted() && cluster.voters == cluster.next_voters();
             answer.degraded = self.is_degraded;
             answer.members = cluster.standings();
-            answer.shards = cluster.shards;
-            answer.replication_factor = cluster.replication_factor;
+            answer.shards = cluster.membership.shards();
+            answer.replication_factor = cluster.membership.replication_factor();
         }
         answer
     }
@@ -245,7 +238,7 @@ impl Brokers {
     }
 
     pub(super) fn order(&mut self, process: &Process, request: &MembersRequest) -> Result<(), CallError> {
-        let MembersRequest { members, shards, replication_factor } = request;
+        let MembersRequest { members, replication_factor, .. } = request;
         if !members.iter().all(is_valid) || !matches!(replication_factor, None | Some(3 | 5)) {
             return Err(process.refuses(400, "invalid_body"));
         }
@@ -254,15 +247,11 @@ impl Brokers {
         }
         let id = self.served_by(process).ok_or_else(|| process.refuses(503, "busy"))?;
         let cluster = self.clusters.get_mut(&id).expect("it serves");
-        let before = cluster.seats.clone();
-        if !cluster.order(members) {
+        let before = cluster.membership.revision();
+        if !cluster.order(request) {
             return Err(process.refuses(409, "refused"));
         }
-        let shards = cluster.shards.max(shards.unwrap_or(0));
-        let factor = replication_factor.unwrap_or(cluster.replication_factor);
-        let is_the_same = (cluster.shards, cluster.replication_factor) == (shards, factor);
-        self.revision += u64::from(cluster.seats != before || !is_the_same);
-        (cluster.shards, cluster.replication_factor) = (shards, factor);
+        self.revision += u64::from(cluster.membership.revision() != before);
         Ok(())
     }
 
@@ -276,7 +265,7 @@ impl Brokers {
         if process.wanted.is_some() {
             return Err(process.refuses(409, "cluster_wanted"));
         }
-        self.found(&process.volume, BTreeMap::new());
+        self.found(&process.volume, Queues::default());
         Ok(())
     }
 
@@ -287,41 +276,29 @@ impl Brokers {
         let Some((id, node)) = &mut volume.member else { return };
         let founder = format!("{:032x}", self.numbered);
         (volume.number, volume.founder) = (founder.clone(), founder.clone());
-        let member = Member { slot: *node as u8, volume: founder.clone(), ..Member::default() };
-        let seat = Seat { member, life: 0, wanted: true };
-        *node = seat.node();
-        let cluster = self.clusters.get_mut(id).expect("a member has a cluster");
-        (cluster.seats, cluster.founder) = (vec![seat], founder);
-        (cluster.members, cluster.voters) = Default::default();
+        *node = self
+            .clusters
+            .get_mut(id)
+            .expect("a member has a cluster")
+            .bootstrap(Seat::slot_of(*node), &founder);
         self.revision += 1;
     }
 
     /// Makes an empty volume the first one of a new cluster with these queues.
-    pub(super) fn found(&mut self, volume: &str, queues: BTreeMap<String, Queue>) {
+    pub(super) fn found(&mut self, volume: &str, queues: Queues) {
         self.begun += 1;
         let id = format!("{:032x}", self.begun);
         let volume = self.volumes.get_mut(volume).expect("it was made before");
-        // A founder does not know its own address: it comes with the next order.
-        let member = Member { slot: 1, volume: volume.number.clone(), ..Member::default() };
-        let seat = Seat { member, life: 0, wanted: true };
-        volume.member = Some((id.clone(), seat.node()));
-        let founder = volume.number.clone();
-        volume.founder.clone_from(&founder);
-        let cluster = Cluster {
-            seats: vec![seat],
-            founder,
-            shards: 1,
-            replication_factor: 3,
-            queues,
-            ..Cluster::default()
-        };
+        let mut cluster = Cluster { queues, ..Cluster::default() };
+        volume.member = Some((id.clone(), cluster.bootstrap(1, &volume.number)));
+        volume.founder.clone_from(&volume.number);
         self.clusters.insert(id, cluster);
         self.revision += 1;
     }
 }
 
 fn is_valid(member: &Member) -> bool {
-    let is_number = member.volume.len() == 32 && u128::from_str_radix(&member.volume, 16).is_ok();
+    let is_number = long_id(&member.volume).is_some();
     let port = member.address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
     is_number && (1..=9).contains(&member.slot) && port.is_some()
 }

@@ -1,11 +1,12 @@
 //! `cmq-broker restore`, and the backups that there are.
 
-use super::{Brokers, Queue};
+use super::{Brokers, Queues};
 
 impl Brokers {
     /// Puts a backup with one queue into a claim.
     pub(crate) fn keep_backup(&mut self, claim: &str, file: &str, wire_name: &str, messages: u64) {
-        let queues = [(wire_name.to_owned(), Queue::of_a_client(messages))].into();
+        let mut queues = Queues::default();
+        queues.create(wire_name, messages);
         self.backups.insert(format!("{claim}/{file}"), queues);
     }
 

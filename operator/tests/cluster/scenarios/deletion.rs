@@ -448,7 +448,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         ],
         |world| {
             assert_eq!(get(world, "Broker", "orders")["spec"]["replicas"], 1, "it is applied no more");
-            assert!(!world.brokers().contents()[0].1["orders"].closed, "it is not withdrawn");
+            assert!(!world.brokers().contents()[0].1["orders"].attributes.closed, "it is not withdrawn");
         },
     )
     .after(&[orders, orders_are_placed]),

@@ -1,0 +1,117 @@
+//! The queues of one cluster, on the broker's own validation, planner and catalogue.
+
+use std::collections::{BTreeMap, HashMap};
+
+use cmq_admin::{DeclaredBy, MessageCounts, QUEUES_PAGE_MAX, QueueKind, QueueRow, Realm};
+use cmq_broker::api::admin::testing::declare_in_memory;
+use cmq_broker::service::declare::in_memory::InMemory;
+use cmq_engine::attributes::{self, DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes};
+use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
+use cmq_operator::admin::{DeclareAnswer, DeclareRequest, QueuePage};
+
+#[derive(Clone, Default)]
+pub(super) struct Queues(pub(super) InMemory);
+
+/// What scenarios compare of a queue. Ids and revisions are left out, because faults change them.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Queue {
+    pub(super) owner: Option<Owner>,
+    /// Without the dead-letter policy.
+    pub(crate) attributes: QueueAttributes,
+    /// Name on the wire of its dead-letter queue.
+    pub(crate) dead_letter: Option<String>,
+    dead_letter_rule: Option<DeadLetterRule>,
+    /// These hold the grants.
+    labels: Labels,
+    pub(crate) messages: u64,
+}
+
+impl Queue {
+    pub(crate) fn is_declared_by(&self, namespace: &str, name: &str) -> bool {
+        self.owner
+            .as_ref()
+            .is_some_and(|owner| (&*owner.object.namespace, &*owner.object.name) == (namespace, name))
+    }
+}
+
+impl Queues {
+    /// `POST /api/v1/declare`. `lost` gets the queues that went with messages although they were not declared with `Delete`.
+    pub(super) fn declare(&mut self, request: &DeclareRequest, lost: &mut Vec<String>) -> DeclareAnswer {
+        let is_explicit =
+            request.withdraw.iter().all(|it| it.revision.is_some() && it.deletion_policy.is_some());
+        assert!(is_explicit, "the operator names revision and policy of each withdrawal");
+        let with_messages =
+            Vec::from_iter(self.0.catalogue.queues().filter(|queue| self.0.count(queue) > 0).cloned());
+        let response = declare_in_memory(&mut self.0, &serde_json::to_vec(request).unwrap());
+        for queue in with_messages.iter().filter(|queue| !self.0.catalogue.has(queue.id)) {
+            if queue.owner.as_ref().is_none_or(|owner| owner.deletion != DeletionPolicy::Delete) {
+                lost.push(format!("queue {} with {} messages", queue.name, self.0.count(queue)));
+            }
+        }
+        response
+    }
+
+    /// Creates a queue as a client does, in the place of a declared one of that name.
+    pub(super) fn create(&mut self, name: &str, messages: u64) {
+        if let Some(owner) = self.0.find(name).and_then(|queue| queue.owner.clone()) {
+            let owner = Owner { deletion: DeletionPolicy::Delete, ..owner };
+            let delete = CatalogueCommand::Withdraw { name: name.into(), owner, revision: u64::MAX };
+            self.0.apply(&delete).unwrap();
+        }
+        let command = CatalogueCommand::Put {
+            name: name.into(),
+            mode: PutMode::Create,
+            attributes: QueueAttributes::default(),
+            labels: Labels::default(),
+            dead_letter_queue: None,
+            sources_max: DEAD_LETTER_SOURCES_MAX,
+            owner: None,
+            recreate_wait_ms: 0,
+        };
+        self.0.apply(&command).unwrap();
+        self.set_messages(name, messages);
+    }
+
+    /// Does nothing if there is no such queue.
+    pub(super) fn set_messages(&mut self, name: &str, messages: u64) {
+        let id = self.0.find(name).map(|queue| queue.id);
+        self.0.messages.extend(id.map(|id| (id, messages)));
+    }
+
+    /// All queues, by their names on the wire.
+    pub(super) fn all(&self) -> BTreeMap<String, Queue> {
+        let names: HashMap<_, _> = self.0.catalogue.queues().map(|queue| (queue.id, &queue.name)).collect();
+        let view = |entry: &QueueEntry| Queue {
+            owner: entry.owner.clone(),
+            attributes: QueueAttributes { dead_letter: None, ..entry.attributes.clone() },
+            dead_letter: entry.attributes.dead_letter.map(|policy| names[&policy.queue].to_string()),
+            dead_letter_rule: entry.attributes.dead_letter.map(|policy| policy.rule),
+            labels: entry.labels.clone(),
+            messages: self.0.count(entry),
+        };
+        self.0.catalogue.queues().map(|entry| (entry.name.to_string(), view(entry))).collect()
+    }
+
+    /// `GET /api/v1/queues`.
+    pub(super) fn page(&self, cursor: Option<&str>) -> QueuePage {
+        let by = |Owner { object, .. }| DeclaredBy {
+            realm: Realm::Cluster,
+            namespace: object.namespace.into(),
+            name: object.name.into(),
+        };
+        let row = |queue: &QueueEntry| QueueRow {
+            name: queue.name.to_string(),
+            kind: if queue.attributes.kind == attributes::QueueKind::Standard {
+                QueueKind::Standard
+            } else {
+                QueueKind::Fifo
+            },
+            declared_by: queue.owner.clone().map(by),
+            counts: MessageCounts { ready: self.0.count(queue), ..MessageCounts::default() },
+        };
+        let mut rest = self.0.catalogue.queues().filter(|queue| Some(&*queue.name) > cursor);
+        let queues = Vec::from_iter(rest.by_ref().take(QUEUES_PAGE_MAX).map(|queue| row(queue)));
+        let cursor = rest.next().and(queues.last()).map(|row| row.name.clone());
+        QueuePage { queues, cursor }
+    }
+}
