@@ -25,6 +25,7 @@ mod operations;
 mod port;
 mod query;
 mod queues;
+mod quotas;
 mod readiness;
 mod route;
 mod routes;

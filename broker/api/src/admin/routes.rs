@@ -11,8 +11,8 @@ use super::queues::Spec;
 use super::route::Need::{Backup, Change, Operate, Read};
 use super::route::Route;
 use super::{
-    apply, backup, broker, clock, declare, members, messages, openapi, operations, queues, topics, traffic,
-    upgrade,
+    apply, backup, broker, clock, declare, members, messages, openapi, operations, queues, quotas, topics,
+    traffic, upgrade,
 };
 
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -30,6 +30,8 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             ),
         Route::new("GET /totals", "getTotals", Read, queues::totals)
             .about("Sum up all queues. With more than 256 queues, the sums are up to two seconds old."),
+        Route::new("GET /quotas", "listQuotas", Read, quotas::list)
+            .about("List the queues and bytes of each namespace, with its quota."),
         Route::new("GET /history", "getHistory", Read, queues::history)
             .query(queues::HISTORY)
             .about("Get the last hour of one queue, or of all."),
