@@ -12,8 +12,8 @@ use hyper::header::EXPECT;
 use hyper::http::request::Parts;
 use tokio::time::{Instant, timeout_at};
 
-use super::callers::{Caller, Taken, UsedUp};
-use super::limits::{BODY_WITHIN, DRAINED_BYTES_MAX};
+use super::callers::{Caller, Taken, Turn, UsedUp};
+use super::limits::{BODY_WITHIN, DRAINED_BYTES_MAX, LARGE_BODY_BYTES};
 
 /// Why a body was not read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -83,8 +83,12 @@ where
     // Memory is taken as bytes come: what a client only announces keeps nothing from others.
     let mut taken = caller.begin_body();
     let mut joined = Vec::new();
+    let mut turn = Turn::default();
     let bytes = loop {
-        let Some(frame) = body.frame().await else {
+        let is_large = !joined.is_empty() && announced.unwrap_or(joined.len()) >= LARGE_BODY_BYTES;
+        // Boxed, so that the timers do not enlarge every request.
+        let frame = if is_large { Box::pin(turn.read(caller, body.frame())).await } else { body.frame().await };
+        let Some(frame) = frame else {
             // hyper reports a stream that was reset with NO_ERROR like one that has ended.
             if version == Version::HTTP_2 && !body.is_end_stream() {
                 return Err(Error::Broken);

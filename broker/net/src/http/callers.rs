@@ -3,6 +3,7 @@
 //! What cannot be refused is taken as an *overdraft*. Only its connection is charged, not the port. A new overdraft closes the slow
 //! holders of earlier ones.
 
+mod backpressure;
 mod giving_way;
 
 use std::collections::HashMap;
@@ -16,7 +17,9 @@ use prometheus::IntCounter;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
-use super::limits::{ANSWERS_MOVE_WITHIN, READ_BUFFER_BYTES};
+use super::limits::{ANSWERS_MOVE_WITHIN, LARGE_BODY_BYTES, READ_BUFFER_BYTES};
+use backpressure::LargeBodies;
+pub(super) use backpressure::Turn;
 
 /// Of what a caller holds, so much must move within [`MOVES_WITHIN`](super::limits::MOVES_WITHIN): one in so many bytes, or calls.
 const MOVES_ONE_IN: usize = 8;
@@ -60,6 +63,7 @@ struct Port {
     free: [AtomicIsize; RESOURCES],
     /// Receives that wait for [`Resource::AnswerBytes`].
     receives: WaitList,
+    large_bodies: LargeBodies,
     started: Instant,
     closed: IntCounter,
     open: Mutex<Open>,
@@ -79,8 +83,8 @@ impl Callers {
     /// `closed` counts connections that gave way.
     pub fn new(all: Amounts, closed: IntCounter) -> Self {
         let free = all.map(|amount| AtomicIsize::new(isize::try_from(amount).unwrap_or(isize::MAX)));
-        let (receives, open) = Default::default();
-        Self(Arc::new(Port { all, free, receives, started: Instant::now(), closed, open }))
+        let (receives, large_bodies, open) = Default::default();
+        Self(Arc::new(Port { all, free, receives, large_bodies, started: Instant::now(), closed, open }))
     }
 
     /// Takes note of a new connection.
@@ -407,6 +411,8 @@ pub struct Taken {
 #[derive(Clone, Copy, Debug)]
 enum Kind {
     Body,
+    /// A large body that has arrived, with its bytes.
+    LargeBody(usize),
     CompressedHead,
     Other,
 }
@@ -439,12 +445,16 @@ impl Taken {
             Kind::Body => {
                 account.receiving.fetch_sub(1, Relaxed);
                 account.forget(self.resource, self.amount);
+                if self.amount >= LARGE_BODY_BYTES {
+                    account.port.large_bodies.arrived(self.amount);
+                    self.kind = Kind::LargeBody(self.amount);
+                }
             }
             // Its end is no progress either: a reset is as cheap.
             Kind::CompressedHead => {
                 _ = account.held[self.resource as usize].amount.fetch_sub(self.amount, Relaxed)
             }
-            Kind::Other => account.forget(self.resource, self.amount),
+            Kind::LargeBody(_) | Kind::Other => account.forget(self.resource, self.amount),
         }
     }
 }
@@ -452,6 +462,9 @@ impl Taken {
 impl Drop for Taken {
     fn drop(&mut self) {
         self.received();
+        if let Kind::LargeBody(bytes) = self.kind {
+            self.caller.0.port.large_bodies.answered(bytes);
+        }
         self.caller.0.port.give_back(self.resource, self.amount);
         if self.overdraft > 0 {
             let held = &self.caller.0.held[self.resource as usize];

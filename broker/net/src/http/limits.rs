@@ -97,3 +97,7 @@ impl Limits {
         [self.connections, self.calls, self.request_bytes, self.answer_bytes, self.answer_bytes / 2]
     }
 }
+/// Bytes from which a body waits for memory, when that is short.
+pub const LARGE_BODY_BYTES: usize = 32 << 10;
+/// The longest such wait. The body is then read if it fits.
+pub const LARGE_BODY_WAIT: Duration = Duration::from_secs(10);

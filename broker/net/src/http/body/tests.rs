@@ -220,3 +220,28 @@ async fn a_stream_that_is_reset_without_an_error_has_no_whole_body() {
     assert_eq!(read_http2(&[data, trailers]).await, Ok("ab".into()));
     assert_eq!(read_http2(&[data, reset]).await, Err(Error::Broken));
 }
+
+#[tokio::test(start_paused = true)]
+async fn large_bodies_wait_for_memory_and_small_ones_pass_them() {
+    static PIECE: [u8; 8 << 10] = [0; 8 << 10];
+    let entered = entered(16 << 20);
+    let mut senders = tokio::task::JoinSet::new();
+    for sender in 0..80 {
+        let caller = entered.caller().clone();
+        senders.spawn(async move {
+            let mut body = Pieces::new(Some(1 << 20), [const { Some(Bytes::from_static(&PIECE)) }; 128]);
+            if sender == 40 {
+                body.pieces[5] = None;
+            }
+            let in_progress = read(&mut body, &caller).await;
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            in_progress.err()
+        });
+    }
+    tokio::time::sleep(Duration::from_millis(50)).await;
+    let start = Instant::now();
+    read(&mut Pieces::new(Some(2), [piece("a"), piece("b")]), entered.caller()).await.unwrap();
+    assert_eq!(start.elapsed(), Duration::ZERO);
+    assert_eq!(Vec::from_iter(senders.join_all().await.into_iter().flatten()), [Error::Slow]);
+    assert!(is_free(entered.caller(), 16 << 20));
+}
