@@ -3,6 +3,7 @@
 pub mod abuse;
 pub mod access;
 pub mod backlog;
+pub mod ceilings;
 pub mod cluster;
 pub mod fifo;
 pub mod noisy;

@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Parser, Subcommand, ValueEnum};
 use cmq_bench::load::Plan;
 use cmq_bench::machine::{Machine, raise_open_files};
 use cmq_bench::noise::Noise;
 use cmq_bench::report::Section;
+use cmq_bench::scenario::ceilings::{self, Workload};
 use cmq_bench::scenario::pairs::{self, Kind};
 use cmq_bench::scenario::soak::{self, Soak};
 use cmq_bench::scenario::{
@@ -94,6 +95,15 @@ enum Command {
     Backlog,
     /// A FIFO queue with a million messages against one with a thousand: memory, and cycles by SQS
     Fifo,
+    /// Millions of delays, groups and deduplication ids, and large sends: memory, restart, and stalls of another queue
+    Ceilings {
+        /// Size of the workloads
+        #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=100))]
+        scale: u64,
+        /// Workloads, separated by commas
+        #[arg(long, value_enum, value_delimiter = ',', default_values_t = Workload::value_variants().to_vec())]
+        workloads: Vec<Workload>,
+    },
     /// Idle long polls: CPU, memory, and one message wakes exactly one
     Waiters,
     /// Many queues: time to make the last ones against the first, idle CPU and memory with scrapes
@@ -225,6 +235,7 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
         Command::Open { rate } => show(&open::latencies(bench, *rate).await?),
         Command::Backlog => show(&backlog::measure(bench).await?),
         Command::Fifo => show(&fifo::measure(bench).await?),
+        Command::Ceilings { scale, workloads } => show(&ceilings::measure(bench, workloads, *scale).await?),
         Command::Waiters => show(&waiters::measure(bench).await?),
         Command::Queues => show(&queues::measure(bench).await?),
         Command::Idle => show(&queues::measure_idle(bench).await?),
@@ -250,6 +261,7 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
             against_release(options, bench, &mut show).await?;
             show(&backlog::measure(bench).await?);
             show(&fifo::measure(bench).await?);
+            show(&ceilings::measure(bench, Workload::value_variants(), 100).await?);
             show(&waiters::measure(bench).await?);
             show(&queues::measure(bench).await?);
             show(&cluster::measure(bench, options.rabbitmq).await?);

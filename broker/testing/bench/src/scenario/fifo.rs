@@ -19,7 +19,7 @@ const BODY_BYTES: usize = 100;
 /// Most messages that a call takes.
 const BATCH: u64 = 10;
 const GROUPS: u64 = 1_000;
-/// Each takes a million deduplication ids in five minutes: the backlog needs so many, and the cycles some more.
+/// Several, so that the groups are spread.
 const SHARDS: &str = "2";
 /// Messages of the queue with a backlog, and of the one that it is compared with.
 const DEEP_MESSAGES: u64 = 1_000_000;
