@@ -176,8 +176,9 @@ pub struct QueueSpec {
     /// order, nor with `rewindSeconds`. Default: no limits. No counterpart in CMQ and SQS.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub groups: Option<Groups>,
-    /// Largest number of delayed messages on each shard. Beyond it, sends with a delay are refused. CMQ: the limit of error 10690,
-    /// no attribute. SQS: no counterpart.
+    /// Largest number of delayed messages on each shard. Beyond it, sends with a delay are refused. Default: only the broker's memory
+    /// limits them. 120000, the maximum of release 0.1.0, means the same. CMQ: the limit of error 10690, no attribute. SQS: no counterpart.
+    #[serde(skip_serializing_if = "is_unlimited")]
     #[schemars(range(min = MAX_DELAYED.min, max = MAX_DELAYED.max))]
     pub max_delayed: i32,
     /// While this is true, receives get no message. Sends and deletes go on, and messages still expire. The pause ends when this
@@ -218,6 +219,11 @@ pub enum BindingCredentials {
     AccessKey,
     /// By the projected token of their pod.
     ServiceAccount,
+}
+
+/// The default of `maxDelayed` is never written, because brokers of release 0.1.0 would refuse it.
+fn is_unlimited(max_delayed: &i32) -> bool {
+    *max_delayed == MAX_DELAYED.max
 }
 
 impl Default for QueueSpec {

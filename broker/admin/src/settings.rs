@@ -40,7 +40,7 @@ pub const MAX_MESSAGES: Bounds<i64> = Bounds::new(1_000_000, 1_000_000_000);
 /// Messages that are out under a lease at once.
 pub const MAX_IN_FLIGHT: Bounds<i32> = Bounds::new(1, 120_000);
 /// Messages that are hidden by a delay at once.
-pub const MAX_DELAYED: Bounds<i32> = Bounds::new(1, 120_000);
+pub const MAX_DELAYED: Bounds<i32> = Bounds::new(1, 1_000_000_000);
 /// Receives after which a message moves to the dead-letter queue.
 pub const MAX_RECEIVE_COUNT: Bounds<i32> = Bounds::new(1, 1_000);
 /// Seconds of age at which a message moves to the dead-letter queue.
@@ -71,13 +71,19 @@ pub struct QueueSettings {
     /// Limits of each message group of a standard queue.
     pub groups: Option<GroupLimits>,
     /// The most delayed messages.
+    #[serde(default = "default_max_delayed")]
     pub max_delayed: u32,
     /// Whether receives get no messages.
     pub paused: bool,
 }
 
+/// The definition of a Queue has no default for this field, because brokers of release 0.1.0 would refuse it.
+fn default_max_delayed() -> u32 {
+    MAX_DELAYED.max.cast_unsigned()
+}
+
 impl Default for QueueSettings {
-    /// The defaults of CMQ, with the larger message size of SQS.
+    /// The defaults of CMQ, with the larger message size and the unlimited delays of SQS.
     fn default() -> Self {
         Self {
             delay_seconds: 0,
@@ -90,7 +96,7 @@ impl Default for QueueSettings {
             max_messages: 100_000_000,
             max_in_flight: 120_000,
             groups: None,
-            max_delayed: 20_000,
+            max_delayed: default_max_delayed(),
             paused: false,
         }
     }

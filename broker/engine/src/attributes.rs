@@ -24,8 +24,8 @@ pub const MAX_MESSAGE_BYTES: RangeInclusive<u32> = 1_024..=1_048_576;
 pub const MAX_MESSAGES: RangeInclusive<u64> = 1_000_000..=1_000_000_000;
 /// Messages that are out under a lease at once.
 pub const MAX_IN_FLIGHT: RangeInclusive<u32> = 1..=120_000;
-/// Messages that are hidden by a delay at once.
-pub const MAX_DELAYED: RangeInclusive<u32> = 1..=120_000;
+/// Messages that are hidden by a delay at once. The default is the upper end, so that only memory limits them.
+pub const MAX_DELAYED: RangeInclusive<u32> = 1..=1_000_000_000;
 /// The highest `max_delayed` of release 0.1.0, which gave it to every queue of an SQS client. From engine version 2 on it means no limit.
 pub const FORMER_MAX_DELAYED: u32 = 120_000;
 /// Receives after which a message moves to the dead-letter queue.
@@ -187,7 +187,7 @@ pub struct QueueAttributes {
 }
 
 impl Default for QueueAttributes {
-    /// The defaults of CMQ with the larger message size of manifests.
+    /// The defaults of CMQ with the larger message size of manifests, and without its limit on delayed messages.
     fn default() -> Self {
         Self {
             kind: QueueKind::Standard,
@@ -202,7 +202,7 @@ impl Default for QueueAttributes {
             max_messages: 100_000_000,
             max_in_flight: 120_000,
             group_max_in_flight: None,
-            max_delayed: 20_000,
+            max_delayed: *MAX_DELAYED.end(),
             dead_letter: None,
             paused: false,
             closed: false,

@@ -257,17 +257,17 @@ kind: Queue
 metadata: {name: in-flight-high}
 spec: {brokerRef: {name: other}, maxInFlight: 120001}
 ---
-# spec.maxDelayed: from 1 to 120000
+# spec.maxDelayed: from 1 to 1000000000
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: delayed-low}
 spec: {brokerRef: {name: other}, maxDelayed: 0}
 ---
-# spec.maxDelayed: from 1 to 120000
+# spec.maxDelayed: from 1 to 1000000000
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: delayed-high}
-spec: {brokerRef: {name: other}, maxDelayed: 120001}
+spec: {brokerRef: {name: other}, maxDelayed: 1000000001}
 ---
 # spec.fifo.deduplicationScope: one of Queue, MessageGroup
 apiVersion: cmq.dev/v1alpha1

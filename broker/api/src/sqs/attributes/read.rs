@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use cmq_engine::attributes::{
-    AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, DeduplicationScope, MAX_DELAYED,
+    AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, DeduplicationScope,
     QueueAttributes, QueueId, QueueKind, check_delay,
 };
 use cmq_engine::catalogue::LabelChange;
@@ -64,7 +64,7 @@ impl Changes {
         let changes = Self::read(given, is_fifo)?;
         let kind = if is_fifo { FIFO } else { QueueKind::Standard };
         let defaults =
-            QueueAttributes { kind, max_delayed: *MAX_DELAYED.end(), ..QueueAttributes::default() };
+            QueueAttributes { kind, ..QueueAttributes::default() };
         let mut attributes = changes.applied_to(&defaults, given.get(THROUGHPUT).map(String::as_str))?;
         if let DeadLetterChange::Bind { rule, .. } = &changes.patch.dead_letter {
             attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule: *rule });
