@@ -274,10 +274,20 @@ groups:
           description: "{{ $value | humanizePercentage }} of the calls of {{ $labels.job }} fail because of the broker. Clients should retry them."
           runbook_url: docs/metrics.md#cmqerrorshigh
 
+      # Sends are refused from 87.5 % on.
+      - alert: CmqStateMemoryHigh
+        expr: max by (namespace, job) (cmq_state_memory_bytes / cmq_state_memory_limit_bytes) > 0.7
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} is running out of memory for delays, groups and deduplication ids."
+          description: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its state memory. From 87.5% on it refuses sends that need more."
+          runbook_url: docs/metrics.md#cmqstatememoryhigh
+
       - alert: CmqOverloaded
         expr: >-
           sum by (namespace, job, reason)
-          (rate(cmq_refused_requests_total{reason=~"busy|inbox_full|shard_full|heap_full|too_many_delayed"}[5m])) > 0
+          (rate(cmq_refused_requests_total{reason=~"busy|inbox_full|shard_full|memory_full|heap_full|too_many_delayed"}[5m])) > 0
         for: 5m
         labels:
           severity: warning

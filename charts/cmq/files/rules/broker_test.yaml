@@ -626,6 +626,25 @@ tests:
               description: The client port of a (cmq) has reached its limit of connections.
               runbook_url: docs/metrics.md#cmqconnectionsrefused
 
+  - name: state memory fills up
+    interval: 1m
+    input_series:
+      - series: cmq_state_memory_bytes{namespace="n", job="cmq", instance="a"}
+        values: 0+5x20
+      - series: cmq_state_memory_limit_bytes{namespace="n", job="cmq", instance="a"}
+        values: 100x20
+    alert_rule_test:
+      - eval_time: 13m
+        alertname: CmqStateMemoryHigh
+      - eval_time: 15m
+        alertname: CmqStateMemoryHigh
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: cmq}
+            exp_annotations:
+              summary: cmq is running out of memory for delays, groups and deduplication ids.
+              description: cmq uses 75% of its state memory. From 87.5% on it refuses sends that need more.
+              runbook_url: docs/metrics.md#cmqstatememoryhigh
+
   - name: files that were refused, and a queue that cannot be made what its manifest says
     interval: 1m
     input_series:
