@@ -26,7 +26,7 @@ use cmq_replication::driver::FAREWELL_MS;
 use cmq_replication::upgrade::UPGRADE_WAIT_HOURS;
 use cmq_service::node::NodeOptions;
 use cmq_service::{AccountId, Rates, Rules, Waits};
-use cmq_storage::budget::MEMORY_BYTES_MIN;
+use cmq_storage::budget::{MEMORY_BYTES_MIN, default_state_bytes};
 
 use crate::declare::GRACE_DEFAULT;
 use crate::health::HealthArgs;
@@ -160,6 +160,10 @@ pub struct Config {
     /// Memory for buffers and caches, such as 512MiB; at least 64MiB. Default: half of the cgroup's limit, at most 512MiB.
     #[arg(long, env = "CMQ_MEMORY", value_name = "SIZE", value_parser = memory)]
     pub memory: Option<u64>,
+    /// Memory for delayed messages, message groups and deduplication ids, on top of --memory; at least 1MiB. Default: a quarter of the
+    /// cgroup's limit, or 256MiB without one.
+    #[arg(long, env = "CMQ_STATE_MEMORY", value_name = "SIZE", value_parser = state_memory)]
+    pub state_memory: Option<u64>,
     /// YAML file with a list of {namespace, queues, sendsPerSecond, backlog}: limits for what each namespace declares. Changes take
     /// effect without a restart. Default: no quotas.
     #[arg(long, env = "CMQ_QUOTAS", value_name = "FILE")]
@@ -277,6 +281,14 @@ pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {
 
 /// Reads a size in bytes, with a unit or without one.
 fn memory(text: &str) -> Result<u64, String> {
+    size_from(MEMORY_BYTES_MIN, text)
+}
+
+fn state_memory(text: &str) -> Result<u64, String> {
+    size_from(1 << 20, text)
+}
+
+fn size_from(bytes_min: u64, text: &str) -> Result<u64, String> {
     let number = text.trim_end_matches(char::is_alphabetic);
     let unit = &text[number.len()..];
     let unit_bytes = byte_size(&format!("1{}", unit.strip_suffix('B').unwrap_or(unit)));
@@ -284,8 +296,8 @@ fn memory(text: &str) -> Result<u64, String> {
         return Err("allowed: a number with the unit MiB, GiB, MB or GB, such as 512MiB or 1.5GiB".to_owned());
     };
     Some((number * unit_bytes as f64) as u64)
-        .filter(|bytes| *bytes >= MEMORY_BYTES_MIN)
-        .ok_or_else(|| format!("allowed: {}MiB or more, such as 512MiB or 536870912", MEMORY_BYTES_MIN >> 20))
+        .filter(|bytes| *bytes >= bytes_min)
+        .ok_or_else(|| format!("allowed: {}MiB or more, such as 512MiB or 536870912", bytes_min >> 20))
 }
 
 /// Form of the log lines.
@@ -334,6 +346,7 @@ impl Config {
             place: self.place_among_peers(),
             cluster_id: self.cluster_id,
             shards: self.shards,
+            state_bytes: self.state_memory.unwrap_or_else(|| default_state_bytes("/".as_ref())),
             scrub_interval: (self.scrub_interval > 0).then(|| Duration::from_secs(self.scrub_interval)),
             upgrade_wait_ms: self.upgrade_wait * 3_600_000,
             farewell_ms: self.farewell_ms,

@@ -331,3 +331,29 @@ fn alerts_ask_for_what_exists_and_have_runbooks() {
     }
     assert!(runbooks.is_empty(), "{runbooks:?} are no alerts");
 }
+
+#[test]
+fn the_state_memory_shows_before_it_refuses_and_a_broker_above_it_drains() {
+    let dir = tempfile::tempdir().unwrap();
+    let usage = |broker: &Broker| {
+        let series = page(broker).series;
+        series["cmq_state_memory_bytes"] / series["cmq_state_memory_limit_bytes"]
+    };
+    let bodies: String = (0..16).map(|number| format!("&msgBody.{number}=x")).collect();
+    let send = format!("Action=BatchSendMessage&queueName=q&delaySeconds=900{bodies}");
+    let broker = start(&dir, &["--state-memory", "1.25MiB", "--clock", "manual"]);
+    assert_eq!(broker.call("Action=CreateQueue&queueName=q")["code"], 0);
+    let refusal = (0..2_000).map(|_| broker.call(&send)).find(|response| response["code"] != 0).unwrap();
+    assert!(refusal["message"].as_str().unwrap().contains("raise --state-memory"), "{refusal}");
+    assert!((0.87..0.88).contains(&usage(&broker)));
+    drop(broker);
+
+    let broker = start(&dir, &["--state-memory", "1MiB", "--clock", "manual"]);
+    assert_eq!(broker.call(&send)["code"], 6000);
+    assert!(usage(&broker) > 1.0);
+    assert_eq!(broker.call("Action=SendMessage&queueName=q&msgBody=now")["code"], 0);
+    assert_eq!(broker.call("Action=ReceiveMessage&queueName=q")["msgBody"], "now");
+    let mut advances = ["15m", "0s", "0s", "0s"].into_iter();
+    assert!(advances.any(|time| broker.order(&format!("/api/v1/clock?advance={time}")).0 == 200));
+    assert_eq!(broker.call(&send)["code"], 0);
+}

@@ -40,13 +40,11 @@ const FIGURES: [Figure; 14] = [
         "Messages with state in memory: in flight, delayed, just returned, or removed from a backlog.",
         |group| group.sizes.records as u64,
     ),
-    ("cmq_shard_hidden", "Messages in flight or delayed; at most 1,100,000.", |group| {
-        group.sizes.hidden as u64
-    }),
-    ("cmq_shard_lanes", "Message groups that hold messages, and one a queue; at most 250,000.", |group| {
+    ("cmq_shard_hidden", "Messages in flight or delayed.", |group| group.sizes.hidden as u64),
+    ("cmq_shard_lanes", "Message groups that hold messages, and one a queue.", |group| {
         group.sizes.lanes as u64
     }),
-    ("cmq_shard_deduplication_ids", "Deduplication ids in memory; at most 2,000,000.", |group| {
+    ("cmq_shard_deduplication_ids", "Deduplication ids in memory.", |group| {
         group.sizes.deduplication_ids as u64
     }),
     ("cmq_shard_removed_queues", "Deleted queues that are not freed yet.", |group| {
@@ -78,6 +76,16 @@ pub(super) fn families(driver: &DriverFigures, runtime: &RuntimeFigures) -> Vec<
             "Bytes of the shard's data that this node got from others, outside the log.",
             MetricType::COUNTER,
             copied.collect(),
+        ),
+        gauge(
+            "cmq_state_memory_bytes",
+            "Estimated memory of delays, message groups, deduplication ids and messages in flight.",
+            driver.groups.iter().map(|group| group.sizes.memory_bytes).sum::<usize>() as f64,
+        ),
+        gauge(
+            "cmq_state_memory_limit_bytes",
+            "The smallest --state-memory of all members.",
+            driver.state_budget_bytes as f64,
         ),
         gauge("cmq_waiting_receives", "Receives that wait for a message.", driver.waiters as f64),
         gauge(

@@ -85,6 +85,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
         PeerBody::Pulse(Pulse {
             engine: 1,
             upgraded_ms: 0,
+            state_bytes: 0,
             space: None,
             wall_ms: 0,
             disk: DiskState::Full,
@@ -99,6 +100,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
         PeerBody::Pulse(Pulse {
             engine: 2,
             upgraded_ms: 86_400_000,
+            state_bytes: 256 << 20,
             space: None,
             wall_ms: 1 << 40,
             disk: DiskState::Stuck,

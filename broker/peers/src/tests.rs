@@ -38,8 +38,8 @@ fn pulses_are_compatible_with_release_0_1_0() {
     assert_eq!((pulse.engine, pulse.is_damaged, pulse.upgraded_ms), (1, true, 0));
     assert_eq!(frame(PeerBody::Pulse(pulse))[HEAD_BYTES..], old);
     let full = Some(cmq_replication::leadership::pulse::DiskSpace { free_bytes: 0, total_bytes: 9 });
-    for added in [(5, None), (0, full), (5, full)] {
-        (pulse.upgraded_ms, pulse.space) = added;
+    for added in [(5, 0, None), (0, 0, full), (0, 7, None), (5, 7, full)] {
+        (pulse.upgraded_ms, pulse.state_bytes, pulse.space) = added;
         let new = frame(PeerBody::Pulse(pulse))[HEAD_BYTES..].to_vec();
         assert!(new.starts_with(&fields));
         let read = wire::decode(&new.clone().into(), cmq_base::checksum::of(&new)).unwrap();

@@ -96,6 +96,7 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
         PeerBody::Pulse(Pulse {
             engine,
             upgraded_ms,
+            state_bytes,
             space,
             wall_ms,
             disk,
@@ -115,8 +116,8 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
             out.int(sync_ms).int(stall_ms).u8(u8::from(is_clock_off)).int(hears.0.into());
             out.u8(u8::from(lags)).u8(u8::from(may_end)).u8(u8::from(is_damaged));
             // Release 0.1.0 reads a pulse up to here, and ignores the rest.
-            if upgraded_ms > 0 || space.is_some() {
-                out.int(upgraded_ms);
+            if upgraded_ms > 0 || state_bytes > 0 || space.is_some() {
+                out.int(upgraded_ms).int(state_bytes as u64);
             }
             if let Some(space) = space {
                 out.int(space.free_bytes).int(space.total_bytes);
@@ -297,6 +298,7 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
             is_damaged: from.flag()?,
             // Where the field is left out, this reads the number of bodies, which is 0.
             upgraded_ms: from.int()?,
+            state_bytes: if from.is_empty() { 0 } else { from.int()? as usize },
             space: match from.rest() {
                 [] | [_] => None,
                 _ => Some(DiskSpace { free_bytes: from.int()?, total_bytes: from.int()? }),

@@ -5,6 +5,7 @@
 //! that comes alone waits for nothing.
 
 pub mod browse;
+mod budget;
 mod copy;
 mod damage;
 mod leads;
@@ -76,6 +77,8 @@ pub struct Config {
     pub body_bytes: usize,
     /// Memory for chunk pages of all shards, bytes.
     pub page_bytes: usize,
+    /// Memory for the delays, message groups and deduplication ids of all shards, bytes.
+    pub state_bytes: usize,
     /// Bodies of queues with a longer backlog are not cached when they are sent.
     pub cached_backlog_max: u64,
     /// Applied entries whose header rows are kept for followers.
@@ -124,6 +127,7 @@ impl Config {
             seed: 1,
             body_bytes: 32 << 20,
             page_bytes: 8 << 20,
+            state_bytes: cmq_storage::budget::STATE_BYTES_DEFAULT as usize,
             cached_backlog_max: 4_096,
             log_keep: 4_096,
             log_bytes: KEPT_LOG_BYTES_MAX,
@@ -161,6 +165,8 @@ pub struct Driver<T> {
     next_tick_ms: u64,
     /// The shard that was chosen last for a send, counted from 0.
     last_shard: usize,
+    /// Memory that the sends of this turn will take once they are applied.
+    admitted_bytes: usize,
     leads: Leads,
     clock_kept: Option<KeptClock>,
 }
@@ -203,6 +209,7 @@ impl<T: Token> Driver<T> {
             shared,
             next_tick_ms,
             last_shard: 0,
+            admitted_bytes: 0,
             leads: Leads::default(),
             clock_kept: None,
         };
@@ -214,6 +221,7 @@ impl<T: Token> Driver<T> {
     pub fn turn(&mut self, inputs: impl IntoIterator<Item = Input<T>>, world: World) -> Output<T> {
         self.shared.world = world;
         self.shared.read_budget.renew();
+        self.admitted_bytes = 0;
         if let Err(fatal) = self.try_turn(inputs) {
             return Output { fatal: Some(fatal), ..Output::default() };
         }

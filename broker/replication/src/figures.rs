@@ -88,6 +88,8 @@ pub struct DriverFigures {
     pub waiters: usize,
     /// Bytes of bodies in memory.
     pub body_bytes: usize,
+    /// The memory budget for the state of all shards: the smallest of all members.
+    pub state_budget_bytes: usize,
     /// What happened on all queues while this node led, since the process started.
     pub totals: Totals,
     /// Requests in the log entries that this node proposed.

@@ -305,6 +305,18 @@ pub enum Reply {
     Stopping,
 }
 
+impl Reply {
+    const INBOX_FULL: Self = Self::Busy("too many requests of this queue wait for the driver");
+    const PENDING_FULL: Self = Self::Busy("too many requests of this queue wait for the disk");
+    const FORWARDER_FULL: Self = Self::Busy("too many requests wait for other nodes");
+    const LEADER_FULL: Self = Self::Busy("too many requests wait at the leader");
+
+    /// Whether the request was not done only because a buffer on its way was full.
+    fn is_buffer_full(&self) -> bool {
+        [Self::INBOX_FULL, Self::PENDING_FULL, Self::FORWARDER_FULL, Self::LEADER_FULL].contains(self)
+    }
+}
+
 /// What nodes say to each other, for one group.
 #[derive(Clone, Debug)]
 pub struct PeerMessage {

@@ -9,6 +9,7 @@ mod counters;
 mod handle;
 mod hangs;
 mod inbox;
+mod large_sends;
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
@@ -35,6 +36,7 @@ pub use handle::{
     Token,
 };
 pub use hangs::{HANG_LOOKS_EVERY, HANGS_AFTER};
+pub use large_sends::LARGE_SEND_WAIT;
 
 /// Requests in the inbox at most; their bytes are bounded by the memory for what comes in.
 pub const REQUESTS_MAX: usize = 32_768;

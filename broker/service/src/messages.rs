@@ -233,8 +233,13 @@ fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {
         Refusal::DelayTooLong => {
             ServiceError::DelayTooLong(DelayError::NotBelowRetention(queue.attributes.retention_seconds))
         }
-        Refusal::ShardFull | Refusal::MemoryFull => {
-            ServiceError::Busy("a shard holds as much state as it may")
-        }
+        Refusal::MemoryFull => ServiceError::Busy(
+            "this queue and its dead-letter queue have used up their memory for delayed messages, message groups and deduplication ids \
+             (raise --state-memory, or the memory limit of the pods)",
+        ),
+        Refusal::ShardFull => ServiceError::Busy(
+            "a shard has too many messages in flight (add shards), or it has reached engine version 1's limit on delayed messages, \
+             message groups or deduplication ids (finish the upgrade)",
+        ),
     }
 }

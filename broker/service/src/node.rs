@@ -195,6 +195,7 @@ fn open(
         seed: u64::from_be_bytes(random()?),
         body_bytes: budget.head_cache as usize,
         page_bytes: budget.pages as usize,
+        state_bytes: config.state_bytes as usize,
         log_bytes: alone.log_bytes.min(store.total_bytes() / KEPT_LOG_PART),
         is_clock_manual: config.is_clock_manual,
         ..alone

@@ -284,7 +284,10 @@ impl Service {
             Reply::Handled(Handled::Missing) => Err(OperatorError::MessageMissing),
             Reply::Handled(Handled::Unsuited) => Err(OperatorError::WrongState),
             Reply::Refused(Refusal::QueueMissing) => Err(ServiceError::QueueMissing(queue.into()).into()),
-            Reply::Refused(_) => Err(ServiceError::Busy("a shard holds as much state as it may").into()),
+            Reply::Refused(_) => Err(ServiceError::Busy(
+                "too many messages were removed from the middle of backlogs (receive or purge these)",
+            )
+            .into()),
             other => Err(failure(other).into()),
         }
     }

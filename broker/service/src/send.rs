@@ -10,7 +10,7 @@ use cmq_engine::command::NewMessage;
 use cmq_engine::head::BESIDE_BYTES_MAX;
 use cmq_replication::body::Message;
 pub use cmq_replication::deduplication::in_scope;
-use cmq_replication::{GroupId, Reply, Request};
+use cmq_replication::{GroupId, Reply};
 use futures_util::future::join_all;
 use sha2::{Digest, Sha256};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
@@ -86,7 +86,7 @@ impl Service {
     ) -> Result<Vec<MessageId>, ServiceError> {
         let home = messages.first().and_then(|message| home(entry, message));
         let (messages, bodies) = messages.into_iter().map(|message| parts(entry, message)).unzip();
-        match self.inner.node.request(Request::Send { queue: entry.id, messages, bodies, home }).await {
+        match self.inner.node.send(entry.id, messages, bodies, home).await {
             Reply::Sent(shard, bodies) => {
                 Ok(bodies.into_iter().map(|body| MessageId::of(shard, body)).collect())
             }
@@ -160,9 +160,12 @@ mod tests {
     use std::time::Duration;
 
     use cmq_engine::attributes::QueueAttributes;
+    use cmq_engine::head::MessageHead;
+    use cmq_engine::limits::OWN_LANES_MAX;
 
     use super::*;
     use crate::Rules;
+    use crate::operator::MessageQuery;
     use crate::testing::TestNode;
 
     #[tokio::test]
@@ -174,6 +177,45 @@ mod tests {
         node.service.send("q", vec![delayed()]).await.unwrap();
         let sent = node.service.send_each("q", vec![Outgoing::text("now"), delayed()]).await.unwrap();
         assert!(matches!(sent[..], [Ok(_), Err(ServiceError::TooManyInFlightOrDelayed)]), "{sent:?}");
+        node.end().await;
+    }
+
+    #[tokio::test]
+    async fn large_sends_wait_for_room() {
+        let node = TestNode::start(1, Rules::default()).await;
+        for queue in ["a", "b"] {
+            node.service
+                .create_queue(queue, QueueAttributes::default(), Default::default(), None)
+                .await
+                .unwrap();
+        }
+        let large = || vec![Outgoing { body: vec![b'x'; 1 << 20].into(), ..Outgoing::text("") }];
+        let sent =
+            join_all(["a", "b"].repeat(12).into_iter().map(|queue| node.service.send(queue, large()))).await;
+        assert!(sent.iter().all(Result::is_ok), "{sent:?}");
+        assert_eq!(node.service.describe_queue("a").await.unwrap().counts.active, 12);
+        node.end().await;
+    }
+
+    #[tokio::test]
+    async fn a_group_is_found_in_the_lane_that_it_shares() {
+        let node = TestNode::start(1, Rules::default()).await;
+        node.service.create_queue("q", QueueAttributes::default(), Default::default(), None).await.unwrap();
+        let message = |group: usize| {
+            let head = MessageHead { group: Some(group.to_string().into()), ..MessageHead::default() };
+            Outgoing { head: Some(head.into()), ..Outgoing::text("x") }
+        };
+        for first in (0..OWN_LANES_MAX + 6_000).step_by(2_000) {
+            node.service.send("q", (first..first + 2_000).map(message).collect()).await.unwrap();
+        }
+        for group in [0, OWN_LANES_MAX + 1].map(|group| group.to_string()) {
+            let query = MessageQuery { group: Some(group.clone()), ..MessageQuery::all(10) };
+            let page = node.service.messages("q", query).await.unwrap();
+            assert_eq!(
+                Vec::from_iter(page.messages.iter().map(|seen| seen.view.group.as_deref())),
+                [Some(&*group)]
+            );
+        }
         node.end().await;
     }
 }

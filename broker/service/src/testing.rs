@@ -108,6 +108,7 @@ impl TestNode {
             place: peers.split(',').position(|peer| peer == peer_addr.to_string()).map(|at| at as u64 + 1),
             cluster_id: None,
             shards: 3,
+            state_bytes: cmq_storage::budget::STATE_BYTES_DEFAULT,
             scrub_interval: None,
             upgrade_wait_ms: UPGRADE_WAIT_HOURS * 3_600_000,
             farewell_ms: driver::FAREWELL_MS,

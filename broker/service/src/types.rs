@@ -254,10 +254,12 @@ pub enum ServiceError {
     #[error(transparent)]
     DelayTooLong(DelayError),
     /// The queue holds as many messages as it may.
-    #[error("the queue has as many messages as allowed")]
+    #[error("the queue has as many messages as allowed: raise its maxMessages (maxMsgHeapNum in CMQ)")]
     HeapFull,
     /// As many messages are out or delayed as the queue allows.
-    #[error("too many messages are in flight or delayed")]
+    #[error(
+        "too many messages are in flight or delayed: raise maxInFlight of the queue for receives, or maxDelayed for sends"
+    )]
     TooManyInFlightOrDelayed,
     /// The queue is called more often than it may be (`--queue-rate`).
     #[error("too many calls of this queue")]

@@ -10,6 +10,8 @@ const MIB: u64 = 1024 * 1024;
 pub const MEMORY_BYTES_DEFAULT_MAX: u64 = 512 * MIB;
 /// The least that `--memory` may be, in bytes: below it, the index of the log would be so small that moving rows is all the store does.
 pub const MEMORY_BYTES_MIN: u64 = 64 * MIB;
+/// What `--state-memory` is when nobody sets it and the process has no memory limit, in bytes.
+pub const STATE_BYTES_DEFAULT: u64 = 256 * MIB;
 
 /// Parts of 32 of the whole; what they sum up to is checked below.
 const PARTS: u64 = 32;
@@ -68,12 +70,20 @@ impl MemoryBudget {
 }
 
 /// The smaller of half the memory limit of this process's cgroup and 512 MiB. `root` is where `/proc` and `/sys` are.
-///
-/// Both versions of cgroups are looked at, each with the limits of all ancestors, for the tightest one counts.
 pub fn default_total(root: &Path) -> u64 {
+    cgroup_limit(root).map_or(MEMORY_BYTES_DEFAULT_MAX, |bytes| MEMORY_BYTES_DEFAULT_MAX.min(bytes / 2))
+}
+
+/// What `--state-memory` is when nobody sets it: a quarter of the memory limit of this process's cgroup.
+pub fn default_state_bytes(root: &Path) -> u64 {
+    cgroup_limit(root).map_or(STATE_BYTES_DEFAULT, |bytes| bytes / 4)
+}
+
+/// Both versions of cgroups are looked at, each with the limits of all ancestors, for the tightest one counts.
+fn cgroup_limit(root: &Path) -> Option<u64> {
     let membership = std::fs::read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
-    let limit = membership.lines().filter_map(|line| limit_of(root, line)).min();
-    limit.map_or(MEMORY_BYTES_DEFAULT_MAX, |bytes| MEMORY_BYTES_DEFAULT_MAX.min(bytes / 2))
+    // Version 1 shows "no limit" as a number near 2^63.
+    membership.lines().filter_map(|line| limit_of(root, line)).min().filter(|bytes| *bytes < 1 << 62)
 }
 
 /// The limit that one line of `/proc/self/cgroup` leads to: `0::/path` is version 2, `N:memory:/path` version 1.
@@ -158,6 +168,21 @@ mod tests {
             ]),
             64 * MIB
         );
+    }
+
+    #[test]
+    fn the_state_gets_a_quarter_of_a_real_limit() {
+        let root = tempfile::tempdir().unwrap();
+        let write = |file: &str, text: &str| {
+            let path = root.path().join(file);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
+        };
+        write("proc/self/cgroup", "3:memory:/\n");
+        for (limit, expected) in [("8589934592", 2048 * MIB), ("9223372036854771712", STATE_BYTES_DEFAULT)] {
+            write("sys/fs/cgroup/memory/memory.limit_in_bytes", limit);
+            assert_eq!(default_state_bytes(root.path()), expected);
+        }
     }
 
     #[test]

@@ -230,8 +230,10 @@ impl From<ServiceError> for Error {
                 Self::MESSAGE_TOO_LARGE.because(&format_args!("the queue allows {limit} bytes"))
             }
             R::DelayTooLong(_) => Self::DELAY.because(&refusal),
-            R::HeapFull => Self::HEAP_FULL,
-            R::TooManyInFlightOrDelayed => Self::IN_FLIGHT_OR_DELAYED,
+            R::HeapFull => Self::HEAP_FULL.because(&"raise maxMsgHeapNum"),
+            R::TooManyInFlightOrDelayed => {
+                Self::IN_FLIGHT_OR_DELAYED.because(&"raise maxInFlight or maxDelayed")
+            }
             R::QueueRate => Self::QUEUE_RATE,
             R::Quota(QuotaExceeded::Queues(..)) => Self::QUEUES.because(&refusal),
             R::Quota(QuotaExceeded::Rate(..)) => Self::QUEUE_RATE.because(&refusal),

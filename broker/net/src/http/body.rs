@@ -87,7 +87,8 @@ where
     let bytes = loop {
         let is_large = !joined.is_empty() && announced.unwrap_or(joined.len()) >= LARGE_BODY_BYTES;
         // Boxed, so that the timers do not enlarge every request.
-        let frame = if is_large { Box::pin(turn.read(caller, body.frame())).await } else { body.frame().await };
+        let frame =
+            if is_large { Box::pin(turn.read(caller, body.frame())).await } else { body.frame().await };
         let Some(frame) = frame else {
             // hyper reports a stream that was reset with NO_ERROR like one that has ended.
             if version == Version::HTTP_2 && !body.is_end_stream() {

@@ -1,9 +1,12 @@
 //! One step of a walk over a queue's messages, between two turns: bounded, and without the disk.
 
+use std::collections::BTreeSet;
+
 use cmq_engine::attributes::QueueId;
-use cmq_engine::browse::{BrowseBounds, Browsed};
+use cmq_engine::browse::{BrowseBounds, Browsed, Place};
 use cmq_engine::chunk::{ChunkKey, Pages};
 use cmq_engine::shard::Counts;
+use cmq_engine::shared_lanes;
 
 use super::Driver;
 use crate::group::Group;
@@ -37,16 +40,15 @@ impl<T: Token> Driver<T> {
         let Walk { shard, queue, from, visited, filter } = walk;
         let group = self.groups.get(usize::from(shard.0))?;
         let state = group.machine().shard()?;
-        let lane = match &filter.group {
-            None => None,
-            Some(name) => match state.lane_of_group(*queue, name) {
-                None => return None,
-                lane => lane,
-            },
-        };
+        // The messages of a group are in its own lane, in the lane that it shares, or in both.
+        let names = filter.group.iter().flat_map(|name| [Box::from(&**name), shared_lanes::name_for(name)]);
+        let lanes = BTreeSet::from_iter(names.filter_map(|name| state.lane_of_group(*queue, &name)));
+        let mut ahead = lanes.range(from.lane..).copied();
+        let lane = if filter.group.is_some() { Some(ahead.next().or(lanes.last().copied())?) } else { None };
         let bounds = BrowseBounds { lane, ..bounds };
-        let browsed =
+        let mut browsed =
             state.browse(*queue, *from, *visited, bounds, pages, &mut |view| filter.accepts(view))?;
+        browsed.next = browsed.next.or(ahead.next().map(|lane| Place { lane, sequence: 0 }));
         let peeked = browsed.pages.iter().filter_map(|key| Some((*key, group.peek_page(key)?))).collect();
         let witnessed = (!group.raft().is_holder()).then(|| group.raft().applied().index);
         Some(Step { browsed, prefix: group.prefix(), witnessed, peeked })

@@ -1,5 +1,6 @@
 //! Pulses out and in.
 
+use cmq_engine::version::MEMORY_BUDGET_SINCE;
 use raft::eraftpb::MessageType;
 
 use super::Driver;
@@ -61,6 +62,11 @@ impl<T: Token> Driver<T> {
         let (pulses, now_ms) = (self.shared.health.pulses(), self.shared.now_ms());
         Pulse {
             engine: *self.shared.config.engines.end(),
+            state_bytes: if self.ruling_engine() >= MEMORY_BUDGET_SINCE {
+                self.shared.config.state_bytes
+            } else {
+                0
+            },
             upgraded_ms: self.shared.upgrade.elapsed_ms(self.ruling_engine()),
             wall_ms: self.shared.world.wall_ms,
             disk: self.shared.health.disk(self.shared.world),

@@ -127,7 +127,7 @@ impl<T: Token> Driver<T> {
         if self.groups[at].accepts_receive(waiter.queue) {
             self.forward(waiter, at);
         } else {
-            let busy = Reply::Busy("too many requests of this queue wait for the disk");
+            let busy = Reply::PENDING_FULL;
             self.shared.reply(waiter.token, busy);
         }
     }

@@ -64,7 +64,10 @@ impl<T: Token> Driver<T> {
                 let unknown = Reply::VisibilityChanged(vec![VisibilityChange::Missing; deliveries.len()]);
                 self.command(token, shard, Command::ChangeVisibility { deliveries, stale }, unknown);
             }
-            Request::Follow { shard, finished, stale, queue, message, content, body } => {
+            Request::Follow { shard, finished, stale, queue, mut message, content, body } => {
+                if let Err(refusal) = self.charge_budget(shard, queue, std::slice::from_mut(&mut message)) {
+                    return self.shared.reply(token, Reply::Refused(refusal));
+                }
                 let command = Command::Follow { finished, stale, queue, message, content };
                 let work = Work::Shard(command, vec![body]);
                 self.work(token, shard, work, Reply::Deleted(vec![Deleted::Unknown]));
@@ -120,7 +123,7 @@ impl<T: Token> Driver<T> {
         } else if has_room {
             self.shared.forwarder.wait(call);
         } else {
-            self.shared.fail(call.caller, Reply::Busy("too many requests wait for other nodes"));
+            self.shared.fail(call.caller, Reply::FORWARDER_FULL);
         }
     }
 
@@ -186,7 +189,7 @@ impl<T: Token> Driver<T> {
         &mut self,
         token: T,
         queue: QueueId,
-        messages: Vec<NewMessage>,
+        mut messages: Vec<NewMessage>,
         bodies: Vec<Bytes>,
         home: Option<GroupId>,
     ) {
@@ -195,10 +198,10 @@ impl<T: Token> Driver<T> {
             return self.shared.reply(token, Reply::NoLeader);
         }
         let others = (1..self.groups.len()).filter(|at| home.is_none() && self.groups[*at].is_in_touch());
-        match self.admit_send(queue, &messages, at, others) {
+        let admitted = self.admit_send(queue, &messages, at, others).map(|at| self.groups[at].id());
+        match admitted.and_then(|group| self.charge_budget(group, queue, &mut messages).map(|()| group)) {
             Err(refusal) => self.shared.reply(token, Reply::Refused(refusal)),
-            Ok(at) => {
-                let group = self.groups[at].id();
+            Ok(group) => {
                 self.call(token, group, Work::Shard(Command::Send { queue, messages }, bodies));
             }
         }

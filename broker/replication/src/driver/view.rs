@@ -203,6 +203,7 @@ impl<T: Token> Driver<T> {
             groups: self.groups.iter().map(|group| group.figures(self.shared.topology.placement())).collect(),
             waiters: self.shared.receives.waiters().len(),
             body_bytes: self.shared.bodies.bytes(),
+            state_budget_bytes: self.state_budget(),
             ..DriverFigures::default()
         };
         for shard in self.groups.iter().filter_map(|group| group.machine().shard()) {

@@ -20,9 +20,7 @@ impl<T: Token> Group<T> {
     pub(crate) fn take(&mut self, Call { caller, work, .. }: Call<T>, shared: &mut Shared<T>) {
         match self.proposer.rejection(&work, || self.accepts_sends(shared)) {
             Some(Rejection::DiskFull) => shared.fail(caller, Reply::DiskFull),
-            Some(Rejection::Busy) => {
-                shared.fail(caller, Reply::Busy("too many requests of this queue wait for the disk"))
-            }
+            Some(Rejection::Busy) => shared.fail(caller, Reply::PENDING_FULL),
             None => self.proposer.admit(caller, work, shared.now_ms(), &shared.receives),
         }
     }

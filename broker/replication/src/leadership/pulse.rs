@@ -23,6 +23,8 @@ pub struct Pulse {
     pub engine: u32,
     /// Milliseconds for which it has seen all members know a newer engine version than the ruling one.
     pub upgraded_ms: u64,
+    /// Its memory budget for the state of queues; 0 in engine version 1, which has none.
+    pub state_bytes: usize,
     /// What its clock shows, Unix milliseconds.
     pub wall_ms: u64,
     /// How its disk is.
@@ -172,6 +174,11 @@ impl Pulses {
         self.says(member, now_ms, |pulse| pulse.disk == disk)
     }
 
+    /// The memory budgets of the other members, also of absent ones: they will need the same state.
+    pub(crate) fn state_budgets(&self) -> impl Iterator<Item = usize> {
+        self.heard.values().map(|(pulse, _)| pulse.state_bytes).filter(|bytes| *bytes > 0)
+    }
+
     /// Forgets those that have left.
     pub(crate) fn keep(&mut self, members: &[NodeId]) {
         self.heard.retain(|member, _| members.contains(member));
@@ -283,6 +290,7 @@ mod tests {
                     Pulse {
                         engine: 1,
                         upgraded_ms: 0,
+                        state_bytes: 0,
                         space: None,
                         wall_ms,
                         disk,

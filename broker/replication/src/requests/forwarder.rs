@@ -89,7 +89,7 @@ pub enum Rejection {
 impl From<Rejection> for Reply {
     fn from(rejection: Rejection) -> Self {
         match rejection {
-            Rejection::Busy => Self::Busy("too many requests wait at the leader"),
+            Rejection::Busy => Self::LEADER_FULL,
             Rejection::DiskFull => Self::DiskFull,
         }
     }

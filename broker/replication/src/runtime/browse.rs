@@ -36,7 +36,7 @@ pub struct Filter {
     pub min_receives: u32,
     /// This message.
     pub body: Option<BodyRef>,
-    /// Messages of this group.
+    /// Messages of this group, and those that share a lane with it. Only their heads tell them apart.
     pub group: Option<Arc<str>>,
 }
 

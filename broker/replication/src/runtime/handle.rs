@@ -183,7 +183,7 @@ impl NodeHandle {
         let share = mail.shares.entry(queue).or_default();
         if !share.may_take(body_bytes, total, self.inbox.max) {
             self.inbox.counters.inbox_was_full();
-            return Some(Reply::Busy("too many requests of this queue wait for the driver"));
+            return Some(Reply::INBOX_FULL);
         }
         share.add(bytes);
         mail.taken.add(bytes);

@@ -11,6 +11,7 @@ use tokio::sync::Notify;
 use super::counters::Counters;
 use super::handle::Token;
 use super::hangs::Step;
+use super::large_sends::Windows;
 use crate::driver::Driver;
 use crate::requests::share::Share;
 use crate::{Input, PeerBody, PeerMessage};
@@ -61,6 +62,7 @@ pub(super) struct Inbox {
     mail: Mutex<Mail>,
     pub(super) arrived: Condvar,
     pub(super) max: Share,
+    pub(super) windows: Windows,
     pub(super) counters: Counters,
     pub(super) next_ticket: AtomicU64,
     /// The driver took what was there.
@@ -90,6 +92,7 @@ impl Inbox {
             mail: Mutex::new(mail),
             arrived: Condvar::new(),
             max,
+            windows: Windows::new(),
             counters: Counters::new(),
             next_ticket: AtomicU64::new(0),
             emptied: Notify::new(),

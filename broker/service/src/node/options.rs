@@ -21,6 +21,8 @@ pub struct NodeOptions {
     pub cluster_id: Option<u128>,
     /// Shards of a new cluster.
     pub shards: u16,
+    /// See [`cmq_replication::driver::Config::state_bytes`].
+    pub state_bytes: u64,
     /// Time between two scrubs of the volume; None: never.
     pub scrub_interval: Option<Duration>,
     /// How long all members must support a newer engine version before it is raised.

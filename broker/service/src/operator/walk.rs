@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use cmq_engine::browse::{MessageView, Place};
 use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::head::MessageHead;
 use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
 use cmq_replication::GroupId;
 use cmq_replication::browse::{Filter, LookedUp, Stretch, Walk};
@@ -45,6 +46,8 @@ impl Service {
             limit: query.limit.clamp(1, PAGE_MESSAGES_MAX),
             part: query.body,
             contains: query.contains.as_deref().map(|text| memmem::Finder::new(text.as_bytes())),
+            group: query.group.as_deref(),
+            searches_heads: false,
             body_bytes: 0,
             searched: (0, 0),
             looked_at: 0,
@@ -120,6 +123,7 @@ impl Service {
         stretch: &Stretch,
         page: &mut Page<'_>,
     ) -> Result<Option<Place>, OperatorError> {
+        page.searches_heads |= page.group.is_some() && stretch.found.iter().any(|view| view.group.is_none());
         if !page.reads_bodies() {
             let seen =
                 stretch.found.iter().map(|view| (SeenMessage::new(shard, view.clone(), None), Bytes::new()));
@@ -142,10 +146,14 @@ impl Service {
             let looked_up = self.inner.node.look_up_with_heads(stretch, bodies).await?;
             for (view, (body, head)) in batch.iter().zip(looked_up) {
                 page.last_considered = Some(SortKey::of(shard, view));
-                if let Some(body) = page.part_of(body) {
+                let group = view.group.clone().or_else(|| MessageHead::decode(&head).ok()?.group);
+                if page.group.is_none_or(|wanted| group.as_deref() == Some(wanted))
+                    && let Some(body) = page.part_of(body)
+                {
                     let head = if page.part == BodyPart::Whole { head } else { Bytes::new() };
                     page.body_bytes += head.len();
-                    page.messages.push((SeenMessage::new(shard, view.clone(), body), head));
+                    page.messages
+                        .push((SeenMessage::new(shard, MessageView { group, ..view.clone() }, body), head));
                     if page.messages.len() >= page.limit {
                         return Ok(Some(behind(view)));
                     }
@@ -174,6 +182,9 @@ pub(super) struct Page<'a> {
     limit: usize,
     part: BodyPart,
     contains: Option<memmem::Finder<'a>>,
+    group: Option<&'a str>,
+    /// Whether `group` shares a lane with other groups.
+    searches_heads: bool,
     body_bytes: usize,
     /// Messages and bytes.
     searched: (usize, usize),
@@ -186,17 +197,20 @@ pub(super) struct Page<'a> {
 
 impl Page<'_> {
     fn reads_bodies(&self) -> bool {
-        self.part != BodyPart::None || self.contains.is_some()
+        self.part != BodyPart::None || self.searches()
+    }
+
+    fn searches(&self) -> bool {
+        self.contains.is_some() || self.searches_heads
     }
 
     /// Messages that the next stretch may find.
     pub(super) fn wanted(&self) -> usize {
-        if self.contains.is_some() { SEARCHED_AT_ONCE } else { self.limit - self.messages.len() }
+        if self.searches() { SEARCHED_AT_ONCE } else { self.limit - self.messages.len() }
     }
 
     fn is_searched_enough(&self) -> bool {
-        self.contains.is_some()
-            && (self.searched.0 >= SEARCHED_MESSAGES_MAX || self.searched.1 >= SEARCHED_BYTES_MAX)
+        self.searches() && (self.searched.0 >= SEARCHED_MESSAGES_MAX || self.searched.1 >= SEARCHED_BYTES_MAX)
     }
 
     /// Whether so many more bytes of bodies may not go on this page.

@@ -75,6 +75,8 @@ pub struct Plan {
     pub absence: Option<Blow>,
     /// Whether a node starts on an older copy of its volume.
     pub has_rollback: bool,
+    /// Whether a few messages reach the thresholds of the engine.
+    pub is_scaled_down: bool,
     /// What the driver is told, except for the node.
     pub config: Config,
 }
@@ -151,6 +153,7 @@ impl Plan {
             silence_ms: is_silent.then(|| rng.u64(155_000..330_000)),
             has_upgrade: rng.u8(..3) == 0,
             absence,
+            is_scaled_down: seed % 4 < 2,
             has_rollback: machines == 3 && load == 1 && rng.u8(..4) == 0,
             config,
         }
@@ -161,6 +164,10 @@ impl Plan {
         let entropy = (rng.u128(1..), [rng.u8(..); 32]);
         let mut config =
             Config { node, entropy, engines: 1..=engine, seed: rng.u64(1..), ..self.config.clone() };
+        if self.seed.is_multiple_of(7) {
+            // Small, and different for each node: replicas must stay alike all the same.
+            config.state_bytes = rng.usize(10_000..40_000);
+        }
         if faults::is_active(Fault::FoundedTwice) && !config.founders.contains(&node) {
             config.founders = vec![node];
         }

@@ -163,9 +163,12 @@ pub(crate) struct World {
 pub fn run(seed: u64, fault: Option<Fault>, prints: bool) -> Report {
     crate::guard::watch_panics();
     cmq_engine::faults::activate(fault);
-    let mut world = World::new(Plan::new(seed), prints);
+    let plan = Plan::new(seed);
+    cmq_engine::faults::scale_down(plan.is_scaled_down);
+    let mut world = World::new(plan, prints);
     let verdict = world.run();
     cmq_engine::faults::activate(None);
+    cmq_engine::faults::scale_down(false);
     world.tally.virtual_ms = world.now_us / 1_000;
     world.tally.runs = 1;
     Report { seed, finding: verdict.err(), tally: world.tally, trace: world.trace.hash() }

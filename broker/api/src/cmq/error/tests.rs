@@ -74,8 +74,11 @@ fn refusals_have_the_codes_of_the_protocol() {
             "4000 (10692)delay seconds is out of range: the messages of the queue expire after 60 seconds, so their \
              delay must be shorter",
         ),
-        (R::HeapFull, "4410 (10240)reach maximum retention number of message"),
-        (R::TooManyInFlightOrDelayed, "6070 (10690)too many unacked(inactive) messages or delayed messages"),
+        (R::HeapFull, "4410 (10240)reach maximum retention number of message: raise maxMsgHeapNum"),
+        (
+            R::TooManyInFlightOrDelayed,
+            "6070 (10690)too many unacked(inactive) messages or delayed messages: raise maxInFlight or maxDelayed",
+        ),
         (R::HandleInvalid, "4430 (10260)receipt handle is invalid"),
         (R::HandleStale, "4430 (10260)receipt handle is invalid"),
         (R::Busy("inbox"), "6000 (10050)server internal error: the broker is busy: inbox; retry"),

@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 
 use cmq_engine::attributes::{
-    AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, DeduplicationScope,
-    QueueAttributes, QueueId, QueueKind, check_delay,
+    AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes,
+    QueueId, QueueKind, check_delay,
 };
 use cmq_engine::catalogue::LabelChange;
 use cmq_service::types::{QueueDescription, ServiceError};
@@ -63,8 +63,7 @@ impl Changes {
     ) -> Result<(Self, QueueAttributes), Error> {
         let changes = Self::read(given, is_fifo)?;
         let kind = if is_fifo { FIFO } else { QueueKind::Standard };
-        let defaults =
-            QueueAttributes { kind, ..QueueAttributes::default() };
+        let defaults = QueueAttributes { kind, ..QueueAttributes::default() };
         let mut attributes = changes.applied_to(&defaults, given.get(THROUGHPUT).map(String::as_str))?;
         if let DeadLetterChange::Bind { rule, .. } = &changes.patch.dead_letter {
             attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule: *rule });

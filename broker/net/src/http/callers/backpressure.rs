@@ -48,7 +48,11 @@ pub(in crate::http) enum Turn<'a> {
 
 impl<'a> Turn<'a> {
     /// Reads the next frame of the body, after waiting in line if half of the memory for requests is in use.
-    pub(in crate::http) async fn read<F: Future + Unpin>(&mut self, caller: &'a Caller, mut frame: F) -> F::Output {
+    pub(in crate::http) async fn read<F: Future + Unpin>(
+        &mut self,
+        caller: &'a Caller,
+        mut frame: F,
+    ) -> F::Output {
         let port = &caller.0.port;
         let all = port.all[Resource::RequestBytes as usize];
         let is_short = || port.free[Resource::RequestBytes as usize].load(Relaxed) < (all / 2).cast_signed();

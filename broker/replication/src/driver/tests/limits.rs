@@ -253,3 +253,33 @@ fn a_repeat_that_waits_is_answered_with_its_first_try() {
     let replies = bench.settle(vec![Input::Request(0, send(0, Some(GroupId(1))))]);
     assert!(matches!(&replies[..], [Reply::Sent(..), Reply::Received(_), Reply::Received(_)]), "{replies:?}");
 }
+
+#[test]
+fn the_memory_budget_holds_for_all_shards_together() {
+    let mut bench = with_queue(QueueAttributes::default());
+    bench.driver.shared.config.state_bytes = 8_000;
+    let full = Reply::Refused(Refusal::MemoryFull);
+    let replies = bench.settle((0..200).map(|_| Input::Request(0, send(1_000, None))).collect());
+    assert_eq!(
+        replies.iter().filter(|reply| **reply != full).count(),
+        7_000 / cmq_engine::memory::DELAY_BYTES
+    );
+    assert_eq!(bench.ask(send(1_000, None)), full);
+
+    bench.send_like(QUEUE, 1, NewMessage { group: Some("new".into()), ..MESSAGE });
+    assert!(bench.driver.shard_machines().all(|shard| shard.lane_of_group(QUEUE, "new").is_none()));
+    let held = bench.receive(QUEUE);
+    let follow = Request::Follow {
+        shard: held.shard,
+        finished: held.delivery.id,
+        stale: StaleHandle::Refuse,
+        queue: QUEUE,
+        message: NewMessage { delay_ms: Some(1_000), ..MESSAGE },
+        content: 0,
+        body: Bytes::from_static(b"x"),
+    };
+    assert_eq!(bench.ask(follow), full);
+    assert_eq!(bench.ask(delete(&held)), Reply::Deleted(vec![cmq_engine::outcome::Deleted::Done]));
+    bench.pass(2_000);
+    assert!(matches!(bench.ask(send(1_000, None)), Reply::Sent(..)));
+}

@@ -88,7 +88,11 @@ async fn measure_one(bench: &Bench, workload: Workload, messages: u64, section: 
     ]);
     section.gate(&format!("{title}: peak resident, MB"), peak, Bound::Below(megabytes(POD_BYTES)));
     section.gate(&format!("{title}: restart, s"), restart_seconds, Bound::AtMost(RESTART_SECONDS_MAX));
-    section.gate(&format!("{title}: stall, ms"), load_stall_ms.max(later_stall_ms), Bound::AtMost(STALL_MS_MAX));
+    section.gate(
+        &format!("{title}: stall, ms"),
+        load_stall_ms.max(later_stall_ms),
+        Bound::AtMost(STALL_MS_MAX),
+    );
     if workload == Workload::FifoRate {
         section.gate(&format!("{title}: sent/s"), rate, Bound::AtLeast(FIFO_RATE as f64));
     }

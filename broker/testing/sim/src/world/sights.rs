@@ -104,6 +104,7 @@ impl World {
             }
             (Reply::Handled(Handled::Done), Action::RemoveOne(_)) => self.tally.sight(Sight::Removed),
             (Reply::Handled(Handled::Done), Action::ReturnOne(_)) => self.tally.sight(Sight::Returned),
+            (Reply::Refused(Refusal::MemoryFull), _) => self.tally.sight(Sight::MemoryFull),
             (Reply::Refused(Refusal::QueueClosed), _) => self.tally.sight(Sight::Closed),
             (Reply::Catalogue(Ok(_)), Action::DeleteClosed { .. }) => self.tally.sight(Sight::ClosedGone),
             _ => {}

@@ -485,6 +485,7 @@ fn nobody_sends_clients_away_when_all_lag() {
     let pulse = Pulse {
         engine: 1,
         upgraded_ms: 0,
+        state_bytes: 0,
         space: None,
         wall_ms,
         disk,

@@ -118,3 +118,13 @@ fn an_idle_broker_without_peers_wakes_until_its_upgrade_is_finished() {
         bench.settle(Vec::new());
     }
 }
+
+#[test]
+fn members_agree_on_the_smallest_memory_budget_after_the_upgrade() {
+    let mut cluster = Cluster::upgraded();
+    cluster.node(2).driver.shared.config.state_bytes = 1_000;
+    cluster.pass(2_000);
+    assert!(cluster.node(1).driver.state_budget() > 1_000);
+    cluster.pass(WAIT_MS);
+    assert_eq!([1, 2, 3].map(|node| cluster.node(node).driver.state_budget()), [1_000; 3]);
+}

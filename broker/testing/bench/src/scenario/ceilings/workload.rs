@@ -74,12 +74,15 @@ impl Workload {
             let send = Repeat::new("SendMessage", &format!(r#""MessageBody":"{body}""#));
             fixed_load(&[broker.client], LARGE_SENDERS, messages, |_| send.clone(), || broker.usage()).await?
         } else {
-            bench.load(broker, messages / BATCH, |_| SendBatch { workload: self, admin, next: next.clone() }).await?
+            bench
+                .load(broker, messages / BATCH, |_| SendBatch { workload: self, admin, next: next.clone() })
+                .await?
         };
         match self {
             Self::Delays => post(admin, "clock?advance=15s").await?,
             Self::FairGroups => {
-                let receive = Repeat::new("ReceiveMessage", r#""MaxNumberOfMessages":10,"VisibilityTimeout":0"#);
+                let receive =
+                    Repeat::new("ReceiveMessage", r#""MaxNumberOfMessages":10,"VisibilityTimeout":0"#);
                 while let left @ 1.. = stored(broker, self.queue()).await? {
                     bench.load(broker, left.div_ceil(BATCH), |_| receive.clone()).await?;
                 }
@@ -105,7 +108,8 @@ impl Workload {
 
     /// An entry of a batch. Group names are as long as a UUID.
     fn entry(self, number: u64) -> String {
-        let fifo = |group: u64| format!(r#","MessageGroupId":"{group:036}","MessageDeduplicationId":"{number}""#);
+        let fifo =
+            |group: u64| format!(r#","MessageGroupId":"{group:036}","MessageDeduplicationId":"{number}""#);
         let fields = match self {
             Self::Delays => format!(r#","DelaySeconds":{}"#, 1 + number * 7_919 % 900),
             Self::FifoGroups => fifo(number),
@@ -145,7 +149,10 @@ struct Repeat {
 
 impl Repeat {
     fn new(action: &'static str, fields: &str) -> Self {
-        Self { action, request: sqs::json_request(action, &format!(r#"{{"QueueUrl":"bench",{fields}}}"#)).into() }
+        Self {
+            action,
+            request: sqs::json_request(action, &format!(r#"{{"QueueUrl":"bench",{fields}}}"#)).into(),
+        }
     }
 }
 
@@ -169,6 +176,10 @@ pub(super) async fn stored(broker: &Server, queue: &str) -> Result<u64> {
     sum.ok_or_else(|| Error::refused("GetQueueAttributes", response))
 }
 
-pub(super) async fn call<'a>(connection: &'a mut Connection, action: &'static str, parameters: &str) -> Result<&'a [u8]> {
+pub(super) async fn call<'a>(
+    connection: &'a mut Connection,
+    action: &'static str,
+    parameters: &str,
+) -> Result<&'a [u8]> {
     sqs::call(connection, action, &sqs::json_request(action, parameters)).await
 }
