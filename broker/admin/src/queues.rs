@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::access::Grant;
 use crate::{Counters, History, QueueSettings};
 
 /// A page of queues in the order of names.
@@ -136,6 +137,9 @@ pub struct QueueDetails {
     pub dead_letter: Option<DeadLetterPolicy>,
     /// The queues whose dead letters it takes.
     pub dead_letter_sources: Vec<String>,
+    /// The rights of ServiceAccounts.
+    #[serde(default)]
+    pub grants: Vec<Grant>,
     /// Its messages on all shards.
     pub counts: MessageCounts,
     /// Its messages on each shard.

@@ -5,7 +5,9 @@
 
 #[cfg(test)]
 mod api_tests;
+mod access;
 mod apply;
+mod audit;
 mod assets;
 mod backup;
 mod broker;

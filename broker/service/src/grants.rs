@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use cmq_admin::FieldChange;
 use cmq_admin::access::{Grant, Identity, Right};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::version::GRANTS_SINCE;
@@ -28,11 +29,6 @@ pub trait GrantObserver: Debug + Send + Sync {
 /// The grants of a queue or topic, each with its namespace.
 pub fn of(entry: &QueueEntry) -> Vec<Grant> {
     decode(entry.labels.grants())
-}
-
-/// Grants of an object of `namespace`, as [`of`] returns them once they are declared.
-pub fn normalize(grants: &[Grant], namespace: &str) -> Vec<Grant> {
-    decode(encode(grants, namespace).as_deref())
 }
 
 /// The label, sorted and merged so that equivalent lists cause no change. A grant with an invalid name or no right grants nothing.
@@ -60,6 +56,12 @@ fn decode(label: Option<&str>) -> Vec<Grant> {
         Some(Grant { service_account: name.into(), namespace: Some(namespace.into()), rights })
     });
     grants.collect()
+}
+
+/// The difference between two labels, for the plan of an apply.
+pub(crate) fn change(old: Option<&str>, new: Option<&str>) -> Option<FieldChange> {
+    let show = |label: Option<&str>| label.unwrap_or("none").trim_end().replace('\n', "; ");
+    (old != new).then(|| FieldChange { field: "grants".into(), from: show(old), to: show(new) })
 }
 
 fn lines(label: Option<&str>) -> impl Iterator<Item = (&str, &str)> {
@@ -125,7 +127,7 @@ mod tests {
         .unwrap();
         let stored = encode(&grants, "shop");
         assert_eq!(stored.as_deref(), Some("bank/* view\nshop/web send,receive\n"));
-        assert_eq!(encode(&normalize(&grants, "shop"), "other"), stored);
+        assert_eq!(encode(&decode(stored.as_deref()), "other"), stored);
         assert_eq!(encode(&grants[3..], "shop"), None);
     }
 }

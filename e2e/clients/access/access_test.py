@@ -123,6 +123,19 @@ class AccessTest(unittest.TestCase):
             broker.admin("GET", "/queues/orders")["grants"], [GRANTS[1], GRANTS[0] | {"namespace": "shop"}]
         )
 
+    def test_apply_shows_and_sets_grants(self):
+        broker = self.site.start()
+        for kind in "Queue", "Topic":
+            for grants in GRANTS, GRANTS[:1]:
+                spec = {"brokerRef": {"name": "main"}, "grants": grants}
+                manifest = {"apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": {"name": "news"}, "spec": spec}
+                plan = broker.admin("POST", "/apply", {"files": [{"name": "news.json", "text": json.dumps(manifest)}]})
+            change = {"field": "grants", "from": "billing/* receive,manage; default/web send", "to": "default/web send"}
+            self.assertEqual(plan["objects"][0]["changes"], [change])
+            self.assertEqual(
+                broker.admin("GET", f"/{kind.lower()}s/news")["grants"], [GRANTS[0] | {"namespace": "default"}]
+            )
+
     def test_changed_files_revoke_and_invalid_ones_change_nothing(self):
         site = self.site
         site.write("keys.yaml", "[{id: a, secret: s}]")

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FilterType, Format, MessageFilter};
+use crate::access::Grant;
 use crate::DeclaredBy;
 
 /// A page of topics in the order of names.
@@ -31,6 +32,8 @@ pub struct TopicRow {
     pub filter_type: FilterType,
     /// The largest message.
     pub max_message_bytes: u32,
+    /// The rights of ServiceAccounts.
+    pub grants: Vec<Grant>,
     /// How many subscriptions it has.
     pub subscriptions: u32,
     /// FIFO: messages that have not reached all subscribers yet.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cmq_access::audit::Event;
 use cmq_metrics::Metrics;
 use cmq_net::http::callers::{Caller, Resource};
 use cmq_net::http::limits::{ANSWER_ALWAYS_BYTES_MAX, BODY_WITHIN};
@@ -21,7 +22,7 @@ use super::error::ApiError;
 use super::guard::{Guard, Principal};
 use super::query::Query;
 use super::route::{self, Matched, Need};
-use super::{Console, ConsoleKey, ConsolePort, Readiness, assets};
+use super::{Console, ConsoleKey, ConsolePort, Readiness, assets, audit};
 use crate::pages;
 
 /// What the port serves, for callers who ask for something else.
@@ -46,7 +47,10 @@ impl Handler for Port {
     async fn handle(self, caller: Caller, request: Request<Incoming>) -> hyper::Response<Body> {
         let (head, mut body) = request.into_parts();
         let reply = if head.uri.path().starts_with("/api/") {
-            self.call(&head, &mut body, &caller).await
+let mut record = audit::begin(self.console.options().access.audit(), &head, caller.peer());
+let reply = self.call(&head, &mut body, &caller, record.event()).await;
+record.set_result(reply.as_ref().err().map(|error| error.code));
+reply
         } else {
             self.page(&head, &caller).await.map(Reply::Whole)
         };
@@ -92,7 +96,7 @@ impl Port {
     }
 
     /// Serves a call below `/api/`. One that is refused costs no memory for its body.
-    async fn call(&self, head: &Parts, body: &mut Incoming, caller: &Caller) -> Result<Reply, ApiError> {
+    async fn call(&self, head: &Parts, body: &mut Incoming, caller: &Caller, event: &mut Event) -> Result<Reply, ApiError> {
         let by = Instant::now() + BODY_WITHIN;
         let (principal, matched, query) = match self.admit(head).await {
             Ok(admitted) => admitted,
@@ -101,6 +105,7 @@ impl Port {
                 return Err(error);
             }
         };
+        event.identity = Some(audit::identity(principal).into());
         let route = matched.route;
         let (body, memory) = body::read(head, body, route.body_bytes_max, by, caller).await?;
         let call = Call {

@@ -82,6 +82,7 @@ pub(super) async fn get(call: Call) -> Result<QueueDetails, ApiError> {
             .attributes
             .dead_letter
             .map(|policy| view::dead_letter(policy.rule, queue.dead_letter_queue)),
+        grants: cmq_service::grants::of(&entry),
         dead_letter_sources: details.dead_letter_sources,
         counts: view::counts(&queue.counts, now_ms),
         shards: shards.collect(),

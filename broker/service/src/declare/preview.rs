@@ -12,7 +12,7 @@ use super::{Change, Leaving, Step, WantedQueue, plan};
 use crate::apply::{REALM, changes, planned};
 use crate::stats::backlog;
 use crate::types::ServiceError;
-use crate::{Service, view};
+use crate::{Service, grants, view};
 
 /// What is compared of a queue.
 #[derive(Serialize)]
@@ -81,7 +81,7 @@ impl Service {
         step: Option<&Step>,
         old: Option<(&QueueEntry, &Counts)>,
     ) -> AppliedObject {
-        let Some(Step::Put { owner, attributes: new, bound, change, .. }) = step else {
+        let Some(Step::Put { owner, attributes: new, grants, bound, change, .. }) = step else {
             return entry(object, ApplyAction::Unchanged);
         };
         let Some((queue, counts)) = old else { return entry(object, ApplyAction::Create) };
@@ -93,11 +93,10 @@ impl Service {
         // The age of the oldest message cannot narrow this, because an old dead letter may be behind a young message.
         let expiring = if new.retention_seconds < old.retention_seconds { backlog(counts) } else { 0 };
         let forgotten = if new.rewind_seconds < old.rewind_seconds { counts.rewindable } else { 0 };
-        AppliedObject {
-            changes: changes(
-                &Compared::new(old, queue.owner.as_ref(), old_policy),
-                &Compared::new(new, Some(owner), new_policy),
-            ),
+let mut changes = changes(&Compared::new(old, queue.owner.as_ref(), old_policy), &Compared::new(new, Some(owner), new_policy));
+changes.extend(grants::change(queue.labels.grants(), grants.as_deref()));
+AppliedObject {
+changes,
             drops: expiring + forgotten,
             ..entry(object, if *change == Change::Adopted { ApplyAction::Adopt } else { ApplyAction::Update })
         }

@@ -137,6 +137,7 @@ impl Service {
 
     pub(super) fn topic_row(&self, topic: &Topic, backlogs: &Backlogs) -> TopicRow {
         TopicRow {
+            grants: topic.grants(),
             name: topic.name.clone(),
             arn: self.default_origin().topic_arn(&topic.name),
             declared_by: topic.owner.as_ref().map(declared_by),

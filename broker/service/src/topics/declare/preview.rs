@@ -7,7 +7,7 @@ use cmq_admin::{AppliedObject, ApplyAction, FieldChange};
 use cmq_engine::catalogue::ObjectRef;
 
 use super::{Declaration, spec};
-use crate::Service;
+use crate::{Service, grants};
 use crate::apply::{REALM, changes, planned};
 use crate::topics::TopicError;
 
@@ -64,7 +64,9 @@ impl Declaration<'_> {
         let Some(old) = self.topic_to_replace(wanted)? else { return Ok((ApplyAction::Create, Vec::new())) };
         let new = spec::topic_settings(wanted);
         old.settings.check_change(&new)?;
-        let changes = changes(&old.settings, &new);
+        let mut changes = changes(&old.settings, &new);
+let grants = grants::encode(&wanted.grants, &wanted.object.namespace);
+changes.extend(grants::change(old.labels.grants(), grants.as_deref()));
         Ok(if old.owner.is_none() { (ApplyAction::Adopt, changes) } else { update(changes) })
     }
 

@@ -1,0 +1,50 @@
+//! The calls that explain who may do what.
+
+use cmq_admin::access::{AccessInfo, Decision, Identity, Right};
+use cmq_service::trail::Object;
+use cmq_service::types::NAME_BYTES_MAX;
+use hyper::StatusCode;
+
+use super::call::Call;
+use super::error::ApiError;
+use super::query::{Parameter, Values};
+
+pub(super) const CAN_I: &[Parameter] = &[
+    Parameter::new("identity", Values::Any, "Required: a ServiceAccount, as NAMESPACE/NAME."),
+    Parameter::new("right", Values::Any, "Required: view, send, receive or manage."),
+    Parameter::new("queue", Values::Text(NAME_BYTES_MAX), "The queue, unless a topic is named."),
+    Parameter::new("topic", Values::Text(NAME_BYTES_MAX), "The topic, unless a queue is named."),
+];
+
+pub(super) async fn can_i(call: Call) -> Result<Decision, ApiError> {
+    let [identity, right] = ["identity", "right"].map(|name| call.query.get(name).unwrap_or_default());
+    let identity = identity.parse::<Identity>().map_err(|rule| ApiError::parameter("identity", identity, rule))?;
+    let right = right.parse::<Right>().map_err(|rule| ApiError::parameter("right", right, rule))?;
+    let object = match (call.query.get("queue"), call.query.get("topic")) {
+        (Some(queue), None) => Object::Queue(queue),
+        (None, Some(topic)) => Object::Topic(topic),
+        _ => return Err(ApiError::new(StatusCode::BAD_REQUEST, "invalid_parameter", "name either a queue or a topic")),
+    };
+    let decision = call.service()?.decide(&identity, right, object).await?;
+    if call.console.options().access.is_open() {
+        let reason = format!("this broker is open to anybody; if it enforced grants: {}", decision.reason);
+        return Ok(Decision { allowed: true, reason });
+    }
+    Ok(decision)
+}
+
+pub(super) async fn info(call: Call) -> Result<AccessInfo, ApiError> {
+    let Some((keys, _)) = call.console.options().access.keys() else {
+        return Ok(AccessInfo { open: true, ..AccessInfo::default() });
+    };
+    let exchange = keys.exchange();
+    let issuer_keys = exchange.iter().flat_map(|exchange| exchange.key_ids()).map(str::to_owned).collect();
+    Ok(AccessInfo {
+        open: false,
+        static_keys: keys.count(),
+        issuer: exchange.map(|exchange| exchange.issuer().to_owned()),
+        audience: exchange.map(|exchange| exchange.audience().to_owned()),
+        issuer_keys,
+        deny: call.service()?.denied(),
+    })
+}
