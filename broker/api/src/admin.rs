@@ -3,12 +3,12 @@
 //! Start at `routes`, the table of all calls. `port` takes a request through `guard` to the handler of its route, and `openapi`
 //! describes the same table.
 
+mod access;
 #[cfg(test)]
 mod api_tests;
-mod access;
 mod apply;
-mod audit;
 mod assets;
+mod audit;
 mod backup;
 mod broker;
 mod call;

@@ -4,8 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FilterType, Format, MessageFilter};
-use crate::access::Grant;
 use crate::DeclaredBy;
+use crate::access::Grant;
 
 /// A page of topics in the order of names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -18,12 +18,19 @@ pub(super) const CAN_I: &[Parameter] = &[
 
 pub(super) async fn can_i(call: Call) -> Result<Decision, ApiError> {
     let [identity, right] = ["identity", "right"].map(|name| call.query.get(name).unwrap_or_default());
-    let identity = identity.parse::<Identity>().map_err(|rule| ApiError::parameter("identity", identity, rule))?;
+    let identity =
+        identity.parse::<Identity>().map_err(|rule| ApiError::parameter("identity", identity, rule))?;
     let right = right.parse::<Right>().map_err(|rule| ApiError::parameter("right", right, rule))?;
     let object = match (call.query.get("queue"), call.query.get("topic")) {
         (Some(queue), None) => Object::Queue(queue),
         (None, Some(topic)) => Object::Topic(topic),
-        _ => return Err(ApiError::new(StatusCode::BAD_REQUEST, "invalid_parameter", "name either a queue or a topic")),
+        _ => {
+            return Err(ApiError::new(
+                StatusCode::BAD_REQUEST,
+                "invalid_parameter",
+                "name either a queue or a topic",
+            ));
+        }
     };
     let decision = call.service()?.decide(&identity, right, object).await?;
     if call.console.options().access.is_open() {

@@ -12,9 +12,13 @@ use super::route::{self, Need};
 
 /// Begins the record of a call that is not authenticated yet.
 pub(super) fn begin(audit: &Audit, head: &Parts, address: IpAddr) -> Record {
-    let requested_by = head.headers.get(REQUESTED_BY).map(|by| shortened(&String::from_utf8_lossy(by.as_bytes())));
-    let event = Event { api: "admin", action: "Unknown", address: Some(address), requested_by, ..Event::default() };
-    let Ok(matched) = route::find(&head.method, head.uri.path()) else { return audit.begin(Level::All, None, event) };
+    let requested_by =
+        head.headers.get(REQUESTED_BY).map(|by| shortened(&String::from_utf8_lossy(by.as_bytes())));
+    let event =
+        Event { api: "admin", action: "Unknown", address: Some(address), requested_by, ..Event::default() };
+    let Ok(matched) = route::find(&head.method, head.uri.path()) else {
+        return audit.begin(Level::All, None, event);
+    };
     let route = matched.route;
     let objects = route.path_parameters().filter_map(|(name, _)| match name {
         "queue" => Some(Object::Queue(matched.parameter(name)).to_string()),

@@ -47,10 +47,10 @@ impl Handler for Port {
     async fn handle(self, caller: Caller, request: Request<Incoming>) -> hyper::Response<Body> {
         let (head, mut body) = request.into_parts();
         let reply = if head.uri.path().starts_with("/api/") {
-let mut record = audit::begin(self.console.options().access.audit(), &head, caller.peer());
-let reply = self.call(&head, &mut body, &caller, record.event()).await;
-record.set_result(reply.as_ref().err().map(|error| error.code));
-reply
+            let mut record = audit::begin(self.console.options().access.audit(), &head, caller.peer());
+            let reply = self.call(&head, &mut body, &caller, record.event()).await;
+            record.set_result(reply.as_ref().err().map(|error| error.code));
+            reply
         } else {
             self.page(&head, &caller).await.map(Reply::Whole)
         };
@@ -96,7 +96,13 @@ impl Port {
     }
 
     /// Serves a call below `/api/`. One that is refused costs no memory for its body.
-    async fn call(&self, head: &Parts, body: &mut Incoming, caller: &Caller, event: &mut Event) -> Result<Reply, ApiError> {
+    async fn call(
+        &self,
+        head: &Parts,
+        body: &mut Incoming,
+        caller: &Caller,
+        event: &mut Event,
+    ) -> Result<Reply, ApiError> {
         let by = Instant::now() + BODY_WITHIN;
         let (principal, matched, query) = match self.admit(head).await {
             Ok(admitted) => admitted,

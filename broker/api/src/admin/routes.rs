@@ -11,8 +11,8 @@ use super::queues::Spec;
 use super::route::Need::{Backup, Change, Operate, Read};
 use super::route::Route;
 use super::{
-    access, apply, backup, broker, clock, declare, members, messages, openapi, operations, queues, quotas, topics,
-    traffic, upgrade,
+    access, apply, backup, broker, clock, declare, members, messages, openapi, operations, queues, quotas,
+    topics, traffic, upgrade,
 };
 
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -111,8 +111,11 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .query(messages::LIST)
             .about("List the messages that wait for delivery."),
         // Access
-        Route::new("GET /access", "getAccess", Read, access::info).about("Get the issuer and the deny list that this broker has loaded."),
-        Route::new("GET /can-i", "canI", Read, access::can_i).query(access::CAN_I).about("Explain whether a ServiceAccount has a right on a queue or topic."),
+        Route::new("GET /access", "getAccess", Read, access::info)
+            .about("Get the issuer and the deny list that this broker has loaded."),
+        Route::new("GET /can-i", "canI", Read, access::can_i)
+            .query(access::CAN_I)
+            .about("Explain whether a ServiceAccount has a right on a queue or topic."),
         // Declarations
         Route::new("POST /apply", "applyManifests", Change, apply::apply).large_body::<ApplyRequest>().about(
             "Apply manifests to the whole cluster. It never changes what the operator declares. A \

@@ -93,10 +93,13 @@ impl Service {
         // The age of the oldest message cannot narrow this, because an old dead letter may be behind a young message.
         let expiring = if new.retention_seconds < old.retention_seconds { backlog(counts) } else { 0 };
         let forgotten = if new.rewind_seconds < old.rewind_seconds { counts.rewindable } else { 0 };
-let mut changes = changes(&Compared::new(old, queue.owner.as_ref(), old_policy), &Compared::new(new, Some(owner), new_policy));
-changes.extend(grants::change(queue.labels.grants(), grants.as_deref()));
-AppliedObject {
-changes,
+        let mut changes = changes(
+            &Compared::new(old, queue.owner.as_ref(), old_policy),
+            &Compared::new(new, Some(owner), new_policy),
+        );
+        changes.extend(grants::change(queue.labels.grants(), grants.as_deref()));
+        AppliedObject {
+            changes,
             drops: expiring + forgotten,
             ..entry(object, if *change == Change::Adopted { ApplyAction::Adopt } else { ApplyAction::Update })
         }

@@ -337,13 +337,13 @@ groups:
           runbook_url: docs/metrics.md#cmqmanifestsdropmessages
 
       - alert: CmqAccessKeysNotApplied
-        expr: cmq_access_keys_refused == 1
+        expr: cmq_access_keys_refused == 1 or cmq_issuer_keys_refused == 1 or cmq_deny_list_refused == 1
         labels:
           severity: warning
         annotations:
           summary: New access keys of {{ $labels.instance }} were refused.
           description: >-
-            The file of access keys of {{ $labels.instance }} ({{ $labels.job }}) changed and was refused. The old keys
+            A change of the keys, issuer or deny list of {{ $labels.instance }} ({{ $labels.job }}) was refused. The old ones
             stay valid.
           runbook_url: docs/metrics.md#cmqaccesskeysnotapplied
 

@@ -666,7 +666,7 @@ tests:
           - exp_labels: {severity: warning, job: cmq, instance: a}
             exp_annotations:
               summary: New access keys of a were refused.
-              description: The file of access keys of a (cmq) changed and was refused. The old keys stay valid.
+              description: A change of the keys, issuer or deny list of a (cmq) was refused. The old ones stay valid.
               runbook_url: docs/metrics.md#cmqaccesskeysnotapplied
       - eval_time: 100m
         alertname: CmqManifestsNotApplied

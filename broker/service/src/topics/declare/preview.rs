@@ -7,9 +7,9 @@ use cmq_admin::{AppliedObject, ApplyAction, FieldChange};
 use cmq_engine::catalogue::ObjectRef;
 
 use super::{Declaration, spec};
-use crate::{Service, grants};
 use crate::apply::{REALM, changes, planned};
 use crate::topics::TopicError;
+use crate::{Service, grants};
 
 type Preview = Result<(ApplyAction, Vec<FieldChange>), Problem>;
 
@@ -65,8 +65,8 @@ impl Declaration<'_> {
         let new = spec::topic_settings(wanted);
         old.settings.check_change(&new)?;
         let mut changes = changes(&old.settings, &new);
-let grants = grants::encode(&wanted.grants, &wanted.object.namespace);
-changes.extend(grants::change(old.labels.grants(), grants.as_deref()));
+        let grants = grants::encode(&wanted.grants, &wanted.object.namespace);
+        changes.extend(grants::change(old.labels.grants(), grants.as_deref()));
         Ok(if old.owner.is_none() { (ApplyAction::Adopt, changes) } else { update(changes) })
     }
 
