@@ -44,7 +44,7 @@ export class FilterForm {
         <label class="search"
           >${icon("search")}<input
             type="search"
-            name="contains"
+            name="text"
             maxlength="256"
             aria-label="Search in bodies"
             placeholder=${showsBodies ? "Search in bodies" : "This broker hides bodies"}
@@ -58,7 +58,7 @@ export class FilterForm {
       <div class="fields" ?hidden=${!this.#expanded}>
         ${select("State", "state", { "": "Any", ...STATES }, params.state)}
         ${field("Receives, at least", "min_receives", { type: "number", value: params.min_receives })}
-        ${field("Group", "group", { value: params.group })} ${field("Message ID", "id", { value: params.id })}
+        ${field("Group", "group", { value: params.group })} ${field("Message ID", "messageId", { value: params.id })}
         ${timeField("Sent since", "sent_after")} ${timeField("Sent before", "sent_before")}
         ${select("Order", "order", { "": "Newest first", stored: "As stored" }, params.order)}
       </div>
@@ -66,11 +66,15 @@ export class FilterForm {
   }
 }
 
-/** @param {Values} values */
-function apply({ id, sent_after, sent_before, ...others }) {
+/**
+ * Fields named `contains` and `id` would shadow those properties of the form element.
+ * @param {Values} values
+ */
+function apply({ text, messageId, sent_after, sent_before, ...others }) {
   setParams({
     ...others,
-    id: id.trim(),
+    contains: text,
+    id: messageId.trim(),
     sent_after: sent_after && parseDateTime(sent_after),
     sent_before: sent_before && parseDateTime(sent_before),
   });
