@@ -39,6 +39,53 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  name: cmq-on-call
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: cmq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: cmq-operator
+    app.kubernetes.io/part-of: cmq
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: cmq-0.2.0
+rules:
+- apiGroups:
+  - cmq.dev
+  resources:
+  - brokers
+  - queues
+  - topics
+  - subscriptions
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - ''
+  resources:
+  - pods
+  verbs:
+  - get
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - pods/portforward
+  verbs:
+  - get
+  - create
+- apiGroups:
+  - ''
+  resources:
+  - secrets
+  resourceNames:
+  - cmq-console
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
   name: cmq-operator
   labels:
     app.kubernetes.io/component: operator
