@@ -1,0 +1,69 @@
+"""Real brokers, and moto as a foreign SQS and SNS server, all on loopback."""
+
+import contextlib
+import os
+import threading
+
+import pytest
+from support import Broker, aws_client
+
+
+@pytest.fixture(autouse=True)
+def environment(monkeypatch, tmp_path):
+    """Hides the developer's own credentials and clusters."""
+    for name in list(os.environ):
+        if name.startswith(("AWS_", "CMQ_", "KUBE")) or name.lower().endswith("_proxy"):
+            monkeypatch.delenv(name)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "AKIDtest")
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "not#a;secret")
+    monkeypatch.setenv("AWS_DEFAULT_REGION", "us-east-1")
+    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
+    monkeypatch.setenv("CMQ_PUSH_LOOPBACK_ONLY", "true")
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def start():
+    """Starts a broker with flags; all end with the test."""
+    with contextlib.ExitStack() as brokers:
+        yield lambda *flags: brokers.enter_context(contextlib.closing(Broker(*flags)))
+
+
+@pytest.fixture
+def broker(start):
+    return start().ready()
+
+
+class Moto:
+    """Serves one request at a time, because moto is not thread-safe. A test can step in before and after each."""
+
+    def __init__(self):
+        from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
+        from werkzeug.serving import make_server
+
+        self.application = DomainDispatcherApplication(create_backend_app)
+        self.intercept = lambda moment: False
+        self.server = make_server("127.0.0.1", 0, self.serve)
+        self.url = f"http://127.0.0.1:{self.server.port}"
+        self.sqs, self.sns = aws_client("sqs", self.url), aws_client("sns", self.url)
+        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+
+    def serve(self, environ, start_response):
+        action = environ.get("HTTP_X_AMZ_TARGET", "").removeprefix("AmazonSQS.")
+        if self.intercept(f"before {action}"):
+            start_response("503 Service Unavailable", [])
+            return []
+        response = self.application(environ, start_response)
+        self.intercept(f"after {action}")
+        return response
+
+
+@pytest.fixture
+def moto():
+    from moto.core.base_backend import BackendDict
+
+    source = Moto()
+    yield source
+    source.server.shutdown()
+    BackendDict.reset()

@@ -1,0 +1,85 @@
+"""Runs `cmq` against a broker process."""
+
+import json
+import os
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+import boto3
+
+ROOT = Path(__file__).resolve().parents[2]
+BROKER = ROOT / os.environ.get("BROKER_PROGRAM", "target/debug/cmq-broker")
+CMQ = ROOT / os.environ.get("CLI_PROGRAM", "target/debug/cmq")
+NEGATIVE = 3
+
+
+def free_address():
+    """The port stays in TIME_WAIT, so that the kernel gives it to nobody else before the broker binds it."""
+    with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()):
+        listener.accept()[0].close()
+        return f"127.0.0.1:{listener.getsockname()[1]}"
+
+
+def until(condition):
+    deadline = time.monotonic() + 90
+    while not (result := condition()):
+        assert time.monotonic() < deadline, "timed out"
+        time.sleep(0.1)
+    return result
+
+
+def aws_client(service, url):
+    return boto3.client(service, endpoint_url=url, region_name="us-east-1")
+
+
+def manifest(kind, name, **spec):
+    metadata = {"name": name, "namespace": "shop"}
+    spec = {"brokerRef": {"name": "main"}, **spec}
+    return json.dumps({"apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec})
+
+
+class Broker:
+    def __init__(self, *flags):
+        admin, client = free_address(), free_address()
+        self.url, self.client_url = f"http://{admin}", f"http://{client}"
+        environment = {**os.environ, "CMQ_DATA_DIR": f"data-{admin}", "CMQ_NAME": "test-broker"}
+        self.process = subprocess.Popen(
+            [BROKER, "--admin-addr", admin, "--client-addr", client, *flags], env=environment
+        )
+
+    def ready(self, *flags):
+        until(lambda: self.process.poll() is not None or self.cmq("status", *flags, code=None).returncode == 0)
+        assert self.process.poll() is None
+        return self
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+
+    def command(self, *arguments):
+        return [CMQ, "--url", self.url, *arguments]
+
+    def cmq(self, *arguments, stdin="", code=0):
+        data = stdin if isinstance(stdin, bytes) else stdin.encode()
+        result = subprocess.run(self.command(*arguments), input=data, capture_output=True, timeout=120, check=False)
+        result.stdout, result.stderr = result.stdout.decode(), result.stderr.decode()
+        assert code in (None, result.returncode), result.stdout + result.stderr
+        return result
+
+    def json(self, *arguments, **options):
+        return [json.loads(line) for line in self.cmq(*arguments, "-o", "json", **options).stdout.splitlines()]
+
+    def error(self, *arguments, **options):
+        return self.cmq(*arguments, code=1, **options).stderr
+
+    def declare(self, name, **spec):
+        self.cmq("apply", "-f", "-", stdin=manifest("Queue", name, **spec))
+
+    def backlog(self, queue):
+        counts = self.json("queues", queue)[0]["counts"]
+        return counts["ready"] + counts["inFlight"] + counts["delayed"]
+
+    def bodies(self, queue):
+        return [message["body"]["text"] for message in self.json("peek", queue, "--all", code=None)]

@@ -1,0 +1,99 @@
+"""Sending, reading and removing messages."""
+
+import os
+import pty
+import re
+import subprocess
+
+import pytest
+from support import CMQ, NEGATIVE, ROOT, until
+
+
+def test_the_manual_works_as_printed(broker, tmp_path):
+    blocks = re.findall(r"<!-- ci: .*? -->\s*```sh\n(.*?)```", (ROOT / "docs/cli.md").read_text(), re.DOTALL)
+    (tmp_path / "examples").symlink_to(ROOT / "examples")
+    environment = {**os.environ, "CMQ_URL": broker.url, "PATH": f"{CMQ.parent}:{os.environ['PATH']}"}
+    output = subprocess.check_output(["bash", "-euxo", "pipefail", "-c", "".join(blocks)], env=environment, text=True)
+    for expected in ["table (Number): 7", "dead letter: from orders", "Moved 1 message out", "Purged orders", "Saved "]:
+        assert expected in output
+
+
+def test_bodies_keep_their_bytes_and_cannot_control_the_terminal(broker):
+    broker.declare("work")
+    text = "\x1b]0;title\x07\x9b2J\x7f\u202e订单\r\n123  ready\n"
+    for body in [text, "é" * (1 << 19)]:
+        broker.cmq("send", "work", stdin=body)
+    broker.cmq("send", "work", "plain", "-a", "note=a\r\nb\x9b")
+    bodies = [message["body"] for message in broker.json("peek", "work", "-l", "2")]
+    assert bodies == [{"text": text}, {"text": "é" * (1 << 19)}]
+    for command in ["peek work -o json", "peek work", "receive work -l 4"]:
+        output = broker.cmq(*command.split()).stdout
+        assert "订单" in output and "\n123" not in output
+        assert output.replace("\n", "").isprintable()
+        assert ("truncated" in output) == (command == "peek work")
+    assert "\x1b" not in broker.error("peek", "\x1b[2J")
+    assert "must be UTF-8" in broker.error("send", "work", stdin=b"\xff")
+    assert "at most 1048576 bytes" in broker.error("send", "work", stdin="a" * ((1 << 20) + 1))
+
+
+def test_peek_follows_pages_and_receives_nothing(broker):
+    broker.declare("work")
+    lines = [f"line {number}" for number in range(250)]
+    sent = broker.json("send", "work", "--lines", stdin="\r\n\n".join(lines))
+    assert broker.bodies("work") == lines
+    assert [message["receiveCount"] for message in broker.json("peek", "work", "-l", "120")] == [0] * 120
+    assert [message["id"] for message in broker.json("peek", "work", "--contains", "e 249")] == [sent[-1]["id"]]
+    broker.cmq("peek", "work", "--contains", "&state=x", code=NEGATIVE)
+    broker.cmq("delete", "work", sent[-1]["sqsId"], "--yes")
+    assert broker.bodies("work") == lines[:-1]
+
+
+def test_a_message_that_was_not_printed_is_not_deleted(broker):
+    broker.declare("work")
+    broker.cmq("send", "work", "one")
+    reader, writer = os.pipe()
+    os.close(reader)
+    assert subprocess.call(broker.command("receive", "work", "--delete"), stdout=writer) == 141
+    os.close(writer)
+    assert broker.backlog("work") == 1
+
+
+@pytest.mark.parametrize(("answer", "code", "left"), [(b"\n", 1, 2), (b"y\n", 0, 0)])
+def test_purge_names_the_loss_and_asks(broker, answer, code, left):
+    broker.declare("work")
+    broker.cmq("send", "work", "--lines", stdin="one\ntwo")
+    broker.cmq("receive", "work")
+    assert "2 messages (1 in flight) from work on test-broker" in broker.error("purge", "work", stdin="y\n")
+    keyboard, terminal = pty.openpty()
+    os.write(keyboard, answer)
+    assert subprocess.call(broker.command("purge", "work"), stdin=terminal) == code
+    assert broker.backlog("work") == left
+
+
+def test_rewind_brings_back_what_was_deleted(broker):
+    broker.declare("work", rewindSeconds=3600)
+    broker.cmq("send", "work", "one")
+    broker.cmq("receive", "work", "--delete")
+    broker.cmq("receive", "work", code=NEGATIVE)
+    assert "up to 1 deleted message" in broker.error("rewind", "work", "--since", "10m")
+    broker.cmq("rewind", "work", "--since", "10m", "--yes")
+    until(lambda: broker.bodies("work") == ["one"])
+
+
+def test_redrive_reports_what_stays(broker):
+    broker.declare("dead")
+    broker.declare("work")
+    sent = broker.json("send", "dead", "--lines", stdin="one\ntwo\nthree")
+    broker.cmq("redrive", "dead", "--id", sent[1]["id"], "--to", "work")
+    assert broker.bodies("work") == ["two"]
+    assert "Kept 2 messages" in broker.cmq("redrive", "dead", code=NEGATIVE).stdout
+    assert broker.json("redrive", "dead", "--to", "work")[0]["moved"] == 2
+    assert broker.backlog("work") == 3
+
+
+def test_peek_works_without_bodies(start):
+    broker = start("--admin-bodies", "off").ready()
+    broker.declare("work")
+    sent = broker.cmq("send", "work", "confidential").stdout.strip()
+    output = broker.cmq("peek", "work").stdout
+    assert sent in output and "confidential" not in output
