@@ -115,7 +115,7 @@ pub(crate) fn progress(template: &str) -> ProgressBar {
 }
 
 /// JSON allows DEL, C1 controls and direction marks unescaped, but a terminal would obey them.
-fn json_line(value: &impl Serialize) -> Result<String> {
+pub(crate) fn json_line(value: &impl Serialize) -> Result<String> {
     let mut line = String::new();
     for character in serde_json::to_string(value)?.chars() {
         match character {

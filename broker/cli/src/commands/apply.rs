@@ -45,6 +45,7 @@ impl Apply {
         // Without `accept_loss`, the broker applies nothing of a plan that drops messages.
         let request = ApplyRequest { files, dry_run: self.dry_run, prune: self.prune, accept_loss: false };
         let mut response = submit(&request).await?;
+        ensure!(!response.objects.is_empty(), "the files declare no Queue, Topic or Subscription");
         if !response.applied && !self.dry_run && problems(&response) == 0 {
             plan(response.objects.iter().filter(|object| object.drops > 0)).iter().for_each(note);
             let drops = count(response.objects.iter().map(|object| object.drops).sum(), "message");

@@ -5,8 +5,10 @@ mod names;
 
 use anyhow::{Context, Result};
 use clap::Args;
+use cmq_base::text::escape;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::Uri;
+use serde_json::Value;
 
 use super::Outcome;
 use crate::aws::sns::Sns;
@@ -14,7 +16,7 @@ use crate::aws::sqs::Sqs;
 use crate::aws::{self, resource_name};
 use crate::target::Target;
 use crate::terminal::format::count;
-use crate::terminal::{Terminal, note, progress};
+use crate::terminal::{Terminal, json_line, note, progress};
 use crate::transport::parse_url;
 use manifests::Manifests;
 
@@ -58,7 +60,7 @@ impl Import {
         let mut lines = Vec::from_iter(warnings.iter().map(|warning| format!("# warning: {warning}")));
         for object in &objects {
             lines.push("---".into());
-            lines.extend(serde_saphyr::to_string(object)?.lines().map(String::from));
+            lines.extend(document(object)?.lines().map(String::from));
         }
         terminal.show_all(&objects, lines)?;
         warnings.iter().for_each(|warning| note(format_args!("warning: {warning}")));
@@ -98,4 +100,10 @@ impl Import {
         });
         stream::iter(calls).buffered(CONCURRENCY).inspect(|_| progress.inc(1)).try_collect().await
     }
+}
+
+/// An object as YAML. If escaping for the terminal would change one of its values, it is written as JSON, which is YAML too.
+fn document(object: &Value) -> Result<String> {
+    let yaml = serde_saphyr::to_string(object)?;
+    if yaml.lines().all(|line| escape(line) == line) { Ok(yaml) } else { json_line(object) }
 }

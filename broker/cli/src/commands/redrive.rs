@@ -49,6 +49,10 @@ impl Redrive {
         } else {
             follow(&client, &path, &request).await?
         };
+        if self.stop && task.state != RedriveState::Stopped {
+            terminal.show(&task, [format!("No redrive of {} is running.", self.queue)])?;
+            return Ok(Outcome::Success);
+        }
         terminal.show(&task, summary(&task))?;
         Ok(Outcome::success_if(self.stop || (task.state == RedriveState::Done && task.kept == 0)))
     }
