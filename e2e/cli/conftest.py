@@ -5,7 +5,7 @@ import os
 import threading
 
 import pytest
-from support import Broker, aws_client
+from support import Broker, aws_client, until
 
 
 @pytest.fixture(autouse=True)
@@ -48,6 +48,14 @@ class Moto:
         self.url = f"http://127.0.0.1:{self.server.port}"
         self.sqs, self.sns = aws_client("sqs", self.url), aws_client("sns", self.url)
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
+
+    def await_redelivery(self, name):
+        """Unlike SQS, moto redelivers the last message of an expired FIFO batch first, unless it forgets the batch."""
+        from moto.sqs.models import sqs_backends
+
+        in_flight = sqs_backends["123456789012"]["us-east-1"].queues[name].pending_messages
+        until(lambda: all(message.visible for message in in_flight))
+        in_flight.clear()
 
     def serve(self, environ, start_response):
         action = environ.get("HTTP_X_AMZ_TARGET", "").removeprefix("AmazonSQS.")

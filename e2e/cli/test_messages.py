@@ -89,6 +89,7 @@ def test_redrive_reports_what_stays(broker):
     assert "Kept 2 messages" in broker.cmq("redrive", "dead", code=NEGATIVE).stdout
     assert broker.json("redrive", "dead", "--to", "work")[0]["moved"] == 2
     assert broker.backlog("work") == 3
+    assert "No redrive" in broker.cmq("redrive", "dead", "--stop").stdout
 
 
 def test_peek_works_without_bodies(start):

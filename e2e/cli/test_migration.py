@@ -48,6 +48,12 @@ def drain(sqs, url):
         sqs.delete_message_batch(QueueUrl=url, Entries=entries)
 
 
+def assert_in_order(messages, count):
+    for group in range(3):
+        bodies = [int(each["Body"]) for each in messages if each["Attributes"]["MessageGroupId"] == str(group)]
+        assert bodies == list(range(group, count, 3))
+
+
 def interrupt(moto, command, moment, how=signal.SIGKILL):
     """Signals the command when `moment` comes for the second time, and fails that request. Returns code and output."""
     occurrences, processes = itertools.count(1), []
@@ -72,6 +78,8 @@ def test_a_killed_move_loses_nothing(broker, moto, name, concurrency):
     move = ["move", "--from", source, name, "--yes", "--visibility-timeout=8", f"--concurrency={concurrency}"]
     for moment in ["after ReceiveMessage", "before DeleteMessageBatch"]:
         assert interrupt(moto, broker.command(*move), moment)[0] == -signal.SIGKILL
+        if name.endswith(".fifo"):
+            moto.await_redelivery(name)
     assert 0 < broker.backlog(name) < 100
     assert broker.json(*move)[0]["complete"]
 
@@ -81,9 +89,17 @@ def test_a_killed_move_loses_nothing(broker, moto, name, concurrency):
     assert {int(message["Body"]) for message in messages} == set(range(100))
     assert all(message["MessageAttributes"] == ATTRIBUTES for message in messages)
     if name.endswith(".fifo"):
-        for group in range(3):
-            bodies = [int(each["Body"]) for each in messages if each["Attributes"]["MessageGroupId"] == str(group)]
-            assert bodies == list(range(group, 100, 3))
+        assert_in_order(messages, 100)
+
+
+def test_a_fifo_move_continues_while_a_batch_is_still_in_flight(broker, start):
+    old = start().ready()
+    old_sqs, sqs = aws_client("sqs", old.client_url), aws_client("sqs", broker.client_url)
+    source, destination = create_queue(old_sqs, "orders.fifo"), create_queue(sqs, "orders.fifo")
+    fill(old_sqs, source, 100)
+    old_sqs.receive_message(QueueUrl=source, MaxNumberOfMessages=10, VisibilityTimeout=4)
+    broker.cmq("move", "--from", source, "orders.fifo", "--yes", "--concurrency=4")
+    assert_in_order(list(drain(sqs, destination)), 100)
 
 
 def test_ctrl_c_causes_no_duplicates(broker, moto):

@@ -16,6 +16,7 @@ def test_apply_asks_before_it_drops_messages(broker):
     assert [queue["name"] for queue in broker.json("queues")] == ["old"]
     broker.cmq("apply", "-f", ".", "--prune", "--yes")
     assert [queue["name"] for queue in broker.json("queues")] == ["new"]
+    assert "declare no Queue" in broker.error("apply", "-f", "-")
     assert "standard input:1" in broker.error("apply", "-f", "-", stdin=manifest("Queue", "bad", delaySeconds=-1))
 
 
