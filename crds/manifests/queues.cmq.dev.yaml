@@ -105,7 +105,6 @@ spec:
             default:
               delaySeconds: 0
               deletionPolicy: DeleteIfEmpty
-              maxDelayed: 20000
               maxInFlight: 120000
               maxMessageBytes: 1048576
               maxMessages: 100000000
@@ -118,6 +117,12 @@ spec:
               The attributes of a queue, and the Broker that it is on. The defaults are those
               of CMQ, with the larger message size of SQS.
             properties:
+              bindingCredentials:
+                description: "How programs authenticate with the Secret of `bindingSecretName`. `AccessKey`: it holds a key. `ServiceAccount`: it holds nothing secret, and SDKs use the pod's token. Default: `AccessKey`, unless the Broker has only `access.serviceAccounts`. No counterpart in CMQ and SQS."
+                enum:
+                - AccessKey
+                - ServiceAccount
+                type: string
               bindingSecretName:
                 description: "Name of a Secret that the operator creates in this namespace, with all that a program needs to use the queue: name it in `envFrom`. It is deleted with this field, or with this object. Default: none is created. A broker that runs alone ignores it. No counterpart in CMQ and SQS."
                 maxLength: 253
@@ -128,14 +133,27 @@ spec:
                 description: >-
                   Settings of the Broker that a queue without `brokerRef` gets for itself, and
                   that is deleted with it. That Broker has the name of this object, with `-` for each
-                  dot, or a shortened one. A broker that runs alone ignores it. No counterpart in
-                  CMQ and SQS.
+                  dot, or a shortened one. Cannot be removed. A broker that runs alone ignores it.
+                  No counterpart in CMQ and SQS.
                 properties:
                   access:
                     description: "Who may call. Default: everybody, and signatures are not checked."
                     properties:
+                      deny:
+                        description: >-
+                          ServiceAccounts that are refused whatever their grants. A change takes effect
+                          in about a minute.
+                        items:
+                          maxLength: 317
+                          minLength: 1
+                          pattern: >-
+                            ^[a-z0-9]([-a-z0-9]*[a-z0-9])?/(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)$
+                          type: string
+                        maxItems: 1024
+                        type: array
+                        x-kubernetes-list-type: set
                       keysSecretRef:
-                        description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. Every call must then be signed with one of them. One that also has a list `namespaces` reaches only the queues that Queues of these namespaces declare. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
+                        description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches only the queues that Queues of these namespaces declare. One with `serviceAccount` has the grants of that identity. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
                         properties:
                           key:
                             description: Key of the Secret's data.
@@ -153,9 +171,22 @@ spec:
                         - key
                         - name
                         type: object
-                    required:
-                    - keysSecretRef
+                      serviceAccounts:
+                        description: >-
+                          Lets pods exchange their ServiceAccount token for a temporary key. They have
+                          the rights that Queues and Topics list in `grants`. `{}` turns it on, and needs
+                          `tls.client`.
+                        properties:
+                          allowPlainHttp:
+                            description: "Allows the exchange without `tls.client`. Tokens and keys are secrets: set this only if a service mesh encrypts the traffic."
+                            type: boolean
+                        type: object
+                        x-kubernetes-map-type: atomic
                     type: object
+                    x-kubernetes-validations:
+                    - message: access has keysSecretRef, serviceAccounts, or both
+                      reason: FieldValueInvalid
+                      rule: has(self.keysSecretRef) || has(self.serviceAccounts)
                   accountId:
                     description: "AWS account id in queue URLs and ARNs: 12 digits, in quotes. Default: `000000000000`."
                     maxLength: 12
@@ -232,6 +263,13 @@ spec:
                     enum:
                     - Allow
                     - Deny
+                    type: string
+                  audit:
+                    description: "Writes an audit log to the standard output of the pods. `Changes`: token exchanges, refusals and management calls. `All`: also calls about messages. A change restarts the pods. Default: `None`."
+                    enum:
+                    - None
+                    - Changes
+                    - All
                     type: string
                   backup:
                     description: "Makes backups, on a schedule or on demand. Whoever can read them can read all messages. Default: none is made."
@@ -1756,6 +1794,46 @@ spec:
                         type: object
                     type: object
                     x-kubernetes-map-type: atomic
+                  quotas:
+                    description: >-
+                      Limits for each namespace. Adding the first or removing the last restarts the
+                      pods; other changes take effect in about a minute.
+                    items:
+                      description: Limits for the queues and topics that one namespace declares.
+                      properties:
+                        backlog:
+                          description: "Bytes of stored messages at which sends are refused. Default: unlimited."
+                          maxLength: 16
+                          pattern: ^[1-9][0-9]{0,14}(Ki|Mi|Gi|Ti|k|M|G|T)?$
+                          type: string
+                        namespace:
+                          description: >-
+                            The namespace. `*` applies separately to each namespace that has no entry of
+                            its own.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$
+                          type: string
+                        queues:
+                          description: "Number of queues. Lowering it deletes none. Default: unlimited."
+                          format: int32
+                          maximum: 1000000
+                          minimum: 0
+                          type: integer
+                        sendsPerSecond:
+                          description: "Messages sent and published per second. Each pod admits an equal share. Default: unlimited."
+                          format: int32
+                          maximum: 1000000000
+                          minimum: 1
+                          type: integer
+                      required:
+                      - namespace
+                      type: object
+                    maxItems: 1024
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - namespace
+                    x-kubernetes-list-type: map
                   recreateWaitSeconds:
                     description: "Deprecated: set `CMQ_RECREATE_WAIT` in `podTemplate`. Seconds before the name of a deleted queue can be reused."
                     format: int32
@@ -2127,6 +2205,12 @@ spec:
                     networkPolicy.clientAddresses
                   reason: FieldValueInvalid
                   rule: "!has(self.service) || self.service.type == 'ClusterIP' || !has(self.networkPolicy) || has(self.networkPolicy.clientAddresses)"
+                - fieldPath: .access.serviceAccounts
+                  message: >-
+                    access.serviceAccounts needs tls.client, or allowPlainHttp if a service mesh
+                    encrypts the traffic
+                  reason: FieldValueInvalid
+                  rule: "!has(self.access) || !has(self.access.serviceAccounts) || has(self.tls.client) || (has(self.access.serviceAccounts.allowPlainHttp) && self.access.serviceAccounts.allowPlainHttp)"
               brokerRef:
                 description: "The Broker that serves this queue together with others. Default: a Broker of its own. Cannot be changed. A broker that runs alone ignores it. No counterpart in CMQ and SQS."
                 properties:
@@ -2218,6 +2302,45 @@ spec:
                     type: string
                 type: object
                 x-kubernetes-map-type: atomic
+              grants:
+                description: "Rights of ServiceAccounts on this queue. They have no others, also in their own namespace. Access keys without `serviceAccount` are not affected. CMQ: no counterpart. SQS: takes the place of `Policy`."
+                items:
+                  description: The rights of a ServiceAccount.
+                  properties:
+                    namespace:
+                      description: "Namespace of the ServiceAccount. Default: that of this object."
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    rights:
+                      description: "What it may do: `view`, `send`, `receive`, `manage`. Each right includes `view`, and no other."
+                      items:
+                        description: What a grant allows.
+                        enum:
+                        - view
+                        - send
+                        - receive
+                        - manage
+                        type: string
+                      maxItems: 4
+                      type: array
+                    serviceAccount:
+                      description: Name of the ServiceAccount, or `*` for all in the namespace.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$
+                      type: string
+                  required:
+                  - rights
+                  - serviceAccount
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-validations:
+                - message: each grant has at least one right
+                  reason: FieldValueInvalid
+                  rule: self.all(grant, grant.rights.size() > 0)
               groups:
                 description: "What holds for each message group of a standard queue. Not for a FIFO queue, which hands out each group in its order, nor with `rewindSeconds`. Default: no limits. No counterpart in CMQ and SQS."
                 properties:
@@ -2233,10 +2356,9 @@ spec:
                 - maxInFlight
                 type: object
               maxDelayed:
-                default: 20000
-                description: "Largest number of delayed messages. Beyond it, sends with a delay are refused. CMQ: the limit of error 10690, no attribute. SQS: no counterpart."
+                description: "Largest number of delayed messages on each shard. Beyond it, sends with a delay are refused. Default: only the broker's memory limits them. 120000, the maximum of release 0.1.0, means the same. CMQ: the limit of error 10690, no attribute. SQS: no counterpart."
                 format: int32
-                maximum: 120000
+                maximum: 1000000000
                 minimum: 1
                 type: integer
               maxInFlight:
@@ -2336,6 +2458,14 @@ spec:
               rule: >-
                 has(self.brokerRef) == has(oldSelf.brokerRef) && (!has(self.brokerRef) ||
                 !has(oldSelf.brokerRef) || self.brokerRef == oldSelf.brokerRef)
+            - fieldPath: .broker
+              message: "broker cannot be removed; 'broker: {}' resets it to the defaults: one replica, no TLS and no access keys"
+              reason: FieldValueInvalid
+              rule: has(self.broker) || !has(oldSelf.broker)
+            - fieldPath: .bindingCredentials
+              message: bindingCredentials needs bindingSecretName
+              reason: FieldValueInvalid
+              rule: "!has(self.bindingCredentials) || has(self.bindingSecretName)"
             - fieldPath: .queueName
               message: queueName cannot be changed
               reason: FieldValueInvalid

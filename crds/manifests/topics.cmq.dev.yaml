@@ -111,6 +111,48 @@ spec:
                 - Tags
                 - RoutingKey
                 type: string
+              grants:
+                description: >-
+                  Rights of ServiceAccounts on this topic. `send` publishes, and `manage`
+                  subscribes by API calls. `receive` for the ServiceAccount `*` has the effect of listing
+                  its namespace in `subscribers`.
+                items:
+                  description: The rights of a ServiceAccount.
+                  properties:
+                    namespace:
+                      description: "Namespace of the ServiceAccount. Default: that of this object."
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    rights:
+                      description: "What it may do: `view`, `send`, `receive`, `manage`. Each right includes `view`, and no other."
+                      items:
+                        description: What a grant allows.
+                        enum:
+                        - view
+                        - send
+                        - receive
+                        - manage
+                        type: string
+                      maxItems: 4
+                      type: array
+                    serviceAccount:
+                      description: Name of the ServiceAccount, or `*` for all in the namespace.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$
+                      type: string
+                  required:
+                  - rights
+                  - serviceAccount
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-validations:
+                - message: each grant has at least one right
+                  reason: FieldValueInvalid
+                  rule: self.all(grant, grant.rights.size() > 0)
               maxMessageBytes:
                 default: 262144
                 description: "Largest size of a message in bytes. CMQ: `maxMsgSize`."

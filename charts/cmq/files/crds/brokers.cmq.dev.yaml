@@ -97,8 +97,21 @@ spec:
               access:
                 description: "Who may call. Default: everybody, and signatures are not checked."
                 properties:
+                  deny:
+                    description: >-
+                      ServiceAccounts that are refused whatever their grants. A change takes effect
+                      in about a minute.
+                    items:
+                      maxLength: 317
+                      minLength: 1
+                      pattern: >-
+                        ^[a-z0-9]([-a-z0-9]*[a-z0-9])?/(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)$
+                      type: string
+                    maxItems: 1024
+                    type: array
+                    x-kubernetes-list-type: set
                   keysSecretRef:
-                    description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. Every call must then be signed with one of them. One that also has a list `namespaces` reaches only the queues that Queues of these namespaces declare. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
+                    description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches only the queues that Queues of these namespaces declare. One with `serviceAccount` has the grants of that identity. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
                     properties:
                       key:
                         description: Key of the Secret's data.
@@ -116,9 +129,22 @@ spec:
                     - key
                     - name
                     type: object
-                required:
-                - keysSecretRef
+                  serviceAccounts:
+                    description: >-
+                      Lets pods exchange their ServiceAccount token for a temporary key. They have
+                      the rights that Queues and Topics list in `grants`. `{}` turns it on, and needs
+                      `tls.client`.
+                    properties:
+                      allowPlainHttp:
+                        description: "Allows the exchange without `tls.client`. Tokens and keys are secrets: set this only if a service mesh encrypts the traffic."
+                        type: boolean
+                    type: object
+                    x-kubernetes-map-type: atomic
                 type: object
+                x-kubernetes-validations:
+                - message: access has keysSecretRef, serviceAccounts, or both
+                  reason: FieldValueInvalid
+                  rule: has(self.keysSecretRef) || has(self.serviceAccounts)
               accountId:
                 description: "AWS account id in queue URLs and ARNs: 12 digits, in quotes. Default: `000000000000`."
                 maxLength: 12
@@ -195,6 +221,13 @@ spec:
                 enum:
                 - Allow
                 - Deny
+                type: string
+              audit:
+                description: "Writes an audit log to the standard output of the pods. `Changes`: token exchanges, refusals and management calls. `All`: also calls about messages. A change restarts the pods. Default: `None`."
+                enum:
+                - None
+                - Changes
+                - All
                 type: string
               backup:
                 description: "Makes backups, on a schedule or on demand. Whoever can read them can read all messages. Default: none is made."
@@ -1719,6 +1752,46 @@ spec:
                     type: object
                 type: object
                 x-kubernetes-map-type: atomic
+              quotas:
+                description: >-
+                  Limits for each namespace. Adding the first or removing the last restarts the
+                  pods; other changes take effect in about a minute.
+                items:
+                  description: Limits for the queues and topics that one namespace declares.
+                  properties:
+                    backlog:
+                      description: "Bytes of stored messages at which sends are refused. Default: unlimited."
+                      maxLength: 16
+                      pattern: ^[1-9][0-9]{0,14}(Ki|Mi|Gi|Ti|k|M|G|T)?$
+                      type: string
+                    namespace:
+                      description: >-
+                        The namespace. `*` applies separately to each namespace that has no entry of
+                        its own.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$
+                      type: string
+                    queues:
+                      description: "Number of queues. Lowering it deletes none. Default: unlimited."
+                      format: int32
+                      maximum: 1000000
+                      minimum: 0
+                      type: integer
+                    sendsPerSecond:
+                      description: "Messages sent and published per second. Each pod admits an equal share. Default: unlimited."
+                      format: int32
+                      maximum: 1000000000
+                      minimum: 1
+                      type: integer
+                  required:
+                  - namespace
+                  type: object
+                maxItems: 1024
+                type: array
+                x-kubernetes-list-map-keys:
+                - namespace
+                x-kubernetes-list-type: map
               recreateWaitSeconds:
                 description: "Deprecated: set `CMQ_RECREATE_WAIT` in `podTemplate`. Seconds before the name of a deleted queue can be reused."
                 format: int32
@@ -2090,6 +2163,12 @@ spec:
                 networkPolicy.clientAddresses
               reason: FieldValueInvalid
               rule: "!has(self.service) || self.service.type == 'ClusterIP' || !has(self.networkPolicy) || has(self.networkPolicy.clientAddresses)"
+            - fieldPath: .access.serviceAccounts
+              message: >-
+                access.serviceAccounts needs tls.client, or allowPlainHttp if a service mesh
+                encrypts the traffic
+              reason: FieldValueInvalid
+              rule: "!has(self.access) || !has(self.access.serviceAccounts) || has(self.tls.client) || (has(self.access.serviceAccounts.allowPlainHttp) && self.access.serviceAccounts.allowPlainHttp)"
           status:
             default:
               observedGeneration: -1
