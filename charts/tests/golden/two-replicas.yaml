@@ -275,6 +275,11 @@ rules:
   - nodes
   verbs:
   - get
+- nonResourceURLs:
+  - /.well-known/openid-configuration
+  - /openid/v1/jwks
+  verbs:
+  - get
 - apiGroups:
   - storage.k8s.io
   resources:
