@@ -38,6 +38,16 @@ def publish_into_old_queue(brokers):
     assert sorted(third.drain("purged")) == ["after the purge", "published"]
 
 
+def declare_grants(broker):
+    """Returns the codes of the problems."""
+    queue = {
+        "namespace": "shop",
+        "name": "granted",
+        "spec": {"grants": [{"serviceAccount": "web", "rights": ["send"]}]},
+    }
+    return [problem["code"] for problem in broker.admin("POST", "/declare", {"queues": [queue]})["problems"]]
+
+
 def main(old, new, stack):
     work = Path(stack.enter_context(tempfile.TemporaryDirectory()))
     brokers = [stack.enter_context(Broker(work / f"broker-{number}", "--shards=2")) for number in range(3)]
@@ -65,6 +75,7 @@ def main(old, new, stack):
 
     roll(brokers[:-1], new, ledgers)
     assert first.admin("POST", "/upgrade/finish", status=409)["error"]["code"] == "members_not_ready"
+    assert declare_grants(first) == ["engine_waits"]
     roll([last], new, ledgers)
     until("the upgrade finishes", lambda: first.request("admin", "POST", "/api/v1/upgrade/finish")[0] == 200)
     until("all brokers follow", lambda: all(engine_version(broker) == 2 for broker in brokers))
@@ -82,6 +93,7 @@ def main(old, new, stack):
     # A broker that cannot read its data, or diverges, would hide it by fetching a copy under a new volume id.
     assert [broker.admin("GET", "/members")["volume"] for broker in brokers] == volumes
     publish_into_old_queue(brokers)
+    assert declare_grants(first) == []
     print("the upgrade is finished, and a topic delivers into a queue of 0.1.0")
 
 
