@@ -9,6 +9,7 @@ use cmq_admin::access::{Grant, Right};
 use cmq_admin::topics::{DeclareRequest, DeclaredTopic, ObjectName, Outcome};
 use cmq_base::testing::SOON;
 use cmq_service::Scope;
+use cmq_service::trail::Object;
 
 use super::*;
 
@@ -98,6 +99,7 @@ async fn a_move_task_needs_send_on_destinations_of_the_same_namespace() {
         )
     };
     teams.grant("shop", &[Manage]).await;
+    assert_refused(start(None).await, "a grant on a queue that uses it");
     teams.grant("shop-source", &[Manage]).await;
     teams.grant("bank", &[Send]).await;
     assert_refused(start(None).await, "lacks the right send");
@@ -148,6 +150,9 @@ async fn receive_for_a_whole_namespace_admits_its_subscriptions() {
             .await;
         let response = teams.broker.service.declare_topics(Realm::Cluster, &request).await.unwrap();
         assert_eq!(matches!(response.subscriptions[0], Outcome::Done(_)), is_admitted, "{response:?}");
+        let identity = "bank/web".parse().unwrap();
+        let decision = teams.broker.service.decide(&identity, Receive, Object::Topic("news")).await.unwrap();
+        assert_eq!(decision.allowed, is_admitted, "{decision:?}");
     }
 }
 

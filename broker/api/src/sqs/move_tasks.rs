@@ -86,7 +86,13 @@ impl StartMessageMoveTask {
         let (source, source_arn) = source(context, self.source_arn).await?;
         if context.service.list_source_names(source.id, None, 1).await?.0.is_empty() {
             let text = "Source queue must be configured as a Dead Letter Queue.";
-            return Err(Error::invalid_parameter(text));
+            let has_identity = context.client.key.as_ref().is_some_and(|key| key.identity().is_some());
+            let hint = if has_identity {
+                " If it is one, the caller needs a grant on a queue that uses it."
+            } else {
+                ""
+            };
+            return Err(Error::invalid_parameter([text, hint].concat()));
         }
         let to = match &self.destination_arn {
             None => None,

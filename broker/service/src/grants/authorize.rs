@@ -8,7 +8,7 @@ use std::sync::Arc;
 use cmq_admin::access::{Decision, Identity, Right};
 use cmq_engine::catalogue::{QueueEntry, Role};
 
-use crate::topics::TopicError;
+use crate::topics::{Topic, TopicError};
 use crate::trail::Object;
 use crate::types::ServiceError;
 use crate::{Scope, Service};
@@ -41,6 +41,9 @@ impl Service {
     ) -> Result<Decision, TopicError> {
         let entry = match object {
             Object::Queue(name) => self.find_latest(name).await?,
+            Object::Topic(name) if right == Right::Receive => {
+                return Ok(decide_subscriptions(&*self.topic(name).await?, identity.parts().0));
+            }
             Object::Topic(name) => self.topic(name).await?.entry().clone(),
         };
         let caller = self.for_call(Arc::new(Scope::of_identity(identity.clone())), right);
@@ -85,6 +88,19 @@ impl Service {
         }
         Ok(())
     }
+}
+
+/// No call receives from a topic. The right lets a whole namespace declare Subscriptions.
+fn decide_subscriptions(topic: &Topic, namespace: &str) -> Decision {
+    let allowed = topic.admits(Some(namespace));
+    let grant = format!("{{serviceAccount: \"*\", namespace: {namespace}, rights: [receive]}}");
+    let reason = match allowed {
+        true => format!("namespace {namespace} may declare Subscriptions"),
+        false => format!(
+            "namespace {namespace} may not declare Subscriptions; add {grant} to spec.grants of the Topic"
+        ),
+    };
+    Decision { allowed, reason }
 }
 
 fn lacks_right(entry: &QueueEntry, identity: &Identity, right: Right) -> ServiceError {

@@ -124,7 +124,7 @@ impl Topic {
     }
 
     /// Whether the subscriptions of a namespace get its messages. Those of clients, which have none, always do.
-    pub(super) fn admits(&self, namespace: Option<&str>) -> bool {
+    pub(crate) fn admits(&self, namespace: Option<&str>) -> bool {
         namespace.is_none_or(|namespace| {
             self.namespace() == Some(namespace)
                 || self.settings.subscribers.iter().any(|listed| listed == namespace)
