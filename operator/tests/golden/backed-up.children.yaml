@@ -13,6 +13,8 @@ metadata:
 ---
 apiVersion: v1
 data:
+  CMQ_CLIENT_URL: http://orders-cmq.shop.svc:9324
+  CMQ_NAME: shop/orders
   CMQ_PUSH_NAMESPACES: shop
   CMQ_SHARDS: "1"
 kind: ConfigMap
@@ -349,6 +351,10 @@ spec:
           value: "true"
         - name: CMQ_LOG_FORMAT
           value: json
+        - name: CMQ_CONSOLE_ADDR
+          value: 127.0.0.1:9327
+        - name: CMQ_CONSOLE_KEY
+          value: /etc/cmq/cmq-console/key
         - name: CMQ_API_QUEUES
           value: allow
         envFrom:
@@ -412,6 +418,9 @@ spec:
           name: data
         - mountPath: /etc/cmq/tls
           name: tls
+          readOnly: true
+        - mountPath: /etc/cmq/cmq-console
+          name: cmq-console
           readOnly: true
       enableServiceLinks: false
       initContainers:
@@ -490,6 +499,14 @@ spec:
         secret:
           defaultMode: 288
           secretName: orders-cmq-tls
+      - name: cmq-console
+        secret:
+          defaultMode: 288
+          items:
+          - key: key
+            path: key
+          optional: true
+          secretName: cmq-console
   updateStrategy:
     rollingUpdate:
       partition: 1

@@ -40,3 +40,22 @@ port: "9324"
 provider: cmq
 type: sqs
 uri: https://bus-cmq.bank.svc:9324/000000000000/Bills.fifo
+---
+AWS_CA_BUNDLE: /var/run/secrets/cmq.dev/ca.crt
+AWS_DEFAULT_REGION: us-east-1
+AWS_ENDPOINT_URL_SNS: https://bus-cmq.bank.svc:9324
+AWS_ENDPOINT_URL_SQS: https://bus-cmq.bank.svc:9324
+AWS_ENDPOINT_URL_STS: https://bus-cmq.bank.svc:9324
+AWS_REGION: us-east-1
+AWS_ROLE_ARN: arn:aws:iam::000000000000:role/cmq
+AWS_WEB_IDENTITY_TOKEN_FILE: /var/run/secrets/cmq.dev/token
+NODE_EXTRA_CA_CERTS: /var/run/secrets/cmq.dev/ca.crt
+QUEUE_NAME: Bills.fifo
+QUEUE_URL: https://bus-cmq.bank.svc:9324/000000000000/Bills.fifo
+ca.crt: |
+  (authorities)
+host: bus-cmq.bank.svc
+port: "9324"
+provider: cmq
+type: sqs
+uri: https://bus-cmq.bank.svc:9324/000000000000/Bills.fifo

@@ -13,7 +13,9 @@ metadata:
 ---
 apiVersion: v1
 data:
+  CMQ_CLIENT_URL: https://orders-cmq.shop.svc:9324
   CMQ_CLUSTER_ID: 0123456789abcdef0123456789abcdef
+  CMQ_NAME: shop/orders
   CMQ_PUSH_NAMESPACES: shop
   CMQ_SHARDS: "2"
 kind: ConfigMap
@@ -269,6 +271,10 @@ spec:
           value: /etc/cmq/client-tls
         - name: CMQ_LOG_FORMAT
           value: json
+        - name: CMQ_CONSOLE_ADDR
+          value: 127.0.0.1:9327
+        - name: CMQ_CONSOLE_KEY
+          value: /etc/cmq/cmq-console/key
         - name: CMQ_API_QUEUES
           value: allow
         - name: CMQ_MEMORY
@@ -345,6 +351,9 @@ spec:
         - mountPath: /etc/cmq/client-tls
           name: client-tls
           readOnly: true
+        - mountPath: /etc/cmq/cmq-console
+          name: cmq-console
+          readOnly: true
       - image: registry.example/shipper:2
         name: shipper
         volumeMounts:
@@ -385,6 +394,14 @@ spec:
         secret:
           defaultMode: 288
           secretName: orders-cmq-client-tls
+      - name: cmq-console
+        secret:
+          defaultMode: 288
+          items:
+          - key: key
+            path: key
+          optional: true
+          secretName: cmq-console
       - emptyDir:
           sizeLimit: 10Mi
         name: scratch

@@ -13,7 +13,9 @@ metadata:
 ---
 apiVersion: v1
 data:
+  CMQ_CLIENT_URL: https://orders-cmq.shop.svc:9324
   CMQ_CLUSTER_ID: 0123456789abcdef0123456789abcdef
+  CMQ_NAME: shop/orders
   CMQ_PUSH_NAMESPACES: shop
   CMQ_SHARDS: "1"
 kind: ConfigMap
@@ -386,6 +388,10 @@ spec:
           value: /etc/cmq/client-tls
         - name: CMQ_LOG_FORMAT
           value: json
+        - name: CMQ_CONSOLE_ADDR
+          value: 127.0.0.1:9327
+        - name: CMQ_CONSOLE_KEY
+          value: /etc/cmq/cmq-console/key
         - name: CMQ_API_QUEUES
           value: allow
         envFrom:
@@ -453,6 +459,9 @@ spec:
         - mountPath: /etc/cmq/client-tls
           name: client-tls
           readOnly: true
+        - mountPath: /etc/cmq/cmq-console
+          name: cmq-console
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -482,6 +491,14 @@ spec:
         secret:
           defaultMode: 288
           secretName: orders-cmq-client-tls
+      - name: cmq-console
+        secret:
+          defaultMode: 288
+          items:
+          - key: key
+            path: key
+          optional: true
+          secretName: cmq-console
   updateStrategy:
     rollingUpdate:
       partition: 1

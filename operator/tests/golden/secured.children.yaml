@@ -13,7 +13,9 @@ metadata:
 ---
 apiVersion: v1
 data:
+  CMQ_CLIENT_URL: https://orders-cmq.shop.svc:9324
   CMQ_CLUSTER_ID: 0123456789abcdef0123456789abcdef
+  CMQ_NAME: shop/orders
   CMQ_PUSH_NAMESPACES: shop
   CMQ_SHARDS: "1"
 kind: ConfigMap
@@ -227,6 +229,10 @@ spec:
           value: /etc/cmq/access/keys.yaml
         - name: CMQ_LOG_FORMAT
           value: json
+        - name: CMQ_CONSOLE_ADDR
+          value: 127.0.0.1:9327
+        - name: CMQ_CONSOLE_KEY
+          value: /etc/cmq/cmq-console/key
         - name: CMQ_API_QUEUES
           value: deny
         envFrom:
@@ -297,6 +303,9 @@ spec:
         - mountPath: /etc/cmq/access
           name: access
           readOnly: true
+        - mountPath: /etc/cmq/cmq-console
+          name: cmq-console
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -333,6 +342,14 @@ spec:
           - key: keys.yaml
             path: keys.yaml
           secretName: keys
+      - name: cmq-console
+        secret:
+          defaultMode: 288
+          items:
+          - key: key
+            path: key
+          optional: true
+          secretName: cmq-console
   updateStrategy:
     rollingUpdate:
       partition: 1

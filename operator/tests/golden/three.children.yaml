@@ -13,7 +13,9 @@ metadata:
 ---
 apiVersion: v1
 data:
+  CMQ_CLIENT_URL: http://orders-cmq.shop.svc:9324
   CMQ_CLUSTER_ID: 0123456789abcdef0123456789abcdef
+  CMQ_NAME: shop/orders
   CMQ_PUSH_NAMESPACES: shop
   CMQ_SHARDS: "4"
 kind: ConfigMap
@@ -182,6 +184,10 @@ spec:
           value: "true"
         - name: CMQ_LOG_FORMAT
           value: json
+        - name: CMQ_CONSOLE_ADDR
+          value: 127.0.0.1:9327
+        - name: CMQ_CONSOLE_KEY
+          value: /etc/cmq/cmq-console/key
         - name: CMQ_API_QUEUES
           value: allow
         envFrom:
@@ -246,6 +252,9 @@ spec:
         - mountPath: /etc/cmq/tls
           name: tls
           readOnly: true
+        - mountPath: /etc/cmq/cmq-console
+          name: cmq-console
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -271,6 +280,14 @@ spec:
         secret:
           defaultMode: 288
           secretName: orders-cmq-tls
+      - name: cmq-console
+        secret:
+          defaultMode: 288
+          items:
+          - key: key
+            path: key
+          optional: true
+          secretName: cmq-console
   updateStrategy:
     rollingUpdate:
       partition: 3
