@@ -180,10 +180,10 @@ impl Lane {
         matches!(self.role, Role::Live | Role::Rewound { .. })
     }
 
-    /// The memory of a message group, without its single records. A queue has few other lanes, and they are not counted.
+    /// The memory of a message group, without its records and what receives add. A queue has few other lanes, and they are not counted.
     pub(crate) fn memory_bytes(&self) -> u16 {
         let Some(name) = self.group.as_deref().filter(|_| !self.is_drained()) else { return 0 };
-        let tables = if self.records.is_empty() { 0 } else { RECORD_TABLES_BYTES };
+        let tables = if self.records.packed_len() == 0 { 0 } else { RECORD_TABLES_BYTES };
         let bytes =
             GROUP_BYTES + name.len().next_multiple_of(16) + self.open.encoded_bytes() * 3 / 2 + tables;
         bytes.try_into().unwrap_or(u16::MAX)

@@ -36,7 +36,7 @@ use crate::deduplication::Deduplication;
 use crate::faults::{self, Fault};
 use crate::lane::{Head, Lane, ReadyKey};
 use crate::limits::{LANES_TOUCHED_MAX, OUT_MAX, PRIORITY_MAX, RECEIVES_IN_FRONT};
-use crate::memory::{DELAY_BYTES, RECORD_BYTES, TIMER_BYTES};
+use crate::memory::{DELAY_BYTES, RECORD_BYTES, RECORD_TABLES_BYTES, TIMER_BYTES};
 use crate::message::{BodyRef, DEFAULT_LANE, LaneId, QueueEpoch, Slot};
 use crate::outcome::{Effects, Totals};
 use crate::row::Dirty;
@@ -248,6 +248,12 @@ impl Queue {
 
     /// What it adds to the memory of its shard.
     pub(crate) fn sizes(&self) -> Sizes {
+        let received = self.records - self.delayed as usize;
+        let delay_timers = self.timers.len().saturating_sub(received - self.holes);
+        let sent_memory_bytes = self.group_bytes
+            + self.delayed as usize * DELAY_BYTES
+            + delay_timers * TIMER_BYTES
+            + self.deduplication.memory_bytes();
         Sizes {
             records: self.records,
             hidden: (self.in_flight + self.delayed) as usize,
@@ -256,11 +262,10 @@ impl Queue {
             lanes: self.lanes.len(),
             deduplication_ids: self.deduplication.len(),
             removed_queues: 0,
-            memory_bytes: self.group_bytes
-                + self.delayed as usize * DELAY_BYTES
-                + (self.records - self.delayed as usize) * RECORD_BYTES
-                + self.timers.len() * TIMER_BYTES
-                + self.deduplication.memory_bytes(),
+            memory_bytes: sent_memory_bytes
+                + received * (RECORD_BYTES + TIMER_BYTES)
+                + received.min(self.lanes.groups()) * RECORD_TABLES_BYTES,
+            sent_memory_bytes,
         }
     }
 

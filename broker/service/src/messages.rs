@@ -224,6 +224,10 @@ fn received_message(handles: &Handles, received: Received) -> Option<ReceivedMes
     })
 }
 
+/// Why a send beyond the memory budget is refused.
+pub(crate) const MEMORY_FULL: &str = "this queue, with its dead-letter queue, has used up its share of the memory that all queues have \
+    for delayed messages, message groups and deduplication ids (raise --state-memory, or the memory limit of the pods)";
+
 fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {
     match refusal {
         Refusal::QueueMissing => ServiceError::QueueMissing(queue.name.to_string()),
@@ -233,10 +237,7 @@ fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {
         Refusal::DelayTooLong => {
             ServiceError::DelayTooLong(DelayError::NotBelowRetention(queue.attributes.retention_seconds))
         }
-        Refusal::MemoryFull => ServiceError::Busy(
-            "this queue and its dead-letter queue have used up their memory for delayed messages, message groups and deduplication ids \
-             (raise --state-memory, or the memory limit of the pods)",
-        ),
+        Refusal::MemoryFull => ServiceError::Busy(MEMORY_FULL),
         Refusal::ShardFull => ServiceError::Busy(
             "a shard has too many messages in flight (add shards), or it has reached engine version 1's limit on delayed messages, \
              message groups or deduplication ids (finish the upgrade)",

@@ -50,6 +50,8 @@ pub struct Sizes {
     pub removed_queues: usize,
     /// What records, groups and deduplication ids take together, [estimated](crate::memory).
     pub memory_bytes: usize,
+    /// The part of it that sends have caused, and not receives.
+    pub sent_memory_bytes: usize,
 }
 
 impl Sizes {
@@ -63,6 +65,7 @@ impl Sizes {
             deduplication_ids: each(self.deduplication_ids, other.deduplication_ids),
             removed_queues: each(self.removed_queues, other.removed_queues),
             memory_bytes: each(self.memory_bytes, other.memory_bytes),
+            sent_memory_bytes: each(self.sent_memory_bytes, other.sent_memory_bytes),
         }
     }
 

@@ -122,6 +122,21 @@ fn a_queue_at_its_share_stops_only_what_needs_more_memory() {
 }
 
 #[test]
+fn a_failing_consumer_at_the_limit_stops_no_other_queue() {
+    let mut bench = Bench::raised();
+    bench.fill_budget(FIFO, grouped);
+    while bench.receive(FIFO, 10) > 0 {}
+    for time_ms in [0, 60_000] {
+        bench.wait(time_ms);
+        assert!(bench.shard.sizes().memory_bytes > BUDGET * 3 / 2);
+        assert_eq!(bench.admission(FIFO, grouped(0)), Admission::Refused);
+        for message in [delayed(0), grouped(0)] {
+            assert!(matches!(bench.admission(STANDARD, message), Admission::Fits(_)));
+        }
+    }
+}
+
+#[test]
 fn fifo_dead_letters_stop_their_source_and_no_other_queue() {
     let mut bench = Bench::raised();
     bench.put_source(FIFO, QueueAttributes { kind: FIFO_KIND, ..QueueAttributes::default() });

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::QueueEntry;
-use cmq_replication::{Reply, Request};
+use cmq_replication::Reply;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::copy::MessageCopy;
 use super::faults::Fault;
 use super::{Dialect, FailureCause, GiveUpReason, Subscription, Target};
+use crate::messages::MEMORY_FULL;
 use crate::types::ServiceError;
 use crate::{Service, failure, send};
 
@@ -88,7 +89,11 @@ impl Service {
                 activity.failed(FailureCause::QueueMissing, &queue_missing(subscription));
                 Err(Rejection::Missing)
             }
-            Err(error @ (ServiceError::HeapFull | ServiceError::TooManyInFlightOrDelayed)) => {
+            Err(
+                error @ (ServiceError::HeapFull
+                | ServiceError::TooManyInFlightOrDelayed
+                | ServiceError::Busy(MEMORY_FULL)),
+            ) => {
                 activity.failed(FailureCause::QueueFull, &format!("queue {name}: {error}"));
                 Err(Rejection::Full)
             }
@@ -161,7 +166,7 @@ impl Service {
             messages.push(message);
             bodies.push(body);
         }
-        match self.inner.node.request(Request::Send { queue: queue.id, messages, bodies, home }).await {
+        match self.inner.node.send(queue.id, messages, bodies, home).await {
             Reply::Sent(..) => Ok(()),
             Reply::Refused(refusal) => Err(self.refused(refusal, queue).await),
             other => Err(failure(other)),

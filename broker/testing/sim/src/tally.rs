@@ -176,6 +176,7 @@ kinds! {
         Repeated => "receive repeated",
         /// A stale handle was refused.
         Refusal => "handle refused",
+        /// A node refused a send by its memory budget.
         MemoryFull => "send beyond the memory budget",
         /// A long poll got a message that came after it.
         LongPoll => "long poll served",

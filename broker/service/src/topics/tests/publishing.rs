@@ -1,6 +1,8 @@
 //! What a publish to a standard topic stores, and when it fails.
 
+use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::head::{Attribute, AttributeValue};
+use cmq_replication::driver::Config;
 
 use super::*;
 use crate::Feed;
@@ -138,5 +140,21 @@ async fn a_batch_with_too_large_an_envelope_stores_nothing() {
     let refused = service.publisher("t").await.unwrap().publish(batch).await;
     assert!(matches!(refused, Err(TopicError::MessageTooLarge { limit: 1_048_576, .. })), "{refused:?}");
     assert_eq!(status(&service, "t", "q").await.backlog, 0);
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_target_beyond_the_memory_budget_counts_as_full() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = Config { state_bytes: 1, ..Config::standalone(1, (1, [7; 32])) };
+    let node = TestNode::start_as(&dir.path().join("data"), config, Rules::default()).await;
+    let service = &node.service;
+    topic(service, "t").await;
+    let attributes = QueueAttributes { delay_seconds: 60, ..QueueAttributes::default() };
+    service.create_queue("q", attributes, Default::default(), None).await.unwrap();
+    subscribe(service, "t", "q", |_| ()).await;
+    publish(service, "t", message("m")).await.unwrap();
+    let row = status(service, "t", "q").await;
+    assert_eq!((row.backlog, row.failure.unwrap().cause), (1, FailureCause::QueueFull));
     node.end().await;
 }
