@@ -140,9 +140,7 @@ spec:
                     description: "Who may call. Default: everybody, and signatures are not checked."
                     properties:
                       deny:
-                        description: >-
-                          ServiceAccounts that are refused whatever their grants. A change takes effect
-                          in about a minute.
+                        description: "ServiceAccounts that are refused whatever their grants. A change takes effect in about a minute. Without `serviceAccounts`: adding the first entry or removing the last restarts the pods. Keys without `serviceAccount` are not affected."
                         items:
                           maxLength: 317
                           minLength: 1

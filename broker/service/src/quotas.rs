@@ -37,7 +37,7 @@ pub enum QuotaExceeded {
     Rate(Box<str>, u32),
     /// The namespace, and the bytes that it may store.
     #[error(
-        "namespace {0} has reached its backlog quota of {1} bytes; consume or purge its messages, or have the quota raised"
+        "namespace {0} has reached its backlog quota of {1} bytes; consume its messages, lower rewindSeconds if set, or have the quota raised"
     )]
     Backlog(Box<str>, u64),
 }

@@ -73,7 +73,8 @@ pub struct Access {
     /// `grants`. `{}` turns it on, and needs `tls.client`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service_accounts: Option<ServiceAccounts>,
-    /// ServiceAccounts that are refused whatever their grants. A change takes effect in about a minute.
+    /// ServiceAccounts that are refused whatever their grants. A change takes effect in about a minute. Without `serviceAccounts`:
+    /// adding the first entry or removing the last restarts the pods. Keys without `serviceAccount` are not affected.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(max = DENIED_MAX),
