@@ -23,7 +23,8 @@ step_console_flows() {
     command -v jq >/dev/null || install_packages jq
     command -v go >/dev/null || leave_out "the snippets for Go, because go is not installed"
     console_tests
-    console_tests --brokers 3 -k 'not snippets'
+    # The step `clients` runs the SDKs against three brokers, and the other two tests choose their own number.
+    console_tests --brokers 3 -k 'not (snippets or cluster_loses or brokers_clock)'
 }
 
 need_browser() {

@@ -93,7 +93,9 @@ class Broker:
         return json.load(response)
 
     def apply(self, *resources):
-        text = "\n---\n".join(map(json.dumps, resources))
+        self.apply_yaml("\n---\n".join(map(json.dumps, resources)))
+
+    def apply_yaml(self, text):
         result = self.call("POST", "apply", files=[{"name": "test.yaml", "text": text}])
         assert result["applied"] and not any(item["problem"] for item in result["objects"]), result
 

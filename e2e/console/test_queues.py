@@ -6,7 +6,8 @@ from playwright.sync_api import expect
 
 
 def test_first_minute(start, console):
-    broker = start(manifests=ROOT / "examples/quickstart.yaml")
+    broker = start()
+    broker.apply_yaml((ROOT / "examples/quickstart.yaml").read_text())
     console.page.goto(broker.url)
     console.follow("Send a first message to orders")
     console.click("Send it")

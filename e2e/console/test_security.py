@@ -96,15 +96,16 @@ def test_another_site_can_neither_frame_nor_call(broker, servers, console):
     console.allow_errors("frame-ancestors|CORS|net::ERR_|status of 403")
     broker.send("orders", "safe")
     purge = f"{broker.url}api/v1/queues/orders/purge"
-    page = f'<iframe src="{broker.url}"></iframe><form method="post" action="{purge}"><button>Go</button></form>'
+    page = f'<iframe name=f src="{broker.url}"></iframe><form target=f method=post action="{purge}"><button>Go</button>'
     site = servers.enter_context(web_server(lambda *_: (200, {"Content-Type": "text/html"}, page.encode())))
     with console.page.expect_console_message(lambda entry: "frame-ancestors" in entry.text):
         console.page.goto(site)
     for call in [[f"{broker.url}api/v1/queues"], [purge, {"method": "POST", "headers": {"X-Requested-By": "site"}}]]:
         with pytest.raises(Error, match="Failed to fetch"):
             console.page.evaluate("call => fetch(...call)", call)
-    console.click("Go")
-    console.shows("origin_not_allowed")
+    with console.page.expect_response(purge) as response:
+        console.click("Go")
+    assert response.value.status == 403
     assert broker.bodies("orders") == ["safe"]
 
 
