@@ -1,4 +1,6 @@
-//! Who may call: the access keys of a broker, and what a signed call must be.
+//! Authenticates callers. It owns the access keys, the [`exchange`] of tokens for temporary keys, the replay guard and the [`audit`] log.
+//!
+//! It never parses a request or checks a grant: the protocols and the service do that. Start at [`Access`].
 
 pub mod audit;
 pub mod exchange;

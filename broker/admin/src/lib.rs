@@ -2,6 +2,8 @@
 //!
 //! Requests are read strictly. Unknown fields of an answer are left alone, and unknown words are `Other`: a newer broker may say
 //! more.
+//!
+//! This crate never carries out a call. Start at [`QueueDetails`]; `broker/api/src/admin/routes.rs` lists the calls.
 
 pub mod access;
 mod apply;

@@ -1,7 +1,7 @@
 //! Small tools that several layers of the broker need: checksums, the wall clock, file watching, text, and the memory budget of responses.
 //!
-//! This crate holds no state of the broker and uses no other layer. Each module stands alone; [`answers`] is the only one on the path of a
-//! message.
+//! This crate holds no state of the broker and uses only `cmq-engine` and `cmq-admin`. Each module stands alone, so start at the one that
+//! you need.
 
 pub mod answers;
 pub mod chains;
