@@ -23,6 +23,10 @@ step_quickstart() {
     readme_block admin | bash -euxo pipefail | tee "$SCRATCH/admin"
     grep -q '"body":{"text":"tea"}' "$SCRATCH/admin"
     grep -q 'action="SendMessage",api="cmq",code="0"} 2$' "$SCRATCH/admin"
+    # Only the debug build includes `cmq`.
+    if [[ $BROKER_PROGRAM == "$DEBUG_BROKER" ]]; then
+        readme_block cli | PATH="$PWD/target/debug:$PATH" bash -euxo pipefail | grep '| tea$'
+    fi
     # It works until it is stopped. Who follows the README still has the variables of the first example.
     { readme_block sqs | grep '^export'; readme_block worker; } | timeout 10 bash -euxo pipefail | tee "$SCRATCH/worker" || code=$?
     rm worker.py
