@@ -1,4 +1,4 @@
-from harness import dead_letter_policy
+from harness import dead_letter_policy, resource
 from playwright.sync_api import expect
 
 
@@ -72,3 +72,19 @@ def test_selected_fifo_messages_keep_their_order(broker, console):
     console.confirm("Redrive")
     received = broker.receive("jobs.fifo", max=3, waitSeconds=20)
     assert [message["body"]["text"] for message in received] == ["job 1", "job 2", "job 3"]
+
+
+def test_dead_letters_of_a_subscription_need_a_destination(start, console):
+    broker = start()
+    spec = {"topicRef": {"name": "prices"}, "queueRef": {"name": "audit"}, "deadLetter": {"queueRef": {"name": "dead"}}}
+    queues = [resource("Queue", name) for name in ["audit", "dead"]]
+    broker.apply(*queues, resource("Topic", "prices"), resource("Subscription", "audit", **spec))
+    broker.send("dead", "without a source")
+    console.open(broker, "queues/dead")
+    console.shows("1 dead letter from subscriptions")
+    console.click("Redrive all")
+    expect(console.field("Destination")).to_have_attribute("required", "")
+    console.field("Destination").fill("audit")
+    console.confirm("Redrive")
+    console.shows("Last redrive finished: 1 of 1 moved")
+    assert broker.bodies("audit") == ["without a source"]

@@ -1,5 +1,5 @@
-/** @import { Broker, Queue, Redrive } from "../types.js" */
-import { change, get, path } from "../core/api.js";
+/** @import { Broker, Queue, QueueList, Redrive } from "../types.js" */
+import { change, get, getCached, path } from "../core/api.js";
 import { number, plural } from "../core/format.js";
 import { html, nothing } from "../core/screen.js";
 import { backlog } from "../core/traffic.js";
@@ -23,9 +23,9 @@ export class RedriveBar {
   }
 
   /** @param {Queue} queue */
-  async load({ name, deadLetterSources }) {
+  async load(queue) {
     const wasRunning = this.#redrive?.state === "running";
-    this.#redrive = deadLetterSources.length ? await get(path`queues/${name}/redrive`) : undefined;
+    this.#redrive = (await isDeadLetterQueue(queue)) ? await get(path`queues/${queue.name}/redrive`) : undefined;
     if (wasRunning && this.#redrive?.state !== "running") this.#onChange();
   }
 
@@ -45,7 +45,7 @@ export class RedriveBar {
     return html`<section class="card redrive" aria-label="Redrive">
       <div>
         <h2>${plural(backlog(queue.counts), "dead letter")} from ${sources(queue.deadLetterSources)}</h2>
-        <p class="muted">${outcome(redrive)}</p>
+        <p class="muted">${redrive.state === "none" ? advice(queue) : outcome(redrive)}</p>
       </div>
       ${when(
         isRunning,
@@ -59,16 +59,19 @@ export class RedriveBar {
    * @param {Broker} broker
    * @param {Queue} queue
    */
-  #confirm(broker, { name, counts, kind }) {
+  #confirm(broker, { name, counts, kind, deadLetterSources }) {
+    const destination = deadLetterSources.length
+      ? { placeholder: "The queue that each came from" }
+      : { required: true };
     openAction({
       title: `Redrive ${name} on ${broker.name}`,
       verb: "Redrive",
       view: () =>
         html`<p>
-            This moves <strong>${plural(counts.ready, "message")}</strong> back for another try. Receive counts and
-            retention start again. The broker continues if you close this page.
+            This moves <strong>${plural(counts.ready, "message")}</strong> for another try. Receive counts and retention
+            start again. The broker continues if you close this page.
           </p>
-          ${when(kind !== "fifo", () => field("Destination", "to", { placeholder: "The queue that each came from" }))}`,
+          ${when(kind !== "fifo", () => field("Destination", "to", destination))}`,
       run: async ({ to }) => {
         this.#redrive = await change("POST", path`queues/${name}/redrive`, to ? { to: to.trim() } : undefined);
         this.#onChange();
@@ -78,16 +81,34 @@ export class RedriveBar {
   }
 }
 
+/**
+ * `deadLetterSources` names only queues. The list also knows the dead-letter queues of subscriptions.
+ * @param {Queue} queue
+ */
+async function isDeadLetterQueue({ name, deadLetterSources }) {
+  if (deadLetterSources.length) return true;
+  /** @type {QueueList} */
+  const { queues } = await getCached(60, "queues", { dead_letters: true, search: name, limit: 100 });
+  return queues.some((queue) => queue.name === name);
+}
+
+/** @param {Queue} queue */
+function advice({ deadLetterSources }) {
+  return deadLetterSources.length
+    ? "A redrive sends them back to the queue that they came from."
+    : "They cannot be pushed again. A redrive moves them to a standard queue that you name.";
+}
+
 /** @param {string[]} names */
 function sources(names) {
+  if (!names.length) return "subscriptions";
   if (names.length > SOURCES_SHOWN) return plural(names.length, "queue");
   return names.map((name, index) => [index ? ", " : "", queueLink(name)]);
 }
 
 /** @param {Redrive} redrive */
 function outcome({ state, total, moved, kept }) {
-  if (state === "none") return "A redrive sends them back to the queue that they came from.";
-  const label = { running: "Redrive running", done: "Last redrive finished", stopped: "Last redrive stopped" }[state];
+  const label = state === "running" ? "Redrive running" : `Last redrive ${state === "done" ? "finished" : "stopped"}`;
   const rest = kept ? ` ${number(kept)} stayed: their queue is full or deleted, or they came from none.` : "";
   return `${label}: ${number(moved)} of ${number(total)} moved.${rest}`;
 }
