@@ -84,4 +84,4 @@ def test_can_i_follows_the_grants(start):
     for kind, resource in [("Queue", "work"), ("Topic", "topic/work")]:
         broker.cmq("apply", "-f", "-", stdin=manifest(kind, "work", grants=grants))
         assert broker.cmq("can-i", "send", resource, "-i", "shop/web").stdout.startswith("yes")
-        assert broker.cmq("can-i", "receive", resource, "-i", "shop/web", code=NEGATIVE).stdout.startswith("no")
+        assert broker.cmq("can-i", "manage", resource, "-i", "shop/web", code=NEGATIVE).stdout.startswith("no")
