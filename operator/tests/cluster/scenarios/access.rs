@@ -138,15 +138,29 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         remember_pods(world);
         secret(world, "seen-key", &[("key", &file(world, "signing.key"))]);
     }]),
+    // The stop has no faults, because a refused write of the Secret leads to another closed state: that of the next scenario.
     Scenario::new(
         "service accounts stop open pods of an old image",
-        &[accept_tokens, |world| {
+        &[|world| {
             is_stopped(world, "PolicyNotEnforced");
             set(world, "Broker", "bus", "/spec/image", Value::Null);
         }],
         |world| ready(world, "Broker", &["bus"]),
     )
-    .after(&[publish_issuer, |world| broker(world, "bus", json!({ "replicas": 3, "image": OLD_IMAGE }))]),
+    .after(&[
+        publish_issuer,
+        |world| broker(world, "bus", json!({ "replicas": 3, "image": OLD_IMAGE })),
+        accept_tokens,
+    ]),
+    Scenario::new(
+        "service accounts keep stopped pods of an old image from serving",
+        &[publish_issuer],
+        |world| {
+            assert_eq!(condition(world, "Broker", "bus", "Ready"), "False CrashLooping");
+            assert_eq!(get(world, "Broker", "bus")["status"]["readyReplicas"], 0);
+        },
+    )
+    .after(&[|world| broker(world, "bus", json!({ "image": OLD_IMAGE })), accept_tokens]),
     Scenario::new(
         "service accounts and quotas are not ready on an old image with keys",
         &[
