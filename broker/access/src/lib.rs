@@ -148,7 +148,7 @@ pub const LENIENT: Policy =
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub fn keys_in(text: &str) -> Keys {
-    file::parse("keys.yaml".as_ref(), text).unwrap()
+    file::parse("keys.yaml".as_ref(), text).expect("the keys of a test are well formed")
 }
 
 #[cfg(any(test, feature = "test-support"))]

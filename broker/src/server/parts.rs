@@ -423,6 +423,14 @@ fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_m
     })
 }
 
+/// Carries out `--force-new-cluster`, which may take minutes of disk work.
+async fn force_new_cluster(config: &Config) -> Result<(), Failure> {
+    let Some(request) = config.force_new_cluster else { return Ok(()) };
+    let dir = config.data_dir.clone();
+    let forced = tokio::task::spawn_blocking(move || force::before_start(&dir, request)).await;
+    Ok(forced.map_err(|error| Failure::System("force a new cluster", error.into()))??)
+}
+
 #[cfg(test)]
 mod tests {
     use clap::Parser;
@@ -467,12 +475,4 @@ mod tests {
             assert!(declared.is_err(), "has recovered: {has_recovered}");
         }
     }
-}
-
-/// Carries out `--force-new-cluster`, which may take minutes of disk work.
-async fn force_new_cluster(config: &Config) -> Result<(), Failure> {
-    let Some(request) = config.force_new_cluster else { return Ok(()) };
-    let dir = config.data_dir.clone();
-    let forced = tokio::task::spawn_blocking(move || force::before_start(&dir, request)).await;
-    Ok(forced.map_err(|error| Failure::System("force a new cluster", error.into()))??)
 }
