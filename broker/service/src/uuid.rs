@@ -26,6 +26,11 @@ impl Uuids {
         Self { keyed }
     }
 
+    /// Those of the cluster that has this handle key in its catalogue.
+    pub fn with_key(key: &[u8; 32]) -> Self {
+        crate::handle::Handles::new(key).uuids()
+    }
+
     /// The UUID of a message, of version 8: its number in 63 bits, then a hash.
     pub fn of(&self, message: MessageId) -> String {
         let hash = self.keyed.hash(&message.0.to_be_bytes()) >> (u64::BITS - HASH_BITS);

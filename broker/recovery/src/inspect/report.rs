@@ -10,6 +10,7 @@ use cmq_engine::catalogue::{QueueEntry, Role};
 use cmq_replication::browse::LookedUp;
 use cmq_replication::offline::GroupImage;
 use cmq_service::operator::{BodyPart, SeenMessage};
+use cmq_service::uuid::Uuids;
 use cmq_service::view;
 use cmq_storage::offline::SideFileState;
 use cmq_storage::{StoreError, Tree};
@@ -100,6 +101,7 @@ pub(super) fn messages(
             format!("there is no queue {name}; leave out --queue to see all"),
         ));
     };
+let uuids = volume.catalogue().machine.catalogue().map(|catalogue| Uuids::with_key(catalogue.handle_key()));
     let (mut shown, mut all, mut unknown) = (Vec::new(), 0_u64, 0_u64);
     for group in volume.shards() {
         let Some(shard) = group.shard() else { continue };
@@ -118,7 +120,9 @@ pub(super) fn messages(
                     });
                     let is_elsewhere = body == Some(LookedUp::Gone);
                     let seen = SeenMessage::new(group.id, message, body);
-                    let mut line = json!(view::message(seen, BodyPart::Whole, |id| name_of(volume, id)));
+                    let sqs_id = uuids.as_ref().map(|uuids| uuids.of(seen.id));
+let mut line = json!(view::message(seen, BodyPart::Whole, |id| name_of(volume, id)));
+line["sqsId"] = json!(sqs_id);
                     if is_elsewhere {
                         line["body"] = json!({"elsewhere": "other brokers store it"});
                     }
