@@ -101,7 +101,8 @@ pub(super) fn messages(
             format!("there is no queue {name}; leave out --queue to see all"),
         ));
     };
-let uuids = volume.catalogue().machine.catalogue().map(|catalogue| Uuids::with_key(catalogue.handle_key()));
+    let uuids =
+        volume.catalogue().machine.catalogue().map(|catalogue| Uuids::with_key(catalogue.handle_key()));
     let (mut shown, mut all, mut unknown) = (Vec::new(), 0_u64, 0_u64);
     for group in volume.shards() {
         let Some(shard) = group.shard() else { continue };
@@ -121,8 +122,8 @@ let uuids = volume.catalogue().machine.catalogue().map(|catalogue| Uuids::with_k
                     let is_elsewhere = body == Some(LookedUp::Gone);
                     let seen = SeenMessage::new(group.id, message, body);
                     let sqs_id = uuids.as_ref().map(|uuids| uuids.of(seen.id));
-let mut line = json!(view::message(seen, BodyPart::Whole, |id| name_of(volume, id)));
-line["sqsId"] = json!(sqs_id);
+                    let mut line = json!(view::message(seen, BodyPart::Whole, |id| name_of(volume, id)));
+                    line["sqsId"] = json!(sqs_id);
                     if is_elsewhere {
                         line["body"] = json!({"elsewhere": "other brokers store it"});
                     }
