@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use cmq_admin::access::Identity;
 use cmq_service::Scope;
@@ -139,6 +139,8 @@ pub struct Secret {
     sha1: Hmac<Sha1>,
     sha256: Hmac<Sha256>,
     aws4: Hmac<Sha256>,
+    /// The credential scope that was used last, and its signing key.
+    derived: Mutex<Option<(String, Hmac<Sha256>)>>,
 }
 
 impl Secret {
@@ -148,6 +150,7 @@ impl Secret {
             sha1: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
             sha256: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
             aws4: Hmac::new_from_slice(["AWS4", key].concat().as_bytes()).expect(ANY),
+            derived: Mutex::default(),
         }
     }
 
@@ -165,11 +168,38 @@ impl Secret {
     pub fn hmac_aws4(&self) -> Hmac<Sha256> {
         self.aws4.clone()
     }
+
+    /// A fresh HMAC-SHA256 under the SigV4 signing key of `scope`, which is `DATE/REGION/SERVICE/aws4_request`.
+    pub fn hmac_of_scope(&self, scope: &str) -> Hmac<Sha256> {
+        let mut derived = self.derived.lock().unwrap_or_else(PoisonError::into_inner);
+        derived.take_if(|(cached, _)| cached != scope);
+        let derive = |mac: Hmac<Sha256>, part: &str| {
+            let key = mac.chain_update(part).finalize().into_bytes();
+            Hmac::new_from_slice(&key).expect("HMAC takes keys of any length")
+        };
+        let (_, mac) = derived
+            .get_or_insert_with(|| (scope.to_owned(), scope.split('/').fold(self.hmac_aws4(), derive)));
+        mac.clone()
+    }
 }
 
 impl fmt::Debug for Secret {
     /// Never shows the key.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret(…)")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cached_signing_key_serves_only_its_scope() {
+        let secret = Secret::new("secret");
+        for scope in ["20270101/eu/sqs", "20270101/eu/sqs", "20270101/eu/sns", "20270102/eu/sns"] {
+            let fresh = Secret::new("secret").hmac_of_scope(scope);
+            assert!(secret.hmac_of_scope(scope).finalize() == fresh.finalize(), "{scope}");
+        }
     }
 }

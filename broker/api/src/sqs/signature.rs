@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use cmq_access::exchange::TEMPORARY_KEY_PREFIX;
 use cmq_access::{Key, Keys, Policy, Secret, Signed};
-use hmac::{Hmac, Mac};
+use hmac::Mac;
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
 use hyper::http::request::Parts;
@@ -32,7 +32,7 @@ use subtle::ConstantTimeEq;
 
 use super::names::forwarded_prefix;
 use canonical::hex;
-use claim::{ALGORITHM, Claim, Credential, SERVICE, TERMINATOR};
+use claim::{ALGORITHM, Claim, Credential, SERVICE};
 
 /// Seconds that a presigned URL may be good for at most.
 pub(crate) const EXPIRES_SECONDS_MAX: u64 = 604_800;
@@ -225,14 +225,9 @@ pub(crate) fn name_host(head: &mut Parts) {
     }
 }
 
-/// The signature of a request with this hash. The key for it would hold for a day, but making it takes
-/// about two microseconds: no cache is worth that.
+/// The signature of a request with this hash.
 fn sign(secret: &Secret, credential: &Credential<'_>, stamp: &str, request: &[u8; 32]) -> [u8; 32] {
-    let mut mac = secret.hmac_aws4();
-    for part in [credential.date, credential.region, credential.service, TERMINATOR] {
-        let key = mac.chain_update(part).finalize().into_bytes();
-        mac = Hmac::new_from_slice(&key).expect("HMAC takes keys of any length");
-    }
+    let mut mac = secret.hmac_of_scope(credential.scope);
     for line in [ALGORITHM, stamp, credential.scope] {
         mac.update(line.as_bytes());
         mac.update(b"\n");
