@@ -15,6 +15,7 @@ pub(super) mod form;
 #[cfg(feature = "fuzzing")]
 pub(super) mod fuzzing;
 pub(super) mod identity;
+mod json;
 pub(super) mod message;
 mod move_tasks;
 pub(super) mod names;
@@ -43,6 +44,7 @@ use uuid::Uuid;
 
 pub(crate) use action::{Action, NAMES as ACTIONS};
 pub(crate) use error::{Error, Kind, outcome_codes};
+use json::json;
 pub(super) use names::{last_in_path, of_path as queue_of_path};
 pub(super) use signature::name_host;
 
@@ -329,10 +331,6 @@ impl Answer {
         }
         response
     }
-}
-
-fn json(value: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(value).expect("memory takes every write, and every key is text")
 }
 
 /// A number in the form of a UUID, as clients expect it.

@@ -7,10 +7,11 @@ use std::time::Duration;
 use cmq_engine::attributes::{QueueKind, VISIBILITY_TIMEOUT_SECONDS};
 use cmq_service::Service;
 use cmq_service::types::ReceivedMessage;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use super::error::Error;
 use super::few::Few;
+use super::json::Body;
 use super::message::{self, Values};
 use super::names;
 use super::send::{checked_id, sequence_number};
@@ -56,8 +57,7 @@ struct Message {
     receipt_handle: String,
     #[serde(rename = "MD5OfBody")]
     md5_of_body: String,
-    #[serde(serialize_with = "text")]
-    body: bytes::Bytes,
+    body: Body,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     attributes: BTreeMap<&'static str, String>,
     #[serde(rename = "MD5OfMessageAttributes", skip_serializing_if = "Option::is_none")]
@@ -136,7 +136,7 @@ impl ReceiveMessage {
                 message_id: uuids.of(received.id),
                 receipt_handle: received.receipt_handle,
                 md5_of_body: digest::of_body(&received.body),
-                body: received.body,
+                body: Body(received.body, context.form),
                 attributes,
                 md5_of_message_attributes: digest::of_attributes(&own),
                 message_attributes: message::shown(own),
@@ -203,14 +203,6 @@ fn is_meant(wanted: &str, name: &str) -> bool {
             Some(prefix) => name.starts_with(prefix),
             None => wanted == name,
         },
-    }
-}
-
-/// Sends take only UTF-8.
-fn text<S: Serializer>(body: &bytes::Bytes, to: S) -> Result<S::Ok, S::Error> {
-    match simdutf8::basic::from_utf8(body) {
-        Ok(text) => to.serialize_str(text),
-        Err(_) => to.serialize_str(&String::from_utf8_lossy(body)),
     }
 }
 
