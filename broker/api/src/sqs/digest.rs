@@ -1,12 +1,28 @@
 //! The MD5 digests by which SDKs check that bodies and attributes arrived as they were sent.
 
+mod parallel;
+
 use cmq_base::hex;
 use cmq_engine::head::{Attribute, AttributeValue};
 use md5::{Digest, Md5};
 
+/// Hashing in parallel takes about as long as hashing the longest body so many times.
+const PARALLEL_COST: usize = 4;
+
 /// Of a body, in hex digits.
 pub(super) fn of_body(body: &[u8]) -> String {
     hex::encode(&Md5::digest(body))
+}
+
+/// Of each body of a batch, in hex digits.
+pub(super) fn of_bodies<'a>(bodies: impl Iterator<Item = &'a [u8]>) -> Vec<String> {
+    let bodies: Vec<&[u8]> = bodies.collect();
+    let sizes = || bodies.iter().map(|body| body.len());
+    if bodies.len() <= parallel::LANES && sizes().sum::<usize>() > PARALLEL_COST * sizes().max().unwrap_or(0)
+    {
+        return parallel::md5(&bodies).iter().map(|digest| hex::encode(digest)).collect();
+    }
+    bodies.into_iter().map(of_body).collect()
 }
 
 /// Of attributes, in hex digits; None where there are none.
@@ -75,6 +91,21 @@ mod tests {
             (&[text("AWSTraceHeader", "String", trace)], "5ae4d5d7636402d80f4eb6d213245a88"),
         ] {
             assert_eq!(of_attributes(attributes).as_deref(), Some(digest), "{attributes:?}");
+        }
+    }
+
+    #[test]
+    fn a_batch_has_the_digests_of_its_bodies_at_every_length() {
+        let bytes: Vec<u8> = (0..=255).cycle().take(600).collect();
+        for count in [0, 1, 10, parallel::LANES, parallel::LANES + 1] {
+            for length in 0..200 {
+                let bodies = (0..count).map(|at| &bytes[at..][..length + 13 * at]);
+                assert_eq!(
+                    of_bodies(bodies.clone()),
+                    Vec::from_iter(bodies.map(of_body)),
+                    "{count} of {length}"
+                );
+            }
         }
     }
 }

@@ -123,7 +123,8 @@ impl ReceiveMessage {
                 }
             }
         }
-        let message = |mut received: ReceivedMessage| {
+        let digests = digest::of_bodies(received.iter().map(|message| &message.body[..]));
+        let message = |(mut received, md5_of_body): (ReceivedMessage, String)| {
             if is_fifo && received.dead_letter_source.is_some() {
                 // A consumer that sends a dead letter back with this id must not lose it as a duplicate of the original.
                 received.head.deduplication_id = Some(uuids.of(received.id).into());
@@ -135,14 +136,14 @@ impl ReceiveMessage {
             Message {
                 message_id: uuids.of(received.id),
                 receipt_handle: received.receipt_handle,
-                md5_of_body: digest::of_body(&received.body),
+                md5_of_body,
                 body: Body(received.body, context.form),
                 attributes,
                 md5_of_message_attributes: digest::of_attributes(&own),
                 message_attributes: message::shown(own),
             }
         };
-        Ok(Received { messages: received.into_iter().map(message).collect() })
+        Ok(Received { messages: received.into_iter().zip(digests).map(message).collect() })
     }
 }
 

@@ -50,6 +50,8 @@ pub(super) struct SendMessageBatch {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Sent {
+    #[serde(rename = "MD5OfMessageBody")]
+    body_digest: String,
     #[serde(flatten)]
     digests: Digests,
     message_id: String,
@@ -57,11 +59,9 @@ pub(super) struct Sent {
     sequence_number: Option<String>,
 }
 
-/// By which the sender sees that everything arrived as it was sent.
+/// By which the sender sees that the attributes arrived as they were sent.
 #[derive(Debug, Serialize)]
 struct Digests {
-    #[serde(rename = "MD5OfMessageBody")]
-    body: String,
     #[serde(rename = "MD5OfMessageAttributes", skip_serializing_if = "Option::is_none")]
     attributes: Option<String>,
     #[serde(rename = "MD5OfMessageSystemAttributes", skip_serializing_if = "Option::is_none")]
@@ -73,15 +73,16 @@ impl SendMessage {
         let queue = context.queue(self.queue_url.take().as_deref()).await?;
         self.check_fifo(&queue)?;
         let (message, finished, digests) = self.read(&queue, &context.client)?;
+        let body_digest = digest::of_body(&message.body);
         // Nothing may fail after the message is stored.
         let uuids = context.service.uuids()?;
         if let Some(handle) = finished {
             let id = context.service.follow(&queue.name, &handle, message).await?;
-            return Ok(Sent::new(digests, id, &uuids, &queue));
+            return Ok(Sent::new(body_digest, digests, id, &uuids, &queue));
         }
         let sent = context.service.send(&queue.name, vec![message]).await?;
         let id = sent.into_iter().next().ok_or(ServiceError::Unknown)?;
-        Ok(Sent::new(digests, id, &uuids, &queue))
+        Ok(Sent::new(body_digest, digests, id, &uuids, &queue))
     }
 
     /// Checks what every message of a FIFO queue needs.
@@ -120,7 +121,6 @@ impl SendMessage {
         let mut attributes = message::read(self.message_attributes)?;
         let system_attributes = system_attributes(self.message_system_attributes)?;
         let digests = Digests {
-            body: digest::of_body(body.as_bytes()),
             attributes: digest::of_attributes(&attributes),
             system_attributes: digest::of_attributes(&system_attributes),
         };
@@ -183,20 +183,28 @@ impl SendMessageBatch {
             return read.answer([]);
         }
         let uuids = context.service.uuids()?;
+        let body_digests = digest::of_bodies(messages.iter().map(|message| &message.body[..]));
         let stored = context.service.send_each(&queue.name, messages).await?;
-        let sent = stored.into_iter().zip(digests).map(|(stored, digests)| {
-            let message = stored.map_err(of_entry)?;
-            Ok(Sent::new(digests, message, &uuids, &queue))
-        });
+        let sent =
+            stored.into_iter().zip(body_digests).zip(digests).map(|((stored, body_digest), digests)| {
+                let message = stored.map_err(of_entry)?;
+                Ok(Sent::new(body_digest, digests, message, &uuids, &queue))
+            });
         read.answer(sent)
     }
 }
 
 impl Sent {
-    fn new(digests: Digests, message: MessageId, uuids: &Uuids, queue: &QueueEntry) -> Self {
+    fn new(
+        body_digest: String,
+        digests: Digests,
+        message: MessageId,
+        uuids: &Uuids,
+        queue: &QueueEntry,
+    ) -> Self {
         let is_fifo = queue.attributes.kind != QueueKind::Standard;
         let sequence_number = is_fifo.then(|| sequence_number(message));
-        Self { digests, message_id: uuids.of(message), sequence_number }
+        Self { body_digest, digests, message_id: uuids.of(message), sequence_number }
     }
 }
 
