@@ -51,7 +51,9 @@ impl World {
         if self.running().len() < 3 || !self.may_mark() {
             return Ok(());
         }
-        let (node, until_us) = (self.victim(), self.now_us + AWAY_US);
+        // A stale read needs a deposed leader of the catalogue, and few seeds have a pause: chance must not choose the node.
+        let deposed = self.leaders()[0].first().copied().filter(|_| kind == Blow::Pause);
+        let (node, until_us) = (deposed.unwrap_or_else(|| self.victim()), self.now_us + AWAY_US);
         let snapshots = self.tally.sights[Sight::Snapshot as usize];
         self.trace.note(self.now_us, || format!("node {node} is away: {kind}"));
         self.tally.sight(Sight::Absence);
