@@ -30,7 +30,10 @@ def write_old_volume(broker, old):
 
 
 def main(old, new, data_dir):
-    flags = ["--shards=3", f"--memory={64 << 20}", f"--manifests={MANIFESTS}"]
+    # The programs have different defaults for this field, so the new one would modify the queues after the migration.
+    manifests = data_dir.with_name("queues.yaml")
+    manifests.write_text(MANIFESTS.read_text().replace("\nspec:\n", "\nspec:\n  maxDelayed: 20000\n"))
+    flags = ["--shards=3", f"--memory={64 << 20}", f"--manifests={manifests}"]
     with Broker(data_dir, *flags) as broker, Broker(data_dir / "format-1", *flags) as kept:
         write_old_volume(broker, old)
         before = digests(data_dir)
