@@ -229,6 +229,19 @@ pub(super) fn merge(kind: &Kind, object: &mut Value, configuration: &Value) {
     merge_at(kind, object, configuration, String::new());
 }
 
+/// Gives the applied items the order of the configuration, as the real API server does. Items without a `rank` keep their places.
+fn reorder(items: &mut [Value], rank: impl Fn(&Value) -> Option<usize>) {
+    let (places, mut applied): (Vec<_>, Vec<_>) = items
+        .iter_mut()
+        .enumerate()
+        .filter_map(|(place, item)| Some((place, (rank(item)?, item.take()))))
+        .unzip();
+    applied.sort_by_key(|(rank, _)| *rank);
+    for (place, (_, item)) in places.into_iter().zip(applied) {
+        items[place] = item;
+    }
+}
+
 fn merge_at(kind: &Kind, live: &mut Value, wanted: &Value, pattern: String) {
     match (live, wanted) {
         (Value::Object(live), Value::Object(wanted)) if !atomic_map(kind, &pattern) => {
@@ -251,6 +264,8 @@ fn merge_at(kind: &Kind, live: &mut Value, wanted: &Value, pattern: String) {
                         None => live.push(item.clone()),
                     }
                 }
+                let ranks: BTreeMap<_, _> = wanted.iter().map(|item| item_key(keys, item)).zip(0..).collect();
+                reorder(live, |item| ranks.get(&item_key(keys, item)).copied());
             }
         },
         // A part that was not there goes the same way, so that nulls inside are no values.

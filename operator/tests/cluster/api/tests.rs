@@ -97,6 +97,18 @@ async fn lists_that_are_maps_merge_by_their_keys() {
 }
 
 #[tokio::test]
+async fn a_list_has_the_order_that_was_applied_last() {
+    let api: Api<Service> = Api::default_namespaced(server().1);
+    for order in [&[1, 3][..], &[1, 2, 3], &[3, 1, 2]] {
+        let ports =
+            Vec::from_iter(order.iter().map(|port| json!({ "name": format!("p{port}"), "port": port })));
+        let service = json!({ "apiVersion": "v1", "kind": "Service", "metadata": { "name": "s" }, "spec": { "ports": ports } });
+        let stored = api.patch("s", &PatchParams::apply("a"), &Patch::Apply(service)).await.unwrap();
+        assert_eq!(Vec::from_iter(stored.spec.unwrap().ports.unwrap().iter().map(|port| port.port)), order);
+    }
+}
+
+#[tokio::test]
 async fn an_apply_may_name_the_object_it_means() {
     let (_, client) = server();
     let api: Api<ConfigMap> = Api::default_namespaced(client);
