@@ -72,7 +72,7 @@ pub(super) fn check<T>(
                     letters long.";
         return Err(Error::new(Kind::InvalidBatchEntryId, text));
     }
-    let mut ids = HashSet::new();
+    let mut ids = HashSet::with_capacity(named.len());
     if let Some((repeated, _)) = named.iter().find(|(id, _)| !ids.insert(id)) {
         return Err(Error::new(Kind::BatchEntryIdsNotDistinct, format!("Id {repeated} repeated.")));
     }
@@ -111,7 +111,7 @@ impl Read {
             return Err(error.clone());
         }
         let mut outcomes = outcomes.into_iter();
-        let mut answer = BatchAnswer { successful: Vec::new(), failed: Vec::new() };
+        let mut answer = BatchAnswer { successful: Vec::with_capacity(outcomes.len()), failed: Vec::new() };
         for (id, read) in self.0 {
             match read.and_then(|()| outcomes.next().unwrap_or_else(|| Err(Error::internal()))) {
                 Ok(done) => answer.successful.push(Successful { id, done }),

@@ -1,5 +1,6 @@
 //! Message attributes that are for the broker: they ask for more than the parameters of SQS can. Receivers do not see them.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueKind;
@@ -32,8 +33,8 @@ impl Extra {
     ) -> Result<Self, Error> {
         let is_fifo = kind != QueueKind::Standard;
         let delay = take_number(attributes, DELAY, is_fifo, u32::MAX, "a whole number of seconds")?;
-        let whole = format!("a whole number from 0 to {PRIORITY_MAX}");
-        let priority = take_number(attributes, PRIORITY, is_fifo, PRIORITY_MAX.into(), &whole)?;
+        let whole = format_args!("a whole number from 0 to {PRIORITY_MAX}");
+        let priority = take_number(attributes, PRIORITY, is_fifo, PRIORITY_MAX.into(), whole)?;
         if let Some(priority) = priority
             && group.is_some()
         {
@@ -61,7 +62,7 @@ fn take_number(
     name: &str,
     is_fifo: bool,
     max: u32,
-    allowed: &str,
+    allowed: impl Display,
 ) -> Result<Option<u32>, Error> {
     let Some(Attribute { data_type, value, .. }) = take(attributes, name) else { return Ok(None) };
     let AttributeValue::Text(text) = value else {

@@ -130,7 +130,9 @@ impl Value {
 
 fn check_name(name: &str) -> Result<(), Error> {
     let is_allowed = |character: char| character.is_alphanumeric() || matches!(character, '_' | '-' | '.');
-    let is_reserved = ["aws.", "amazon."].iter().any(|prefix| name.to_ascii_lowercase().starts_with(prefix));
+    let is_reserved = ["aws.", "amazon."]
+        .iter()
+        .any(|prefix| name.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix)));
     let is_good = !name.is_empty()
         && name.chars().count() <= NAME_CHARS_MAX
         && name.chars().all(is_allowed)

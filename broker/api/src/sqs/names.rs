@@ -43,7 +43,7 @@ impl Names {
         let host = [forwarded_host, Some(host)].into_iter().flatten().find(is_host);
         let host = host.unwrap_or("localhost");
         Self {
-            base: format!("{scheme}://{host}{}", forwarded_prefix(headers).unwrap_or_default()),
+            base: [scheme, "://", host, forwarded_prefix(headers).unwrap_or_default()].concat(),
             region: region.unwrap_or(REGION).to_owned(),
             account: AccountId::default(),
         }

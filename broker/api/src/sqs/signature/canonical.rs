@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use hyper::HeaderMap;
+use hyper::header::{GetAll, HeaderValue};
+use memchr::memchr2;
 use percent_encoding::{
     AsciiSet, NON_ALPHANUMERIC, percent_decode, percent_encode_byte, utf8_percent_encode,
 };
@@ -47,10 +48,11 @@ pub(super) fn hash(head: &Head<'_>, claim: &Claim<'_>, body_hash: &[u8]) -> Resu
     add_parameters(&mut hash, head.query, claim.is_presigned);
     hash.update("\n");
     for name in claim.signed_headers.split(';') {
-        if !head.headers.contains_key(name) {
+        let values = head.headers.get_all(name);
+        if values.iter().next().is_none() {
             return Err(if claim.is_presigned { HEADER_OF_URL } else { LOST_HEADER });
         }
-        add_header(&mut hash, head.headers, name);
+        add_header(&mut hash, name, &values);
     }
     for part in ["\n", &claim.signed_headers, "\n"] {
         hash.update(part);
@@ -125,10 +127,15 @@ fn escape_again(text: &mut Vec<u8>, encoded: &str) {
 }
 
 /// A line with all values of a header. Runs of blanks count as one.
-fn add_header(hash: &mut Sha256, headers: &HeaderMap, name: &str) {
+fn add_header(hash: &mut Sha256, name: &str, values: &GetAll<'_, HeaderValue>) {
     hash.update(name);
-    for (at, value) in headers.get_all(name).iter().enumerate() {
+    for (at, value) in values.iter().enumerate() {
         hash.update(if at == 0 { ":" } else { "," });
+        // Most values have no blank, and a session token has hundreds of bytes.
+        if memchr2(b' ', b'\t', value.as_bytes()).is_none() {
+            hash.update(value);
+            continue;
+        }
         let words =
             value.as_bytes().split(|byte| matches!(byte, b' ' | b'\t')).filter(|word| !word.is_empty());
         for (at, word) in words.enumerate() {

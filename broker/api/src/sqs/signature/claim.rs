@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use hyper::header::{AUTHORIZATION, DATE};
+use memchr::memchr2_iter;
 use percent_encoding::percent_decode_str;
 use time::PrimitiveDateTime;
 use time::format_description::BorrowedFormatItem;
@@ -185,7 +186,13 @@ pub(super) fn is_region(text: &str) -> bool {
 
 /// A member of an authorization header.
 pub(super) fn member<'a>(authorization: &'a str, name: &str) -> Option<&'a str> {
-    authorization.split([' ', ',']).find_map(|member| member.strip_prefix(name)?.strip_prefix('='))
+    // Every signed request is searched four times, and `str::split` decodes each character.
+    let mut start = 0;
+    memchr2_iter(b' ', b',', authorization.as_bytes()).chain([authorization.len()]).find_map(|end| {
+        let member = &authorization[start..end];
+        start = end + 1;
+        member.strip_prefix(name)?.strip_prefix('=')
+    })
 }
 
 /// The value of a parameter, with its escapes.
