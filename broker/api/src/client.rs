@@ -98,7 +98,8 @@ impl Handler for Port {
     ) -> impl Future<Output = Response> + Send + 'static {
         let started = Instant::now();
         let (mut head, mut body) = request.into_parts();
-        async move {
+        // Boxed, because hyper moves the future several times before it polls it.
+        Box::pin(async move {
             if let Some(response) = health::check(&head, &self.0.service) {
                 return response;
             }
@@ -146,7 +147,7 @@ impl Handler for Port {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
             response
-        }
+        })
     }
 
     fn form(&self, request: &hyper::Request<Incoming>) -> Protocol {

@@ -1,13 +1,12 @@
 //! `ReceiveMessage`.
 
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use cmq_engine::attributes::{QueueKind, VISIBILITY_TIMEOUT_SECONDS};
 use cmq_service::Service;
 use cmq_service::types::ReceivedMessage;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::error::Error;
 use super::few::Few;
@@ -58,12 +57,19 @@ struct Message {
     #[serde(rename = "MD5OfBody")]
     md5_of_body: String,
     body: Body,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    attributes: BTreeMap<&'static str, String>,
+    #[serde(skip_serializing_if = "Vec::is_empty", serialize_with = "as_map")]
+    attributes: Vec<SystemAttribute>,
     #[serde(rename = "MD5OfMessageAttributes", skip_serializing_if = "Option::is_none")]
     md5_of_message_attributes: Option<String>,
     #[serde(skip_serializing_if = "Values::is_empty")]
     message_attributes: Values,
+}
+
+/// A name and a value.
+type SystemAttribute = (&'static str, String);
+
+fn as_map<S: Serializer>(attributes: &[SystemAttribute], to: S) -> Result<S::Ok, S::Error> {
+    to.collect_map(attributes.iter().map(|(name, value)| (name, value)))
 }
 
 impl ReceiveMessage {
@@ -171,27 +177,27 @@ impl Shown {
         is_fifo: bool,
         service: &Service,
         names: &names::Names,
-    ) -> BTreeMap<&'static str, String> {
+    ) -> Vec<SystemAttribute> {
         if self.system_names.is_empty() {
-            return BTreeMap::new();
+            return Vec::new();
         }
         let head = &received.head;
         let text = |text: &Option<Box<str>>| text.as_deref().map(str::to_owned);
         let source = received.dead_letter_source.and_then(|source| service.name_of(source));
         [
+            ("AWSTraceHeader", text(&head.trace)),
+            ("ApproximateFirstReceiveTimestamp", Some(received.first_received_ms.to_string())),
+            ("ApproximateReceiveCount", Some(received.receive_count.to_string())),
+            ("DeadLetterQueueSourceArn", source.map(|source| names.arn(&source))),
+            ("MessageDeduplicationId", text(&head.deduplication_id)),
+            ("MessageGroupId", text(&head.group)),
             ("SenderId", Some(text(&head.sender).unwrap_or_else(|| service.account().to_string()))),
             ("SentTimestamp", Some(received.sent_ms.to_string())),
-            ("ApproximateReceiveCount", Some(received.receive_count.to_string())),
-            ("ApproximateFirstReceiveTimestamp", Some(received.first_received_ms.to_string())),
-            ("AWSTraceHeader", text(&head.trace)),
-            ("DeadLetterQueueSourceArn", source.map(|source| names.arn(&source))),
-            ("MessageGroupId", text(&head.group)),
-            ("MessageDeduplicationId", text(&head.deduplication_id)),
             ("SequenceNumber", is_fifo.then(|| sequence_number(received.id))),
         ]
         .into_iter()
-        .filter(|(name, _)| self.system_names.iter().any(|wanted| wanted == "All" || wanted == name))
         .filter_map(|(name, value)| Some((name, value?)))
+        .filter(|(name, _)| self.system_names.iter().any(|wanted| wanted == "All" || wanted == name))
         .collect()
     }
 }
