@@ -16,7 +16,7 @@ from pathlib import Path
 from botocore.auth import SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from fixture import GRANTS, PROGRAM, Broker, Issuer, Site, metric, refusal, until
+from fixture import GRANTS, PROGRAM, Broker, Issuer, Site, fake_clock, metric, refusal, until
 
 
 def send(sqs):
@@ -79,6 +79,16 @@ class AccessTest(unittest.TestCase):
             (site.key("billing/worker"), "403 AccessDenied.*spec.grants of Queue shop/orders"),
         ]:
             self.assertRegex(send(site.client("sqs", wrong)), expected)
+
+    def test_exchanges_beyond_200_a_second_are_throttled(self):
+        site = self.site
+        token = site.issuer.token("shop/web")
+        # The broker's clock stands still, so that all exchanges fall into one second on any machine.
+        site.start(**fake_clock(time.strftime("%Y-%m-%d %H:%M:%S")))
+        assume = site.client("sts").assume_role_with_web_identity
+        *admitted, last = (refusal(assume, WebIdentityToken=token) for _ in range(201))
+        self.assertEqual(set(admitted), {""})
+        self.assertRegex(last, "400 Throttling.*reuse SDK clients")
 
     def test_unsafe_settings_stop_the_start(self):
         directory = self.site.dir
@@ -179,6 +189,34 @@ class AccessTest(unittest.TestCase):
         site.grant([])
         last.process.send_signal(signal.SIGCONT)
         until("the absent broker refuses too", lambda: all("NonExistentQueue" in send(sqs) for sqs in clients))
+
+    def test_three_brokers_follow_a_rotation_of_the_issuer_key(self):
+        site = self.site
+        site.start(count=3)
+        old_token, successor = site.issuer.token("shop/web"), Issuer("second")
+        new_token = successor.token("shop/web")
+        issuers = [site.client("sts", at=at).assume_role_with_web_identity for at in range(3)]
+
+        def clients(token):
+            key = site.exchange(token)
+            return [site.client("sqs", key, at) for at in range(3)]
+
+        def exchanges(token, senders):
+            """The outcomes of an exchange at each broker. The senders must be served meanwhile."""
+            self.assertEqual(set(map(send, senders)), {""})
+            return {refusal(assume, WebIdentityToken=token).split(":")[0] for assume in issuers}
+
+        old, unknown = clients(old_token), {"400 IDPCommunicationError"}
+        self.assertEqual(exchanges(new_token, old), unknown)
+        site.trust(site.issuer, successor)
+        until("the new key is trusted", lambda: exchanges(new_token, old) == {""})
+        new = clients(new_token)
+        self.assertEqual(exchanges(old_token, old + new), {""})
+        site.trust(successor)
+        until("the old key is dropped", lambda: exchanges(old_token, new) == unknown)
+        self.assertEqual(exchanges(new_token, new), {""})
+        for sqs in old:
+            self.assertIn("403 ExpiredToken", send(sqs))
 
     def test_the_audit_log_says_who_did_what_and_nothing_secret(self):
         site = self.site

@@ -51,6 +51,12 @@ def metric(broker, name):
     return next((float(line.split()[-1]) for line in lines if line.startswith(f"{name} ")), None)
 
 
+def fake_clock(setting):
+    """The environment of a broker whose wall clock is shifted (`-60`) or stands still (`2040-01-01 00:00:00`)."""
+    (library,) = Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+    return {"LD_PRELOAD": str(library), "FAKETIME": setting, "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+
+
 class Issuer:
     """Signs tokens as a Kubernetes API server does."""
 
@@ -99,13 +105,13 @@ class Site:
         keys = [issuer.jwk() for issuer in issuers]
         self.write("issuer.yaml", json.dumps({"issuer": "https://cluster.test", "audience": "cmq", "keys": keys}))
 
-    def start(self, *flags, count=1, stdout=None):
+    def start(self, *flags, count=1, stdout=None, **environment):
         flags += ("--identity", self.dir, "--deny", self.dir / "deny.yaml", "--client-tls", self.dir)
         self.brokers = [self.stack.enter_context(Broker(self.dir / f"broker-{at}", *flags)) for at in range(count)]
         for broker in self.brokers:
             if count > 1:
                 broker.flags += ["--peers", ",".join(peer.address("peer") for peer in self.brokers)]
-            broker.spawn(PROGRAM, stdout=stdout, CMQ_LOG="debug")
+            broker.spawn(PROGRAM, stdout=stdout, CMQ_LOG="debug", **environment)
         until("the brokers are ready", lambda: all(broker.is_ready() for broker in self.brokers))
         self.grant(GRANTS)
         return self.brokers[0]
