@@ -74,14 +74,14 @@ pub(crate) const AREAS: &[Area] = &[
     ),
     area(
         "service-accounts",
-        "boto3 with a projected token: grants, revocation, quotas, and no operator",
+        "boto3 with a projected token: grants, revocation, quotas, and renewal without operator and API server",
         true,
         service_accounts::run,
     ),
     area(
         "keys-to-tokens",
         "three pods go from access keys to ServiceAccounts under load: no failed call",
-        false,
+        true,
         service_accounts::migrate,
     ),
     area("client-tls", "clients over TLS, and their certificate replaced", false, certificates::client),

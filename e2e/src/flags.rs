@@ -51,6 +51,12 @@ pub(crate) struct Flags {
     /// Shell command that puts node $NODE back.
     #[arg(long, value_name = "CMD")]
     pub(crate) node_rejoin: Option<String>,
+    /// Shell command after which the API server responds to nobody.
+    #[arg(long, value_name = "CMD", requires = "api_server_start")]
+    pub(crate) api_server_stop: Option<String>,
+    /// Shell command that brings the API server back.
+    #[arg(long, value_name = "CMD")]
+    pub(crate) api_server_start: Option<String>,
     /// A storage class whose volumes can grow.
     #[arg(long, value_name = "NAME")]
     pub(crate) growing_class: Option<String>,

@@ -12,7 +12,8 @@ use crate::flags::Flags;
 use crate::kubectl::Kubectl;
 
 const SCRIPT: &str = include_str!("../clients/python/pod_sdk.py");
-const MOUNT_PATH: &str = "/var/run/secrets/cmq.dev";
+/// Where a pod has its projected token and CA.
+pub(crate) const MOUNT_PATH: &str = "/var/run/secrets/cmq.dev";
 
 /// One process, which keeps its temporary key between calls.
 pub(crate) struct Sdk {
@@ -27,6 +28,8 @@ pub(crate) struct Outcome {
     pub(crate) code: String,
     pub(crate) response: Value,
     pub(crate) seconds: f64,
+    /// The id of the key that signed the SDK's latest request.
+    pub(crate) key: Option<String>,
 }
 
 impl Outcome {
@@ -74,6 +77,11 @@ impl Sdk {
             "receive_message",
             json!({ "WaitTimeSeconds": wait_seconds, "VisibilityTimeout": 3600 }),
         )
+    }
+
+    /// Sets how far ahead the clock is by which the SDK decides to renew its key. Signatures keep the real time.
+    pub(crate) fn set_renewal_clock(&mut self, minutes_ahead: u32) -> Result<()> {
+        self.write(&json!({ "minutesAhead": minutes_ahead }))
     }
 
     fn write(&mut self, line: &Value) -> Result<()> {

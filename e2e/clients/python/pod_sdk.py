@@ -1,16 +1,20 @@
 """boto3 with the environment and the projected files of a pod, and nothing else.
 
 The first line of standard input has these as JSON. Each further line is a call, and gets one line with its outcome.
+The line `{"minutesAhead": N}` gets none: it sets the clock by which boto3 renews its key, so no test waits for an hour.
 """
 
 import json
 import os
+import re
 import sys
 import tempfile
 import time
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import boto3
+import botocore.credentials
 from botocore.exceptions import BotoCoreError, ClientError
 
 
@@ -30,9 +34,21 @@ def enter(pod, folder):
 
 
 def serve():
+    ahead, key = timedelta(), None
+
+    def note_key(request, **_):
+        nonlocal key
+        key = re.search(rb"Credential=(\w+)", request.headers["Authorization"])[1].decode()
+
+    botocore.credentials._local_now = lambda: datetime.now(UTC) + ahead
     clients = {service: boto3.client(service) for service in ("sqs", "sns", "sts")}
-    for line in sys.stdin:
-        service, method, parameters = json.loads(line)
+    for client in clients.values():
+        client.meta.events.register("before-send", note_key)
+    for command in map(json.loads, sys.stdin):
+        if isinstance(command, dict):
+            ahead = timedelta(minutes=command["minutesAhead"])
+            continue
+        service, method, parameters = command
         if service == "sqs":
             parameters.setdefault("QueueUrl", os.environ["QUEUE_URL"])
         started = time.monotonic()
@@ -42,7 +58,7 @@ def serve():
             outcome = {"code": error.response["Error"]["Code"], "response": str(error)}
         except BotoCoreError as error:
             outcome = {"code": type(error).__name__, "response": str(error)}
-        print(json.dumps({**outcome, "seconds": time.monotonic() - started}), flush=True)
+        print(json.dumps({**outcome, "key": key, "seconds": time.monotonic() - started}), flush=True)
 
 
 with tempfile.TemporaryDirectory() as mount:

@@ -10,14 +10,17 @@ use serde_json::{Value, json};
 use crate::failure::Result;
 use crate::kubectl::{self, Kubectl};
 use crate::scene::{PODS, Scene};
-use crate::sdk::Sdk;
-use crate::{check, command, wait};
+use crate::sdk::{MOUNT_PATH, Sdk};
+use crate::{check, command, release, wait};
 
 const EXAMPLE: &str = include_str!("../../../examples/service-accounts.yaml");
 const BROKER: &str = "shared";
 const QUEUE: &str = "payments";
 /// Longer than a rollout, and than the kubelet takes to update a mounted Secret.
 const WAIT_SECONDS: u64 = 240;
+/// An age at which boto3 renews a key of one hour.
+const RENEWAL_AGE_MINUTES: u32 = 55;
+const STATIC_SECRET: &str = "a-long-random-text";
 
 pub(super) fn run(shop: &Scene<'_>) -> Result<()> {
     let billing = Scene::open(shop.flags, shop.release, "billing")?;
@@ -151,7 +154,30 @@ fn tokens_work_without_the_operator(shop: &Scene<'_>, web: &mut Sdk) -> Result<(
     let mut restarted = Sdk::of_pod(shop.flags, &shop.kubectl, "web")?;
     wait::until("a new exchange", WAIT_SECONDS, || restarted.send("m"), |sent| sent.code == "Ok")?;
     web.send("m")?.is("Ok")?;
+    without_the_api_server(shop, || a_key_is_renewed(web))?;
     shop.release.scale(1)
+}
+
+fn without_the_api_server(scene: &Scene<'_>, step: impl FnOnce() -> Result<()>) -> Result<()> {
+    let (Some(stop), Some(start)) = (&scene.flags.api_server_stop, &scene.flags.api_server_start) else {
+        check::fact("NOT tried: an outage of the API server, which needs --api-server-stop");
+        return step();
+    };
+    let probe = || scene.kubectl.run(&["get", "--raw=/readyz", "--request-timeout=3s"]);
+    let check_outage = || check::that(probe().is_err(), "the API server responds after --api-server-stop");
+    command::output("sh", &["-c", stop])?;
+    let outcome = check_outage().and_then(|()| step()).and_then(|()| check_outage());
+    command::output("sh", &["-c", start])?;
+    wait::until("the API server is back", WAIT_SECONDS, probe, |_| true)?;
+    outcome
+}
+
+fn a_key_is_renewed(sdk: &mut Sdk) -> Result<()> {
+    let old = sdk.send("m")?.is("Ok")?.key;
+    sdk.set_renewal_clock(RENEWAL_AGE_MINUTES)?;
+    let new = sdk.send("m")?.is("Ok")?.key;
+    sdk.set_renewal_clock(0)?;
+    check::that(new != old, format!("the SDK still signs with {old:?}"))
 }
 
 fn a_denial_stops_one_identity(shop: &Scene<'_>, web: &mut Sdk, worker: &mut Sdk) -> Result<()> {
@@ -178,7 +204,7 @@ pub(super) fn migrate(scene: &Scene<'_>) -> Result<()> {
         "secret",
         "generic",
         "keys",
-        "--from-literal=keys=- {id: AKIDold, secret: a-long-random-text}",
+        &format!("--from-literal=keys=- {{id: AKIDold, secret: {STATIC_SECRET}}}"),
     ])?;
     let access = json!({ "keysSecretRef": { "name": "keys", "key": "keys" } });
     let spec =
@@ -202,10 +228,43 @@ pub(super) fn migrate(scene: &Scene<'_>) -> Result<()> {
         )
     })?;
     let mut web = start_pod(scene, scene, "web", QUEUE)?;
+    web.send("m")?.is("Ok")?;
+    no_secret_is_shown(scene)?;
     while_sending(&mut web, || {
         change(scene, "broker", BROKER, json!({ "access": { "keysSecretRef": null } }))
     })?;
     old.send("m")?.is("InvalidClientTokenId").map(drop)
+}
+
+/// Searches what a user without the right to read Secrets can see, and the binding, which teams may copy.
+fn no_secret_is_shown(scene: &Scene<'_>) -> Result<()> {
+    let kubectl = &scene.kubectl;
+    let token = kubectl.run(&["exec", "web", "--", "cat", &format!("{MOUNT_PATH}/token")])?;
+    let access = kubectl.get("secret", &format!("{BROKER}-cmq-access"))?;
+    let secrets = [
+        ("the static secret", STATIC_SECRET),
+        ("the token's signature", token.trim().rsplit('.').next().unwrap_or_default()),
+        ("the signing key", kubectl::text(&access, "/data/signing.key")),
+    ];
+    let decoded = "--output=go-template={{range .data}}{{base64decode .}} {{end}}";
+    for (place, text) in [
+        (
+            "objects or events",
+            kubectl.json(&["get", "broker,queue,statefulset,pod,configmap,event"])?.to_string(),
+        ),
+        ("the binding", kubectl.run(&["get", "secret", QUEUE, decoded])?),
+        ("a broker's log", kubectl.run(&["logs", "--tail=-1", "--selector", PODS])?),
+        (
+            "the operator's log",
+            scene.release.kubectl.run(&["logs", "--tail=-1", "--selector", release::PODS])?,
+        ),
+    ] {
+        check::that(!text.is_empty(), format!("nothing to search in {place}"))?;
+        for (name, secret) in secrets {
+            check::that(!text.contains(secret), format!("{name} is in {place}"))?;
+        }
+    }
+    Ok(())
 }
 
 /// Fails if any send fails during the step.
@@ -224,6 +283,6 @@ fn while_sending(sdk: &mut Sdk, step: impl FnOnce() -> Result<()>) -> Result<()>
         drop(running);
         let sent = sender.join().unwrap_or_else(|panic| resume_unwind(panic))?;
         check::fact(format!("{sent} sends during a rollout, and none failed"));
-        outcome
+        outcome.and(check::that(sent > 0, "nothing was sent during the rollout"))
     })
 }
