@@ -8,6 +8,7 @@ pub mod cluster;
 pub mod fifo;
 pub mod noisy;
 pub mod open;
+pub mod over_quota;
 pub mod pairs;
 pub mod peers;
 pub mod protocols;

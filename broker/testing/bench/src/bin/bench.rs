@@ -14,8 +14,8 @@ use cmq_bench::scenario::ceilings::{self, Workload};
 use cmq_bench::scenario::pairs::{self, Kind};
 use cmq_bench::scenario::soak::{self, Soak};
 use cmq_bench::scenario::{
-    Bench, abuse, access, backlog, cluster, fifo, noisy, open, peers, protocols, queues, release, topics,
-    waiters,
+    Bench, abuse, access, backlog, cluster, fifo, noisy, open, over_quota, peers, protocols, queues, release,
+    topics, waiters,
 };
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Program;
@@ -116,7 +116,7 @@ enum Command {
     Noisy(NoisyOptions),
     /// Three brokers that answer as one against one that runs alone: sends and cycles, with 64 and with 256 connections
     Cluster,
-    /// Temporary keys and grants against a static key
+    /// Temporary keys and grants against a static key; a team beside one that is over its rate quota
     Access,
     /// Beside Redis and RabbitMQ, which it starts from the PATH: one server each, then three
     Peers {
@@ -246,7 +246,10 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
             peers::clusters(bench).await?.iter().for_each(show);
         }
         Command::Production => peers::production(bench).await?.iter().for_each(show),
-        Command::Access => show(&access::measure(bench).await?),
+        Command::Access => {
+            show(&access::measure(bench).await?);
+            show(&over_quota::measure(bench).await?);
+        }
         Command::Protocols => show(&protocols::measure(bench).await?),
         Command::Topics => show(&topics::measure(bench, options.rabbitmq).await?),
         Command::Abuse => show(&abuse::measure(bench).await?),
