@@ -48,15 +48,14 @@ use_cluster() {
 
 # on_cluster CLUSTER ARGUMENTS...: the suite on a cluster that is up.
 on_cluster() {
-    local cluster="$1" launcher api_server
+    local cluster="$1" launcher
     # The cluster has no command that stops its API server, so signals do. The launcher stops with its child, and needs SIGCONT too.
     launcher="$(<"$(dirname "$KUBECONFIG")/pid/kube-apiserver")"
-    api_server="$(<"/proc/$launcher/task/$launcher/children")"
     e2e/run --current --load "$cluster image" --client-runner "$cluster exec" --client-node node-1 \
         --broker "$BROKER_PROGRAM" --operator "$OPERATOR_PROGRAM" --suite target/debug/cmq-e2e \
         --growing-class standard --fixed-class fixed --busybox-image cluster.local/busybox:1 \
         --node-stop "$cluster"' stop-node "${NODE#node-}"' --node-start "$cluster"' start-node "${NODE#node-}"' \
         --node-isolate "$cluster"' isolate-node "${NODE#node-}"' --node-rejoin "$cluster"' rejoin-node "${NODE#node-}"' \
-        --api-server-stop "kill -STOP $api_server" --api-server-start "kill -CONT $api_server $launcher" \
+        --api-server-stop "pkill -STOP -P $launcher" --api-server-start "pkill -CONT -P $launcher && kill -CONT $launcher" \
         "${@:2}"
 }
