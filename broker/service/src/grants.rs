@@ -13,6 +13,7 @@ use cmq_admin::FieldChange;
 use cmq_admin::access::{Grant, Identity, Right};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::version::GRANTS_SINCE;
+use memchr::{memchr, memchr_iter};
 
 use crate::Service;
 use crate::trail::Object;
@@ -64,8 +65,14 @@ pub(crate) fn change(old: Option<&str>, new: Option<&str>) -> Option<FieldChange
     (old != new).then(|| FieldChange { field: "grants".into(), from: show(old), to: show(new) })
 }
 
+/// Each subject with its rights. Every call of an identity reads them several times, and `memchr` is faster than the searches of `str`.
 fn lines(label: Option<&str>) -> impl Iterator<Item = (&str, &str)> {
-    label.unwrap_or_default().lines().filter_map(|line| line.split_once(' '))
+    let (label, mut start) = (label.unwrap_or_default(), 0);
+    memchr_iter(b'\n', label.as_bytes()).chain([label.len()]).filter_map(move |end| {
+        let line = &label[start..end];
+        start = end + 1;
+        memchr(b' ', line.as_bytes()).map(|blank| (&line[..blank], &line[blank + 1..]))
+    })
 }
 
 fn includes(rights: &str, right: Right) -> bool {
@@ -114,6 +121,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_malformed_line_takes_no_rights_from_the_next() {
+        let label = "shop/web send\n\nshop/idle\nbank/* view,manage";
+        assert_eq!(Vec::from_iter(lines(Some(label))), [("shop/web", "send"), ("bank/*", "view,manage")]);
+        assert_eq!(lines(None).count(), 0);
+    }
 
     #[test]
     fn the_stored_form_is_merged_and_has_only_valid_grants() {

@@ -116,8 +116,10 @@ enum Command {
     Noisy(NoisyOptions),
     /// Three brokers that answer as one against one that runs alone: sends and cycles, with 64 and with 256 connections
     Cluster,
-    /// Temporary keys and grants against a static key; a team beside one that is over its rate quota
+    /// Temporary keys and grants against a static key
     Access,
+    /// The p99 of a team beside one that is over its rate quota
+    Quota,
     /// Beside Redis and RabbitMQ, which it starts from the PATH: one server each, then three
     Peers {
         /// Where to draw the rates of single servers, as SVG
@@ -246,10 +248,8 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
             peers::clusters(bench).await?.iter().for_each(show);
         }
         Command::Production => peers::production(bench).await?.iter().for_each(show),
-        Command::Access => {
-            show(&access::measure(bench).await?);
-            show(&over_quota::measure(bench).await?);
-        }
+        Command::Access => show(&access::measure(bench).await?),
+        Command::Quota => show(&over_quota::measure(bench).await?),
         Command::Protocols => show(&protocols::measure(bench).await?),
         Command::Topics => show(&topics::measure(bench, options.rabbitmq).await?),
         Command::Abuse => show(&abuse::measure(bench).await?),

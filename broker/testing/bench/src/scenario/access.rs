@@ -66,6 +66,8 @@ pub async fn measure(bench: &Bench) -> Result<Section> {
             Bound::AtLeast(RATIO_MIN),
         );
     }
+    // An instrumented broker writes its profile only at an orderly stop.
+    broker.stop().await?;
     Ok(section)
 }
 
