@@ -1,6 +1,6 @@
 //! What calls need of the catalogue, kept in step with it by the driver's thread.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -34,11 +34,17 @@ struct Shared {
 struct Queues {
     by_name: BTreeMap<Box<str>, Arc<QueueEntry>>,
     by_id: HashMap<QueueId, Arc<QueueEntry>>,
+    /// Each name in lower case, with its queue. CMQ checks it at every creation.
+    by_folded_name: BTreeSet<(String, QueueId)>,
     /// The members that are to stay.
     wanted: Vec<NodeId>,
     shards: u16,
     /// None until the cluster is founded.
     handles: Option<Handles>,
+}
+
+fn folded(entry: &QueueEntry) -> (String, QueueId) {
+    (entry.name.to_ascii_lowercase(), entry.id)
 }
 
 impl Directory {
@@ -84,6 +90,7 @@ impl Directory {
             CatalogueEvent::HandleKey(key) => queues.handles = Some(Handles::new(&key)),
             CatalogueEvent::Reloaded(entries) => {
                 queues.by_id = entries.iter().map(|entry| (entry.id, entry.clone())).collect();
+                queues.by_folded_name = entries.iter().map(|entry| folded(entry)).collect();
                 queues.by_name = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
                 self.shared.rights_changes.notify_waiters();
             }
@@ -94,10 +101,12 @@ impl Directory {
                 }) {
                     self.shared.rights_changes.notify_waiters();
                 }
+                queues.by_folded_name.insert(folded(&entry));
                 queues.by_name.insert(entry.name.clone(), entry);
             }
             CatalogueEvent::Removed(entry) => {
                 queues.by_id.remove(&entry.id);
+                queues.by_folded_name.remove(&folded(&entry));
                 queues.by_name.remove(&entry.name);
             }
         }
@@ -136,10 +145,13 @@ impl Directory {
         self.read(|queues| queues.by_name.get(name).filter(|entry| self.shows(entry)).cloned())
     }
 
-    /// Whether there is a queue of this name, or of one that differs only in case. Looks at all of them.
+    /// Whether there is a queue of this name, or of one that differs only in case.
     pub(super) fn has_folded(&self, name: &str) -> bool {
-        self.find(name).is_some()
-            || self.read(|queues| self.shown(queues, None).any(|entry| entry.name.eq_ignore_ascii_case(name)))
+        let first = (name.to_ascii_lowercase(), QueueId(0));
+        self.read(|queues| {
+            let same = queues.by_folded_name.range(&first..).take_while(|(name, _)| *name == first.0);
+            same.filter_map(|(_, id)| queues.by_id.get(id)).any(|entry| self.shows(entry))
+        })
     }
 
     /// The queue of this number.

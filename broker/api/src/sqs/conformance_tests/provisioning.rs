@@ -113,6 +113,11 @@ async fn names_that_differ_in_case_are_two_queues_except_for_cmq() {
     Queue::create(&broker, "Jobs", json!({})).await.send("m").await;
     assert!(Queue::create(&broker, "jobs", json!({})).await.receive().await.is_empty());
     assert!(broker.said("Action=CreateQueue&queueName=JOBS").await.starts_with("4000 (4460)"));
+    assert!(!broker.service.has_other_case("JOB"));
+    for (deleted, is_taken) in [("Jobs", true), ("jobs", false)] {
+        broker.said(&format!("Action=DeleteQueue&queueName={deleted}")).await;
+        assert_eq!(broker.service.has_other_case("JOBS"), is_taken, "without {deleted}");
+    }
 }
 
 #[tokio::test]
