@@ -8,8 +8,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
@@ -47,8 +47,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
 rules:
 - apiGroups:
@@ -95,8 +95,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
 rules:
 - apiGroups:
@@ -308,8 +308,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
@@ -338,8 +338,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -361,8 +361,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
 spec:
   replicas: 2
@@ -384,8 +384,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.2.0
-        helm.sh/chart: cmq-0.2.0
+        app.kubernetes.io/version: 0.3.0
+        helm.sh/chart: cmq-0.3.0
         team: platform
       annotations:
         example.com/scrape: 'true'
@@ -491,8 +491,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
   annotations:
     helm.sh/hook: pre-delete
@@ -509,8 +509,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.2.0
-        helm.sh/chart: cmq-0.2.0
+        app.kubernetes.io/version: 0.3.0
+        helm.sh/chart: cmq-0.3.0
         team: platform
       annotations:
         example.com/scrape: 'true'
@@ -590,8 +590,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
 ---
 apiVersion: v1
@@ -605,8 +605,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
   annotations:
     example.com/scrape: 'true'
@@ -682,8 +682,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
 spec:
   maxUnavailable: 1
@@ -705,8 +705,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
 rules:
 - apiGroups:
@@ -736,8 +736,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -759,8 +759,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
 spec:
   clusterIP: None
@@ -785,8 +785,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.2.0
-    helm.sh/chart: cmq-0.2.0
+    app.kubernetes.io/version: 0.3.0
+    helm.sh/chart: cmq-0.3.0
     team: platform
   annotations:
     example.com/role: queues
