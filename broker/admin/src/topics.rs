@@ -1,12 +1,17 @@
 //! Topics and subscriptions: their settings, the call that declares them, and their status.
 
 mod declare;
+mod delivery;
 mod settings;
 mod status;
 
 pub use declare::{
     DeclareRequest, DeclareResponse, DeclaredSubscription, DeclaredTopic, ObjectName, Outcome, Problem,
     ProblemCode,
+};
+pub use delivery::{
+    CopiesDone, CopyOrigin, ListedMessage, MessageList, SubscriptionDeletion, SubscriptionStatus,
+    WhenBacklogFull,
 };
 pub use settings::{
     BackoffFunction, FilterType, Format, HttpTarget, MessageFilter, Retry, RetryPhases, Secret, Target,

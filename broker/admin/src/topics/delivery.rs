@@ -1,0 +1,141 @@
+//! Copies that a subscription has not delivered: how many there are, where they came from, and how they are sent again.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::SubscriptionRow;
+use crate::{Message, MessagePage};
+
+/// What a publish does when the backlog of a subscription is full. If a topic does not say, the publish is refused, unless the
+/// subscription is [abandoned](SubscriptionStatus::abandoned).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum WhenBacklogFull {
+    /// The publish is refused before any copy is stored. No subscription counts as abandoned, and parked copies count as backlog.
+    Refuse,
+    /// The subscription gets no new copies until it has room.
+    Suspend,
+}
+
+/// What becomes of the copies of a subscription whose object is deleted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum SubscriptionDeletion {
+    /// The subscription takes no new copies, and is deleted when none waits or is parked.
+    #[default]
+    DeleteIfEmpty,
+    /// They are dropped with it.
+    Delete,
+}
+
+/// One subscription with its whole status.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct SubscriptionStatus {
+    /// Its settings, its backlog and its failure.
+    #[serde(flatten)]
+    pub row: SubscriptionRow,
+    /// Copies that were given up, and are kept until somebody redrives or purges them.
+    pub parked: u64,
+    /// Milliseconds since the oldest of them was parked.
+    pub oldest_parked_age_ms: Option<u64>,
+    /// How much of its bound the backlog takes. At 100 publishes are refused, or the subscription is suspended.
+    pub backlog_percent: u32,
+    /// How much of their bound the parked copies take. Beyond 100 the oldest are dropped.
+    pub parked_percent: u32,
+    /// Whether its target seems to be gone for good. Its backlog then never fails a publish, and has a bounded share of the volume.
+    pub abandoned: bool,
+    /// Unix milliseconds since which it gets no new copies, because its backlog is full.
+    pub suspended_since_ms: Option<u64>,
+    /// Messages that it did not get while it was suspended. They count as `dropped` too.
+    pub missed: u64,
+    /// Whether its object is deleted, so that it only delivers what it has.
+    pub draining: bool,
+}
+
+impl From<SubscriptionRow> for SubscriptionStatus {
+    fn from(row: SubscriptionRow) -> Self {
+        Self { row, ..Self::default() }
+    }
+}
+
+/// Where a parked copy or a dead letter of a subscription came from, and why it was given up.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct CopyOrigin {
+    /// Name of the topic.
+    pub topic: String,
+    /// Name of the subscription.
+    pub subscription: String,
+    /// The message id that the publisher got.
+    pub publish_id: String,
+    /// How often a delivery began.
+    pub attempts: u32,
+    /// `retries_exhausted`, `expired`, `queue_missing`, `queue_full`, `backlog_full` or `unfit`.
+    pub reason: String,
+    /// The error of the last attempt, for people.
+    pub last_error: String,
+}
+
+/// A message in a list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ListedMessage {
+    /// What every message has.
+    #[serde(flatten)]
+    pub message: Message,
+    /// Of a copy that a subscription gave up. Shown together with the body or its prefix.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<CopyOrigin>,
+}
+
+impl From<Message> for ListedMessage {
+    fn from(message: Message) -> Self {
+        Self { message, origin: None }
+    }
+}
+
+/// A page of messages. It may be short or empty, and still have a cursor.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct MessageList {
+    /// The messages that match.
+    pub messages: Vec<ListedMessage>,
+    /// Where the next page begins; null on the last.
+    pub cursor: Option<String>,
+    /// How many messages the call scanned.
+    pub looked_at: usize,
+    /// With `order=newest`: the queue is too long to sort whole, so the pages leave messages out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
+}
+
+impl From<MessageList> for MessagePage {
+    fn from(MessageList { messages, cursor, looked_at, partial }: MessageList) -> Self {
+        Self {
+            messages: messages.into_iter().map(|listed| listed.message).collect(),
+            cursor,
+            looked_at,
+            partial,
+        }
+    }
+}
+
+/// One step of a redrive or a purge of copies.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct CopiesDone {
+    /// Copies that this call redrove or purged.
+    pub done: u64,
+    /// Copies that stay, because their subscription is deleted or they cannot be read.
+    pub kept: u64,
+    /// Where the next call goes on; null after the last.
+    pub cursor: Option<String>,
+    /// The `sentBefore` for the next calls, in Unix milliseconds. It keeps them from copies that are given up again meanwhile.
+    pub sent_before_ms: u64,
+}
