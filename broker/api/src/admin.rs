@@ -15,6 +15,7 @@ mod call;
 mod clock;
 mod console;
 pub mod declare;
+mod declare_topics;
 mod error;
 #[cfg(feature = "fuzzing")]
 pub(super) mod fuzzing;

@@ -6,7 +6,7 @@ use hyper::Method;
 
 use super::declare::Declaration;
 use super::query::Query;
-use super::{messages, queues, route, topics};
+use super::{declare_topics, messages, queues, route};
 
 pub(crate) const ADMIN_CALL: Target =
     Target { name: "admin_call", run: admin_call, seeds: || texts_as_seeds(&CALLS) };
@@ -49,7 +49,7 @@ fn declaration(input: &[u8]) {
     if let Ok(declaration) = Declaration::read(input, []) {
         declaration.check();
     }
-    let Ok(request) = topics::read_declaration(input) else { return };
+    let Ok(request) = declare_topics::read_declaration(input) else { return };
     for (topic, subscription) in request.topics.iter().zip(&request.subscriptions) {
         let checked = check_declared_topic(topic).and(check_declared_subscription(subscription, topic));
         // A colon separates the parts in the name of an entry.

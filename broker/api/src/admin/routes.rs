@@ -11,8 +11,8 @@ use super::queues::Spec;
 use super::route::Need::{Backup, Change, Operate, Read};
 use super::route::Route;
 use super::{
-    access, apply, backup, broker, clock, declare, members, messages, openapi, operations, queues, quotas,
-    topics, traffic, upgrade,
+    access, apply, backup, broker, clock, declare, declare_topics, members, messages, openapi, operations,
+    queues, quotas, topics, traffic, upgrade,
 };
 
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -127,7 +127,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                 "Declare and withdraw Queue objects. Each list may have 10,000, and an invalid one \
                  stops no other.",
             ),
-        Route::new("POST /declare/topics", "declareTopics", Operate, topics::declare)
+        Route::new("POST /declare/topics", "declareTopics", Operate, declare_topics::declare)
             .large_body::<cmq_admin::topics::DeclareRequest>()
             .about(
                 "Declare and withdraw Topic and Subscription objects. Each list may have 10,000. \

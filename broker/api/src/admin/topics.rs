@@ -3,22 +3,14 @@
 use std::sync::Arc;
 
 use cmq_admin::MessagePage;
-use cmq_admin::topics::{
-    DeclareRequest, DeclareResponse, SubscriptionPage, SubscriptionRow, TopicPage, TopicRow,
-};
-use cmq_engine::catalogue::Realm;
+use cmq_admin::topics::{SubscriptionPage, SubscriptionRow, TopicPage, TopicRow};
 use cmq_service::topics::{Subscription, SubscriptionKey, TopicError};
 use hyper::StatusCode;
 
-use super::call::{Call, object_of};
-use super::declare::OBJECTS_MAX;
+use super::call::Call;
 use super::error::ApiError;
 use super::messages;
 use super::query::{CURSOR, LIMIT, Parameter, Query, SEARCH, Values, cursor_after};
-
-/// What is allowed as the body of a declare call.
-const FORM: &str =
-    r#"{"topics": […], "subscriptions": […], "withdrawTopics": […], "withdrawSubscriptions": […]}"#;
 
 pub(super) const LIST: &[Parameter] = &[SEARCH, CURSOR, LIMIT];
 pub(super) const SUBSCRIPTIONS: &[Parameter] =
@@ -66,23 +58,6 @@ pub(super) async fn outbox(call: Call) -> Result<MessagePage, ApiError> {
 
 async fn named(call: &Call) -> Result<Arc<Subscription>, ApiError> {
     Ok(call.service()?.subscription(call.path("topic"), SubscriptionKey::Name(call.path("name"))).await?)
-}
-
-pub(super) async fn declare(call: Call) -> Result<DeclareResponse, ApiError> {
-    Ok(call.service()?.declare_topics(Realm::Cluster, &read_declaration(&call.body)?).await?)
-}
-
-pub(super) fn read_declaration(body: &[u8]) -> Result<DeclareRequest, ApiError> {
-    let request: DeclareRequest = object_of(body, FORM)?;
-    let DeclareRequest { topics, subscriptions, withdraw_topics, withdraw_subscriptions } = &request;
-    let lengths = [topics.len(), subscriptions.len(), withdraw_topics.len(), withdraw_subscriptions.len()];
-    if lengths.into_iter().any(|length| length > OBJECTS_MAX) {
-        return Err(ApiError::body(
-            "a list is too long",
-            format!("at most {OBJECTS_MAX} objects in each list"),
-        ));
-    }
-    Ok(request)
 }
 
 /// One page of items that are sorted by `key`, and the cursor of the next.
