@@ -5,6 +5,8 @@
 //! This crate owns the names, labels and help texts; the service collects the values. Nothing decides by a metric. Start at [`Metrics`].
 
 mod calls;
+mod compat;
+pub mod delivery;
 mod families;
 mod files;
 pub mod node;

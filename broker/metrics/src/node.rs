@@ -13,6 +13,7 @@ use cmq_storage::pressure::StorePressure;
 use prometheus::core::{Collector, Desc};
 use prometheus::proto::MetricFamily;
 
+use super::delivery::DeliveryFigures;
 use super::queues::QueuesFigures;
 use super::quotas::{self, QuotaStats};
 use super::topics::TopicsFigures;
@@ -44,6 +45,26 @@ pub struct NodeFigures {
 /// Asks for the figures; None when the node is not there (yet, or any more).
 pub type Source = Box<dyn Fn() -> Pin<Box<dyn Future<Output = Option<NodeFigures>> + Send>> + Send + Sync>;
 
+/// All that one look at the node finds.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct NodeReport {
+    /// Its queues, topics, shards and storage.
+    pub figures: NodeFigures,
+    /// How near its subscriptions are to their bounds.
+    pub delivery: DeliveryFigures,
+}
+
+impl NodeReport {
+    /// The report with these parts.
+    pub fn new(figures: NodeFigures, delivery: DeliveryFigures) -> Self {
+        Self { figures, delivery }
+    }
+}
+
+/// As [`Source`], for a whole report.
+pub type Reporter = Box<dyn Fn() -> Pin<Box<dyn Future<Output = Option<NodeReport>> + Send>> + Send + Sync>;
+
 /// The metrics of the node; clones show the same.
 #[derive(Clone, Default)]
 pub struct NodeMetrics {
@@ -52,11 +73,11 @@ pub struct NodeMetrics {
 
 #[derive(Default)]
 struct Shared {
-    source: OnceLock<Source>,
+    source: OnceLock<Reporter>,
     /// One look at a time, however many ask.
     looking: tokio::sync::Mutex<()>,
     /// None shows nothing: a queue that holds no message is something else than a queue that cannot be seen.
-    latest: Mutex<Option<Arc<NodeFigures>>>,
+    latest: Mutex<Option<Arc<NodeReport>>>,
 }
 
 impl fmt::Debug for NodeMetrics {
@@ -67,7 +88,7 @@ impl fmt::Debug for NodeMetrics {
 
 impl NodeMetrics {
     /// Says where figures come from. The first one stays.
-    pub fn set_source(&self, source: Source) {
+    pub fn set_reporter(&self, source: Reporter) {
         // A process has one node.
         let _ = self.shared.source.set(source);
     }
@@ -89,14 +110,15 @@ impl Collector for NodeMetrics {
 
     fn collect(&self) -> Vec<MetricFamily> {
         let latest = self.shared.latest.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let Some(figures) = latest else { return Vec::new() };
+        let Some(NodeReport { figures, delivery }) = latest.as_deref() else { return Vec::new() };
         let families = [
             queues::families(&figures.queues),
             topics::families(&figures.topics),
+            delivery.families(),
             quotas::families(&figures.quotas),
             shards::families(&figures.driver, &figures.runtime),
-            storage::families(&figures),
-            storage::memory(&figures),
+            storage::families(figures),
+            storage::memory(figures),
         ];
         families.into_iter().flatten().filter(|family| !family.get_metric().is_empty()).collect()
     }
