@@ -60,6 +60,23 @@ impl From<SubscriptionRow> for SubscriptionStatus {
     }
 }
 
+/// A page of subscriptions, by topic and name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct SubscriptionList {
+    /// The subscriptions.
+    pub subscriptions: Vec<SubscriptionStatus>,
+    /// Where the next page begins; nothing on the last.
+    pub cursor: Option<String>,
+}
+
+impl SubscriptionList {
+    /// The page that ends at `cursor`.
+    pub fn new(subscriptions: Vec<SubscriptionStatus>, cursor: Option<String>) -> Self {
+        Self { subscriptions, cursor }
+    }
+}
+
 /// Where a parked copy or a dead letter of a subscription came from, and why it was given up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -136,6 +153,6 @@ pub struct CopiesDone {
     pub kept: u64,
     /// Where the next call goes on; null after the last.
     pub cursor: Option<String>,
-    /// The `sentBefore` for the next calls, in Unix milliseconds. It keeps them from copies that are given up again meanwhile.
+    /// The `sent_before` for the next calls, in Unix milliseconds. It keeps them from copies that are given up again meanwhile.
     pub sent_before_ms: u64,
 }

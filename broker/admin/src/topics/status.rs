@@ -36,7 +36,7 @@ pub struct TopicRow {
     pub grants: Vec<Grant>,
     /// How many subscriptions it has.
     pub subscriptions: u32,
-    /// FIFO: messages that have not reached all subscribers yet.
+    /// FIFO: messages that it has not fanned out yet.
     pub backlog: u64,
 }
 
@@ -73,7 +73,7 @@ pub struct SubscriptionRow {
     pub pending: bool,
     /// Whether pushes are paused.
     pub paused: bool,
-    /// Messages that wait for delivery. With a FIFO topic, those of the topic.
+    /// Messages that wait for delivery. With a FIFO topic, also those that it has not fanned out.
     pub backlog: u64,
     /// Age of the oldest of them in milliseconds.
     pub oldest_age_ms: Option<u64>,
