@@ -1,7 +1,7 @@
 //! A lane: one message group of a queue, or all its messages without a group. A dense sequence with state only for
 //! exceptions.
 //!
-//! Below `fresh` a message without a record is finished; from `fresh` to `tail` one without a record was never touched.
+//! Below `fresh` a message without a record is finished; from `fresh` to `tail` one without a record was never touched, or is packed.
 //! So neither a backlog nor what was deleted out of order costs memory. Records at or above `fresh` are those of messages
 //! that are delayed in a message group, and of messages that an operator removed from the middle of a backlog. A standard
 //! queue keeps its delayed messages without a group in a lane of their own, where none is fresh. The message at `fresh` is not
@@ -10,6 +10,7 @@
 mod delays;
 mod listing;
 mod open;
+mod packed;
 mod records;
 mod rows;
 mod salvage;
@@ -25,7 +26,7 @@ use records::Records;
 use crate::chunk::{Chunk, ChunkKey, NamedPages};
 use crate::faults::{self, Fault};
 use crate::limits::CHUNK_MESSAGES;
-use crate::memory::{GROUP_BYTES, RECORD_TABLES_BYTES};
+use crate::memory::{GROUP_BYTES, PACKED_BATCH_BYTES, RECORD_TABLES_BYTES};
 use crate::message::{LaneId, QueueEpoch, Slot};
 
 /// Why a message has state of its own.
@@ -184,8 +185,9 @@ impl Lane {
     pub(crate) fn memory_bytes(&self) -> u16 {
         let Some(name) = self.group.as_deref().filter(|_| !self.is_drained()) else { return 0 };
         let tables = if self.records.packed_len() == 0 { 0 } else { RECORD_TABLES_BYTES };
-        let bytes =
-            GROUP_BYTES + name.len().next_multiple_of(16) + self.open.encoded_bytes() * 3 / 2 + tables;
+        let slots = self.open.encoded_bytes();
+        let slack = slots.saturating_sub(self.first_packed().map_or(0, |_| PACKED_BATCH_BYTES)) / 2;
+        let bytes = GROUP_BYTES + name.len().next_multiple_of(16) + slots + slack + tables;
         bytes.try_into().unwrap_or(u16::MAX)
     }
 
@@ -314,8 +316,14 @@ impl Lane {
     }
 
     /// Leases the first untouched message, whose slot is `slot`. [`Lane::pass_fresh`] must follow.
-    pub(crate) fn lease_fresh(&mut self, slot: Slot, stamp_ms: u64, until_ms: u64) -> Record {
-        let mut record = Record::new(slot, State::Returned { behind: 0 });
+    pub(crate) fn lease_fresh(
+        &mut self,
+        slot: Slot,
+        generation: u32,
+        stamp_ms: u64,
+        until_ms: u64,
+    ) -> Record {
+        let mut record = Record { slot, state: State::Returned { behind: 0 }, generation };
         record.lease(stamp_ms, until_ms);
         self.records.set(self.fresh, record);
         record

@@ -19,5 +19,11 @@ pub(crate) const RECORD_BYTES: usize = 110;
 pub(crate) const TIMER_BYTES: usize = 130;
 /// A message in the open chunk of a group.
 pub(crate) const SLOT_BYTES: usize = 12;
+/// The slots of a batch that came back. Packing allocates them without slack.
+pub(crate) const PACKED_BATCH_BYTES: usize = 192;
+/// A message in flight at most: the only one of its group.
+pub(crate) const IN_FLIGHT_BYTES: usize = RECORD_BYTES + TIMER_BYTES + RECORD_TABLES_BYTES;
+/// A shared lane whose open chunk is half full.
+pub(crate) const SHARED_LANE_BYTES: usize = 2_048;
 
 const _: () = assert!(size_of::<crate::lane::Lane>() <= 144, "a larger lane needs a larger GROUP_BYTES");

@@ -16,6 +16,7 @@ mod follow;
 mod kept;
 mod lanes;
 mod operate;
+mod pack;
 mod receive;
 mod redrive;
 mod remains;

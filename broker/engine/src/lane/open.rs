@@ -45,6 +45,11 @@ impl OpenChunk {
         self.end_with(&slot);
     }
 
+    pub(super) fn prepend(&mut self, slots: impl Iterator<Item = Slot>) {
+        *self = Self::of(&Vec::from_iter(slots.chain(self.slots())));
+        self.out.bytes.shrink_to_fit();
+    }
+
     pub(super) fn drop_front(&mut self) {
         if self.len <= 2 {
             let second = self.slots().nth(1);

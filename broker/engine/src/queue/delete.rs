@@ -15,6 +15,10 @@ impl Queue {
         stale: StaleHandle,
         context: &mut Context<'_>,
     ) -> Deleted {
+        self.with_record(id, context, |queue, context| queue.delete_record(id, stale, context))
+    }
+
+    fn delete_record(&mut self, id: &DeliveryId, stale: StaleHandle, context: &mut Context<'_>) -> Deleted {
         let record = match self.deletable(&self.acts_on(id, stale, context), stale, context.stamp_ms) {
             Ok(record) => record,
             Err(verdict) => {

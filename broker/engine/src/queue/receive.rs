@@ -127,7 +127,7 @@ impl Queue {
         match lane.head(is_fifo, leased_now) {
             Head::None => Taken::Nothing,
             Head::Returned(sequence) => self.take_returned(id, sequence, answer, context),
-            // A FIFO message stays in memory after its lease, so failing consumers would pile up a whole batch for each group.
+            // A FIFO message that cannot be packed keeps its record, so failing consumers would pile up a whole batch for each group.
             Head::Fresh
                 if is_fifo && leased_now > 0 && context.is_crowded && context.engine.has_memory_budget() =>
             {
@@ -203,9 +203,10 @@ impl Queue {
         if slot.bytes > answer.bytes_left {
             return Taken::Ended(End::Full(slot.bytes));
         }
+        let generation = self.generation_of(slot, context);
         let lane = self.lanes.get_mut(&id).expect("the caller took the slot from it");
         let sequence = lane.fresh;
-        let record = lane.lease_fresh(*slot, context.stamp_ms, answer.until_ms);
+        let record = lane.lease_fresh(*slot, generation, context.stamp_ms, answer.until_ms);
         self.records += 1;
         self.pass_fresh(id, slot, context);
         Taken::Message(self.deliver(id, sequence, &record, answer.until_ms, context))

@@ -193,6 +193,7 @@ impl Queue {
 
     /// Puts a message behind all others of a lane, which has to be settled afterwards; answers its sequence.
     pub(super) fn append(&mut self, id: LaneId, slot: Slot, context: &mut Context<'_>) -> u64 {
+        self.unpack_before_closing(id, context);
         let (sequence, closed) = self.lanes.get_or_create(id).push(slot);
         if let Some((number, row)) = closed {
             context.effects.closed_chunks.push((ChunkKey { queue: self.epoch, lane: id, number }, row));

@@ -13,6 +13,7 @@ use crate::row::RowKey;
 impl Queue {
     /// Brings the tables in line with a lane that was touched. One without messages ends.
     pub(super) fn settle(&mut self, id: LaneId, context: &mut Context<'_>) {
+        self.pack(id, context);
         context.dirty.mark(RowKey::Lane(self.epoch, id));
         let is_fifo = self.is_fifo();
         let may_lease = self.lanes.get(&id).is_some_and(|lane| self.may_lease(lane));

@@ -22,6 +22,18 @@ impl Queue {
         stale: StaleHandle,
         context: &mut Context<'_>,
     ) -> VisibilityChange {
+        self.with_record(message, context, |queue, context| {
+            queue.hide_record(message, visibility_ms, stale, context)
+        })
+    }
+
+    fn hide_record(
+        &mut self,
+        message: &DeliveryId,
+        visibility_ms: u64,
+        stale: StaleHandle,
+        context: &mut Context<'_>,
+    ) -> VisibilityChange {
         let message = &self.acts_on(message, stale, context);
         let (id, sequence) = (message.lane, message.sequence);
         let Some(lane) = self.stored_lane(message) else { return VisibilityChange::Missing };

@@ -48,17 +48,17 @@ impl Shard {
         if let Some(first) = target.follower(finished.follower_id(content), self.stamp_ms) {
             return Some(Outcome::Sent(vec![first]));
         }
-        let refuses = match self.queues.get(&finished.queue.queue) {
-            Some(queue) => queue.deletable(finished, stale, self.stamp_ms).err(),
-            None => Some(Deleted::Unknown),
-        };
-        if let Some(verdict) = refuses.filter(|_| !faults::is_active(Fault::FollowsStale)) {
-            if let Some(queue) = self.queues.get_mut(&finished.queue.queue) {
-                queue.note_refused(finished, verdict, self.stamp_ms);
-            }
-            return Some(Outcome::Deleted(vec![verdict]));
-        }
         let load = target.load_of_follower(message, finished, self.stamp_ms);
-        self.refusal_of(target, &load).map(Outcome::Refused)
+        let refusal = self.refusal_of(target, &load).map(Outcome::Refused);
+        let verdict = self.on_queue(finished.queue.queue, &Pages::default(), |queue, context| {
+            queue.with_record(finished, context, |queue, context| {
+                let verdict = queue.deletable(finished, stale, context.stamp_ms).err()?;
+                queue.note_refused(finished, verdict, context.stamp_ms);
+                Some(verdict)
+            })
+        });
+        let verdict =
+            verdict.unwrap_or(Some(Deleted::Unknown)).filter(|_| !faults::is_active(Fault::FollowsStale));
+        verdict.map(|verdict| Outcome::Deleted(vec![verdict])).or(refusal)
     }
 }

@@ -1,5 +1,7 @@
 //! From engine version 2 on, applying refuses no delay, group or deduplication id, and admission keeps a memory budget.
 
+mod pressure;
+
 use cmq_engine::attributes::FORMER_MAX_DELAYED;
 use cmq_engine::catalogue::Redrive;
 use cmq_engine::limits::{OWN_LANES_MAX, REDRIVE_LANES_MAX, SHARED_LANES};

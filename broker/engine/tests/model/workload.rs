@@ -140,6 +140,8 @@ pub(crate) enum Op {
     },
     /// Goes on with engine version 2.
     Raise,
+    /// Goes on with engine version 3, which packs returned FIFO messages. The model knows no difference.
+    RaiseToPacking,
     CleanUp,
     Checkpoint,
     Crash,
@@ -151,7 +153,11 @@ pub(crate) fn ops() -> impl Strategy<Value = Vec<Op>> {
         (0..SLOTS).map(|slot| attributes(slot).prop_map(move |attributes| Op::Put { slot, attributes }));
     let small = prop::collection::vec(op(false), 1..150);
     let large = prop::collection::vec(op(true), 1..100);
-    (prop::option::of(Just(Op::Raise)), first.collect::<Vec<_>>(), prop_oneof![small, large])
+    (
+        prop::option::of(prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking)]),
+        first.collect::<Vec<_>>(),
+        prop_oneof![small, large],
+    )
         .prop_map(|(raise, first, rest)| raise.into_iter().chain(first).chain(rest).collect())
 }
 
@@ -217,7 +223,7 @@ fn op(is_large: bool) -> impl Strategy<Value = Op> {
         1 => dead_letters().prop_map(|slot| Op::StopRedrive { slot }),
         2 => (dead_letters(), nth()).prop_map(|(slot, nth)| Op::RedriveOne { slot, nth }),
         1 => (0..SLOTS).prop_map(|without| Op::Complete { without }),
-        1 => Just(Op::Raise),
+        1 => prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking)],
         4 => Just(Op::CleanUp),
         6 => Just(Op::Checkpoint),
         5 => Just(Op::Crash),

@@ -328,6 +328,9 @@ impl World {
                 let changes = self.changes.iter().flatten().cloned().collect();
                 self.catalogue(true, changes);
             }
+            Op::RaiseToPacking => {
+                _ = self.apply(Command::Raise(EngineVersion { number: 3, program: "test".into() }))
+            }
             Op::Raise => _ = self.apply(Command::Raise(EngineVersion { number: 2, program: "test".into() })),
             Op::CleanUp => self.clean_up(),
             Op::Checkpoint => self.replica.checkpoint(),

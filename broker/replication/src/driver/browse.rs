@@ -40,8 +40,9 @@ impl<T: Token> Driver<T> {
         let Walk { shard, queue, from, visited, filter } = walk;
         let group = self.groups.get(usize::from(shard.0))?;
         let state = group.machine().shard()?;
-        // The messages of a group are in its own lane, in the lane that it shares, or in both.
-        let names = filter.group.iter().flat_map(|name| [Box::from(&**name), shared_lanes::name_for(name)]);
+        // The messages of a group are in its own lane, in the lanes that it shares, or in both.
+        let names =
+            filter.group.iter().flat_map(|name| shared_lanes::names_for(name).chain([Box::from(&**name)]));
         let lanes = BTreeSet::from_iter(names.filter_map(|name| state.lane_of_group(*queue, &name)));
         let mut ahead = lanes.range(from.lane..).copied();
         let lane = if filter.group.is_some() { Some(ahead.next().or(lanes.last().copied())?) } else { None };

@@ -1,9 +1,10 @@
-//! The memory budget for delays, message groups and deduplication ids. The node that takes a send checks it, before the log.
+//! The memory budget for delays, message groups and deduplication ids. The node that takes a send or receive checks it, before the log.
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::command::NewMessage;
+use cmq_engine::limits::SHARED_LANES;
 use cmq_engine::outcome::Refusal;
-use cmq_engine::shard::Admission;
+use cmq_engine::shard::{Admission, Shard};
 use cmq_engine::shared_lanes;
 
 use super::Driver;
@@ -15,7 +16,13 @@ impl<T: Token> Driver<T> {
         self.shared.health.pulses().state_budgets().fold(self.shared.config.state_bytes, usize::min)
     }
 
-    /// Counts messages for a shard against the budget. Their groups are replaced by shared lanes if only those fit.
+    /// Whether the budget has room for more messages of a queue in flight.
+    pub(super) fn admits_receive(&self, queue: QueueId) -> bool {
+        let claimed = self.shared.receives.claimed(queue) as usize;
+        Shard::admits_receive(queue, self.shard_machines(), claimed, self.state_budget())
+    }
+
+    /// Counts messages for a shard against the budget. Their groups are replaced by shared lanes if memory is short.
     pub(super) fn charge_budget(
         &mut self,
         shard: GroupId,
@@ -26,17 +33,23 @@ impl<T: Token> Driver<T> {
         else {
             return Ok(());
         };
-        let admission =
-            shard.admission(queue, messages, self.shard_machines(), self.admitted_bytes, self.state_budget());
-        match admission {
+        let (pending, budget) = (self.admitted_bytes, self.state_budget());
+        if messages.iter().any(|message| message.group.is_some())
+            && let Some(lanes) = shard.lanes_to_share(queue, self.shard_machines(), pending, budget)
+        {
+            share_lanes(messages, lanes);
+        }
+        match shard.admission(queue, messages, self.shard_machines(), pending, budget) {
             Admission::Fits(bytes) => self.admitted_bytes += bytes,
-            Admission::InSharedLanes => {
-                for group in messages.iter_mut().filter_map(|message| message.group.as_mut()) {
-                    *group = shared_lanes::name_for(group);
-                }
-            }
+            Admission::InSharedLanes => share_lanes(messages, SHARED_LANES),
             Admission::Refused => return Err(Refusal::MemoryFull),
         }
         Ok(())
+    }
+}
+
+fn share_lanes(messages: &mut [NewMessage], lanes: usize) {
+    for group in messages.iter_mut().filter_map(|message| message.group.as_mut()) {
+        *group = shared_lanes::name_among(group, lanes);
     }
 }

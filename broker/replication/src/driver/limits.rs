@@ -91,7 +91,7 @@ impl<T: Token> Driver<T> {
 
     /// Whether the next receive may ask for any.
     pub(super) fn has_leases_left(&self, queue: QueueId) -> bool {
-        self.leases_left(queue, self.headroom(queue).as_ref()) > 0
+        self.leases_left(queue, self.headroom(queue).as_ref()) > 0 && self.admits_receive(queue)
     }
 
     /// Whether a standard queue holds messages back because as many are out as may be.
