@@ -10,6 +10,10 @@ mod handle;
 mod hangs;
 mod inbox;
 mod large_sends;
+#[cfg(feature = "test-support")]
+#[doc(hidden)]
+pub mod simulated;
+mod volume;
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
@@ -29,6 +33,7 @@ use crate::requests::share::Share;
 use crate::{Fatal, Input, NodeId, PeerMessage, Reply, World};
 use clock::Clock;
 use inbox::{Inbox, Query, Urgency, Waiting};
+use volume::Volume;
 
 pub use counters::RuntimeFigures;
 pub use handle::{
@@ -109,7 +114,7 @@ impl Node {
         let handle = NodeHandle {
             id,
             inbox: inbox.clone(),
-            store: store.clone(),
+            volume: Volume::Disk(store.clone()),
             clock: clock.clone(),
             lines: Default::default(),
         };
@@ -275,14 +280,7 @@ impl Turning {
                 None => self.inbox.arrived.wait(mail).unwrap_or_else(PoisonError::into_inner),
             };
         }
-        mail.waiting = Waiting::No;
-        mail.taken = Share::default();
-        mail.shares.clear();
-        if std::mem::take(&mut mail.peer_bytes) > 0 {
-            self.inbox.emptied.notify_waiters();
-        }
-        std::mem::swap(&mut mail.inputs, inputs);
-        Ok(std::mem::take(&mut mail.queries))
+        Ok(self.inbox.take(mail, inputs))
     }
 }
 

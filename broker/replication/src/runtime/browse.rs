@@ -10,7 +10,6 @@ use cmq_engine::browse::{BrowseBounds, MessageView, Place, Visited};
 use cmq_engine::chunk::{Chunk, ChunkKey, Pages};
 use cmq_engine::message::{BodyRef, QueueEpoch};
 use cmq_engine::row::RowKey;
-use cmq_storage::disk::DiskStore;
 use cmq_storage::{Store, StoreError, Tree};
 
 use crate::bodies::body;
@@ -143,9 +142,7 @@ impl NodeHandle {
                 return Err(StoreError::Damaged { place, detail: "the row is missing".into() }.into());
             }
             let first = browsed.pages.first().copied();
-            let store = self.store().clone();
-            let load = move || load(&store, prefix, &browsed.pages, peeked);
-            pages = tokio::task::spawn_blocking(load).await.map_err(|_| QueryError::Stopping)??;
+            pages = self.volume.read(move |store| load(store, prefix, &browsed.pages, peeked)).await??;
             missed = first.filter(|key| pages.get(key).is_none());
         }
     }
@@ -184,15 +181,16 @@ impl NodeHandle {
                 .map(|body| looked_up(Ok(rows.get(&body).cloned()), prefix, body))
                 .collect();
         }
-        let store = self.store().clone();
-        let at = move |body| looked_up(store.get(Tree::Log, &prefix.body(body)), prefix, body);
-        let read = move || bodies.into_iter().map(at).collect();
-        tokio::task::spawn_blocking(read).await.map_err(|_| QueryError::Stopping)?
+        let read = self.volume.read(move |store| {
+            let at = |body| looked_up(store.get(Tree::Log, &prefix.body(body)), prefix, body);
+            bodies.into_iter().map(at).collect()
+        });
+        read.await?
     }
 }
 
 fn load(
-    store: &DiskStore,
+    store: &dyn Store,
     prefix: KeyPrefix,
     keys: &[ChunkKey],
     peeked: Vec<(ChunkKey, Peeked)>,

@@ -14,8 +14,18 @@ use crate::log::keys;
 #[derive(Clone, Debug)]
 pub(super) struct Clock {
     pub(super) started: Instant,
-    /// Unix milliseconds of a clock that only moves when it is turned; None: queues go by the time of day.
-    turned: Option<Arc<AtomicU64>>,
+    source: Source,
+}
+
+/// What queues go by.
+#[derive(Clone, Debug)]
+enum Source {
+    TimeOfDay,
+    /// Unix milliseconds of a clock that only moves when it is turned.
+    Manual(Arc<AtomicU64>),
+    /// Unix milliseconds at an instant of tokio's paused clock.
+    #[cfg(feature = "test-support")]
+    Simulated(u64, tokio::time::Instant),
 }
 
 impl Clock {
@@ -33,20 +43,33 @@ impl Clock {
             (true, None) => return Err(Fatal::RealClock),
             (false, Some(_)) => return Err(Fatal::ManualClock),
         };
-        Ok(Self { started: Instant::now(), turned: turned.map(|ms| Arc::new(AtomicU64::new(ms))) })
+        let source = turned.map_or(Source::TimeOfDay, |ms| Source::Manual(Arc::new(AtomicU64::new(ms))));
+        Ok(Self { started: Instant::now(), source })
+    }
+
+    /// One that shows `wall_ms` now, and follows tokio's clock.
+    #[cfg(feature = "test-support")]
+    pub(super) fn simulated(wall_ms: u64) -> Self {
+        Self { started: Instant::now(), source: Source::Simulated(wall_ms, tokio::time::Instant::now()) }
     }
 
     /// The time of queues, in Unix milliseconds.
     pub(super) fn now_ms(&self) -> u64 {
-        self.turned.as_ref().map_or_else(wall_clock::now_ms, |turned| turned.load(Ordering::Acquire))
+        match &self.source {
+            Source::TimeOfDay => wall_clock::now_ms(),
+            Source::Manual(turned) => turned.load(Ordering::Acquire),
+            #[cfg(feature = "test-support")]
+            Source::Simulated(wall_ms, at) => wall_ms + at.elapsed().as_millis() as u64,
+        }
     }
 
     /// Turns the clock forward, and answers what it shows then; None: it is not one that can be turned.
     pub(super) fn advance(&self, by_ms: u64) -> Option<u64> {
-        Some(self.turned.as_ref()?.fetch_add(by_ms, Ordering::AcqRel) + by_ms)
+        let Source::Manual(turned) = &self.source else { return None };
+        Some(turned.fetch_add(by_ms, Ordering::AcqRel) + by_ms)
     }
 
     pub(super) fn is_manual(&self) -> bool {
-        self.turned.is_some()
+        matches!(self.source, Source::Manual(_))
     }
 }

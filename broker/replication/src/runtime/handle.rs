@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use cmq_base::answers::AnswerShare;
 use cmq_engine::attributes::QueueId;
 use cmq_storage::disk::DiskStore;
 use tokio::sync::oneshot;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::clock::Clock;
 use super::counters::RuntimeFigures;
 use super::inbox::{Inbox, Urgency};
+use super::volume::Volume;
 use crate::backup::relay::Lines;
 use crate::driver::Driver;
 use crate::requests::share::Share;
@@ -118,7 +119,7 @@ impl Drop for Leaving<'_> {
 pub struct NodeHandle {
     pub(super) id: NodeId,
     pub(super) inbox: Arc<Inbox>,
-    pub(super) store: DiskStore,
+    pub(super) volume: Volume,
     pub(super) clock: Clock,
     pub(super) lines: Lines,
 }
@@ -291,7 +292,7 @@ impl NodeHandle {
 
     /// The rows on disk, for reading some that never change beside the driver.
     pub(in super::super) fn store(&self) -> &DiskStore {
-        &self.store
+        self.volume.disk()
     }
 
     /// The copies that this node borrows and lends.
@@ -381,7 +382,13 @@ mod testing {
         let options = Options::new(dir.path().join("data"), MemoryBudget::split(64 << 20).unwrap());
         let store = DiskStore::open(&options).unwrap();
         let clock = Clock::open(false, &store).unwrap();
-        NodeHandle { id: 1, inbox: Arc::new(Inbox::new(max)), store, clock, lines: Lines::default() }
+        NodeHandle {
+            id: 1,
+            inbox: Arc::new(Inbox::new(max)),
+            volume: Volume::Disk(store),
+            clock,
+            lines: Lines::default(),
+        }
     }
 
     impl NodeHandle {

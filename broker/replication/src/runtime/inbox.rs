@@ -61,6 +61,9 @@ pub(super) struct Mail {
 pub(super) struct Inbox {
     mail: Mutex<Mail>,
     pub(super) arrived: Condvar,
+    /// A simulated driver is a task, which cannot wait for a condition variable.
+    #[cfg(feature = "test-support")]
+    pub(super) arrived_in_simulation: Notify,
     pub(super) max: Share,
     pub(super) windows: Windows,
     pub(super) counters: Counters,
@@ -91,6 +94,8 @@ impl Inbox {
         Self {
             mail: Mutex::new(mail),
             arrived: Condvar::new(),
+            #[cfg(feature = "test-support")]
+            arrived_in_simulation: Notify::new(),
             max,
             windows: Windows::new(),
             counters: Counters::new(),
@@ -116,8 +121,22 @@ impl Inbox {
         }
     }
 
+    /// Hands all mail to the driver: the inputs go to `inputs`, which is empty.
+    pub(super) fn take(&self, mut mail: MutexGuard<'_, Mail>, inputs: &mut Vec<Input<Token>>) -> Vec<Query> {
+        mail.waiting = Waiting::No;
+        mail.taken = Share::default();
+        mail.shares.clear();
+        if std::mem::take(&mut mail.peer_bytes) > 0 {
+            self.emptied.notify_waiters();
+        }
+        std::mem::swap(&mut mail.inputs, inputs);
+        std::mem::take(&mut mail.queries)
+    }
+
     /// Wakes the driver for what was put in, unless it waits for the disk and that can wait too.
     pub(super) fn wake(&self, mut mail: MutexGuard<'_, Mail>, urgency: Urgency) {
+        #[cfg(feature = "test-support")]
+        self.arrived_in_simulation.notify_one();
         if mail.waiting == Waiting::Anything || mail.waiting == Waiting::Urgent && urgency == Urgency::Now {
             mail.waiting = Waiting::No;
             drop(mail);
