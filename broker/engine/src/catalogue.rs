@@ -39,7 +39,7 @@ pub use owner::{DeletionPolicy, ObjectRef, Owner, Realm};
 pub use role::{DeliveryFailure, Health, Role, Settings};
 pub use salvage::OrderNumbers;
 pub use shards::Growth;
-pub use topics::{TOPICS_ENGINE_VERSION, TopicCommand, TopicPut, TopicRefusal};
+pub use topics::{PARKED_PREFIX, TOPICS_ENGINE_VERSION, TopicCommand, TopicPut, TopicRefusal};
 
 /// Milliseconds for which a deleted name may be closed at most.
 pub const RECREATE_WAIT_MS_MAX: u64 = 60_000;
@@ -281,10 +281,7 @@ impl Catalogue {
             }
             CatalogueCommand::StopRedrive { name, number } => self.stop_redrive(name, *number),
             CatalogueCommand::Withdraw { name, owner, revision } => self.withdraw(name, owner, *revision),
-            CatalogueCommand::Raise(version) => {
-                self.engine.raise(version);
-                Ok((None, None))
-            }
+            CatalogueCommand::Raise(version) => self.raise(version),
             CatalogueCommand::DeleteClosed { name, revision } => self.delete_closed(name, *revision),
             CatalogueCommand::IfOwned { owners, command } => {
                 let holds = owners.iter().all(|(name, namespace)| {

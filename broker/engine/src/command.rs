@@ -41,6 +41,7 @@ pub struct NewMessage {
     /// Whether the body begins with a [`crate::head::MessageHead`].
     pub has_head: bool,
     /// Up to [`PRIORITY_MAX`]; of a standard queue, higher ones are handed out first. It means nothing in a message group.
+    /// Larger values mark a [transfer](crate::transfer).
     pub priority: u8,
 }
 
@@ -67,7 +68,7 @@ pub enum Command {
     Receive {
         /// Where from.
         queue: QueueId,
-        /// 1 to 16.
+        /// 1 to 16 for clients; dispatchers take more.
         max: u16,
         /// Bytes of their bodies at most: room that was set aside for them.
         max_bytes: u32,
@@ -280,10 +281,8 @@ impl NewMessage {
         let group = if flags & 2 != 0 { Some(from.text()?.into()) } else { None };
         let deduplication = if flags & 4 != 0 { Some(u128::from_be_bytes(from.array()?)) } else { None };
         let priority = if flags & 16 != 0 { from.u8()? } else { 0 };
-        if priority > PRIORITY_MAX {
-            return Err(from.error());
-        }
-        Ok(Self { bytes, delay_ms, group, deduplication, has_head: flags & 8 != 0, priority })
+        let message = Self { bytes, delay_ms, group, deduplication, has_head: flags & 8 != 0, priority };
+        if message.lane_priority() > PRIORITY_MAX { Err(from.error()) } else { Ok(message) }
     }
 }
 

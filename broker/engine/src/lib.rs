@@ -27,4 +27,5 @@ mod queue;
 pub mod row;
 pub mod shard;
 pub mod shared_lanes;
+pub mod transfer;
 pub mod version;

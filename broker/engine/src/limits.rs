@@ -61,7 +61,7 @@ pub const STEPS_MAX: usize = 1_024;
 /// Lanes whose chunk pages one operation may touch.
 pub const LANES_TOUCHED_MAX: usize = 16;
 /// Changes of the catalogue in one command: every queue, and every removal that is remembered.
-pub const CHANGES_MAX: usize = QUEUES_MAX + TOPICS_MAX + SUBSCRIPTIONS_MAX + REMOVALS_MAX;
+pub const CHANGES_MAX: usize = QUEUES_MAX + TOPICS_MAX + 2 * SUBSCRIPTIONS_MAX + REMOVALS_MAX;
 /// Removals of queues that the catalogue remembers for shards that are behind; a shard further behind gets everything.
 pub const REMOVALS_MAX: usize = 65_536;
 /// Rewinds of a queue that the catalogue remembers for shards that are behind. A shard further behind takes the older ones

@@ -92,7 +92,7 @@ pub enum Outcome {
     Done,
     /// Nothing was changed.
     Refused(Refusal),
-    /// Addresses of the messages, in order. A duplicate has the address of the first.
+    /// Addresses of the messages, in order. A duplicate has the address of the first; one below a watermark is left out.
     Sent(Vec<BodyRef>),
     /// What was handed out.
     Received {

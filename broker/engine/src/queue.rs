@@ -26,6 +26,7 @@ mod send;
 mod stored_bytes;
 mod tables;
 mod visibility;
+mod watermarks;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -50,6 +51,7 @@ use redrive::Task;
 pub(crate) use rows::capture_contents;
 pub(crate) use send::Load;
 pub(crate) use tables::relist;
+use watermarks::Watermarks;
 use work::Work;
 
 pub use redrive::RedriveProgress;
@@ -154,6 +156,7 @@ pub(crate) struct Queue {
     rewinds_done: u64,
     redrive: Task,
     deduplication: Deduplication,
+    pub(crate) watermarks: Watermarks,
     /// Receives that can be repeated, about the oldest first.
     attempts: VecDeque<Attempt>,
     rewindable: u64,
@@ -195,6 +198,7 @@ impl Queue {
             rewinds_done: 0,
             redrive: Task::default(),
             deduplication: Deduplication::default(),
+            watermarks: Watermarks::default(),
             attempts: VecDeque::new(),
             rewindable: 0,
             stored: 0,
@@ -215,6 +219,7 @@ impl Queue {
     /// Goes on with what was counted before a purge.
     pub(crate) fn inherit(&mut self, purged: &Self) {
         (self.totals, self.uncounted, self.redrive) = (purged.totals, purged.uncounted, purged.redrive);
+        self.watermarks.clone_from(&purged.watermarks);
     }
 
     /// Takes rewinds and redrives as done: they were of what was there before.
@@ -358,6 +363,11 @@ impl Queue {
     fn may_lease(&self, lane: &Lane) -> bool {
         let limit = self.attributes.group_max_in_flight.filter(|_| lane.group.is_some());
         limit.is_none_or(|limit| lane.records.leased() < limit) || faults::is_active(Fault::GroupUnlimited)
+    }
+
+    /// Whether the default lane of a FIFO relay waits for other lanes, whose messages are older.
+    fn holds_default_lane(&self) -> bool {
+        self.attributes.is_relay() && self.is_fifo() && self.lanes.groups() > 0
     }
 
     /// Whether others may be handed out because a message is not out any more.

@@ -12,6 +12,7 @@ mod queues;
 mod rows;
 mod salvage;
 mod stray;
+mod transfer;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -232,8 +233,16 @@ impl Shard {
             self.prepared.effects.dead_bodies.extend(bodies);
             return Outcome::Refused(refusal);
         }
+        let new = self.above_watermark(id, messages).unwrap_or_default();
+        let repeated = messages.len() - new.len();
+        self.prepared.effects.dead_bodies.extend((0..repeated).map(|offset| first_body.later(offset)));
+        let Some(last) = new.last() else { return Outcome::Sent(Vec::new()) };
+        if let Some(sequence) = last.sequence() {
+            self.advance_watermark(id, sequence);
+        }
+        let first_body = first_body.later(repeated);
         let sent =
-            self.on_queue(id, &Pages::default(), |queue, context| queue.send(messages, first_body, context));
+            self.on_queue(id, &Pages::default(), |queue, context| queue.send(new, first_body, context));
         sent.unwrap_or(Outcome::Refused(Refusal::QueueMissing))
     }
 
@@ -256,12 +265,16 @@ impl Shard {
 
     /// Why a send would be refused now; the leader asks before it writes bodies for nothing.
     pub fn refusal(&self, queue: QueueId, messages: &[NewMessage]) -> Option<Refusal> {
-        let Some(queue) = self.queues.get(&queue) else { return Some(Refusal::QueueMissing) };
+        let Some((queue, messages)) = self.queues.get(&queue).zip(self.above_watermark(queue, messages))
+        else {
+            return Some(Refusal::QueueMissing);
+        };
         self.refusal_of(queue, &queue.load(messages, self.stamp_ms))
     }
 
     /// How many of these messages a send would store now at most: duplicates of earlier sends do not count.
     pub fn would_store(&self, queue: QueueId, messages: &[NewMessage]) -> u64 {
+        let messages = self.above_watermark(queue, messages).unwrap_or(messages);
         let queue = self.queues.get(&queue);
         queue.map_or(messages.len() as u64, |queue| queue.load(messages, self.stamp_ms).messages)
     }

@@ -14,7 +14,7 @@ use std::ops::RangeInclusive;
 use crate::codec::{DecodeError, Reader, Writer};
 
 /// The versions that this program knows.
-pub const ENGINE_VERSIONS: RangeInclusive<u32> = 1..=2;
+pub const ENGINE_VERSIONS: RangeInclusive<u32> = 1..=3;
 
 /// The first version that may be sent [`crate::attributes::AttributesPatch::deduplication_scope`].
 pub const SQS_RULES_SINCE: u32 = 2;
@@ -24,6 +24,9 @@ pub const MEMORY_BUDGET_SINCE: u32 = 2;
 
 /// The first version whose declarations may carry [`crate::catalogue::Labels::grants`].
 pub const GRANTS_SINCE: u32 = 2;
+
+/// The first version with [transfers](crate::transfer) and parked copies.
+pub const RELAYS_SINCE: u32 = 3;
 
 /// The version that rules a state machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,6 +67,10 @@ impl EngineVersion {
     /// of ids, tombstones of delays, shared lanes, redrives in batches, and the count of stored bytes.
     pub(crate) fn has_memory_budget(&self) -> bool {
         self.number >= MEMORY_BUDGET_SINCE
+    }
+
+    pub(crate) fn has_relays(&self) -> bool {
+        self.number >= RELAYS_SINCE
     }
 
     /// Moves on to a newer version; an older one changes nothing.

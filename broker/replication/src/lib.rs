@@ -245,7 +245,7 @@ pub enum Request {
 pub struct Receive {
     /// Where from.
     pub queue: QueueId,
-    /// At most so many, 1 to 16.
+    /// At most so many: 1 to 16 for clients.
     pub max: u16,
     /// How long to wait for the first.
     pub wait_ms: u64,

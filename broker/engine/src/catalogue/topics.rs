@@ -1,8 +1,9 @@
 //! Topics and subscriptions. The catalogue keeps what must hold between entries: limits, and that every subscription has its topic.
 
 mod command;
+mod relays;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Applied, Catalogue, CatalogueEvent, CatalogueRefusal, Health, QueueEntry, Role, row_key};
@@ -13,6 +14,7 @@ use crate::limits::{
 };
 
 pub use command::{TopicCommand, TopicPut, TopicRefusal};
+pub use relays::PARKED_PREFIX;
 
 /// The first engine version with topics.
 pub const TOPICS_ENGINE_VERSION: u32 = 2;
@@ -23,6 +25,8 @@ pub(super) struct TopicTable {
     topics: BTreeSet<QueueId>,
     /// Each after its topic.
     subscriptions: BTreeSet<(QueueId, QueueId)>,
+    /// The queue of parked copies of each subscription that has one.
+    parked: BTreeMap<QueueId, QueueId>,
 }
 
 impl TopicTable {
@@ -30,20 +34,24 @@ impl TopicTable {
         match entry.role {
             Role::Queue => {}
             Role::Topic(_) => _ = self.topics.insert(entry.id),
+            Role::Subscription { topic, .. } if entry.parks_for().is_some() => {
+                _ = self.parked.insert(topic, entry.id)
+            }
             Role::Subscription { topic, .. } => _ = self.subscriptions.insert((topic, entry.id)),
         }
     }
 
     pub(super) fn remove(&mut self, entry: &QueueEntry) {
         match entry.role.topic() {
+            Some(parent) if entry.parks_for().is_some() => self.parked.remove(&parent).is_some(),
             Some(topic) => self.subscriptions.remove(&(topic, entry.id)),
             None => self.topics.remove(&entry.id),
         };
     }
 
-    /// Topics and subscriptions together.
+    /// All hidden queues.
     pub(super) fn len(&self) -> usize {
-        self.topics.len() + self.subscriptions.len()
+        self.topics.len() + self.subscriptions.len() + self.parked.len()
     }
 
     fn subscriptions_of(&self, topic: QueueId) -> impl Iterator<Item = QueueId> {
@@ -89,7 +97,7 @@ impl Catalogue {
         if after > before && (after > LABELS_BYTES_MAX || others + after > LABELS_ALL_BYTES_MAX) {
             return Err(CatalogueRefusal::LabelsTooLarge);
         }
-        let attributes = QueueAttributes { dead_letter: None, ..put.attributes.clone() };
+        let attributes = self.hidden_attributes(put.topic, &put.attributes);
         let mut labels = put.labels.clone();
         let entry = match old {
             Some(old) => {
@@ -107,7 +115,11 @@ impl Catalogue {
                 QueueEntry { attributes, ..QueueEntry::clone(&old) }
             }
             None => {
-                self.check_room(put.topic)?;
+                if put.name.starts_with(PARKED_PREFIX) {
+                    self.check_may_park(put.topic)?;
+                } else {
+                    self.check_room(put.topic)?;
+                }
                 let id = QueueId(self.next_id);
                 self.next_id = id.0.checked_add(1).ok_or(TopicRefusal::TooManyTopics)?;
                 QueueEntry::new(id, &put.name, attributes, self.shards(), self.stamp_ms)
@@ -141,6 +153,21 @@ impl Catalogue {
         }
     }
 
+    /// Each subscription may have one queue of parked copies, which no limit counts.
+    fn check_may_park(&self, subscription: Option<QueueId>) -> Result<(), CatalogueRefusal> {
+        if !self.engine.has_relays() {
+            return Err(TopicRefusal::EngineTooOld.into());
+        }
+        let id = subscription.filter(|id| self.is_subscription(*id)).ok_or(CatalogueRefusal::Missing)?;
+        if self.topics.parked.contains_key(&id) { Err(CatalogueRefusal::Changed) } else { Ok(()) }
+    }
+
+    /// Whether an entry is a subscription of a topic that exists.
+    fn is_subscription(&self, id: QueueId) -> bool {
+        let topic = self.find_hidden(id).ok().and_then(|entry| entry.role.topic());
+        topic.is_some_and(|topic| self.topics.topics.contains(&topic))
+    }
+
     fn delete_hidden(&mut self, id: QueueId, revision: u64, cascades: bool) -> Applied {
         let entry = self.find_hidden(id)?;
         if entry.revision != revision {
@@ -150,8 +177,9 @@ impl Catalogue {
         if !cascades && !subscriptions.is_empty() {
             return Err(TopicRefusal::HasSubscriptions.into());
         }
-        for subscription in subscriptions {
-            self.remove(self.find_hidden(subscription)?)?;
+        let parked = subscriptions.iter().chain([&id]).filter_map(|id| self.topics.parked.get(id));
+        for dependent in Vec::from_iter(parked.chain(&subscriptions).copied()) {
+            self.remove(self.find_hidden(dependent)?)?;
         }
         self.remove(entry)
     }
@@ -170,7 +198,7 @@ impl Catalogue {
     /// Forgets the subscriptions whose topic is lost. A repair then finds their outboxes on the shards, and recovers them as queues.
     pub(super) fn forget_orphans(&mut self) {
         let is_orphan = |entry: &&Arc<QueueEntry>| {
-            entry.role.topic().is_some_and(|topic| !self.topics.topics.contains(&topic))
+            entry.role.topic().is_some() && !self.is_subscription(entry.parks_for().unwrap_or(entry.id))
         };
         for orphan in Vec::from_iter(self.queues.values().filter(is_orphan).cloned()) {
             self.unlist(&orphan);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::attempts::Attempt;
 use super::redrive::Task;
-use super::{Lanes, Queue};
+use super::{Lanes, Queue, Watermarks};
 use crate::attributes::QueueAttributes;
 use crate::chunk::ChunkKey;
 use crate::codec::{DecodeError, Reader, Writer};
@@ -16,10 +16,15 @@ use crate::row::RowKey;
 const FORMAT: u8 = 2;
 /// Begins with the stored bytes and the lanes that a redrive has yet to mark. Engine version 1 has neither, so it never writes this.
 const EXTENDED_FORMAT: u8 = 3;
+/// Begins with the watermarks, which a row of another format follows. Only engine version 3 has any.
+const WATERMARKS_FORMAT: u8 = 4;
 
 impl Queue {
     pub(crate) fn encode(&self, is_removed: bool) -> Vec<u8> {
         let mut out = Writer::default();
+        if !self.watermarks.is_empty() {
+            self.watermarks.encode(out.u8(WATERMARKS_FORMAT));
+        }
         match (self.stored_bytes, self.redrive.unmarked) {
             (0, (0, 0)) => out.u8(FORMAT),
             (bytes, (first, end)) => out.u8(EXTENDED_FORMAT).int(bytes).int(first).int(end),
@@ -38,7 +43,11 @@ impl Queue {
     /// of their own.
     pub(crate) fn decode(epoch: QueueEpoch, row: &[u8]) -> Result<(Self, bool), DecodeError> {
         let mut from = Reader::new(row, "a queue row");
-        let (stored_bytes, unmarked) = match from.u8()? {
+        let (watermarks, format) = match from.u8()? {
+            WATERMARKS_FORMAT => (Watermarks::decode(&mut from)?, from.u8()?),
+            format => (Watermarks::default(), format),
+        };
+        let (stored_bytes, unmarked) = match format {
             FORMAT => (0, (0, 0)),
             EXTENDED_FORMAT => (from.int()?, (from.int()?, from.int()?)),
             _ => return Err(from.error()),
@@ -47,7 +56,7 @@ impl Queue {
         let (next_lane, next_ticket, rewinds_done) = (from.int()?, from.int()?, from.int()?);
         let redrive = Task::decode(&mut from)?;
         let mut queue = Self::new(epoch, QueueAttributes::decode(&mut from)?);
-        queue.redrive = redrive;
+        (queue.redrive, queue.watermarks) = (redrive, watermarks);
         (queue.stored_bytes, queue.redrive.unmarked) = (stored_bytes, unmarked);
         if !from.is_empty() {
             queue.attempts = from.list(ATTEMPTS_MAX, Attempt::decode)?.into();

@@ -34,18 +34,22 @@ impl Queue {
         for message in messages {
             let delay_ms = self.delay_ms(message);
             load.longest_delay_ms = load.longest_delay_ms.max(delay_ms);
-            if message.deduplication.is_some_and(|hash| self.deduplication.find(hash, stamp_ms).is_some()) {
+            if message
+                .deduplication_hash()
+                .is_some_and(|hash| self.deduplication.find(hash, stamp_ms).is_some())
+            {
                 continue;
             }
             load.messages += 1;
             load.delayed += u64::from(delay_ms > 0);
-            if let Some(group) = &message.group {
+            if let Some(group) = self.group_of(message) {
                 let is_new = self.lanes.of_group(group).is_none();
                 load.groups += usize::from(is_new);
                 load.memory_bytes += SLOT_BYTES + if is_new { GROUP_BYTES + group.len() } else { 0 };
             }
-            load.deduplication_ids +=
-                usize::from(message.deduplication.is_some_and(|hash| !self.deduplication.table.has(hash)));
+            load.deduplication_ids += usize::from(
+                message.deduplication_hash().is_some_and(|hash| !self.deduplication.table.has(hash)),
+            );
         }
         load.memory_bytes += load.delayed as usize * DELAY_BYTES + load.deduplication_ids * ID_BYTES;
         load
@@ -72,6 +76,10 @@ impl Queue {
         }
     }
 
+    fn group_of<'a>(&self, message: &'a NewMessage) -> Option<&'a str> {
+        message.group.as_deref().filter(|_| !self.attributes.is_relay())
+    }
+
     fn delay_ms(&self, message: &NewMessage) -> u64 {
         message.delay_ms.unwrap_or(u64::from(self.attributes.delay_seconds) * 1_000)
     }
@@ -88,7 +96,7 @@ impl Queue {
         let mut unsettled = None;
         for (offset, message) in messages.iter().enumerate() {
             let body = first.later(offset);
-            if let Some(hash) = message.deduplication {
+            if let Some(hash) = message.deduplication_hash() {
                 if let Some(original) = self.deduplication.find(hash, context.stamp_ms) {
                     context.effects.dead_bodies.push(body);
                     self.totals.deduplicated += 1;
@@ -98,10 +106,11 @@ impl Queue {
                 self.deduplication.insert(hash, body, self.epoch, context);
             }
             let slot = Slot::new(body, message.bytes, context.stamp_ms);
-            let shared = self.shared_lane_for(message.group.as_deref(), context.engine);
+            let group = self.group_of(message);
+            let shared = self.shared_lane_for(group, context.engine);
             let id = self.store(
                 slot,
-                (shared.as_deref().or(message.group.as_deref()), message.priority),
+                (shared.as_deref().or(group), message.lane_priority()),
                 self.delay_ms(message),
                 context,
             );

@@ -6,7 +6,7 @@ use super::{Queue, rank_of};
 use crate::attributes::QueueAttributes;
 use crate::faults::{self, Fault};
 use crate::lane::{Lane, Listing, OptionalStamp, ReadyKey, Role, State};
-use crate::message::LaneId;
+use crate::message::{DEFAULT_LANE, LaneId};
 use crate::queue::Context;
 use crate::row::RowKey;
 
@@ -16,7 +16,9 @@ impl Queue {
         self.pack(id, context);
         context.dirty.mark(RowKey::Lane(self.epoch, id));
         let is_fifo = self.is_fifo();
-        let may_lease = self.lanes.get(&id).is_some_and(|lane| self.may_lease(lane));
+        let holds_default = self.holds_default_lane();
+        let may_lease = self.lanes.get(&id).is_some_and(|lane| self.may_lease(lane))
+            && !(holds_default && id == DEFAULT_LANE);
         let Some(lane) = self.lanes.get_mut(&id) else { return };
         if lane.is_drained() && std::mem::take(&mut lane.leaves_before) > 0 {
             self.redrive.lanes -= 1;
@@ -42,6 +44,10 @@ impl Queue {
             }
             self.rewound.remove(&id);
             self.lanes.remove(&id);
+            if holds_default && !self.holds_default_lane() {
+                self.settle(DEFAULT_LANE, context);
+                context.effects.wake(self.epoch.queue);
+            }
         }
     }
 
@@ -129,9 +135,11 @@ impl Queue {
         let (mut timers, mut age_timers) = (Vec::new(), Vec::new());
         // A change of attributes rarely moves a lane in these two tables, so they only get the differences.
         let (mut ready, mut oldest) = (Vec::new(), Vec::new());
+        let holds_default = self.holds_default_lane();
         let mut lanes = std::mem::take(&mut self.lanes);
         for (id, lane) in lanes.iter_mut() {
-            let new = self.listing(id, lane, lane.is_ready(self.is_fifo()) && self.may_lease(lane));
+            let may_lease = self.may_lease(lane) && !(holds_default && id == DEFAULT_LANE);
+            let new = self.listing(id, lane, lane.is_ready(self.is_fifo()) && may_lease);
             if lane.listing.rank != new.rank {
                 leave_line(&mut self.ready, id, lane);
                 ready.extend(new.rank.map(|rank| (rank, lane.ticket, id)));

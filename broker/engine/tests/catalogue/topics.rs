@@ -155,3 +155,20 @@ fn a_declared_queue_takes_a_policy_from_version_2_on() {
         assert_eq!(catalogue.apply(&command, 0).0, outcome);
     }
 }
+
+#[test]
+fn version_3_makes_relays_and_parked_copies_go_with_their_subscription() {
+    let mut catalogue = subscribed();
+    assert_eq!(apply(&mut catalogue, new("parked:s", Some(1))), Err(TopicRefusal::EngineTooOld.into()));
+    assert!(!catalogue.queues().any(|entry| entry.attributes.is_relay()));
+    _ = catalogue.apply(&CatalogueCommand::Raise(EngineVersion { number: 3, program: "test".into() }), 0);
+    assert_eq!(apply(&mut catalogue, new("parked:t", Some(0))), Err(CatalogueRefusal::Missing));
+    assert_eq!(apply(&mut catalogue, new("parked:s", Some(1))), queue(2));
+    catalogue.mend();
+    assert_eq!(catalogue.queues().filter(|entry| entry.attributes.is_relay()).count(), 3);
+    assert_eq!(
+        apply(&mut catalogue, TopicCommand::Delete { id: QueueId(0), revision: 4, cascades: true }),
+        queue(0)
+    );
+    assert_eq!(catalogue.queues().count(), 0);
+}

@@ -38,9 +38,10 @@ pub(super) fn overview(volume: &Volume) -> Value {
         },
         "trees": {"log": size(Tree::Log), "state": size(Tree::State), "meta": size(Tree::Meta)},
         "groups": volume.groups.iter().map(group).collect::<Vec<_>>(),
-        "queues": queues(volume, |role| matches!(role, Role::Queue)),
-        "topics": queues(volume, |role| matches!(role, Role::Topic(_))),
-        "subscriptions": queues(volume, |role| matches!(role, Role::Subscription { .. })),
+        "queues": queues(volume, |entry| entry.role == Role::Queue),
+        "topics": queues(volume, |entry| matches!(entry.role, Role::Topic(_))),
+        "subscriptions": queues(volume, |entry| entry.role.topic().is_some() && entry.parks_for().is_none()),
+        "parked": queues(volume, |entry| entry.parks_for().is_some()),
     })
 }
 
@@ -63,7 +64,7 @@ fn group(group: &GroupImage) -> Value {
 }
 
 /// As the admin API shows them, with ages at the newest stamp.
-fn queues(volume: &Volume, is_listed: fn(&Role) -> bool) -> Vec<Value> {
+fn queues(volume: &Volume, is_listed: fn(&QueueEntry) -> bool) -> Vec<Value> {
     let now_ms = volume.shards().iter().map(GroupImage::stamp_ms).max().unwrap_or(0);
     let show = |entry: &Arc<QueueEntry>| {
         let attributes = &entry.attributes;
@@ -81,7 +82,7 @@ fn queues(volume: &Volume, is_listed: fn(&Role) -> bool) -> Vec<Value> {
             "deadLetter": attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, target)),
         })
     };
-    volume.catalogue().queues().filter(|entry| is_listed(&entry.role)).map(show).collect()
+    volume.catalogue().queues().filter(|entry| is_listed(entry)).map(show).collect()
 }
 
 fn name_of(volume: &Volume, id: QueueId) -> Option<String> {

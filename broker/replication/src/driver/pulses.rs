@@ -58,6 +58,12 @@ impl<T: Token> Driver<T> {
         self.shared.health.measured(DiskSpace { free_bytes, total_bytes });
     }
 
+    /// Bytes of the smallest volume of all members; None: no size is known.
+    pub fn smallest_volume(&self) -> Option<u64> {
+        let health = &self.shared.health;
+        health.pulses().spaces().chain(health.space()).map(|space| space.total_bytes).min()
+    }
+
     fn pulse(&self) -> Pulse {
         let (pulses, now_ms) = (self.shared.health.pulses(), self.shared.now_ms());
         Pulse {

@@ -2,13 +2,13 @@
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::Catalogue;
-use cmq_engine::command::Command;
+use cmq_engine::command::{Command, NewMessage};
 use cmq_engine::limits::LOG_INDEX_MAX;
 
 use super::Group;
 use crate::consensus::RaftNode;
 use crate::leadership::capacity;
-use crate::requests::forwarder::{Call, CallId, PeerCall, Rejection};
+use crate::requests::forwarder::{Call, CallId, PeerCall, Rejection, Work};
 use crate::requests::pending::{Allowance, Caller, Operation};
 use crate::requests::waiters::Waiter;
 use crate::shared::Shared;
@@ -18,7 +18,7 @@ use crate::{Fatal, NodeId, PeerBody, Reply, Token};
 impl<T: Token> Group<T> {
     /// Takes the request of a local client, as leader.
     pub(crate) fn take(&mut self, Call { caller, work, .. }: Call<T>, shared: &mut Shared<T>) {
-        match self.proposer.rejection(&work, || self.accepts_sends(shared)) {
+        match self.proposer.rejection(&work, || self.has_space_for(&work, shared)) {
             Some(Rejection::DiskFull) => shared.fail(caller, Reply::DiskFull),
             Some(Rejection::Busy) => shared.fail(caller, Reply::PENDING_FULL),
             None => self.proposer.admit(caller, work, shared.now_ms(), &shared.receives),
@@ -41,7 +41,7 @@ impl<T: Token> Group<T> {
     fn admit_call(&mut self, from: NodeId, call: PeerCall, came_ms: u64, shared: &mut Shared<T>) {
         let PeerCall { term, number, work, .. } = call;
         let caller = Caller::Elsewhere(CallId { node: from, number });
-        match self.proposer.rejection(&work, || self.accepts_sends(shared)) {
+        match self.proposer.rejection(&work, || self.has_space_for(&work, shared)) {
             Some(rejection) => shared.send(from, self.id, PeerBody::Rejected { term, number, rejection }),
             None => self.proposer.admit(caller, work, came_ms, &shared.receives),
         }
@@ -55,6 +55,21 @@ impl<T: Token> Group<T> {
             shared.health.pulses(),
             shared.world,
         )
+    }
+
+    fn has_space_for(&self, work: &Work, shared: &Shared<T>) -> bool {
+        let Work::Shard(command, _) = work else { return true };
+        self.accepts_sends(shared)
+            || command.messages().first().and_then(NewMessage::transfer).is_some_and(|transfer| {
+                let caught_up_index = self.membership.caught_up_index();
+                capacity::accepts_transfer(
+                    transfer,
+                    &self.raft,
+                    caught_up_index,
+                    &shared.health,
+                    shared.world,
+                )
+            })
     }
 
     /// Whether one more receive of a queue may wait for an entry.

@@ -2,12 +2,16 @@
 //!
 //! A send needs free space at the leader and at a quorum. A follower on its last reserve takes no bodies, except those of the last
 //! sends if there is no quorum without it: the deletes that free space come behind them in the log.
+//!
+//! Transfers may use a part of the reserve: a backlog that has filled the disk can only be consumed after it has moved.
 
+use cmq_engine::transfer::Transfer;
+use cmq_storage::options::{LAST_RESERVE_BYTES, RESERVE_BYTES};
 use raft::eraftpb::Message;
 
 use super::fitness::DISK_HANGS_MS;
 use super::health::Health;
-use super::pulse::{DiskState, Pulse, Pulses};
+use super::pulse::{DiskSpace, DiskState, Pulse, Pulses};
 use crate::World;
 use crate::consensus::RaftNode;
 use crate::log::entry;
@@ -26,6 +30,29 @@ pub(crate) fn accepts_sends(raft: &RaftNode, caught_up_index: u64, pulses: &Puls
     // A new leader does not know yet how far the others are.
     let index = if raft.is_serving() { caught_up_index } else { 0 };
     world.has_room && raft.is_quorum(others().filter(|node| raft.matched(*node) >= Some(index)).chain(own))
+}
+
+/// Whether the leader and a quorum have enough of their reserve left for a transfer.
+pub(crate) fn accepts_transfer(
+    transfer: Transfer,
+    raft: &RaftNode,
+    caught_up_index: u64,
+    health: &Health,
+    world: World,
+) -> bool {
+    // A fan-out takes more than it frees, so it stops first, and leaves room for the moves that follow it.
+    let quarters = if transfer == Transfer::Move { 1 } else { 3 };
+    let floor = LAST_RESERVE_BYTES + (RESERVE_BYTES - LAST_RESERVE_BYTES) / 4 * quarters;
+    let has_space = |space: Option<DiskSpace>| space.is_some_and(|space| space.free_bytes > floor);
+    let can_take = |pulse: &Pulse| {
+        has_space(pulse.space) && pulse.disk != DiskState::Stuck && pulse.sync_ms < DISK_HANGS_MS
+    };
+    let others = health.pulses().present(world.monotonic_ms, can_take);
+    !world.is_on_last_reserve
+        && has_space(health.space())
+        && raft.is_quorum(
+            others.filter(|node| raft.matched(*node) >= Some(caught_up_index)).chain([raft.node()]),
+        )
 }
 
 /// Removes the entries from an append that would fill the rest of the disk. The leader sends them again, and without bodies once their

@@ -47,7 +47,7 @@ pub struct Pulse {
     pub space: Option<DiskSpace>,
 }
 
-/// How full a volume is. It is only shown to people; decisions go by [`DiskState`].
+/// How full a volume is. Whether it takes the sends of clients goes by [`DiskState`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpace {
     /// Bytes that are free.
@@ -177,6 +177,11 @@ impl Pulses {
     /// The memory budgets of the other members, also of absent ones: they will need the same state.
     pub(crate) fn state_budgets(&self) -> impl Iterator<Item = usize> {
         self.heard.values().map(|(pulse, _)| pulse.state_bytes).filter(|bytes| *bytes > 0)
+    }
+
+    /// The volumes of the other members, also of absent ones.
+    pub(crate) fn spaces(&self) -> impl Iterator<Item = DiskSpace> {
+        self.heard.values().filter_map(|(pulse, _)| pulse.space)
     }
 
     /// Forgets those that have left.

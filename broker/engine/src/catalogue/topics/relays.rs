@@ -1,0 +1,62 @@
+//! From engine version 3 on, every hidden queue is a [relay](QueueAttributes::is_relay).
+//!
+//! The catalogue sets their attributes itself. So all change with the entry that raises the version, and a broker that has yet to hear
+//! of it cannot change one back.
+
+use crate::attributes::{
+    DeduplicationScope, MAX_IN_FLIGHT, MAX_MESSAGES, QueueAttributes, QueueId, QueueKind,
+};
+use crate::catalogue::{Applied, Catalogue, QueueEntry, Role};
+use crate::transfer::RELAY;
+use crate::version::EngineVersion;
+
+/// Begins the name of the entry that holds the parked copies of a subscription. Its [`Role::topic`] is that subscription.
+pub const PARKED_PREFIX: &str = "parked:";
+/// Twice the age at which the service takes a copy out of its outbox, so that a dead-letter queue can be waited for.
+const OUTBOX_RETENTION_SECONDS: u32 = 28 * 86_400;
+
+impl QueueEntry {
+    /// The subscription whose parked copies it holds.
+    pub fn parks_for(&self) -> Option<QueueId> {
+        self.role.topic().filter(|_| self.name.starts_with(PARKED_PREFIX))
+    }
+}
+
+impl Catalogue {
+    pub(in crate::catalogue) fn raise(&mut self, version: &EngineVersion) -> Applied {
+        let had_relays = self.engine.has_relays();
+        self.engine.raise(version);
+        if had_relays || !self.engine.has_relays() || self.topics.len() == 0 {
+            return Ok((None, None));
+        }
+        for old in Vec::from_iter(self.queues.values().filter(|entry| entry.role != Role::Queue).cloned()) {
+            let attributes = self.hidden_attributes(old.role.topic(), &old.attributes);
+            self.store(QueueEntry { attributes, ..QueueEntry::clone(&old) })?;
+        }
+        Ok((None, Some(self.reloaded())))
+    }
+
+    /// The attributes that a hidden queue below `parent` gets.
+    pub(super) fn hidden_attributes(
+        &self,
+        parent: Option<QueueId>,
+        wanted: &QueueAttributes,
+    ) -> QueueAttributes {
+        let mut attributes = QueueAttributes { dead_letter: None, ..wanted.clone() };
+        if !self.engine.has_relays() {
+            return attributes;
+        }
+        attributes.group_max_in_flight = RELAY;
+        let Some(parent) = parent.and_then(|id| self.find_hidden(id).ok()) else { return attributes };
+        // The service bounds backlogs before a publish. A refusal here would come in the middle of a fan-out.
+        (attributes.max_messages, attributes.max_in_flight) = (*MAX_MESSAGES.end(), *MAX_IN_FLIGHT.end());
+        if let Role::Topic(_) = parent.role {
+            attributes.retention_seconds = OUTBOX_RETENTION_SECONDS;
+            // Engine version 2 leaves the outboxes of FIFO topics empty, so their kind can change.
+            if parent.attributes.kind != QueueKind::Standard {
+                attributes.kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
+            }
+        }
+        attributes
+    }
+}
