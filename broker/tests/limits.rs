@@ -161,6 +161,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("engine::limits::FAN_OUT_BYTES_MAX", bytes(engine::FAN_OUT_BYTES_MAX)),
         ("service::topics::BACKLOG_MESSAGES_MAX", number(topics::BACKLOG_MESSAGES_MAX)),
         ("service::topics::OUTBOX_IN_FLIGHT_MAX", number(topics::OUTBOX_IN_FLIGHT_MAX)),
+        ("service::topics::RETRYING_MAX", number(topics::RETRYING_MAX)),
         ("service::topics::DELIVER_WITHIN", time(topics::DELIVER_WITHIN)),
         ("service::topics::BACKLOG_RETENTION", time(topics::BACKLOG_RETENTION)),
         ("service::topics::CONFIRM_WITHIN", time(topics::CONFIRM_WITHIN)),

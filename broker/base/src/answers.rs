@@ -51,6 +51,11 @@ pub trait AnswerMemory: Debug + Send + Sync {
 
     /// Those who wait for this memory.
     fn wait_list(&self) -> &WaitList;
+
+    /// What a receive of messages with `body_bytes` together must set aside.
+    fn needed_for(&self, body_bytes: usize) -> usize {
+        answer_bytes(body_bytes)
+    }
 }
 
 /// The receives that wait for memory, in the order of their arrival.
@@ -122,12 +127,12 @@ impl AnswerShare {
     /// little now.
     pub fn set_aside(&mut self, body_bytes: usize) -> bool {
         let may_take = !self.memory.wait_list().has_precedence.load(Relaxed);
-        self.replace(answer_bytes(body_bytes), |memory, bytes| may_take && memory.take(bytes))
+        self.replace(self.memory.needed_for(body_bytes), |memory, bytes| may_take && memory.take(bytes))
     }
 
     /// As [`AnswerShare::set_aside`], but waits until there is enough.
     pub async fn wait_for(&mut self, body_bytes: usize) {
-        let (bytes, memory) = (answer_bytes(body_bytes), self.memory.clone());
+        let (bytes, memory) = (self.memory.needed_for(body_bytes), self.memory.clone());
         let wait_list = memory.wait_list();
         loop {
             let _precedence = tokio::select! {

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_service::topics::{FailureCause, GiveUpReason, Leased, Outbox, PushSettings};
+use cmq_service::topics::{
+    FailureCause, GiveUpReason, Leased, MessageKind, Outbox, PushMessage, PushSettings, Retry,
+};
 use futures_util::future::OptionFuture;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -14,8 +16,25 @@ use super::retry;
 
 const DEFAULT_CONCURRENCY: u32 = 32;
 
+/// Where pushes go: an HTTP server, or a script of the simulator.
+pub(super) trait Endpoint: Send + Sync + 'static {
+    fn settings(&self) -> &PushSettings;
+
+    fn post(&self, message: &PushMessage) -> impl Future<Output = Result<(), PushError>> + Send;
+}
+
+impl Endpoint for Client {
+    fn settings(&self) -> &PushSettings {
+        self.settings()
+    }
+
+    async fn post(&self, message: &PushMessage) -> Result<(), PushError> {
+        self.post(message).await
+    }
+}
+
 /// Pushes until the outbox is closed, and then lets the attempts in flight end.
-pub(super) async fn run(outbox: Outbox, client: Arc<Client>) {
+pub(super) async fn run(outbox: Outbox, client: Arc<impl Endpoint>) {
     let mut flow = Flow::new(Instant::now());
     let mut attempts = JoinSet::new();
     // A receive outlives the `select!`: cancelling it could strand messages until their lease expires.
@@ -27,16 +46,13 @@ pub(super) async fn run(outbox: Outbox, client: Arc<Client>) {
                 flow.next(attempts.len(), limits).map(|(count, at)| Box::pin(receive(&outbox, count, at)));
         }
         tokio::select! {
+            biased;
             Some(received) = OptionFuture::from(receiving.as_mut()) => {
                 receiving = None;
                 let Some(messages) = received else { break };
                 for leased in messages {
-                    if flow.is_breaker_open() && leased.is_expired() {
-                        Box::pin(outbox.give_up(leased, GiveUpReason::Expired)).await;
-                    } else {
-                        flow.started(limits, Instant::now());
-                        attempts.spawn(attempt(outbox.clone(), client.clone(), leased));
-                    }
+                    flow.started(limits, Instant::now());
+                    attempts.spawn(attempt(outbox.clone(), client.clone(), leased));
                 }
             }
             Some(outcome) = attempts.join_next() => {
@@ -70,7 +86,7 @@ async fn receive(outbox: &Outbox, count: usize, at: Instant) -> Option<Vec<Lease
 }
 
 /// Pushes one message, and settles it in the outbox.
-async fn attempt(outbox: Outbox, client: Arc<Client>, leased: Leased) -> Outcome {
+async fn attempt(outbox: Outbox, client: Arc<impl Endpoint>, leased: Leased) -> Outcome {
     let Err(error) = client.post(&leased.message).await else {
         outbox.ack(leased).await;
         return Outcome::Delivered;
@@ -87,10 +103,16 @@ async fn attempt(outbox: Outbox, client: Arc<Client>, leased: Leased) -> Outcome
             (FailureCause::EndpointFailing, outcome, retry_after)
         }
     };
-    outbox.report_failure(cause, &error.to_string());
-    match retry::delay(client.settings().retry, leased.receive_count) {
-        _ if leased.is_expired() => outbox.give_up(leased, GiveUpReason::Expired).await,
-        None => outbox.give_up(leased, GiveUpReason::RetriesExhausted).await,
+    let error = error.to_string();
+    outbox.report_failure(cause, &error);
+    let policy = match (client.settings().retry, leased.message.kind) {
+        // An endpoint that has not consented is not called for a day.
+        (Retry::ExponentialDecay, MessageKind::SubscriptionConfirmation) => Retry::Backoff,
+        (policy, _) => policy,
+    };
+    match retry::delay(policy, leased.receive_count) {
+        _ if leased.is_expired() => outbox.give_up_after(leased, GiveUpReason::Expired, &error).await,
+        None => outbox.give_up_after(leased, GiveUpReason::RetriesExhausted, &error).await,
         Some(delay) => outbox.retry(leased, delay.max(retry_after)).await,
     }
     outcome

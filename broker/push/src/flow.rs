@@ -51,7 +51,8 @@ impl Flow {
         Self { window: INITIAL_WINDOW, breaker: Breaker::Closed { failures: 0 }, throttled_until: now }
     }
 
-    pub(super) fn is_breaker_open(&self) -> bool {
+    #[cfg(test)]
+    fn is_breaker_open(&self) -> bool {
         matches!(self.breaker, Breaker::Open { .. })
     }
 

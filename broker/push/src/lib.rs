@@ -18,6 +18,9 @@ mod headers;
 mod options;
 mod resolver;
 mod retry;
+#[cfg(feature = "test-support")]
+#[doc(hidden)]
+pub mod testing;
 mod url;
 
 use std::sync::Arc;

@@ -7,10 +7,11 @@ mod forward;
 #[cfg(test)]
 pub(crate) mod testing;
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueId;
+use cmq_replication::GroupId;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -20,6 +21,12 @@ use crate::topics::{FifoTopic, Job, Outbox, PushSettings};
 
 /// Pause after the dispatchers were reconciled, in which further changes gather.
 const RECONCILE_PAUSE: Duration = Duration::from_millis(100);
+/// The first pause before a queue is tried again; each further one is twice as long.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+/// The longest pause, well within a lease.
+const PAUSE_MAX: Duration = Duration::from_secs(4);
+/// Pause between two measurements of the backlogs, and between two evictions.
+const MEASURE_EVERY: Duration = Duration::from_secs(1);
 /// Pause between two reports to the catalogue.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// Pause between two searches for what has expired.
@@ -34,9 +41,12 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
     mut stop: watch::Receiver<bool>,
 ) {
     let mut supervisor =
-        Supervisor { service: service.clone(), running: HashMap::new(), tasks: JoinSet::new() };
+        Supervisor { service: service.clone(), running: BTreeMap::new(), tasks: JoinSet::new() };
     tokio::select! {
+        biased;
         () = supervisor.follow(push) => {}
+        () = measure(&service) => {}
+        () = clean_up(&service) => {}
         () = report(&service) => {}
         () = sweep(&service) => {}
         _ = stop.wait_for(|stop| *stop) => {}
@@ -49,7 +59,7 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
 struct Supervisor {
     service: Service,
     /// Dropping the sender tells the dispatcher to end.
-    running: HashMap<QueueId, (Job, watch::Sender<()>)>,
+    running: BTreeMap<QueueId, (Job, watch::Sender<()>)>,
     tasks: JoinSet<()>,
 }
 
@@ -95,6 +105,27 @@ impl Supervisor {
     async fn stop(mut self) {
         self.running.clear();
         drain_to(&mut self.tasks, 0).await;
+    }
+}
+
+async fn measure(service: &Service) {
+    loop {
+        // After a failure the last measurement stays in force.
+        _ = service.measure_backlogs().await;
+        sleep(MEASURE_EVERY).await;
+    }
+}
+
+/// Only the leader of the catalogue evicts, because two brokers would dead-letter the same copies.
+async fn clean_up(service: &Service) {
+    loop {
+        sleep(MEASURE_EVERY).await;
+        if !service.directory.topics().is_empty()
+            && service.inner.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await == Ok(true)
+        {
+            service.evict_copies().await;
+            _ = service.finish_removals().await;
+        }
     }
 }
 

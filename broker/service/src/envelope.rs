@@ -1,5 +1,6 @@
 //! The JSON documents that subscribers receive: SNS notifications and confirmations, and CMQ notifications.
 
+mod contents;
 mod key;
 mod signer;
 
@@ -13,6 +14,7 @@ use serde::Serialize;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
+pub(crate) use contents::Contents;
 pub use key::{KeyError, KeyFiles, SigningKey};
 use signer::SignatureMembers;
 pub use signer::{Signature, Signer};

@@ -15,11 +15,13 @@ use super::{Service, failure, run_to_end};
 mod browse;
 mod newest;
 mod redrive;
+mod stored;
 mod walk;
 
 pub use browse::MessageOrder;
 pub use newest::SortKey;
 pub use redrive::Redriven;
+pub(crate) use stored::StoredMessage;
 
 /// Messages on one page.
 pub const PAGE_MESSAGES_MAX: usize = 100;
@@ -35,6 +37,9 @@ pub const SEARCHED_MESSAGES_MAX: usize = 4_096;
 pub const SEARCHED_BYTES_MAX: usize = 64 << 20;
 /// Walks at once; one more is told to come back.
 pub const WALKS_MAX: usize = 4;
+
+const TOO_MANY_HOLES: ServiceError =
+    ServiceError::Busy("too many messages were removed from the middle of backlogs (receive or purge these)");
 
 /// How much of a body is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -284,10 +289,7 @@ impl Service {
             Reply::Handled(Handled::Missing) => Err(OperatorError::MessageMissing),
             Reply::Handled(Handled::Unsuited) => Err(OperatorError::WrongState),
             Reply::Refused(Refusal::QueueMissing) => Err(ServiceError::QueueMissing(queue.into()).into()),
-            Reply::Refused(_) => Err(ServiceError::Busy(
-                "too many messages were removed from the middle of backlogs (receive or purge these)",
-            )
-            .into()),
+            Reply::Refused(_) => Err(TOO_MANY_HOLES.into()),
             other => Err(failure(other).into()),
         }
     }

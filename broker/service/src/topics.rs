@@ -10,10 +10,12 @@
 //!   JSON that only the service reads, and changes by compare-and-set.
 //! * **A publish begins with a round** of the catalogue, so it sees every subscription that any broker has acknowledged. The broker that is asked matches
 //!   the filters. The log holds only the result, so replicas cannot disagree.
-//! * **It is acknowledged when every copy has a place**, or is given up for a reason that waiting cannot cure. A full queue does
-//!   not fail it, since the publisher would repeat it to all. If outbox and dead-letter queue have no room either, it fails.
-//! * **A FIFO topic** orders and deduplicates in its own queue. A dispatcher's lease locks the message group until all targets have their copies. Each copy
-//!   has a deduplication hash and a fixed shard, so a fan-out that is repeated within five minutes adds nothing.
+//! * **It is acknowledged when every copy has a place**: its queue, or its outbox. Only a full backlog refuses it, before any copy is stored
+//!   (`bounds.rs`).
+//! * **A copy leaves its outbox only after it is stored elsewhere**: in its target, in the dead-letter queue, or among the parked copies
+//!   (`give_up.rs`). `evict.rs` and `removal.rs` have the exceptions, and count them.
+//! * **A FIFO topic** orders and deduplicates in its own queue. From there a message goes to each ordered outbox, and then to the target. Both
+//!   steps are [transfers](cmq_engine::transfer) with a watermark, so a repetition adds nothing, however late it comes.
 //! * **Dispatchers** are consumers. Every broker keeps a long poll on each hidden queue, so nothing is assigned, and the messages of a broker that dies come
 //!   back when their leases end. A retry is a longer lease.
 //! * **The status is replicated.** Once a second, a broker reports to the catalogue the subscriptions that began or ceased to fail, or gave up messages.
@@ -22,6 +24,8 @@
 //!   namespace owns the target queue. The first is checked at each publish, the second for each copy.
 
 mod activity;
+mod backlogs;
+mod bounds;
 mod confirm;
 mod consumer;
 mod copy;
@@ -29,19 +33,25 @@ mod declare;
 mod deliver;
 mod entry;
 mod error;
-pub(crate) mod faults;
+mod evict;
+#[doc(hidden)]
+pub mod faults;
 mod fifo;
 mod figures;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
+mod give_up;
 mod index;
 mod job;
 mod manage;
 mod memory;
 mod outbox;
+mod parked;
+mod policy;
 mod publication;
 mod publish;
+mod removal;
 mod report;
 mod rights;
 mod settings;
@@ -61,6 +71,7 @@ use super::Service;
 use crate::envelope::Signer;
 
 pub use activity::GiveUpReason;
+pub use bounds::RETRYING_MAX;
 pub use cmq_admin::DeduplicationScope;
 pub use cmq_admin::topics::{
     BackoffFunction, FailureCause, FilterType, Format, HttpTarget, MessageFilter, Retry, RetryPhases, Secret,
@@ -68,9 +79,10 @@ pub use cmq_admin::topics::{
 };
 pub use confirm::CONFIRM_WITHIN;
 pub use consumer::LEASE;
+pub(crate) use consumer::TRANSFER_MESSAGES_MAX;
+pub(crate) use copy::origin::take_origin;
 pub use copy::{MessageKind, PushMessage};
 pub use declare::{check_declared_subscription, check_declared_topic};
-pub(crate) use deliver::Rejection;
 pub use entry::{BACKLOG_MESSAGES_MAX, BACKLOG_RETENTION, OUTBOX_IN_FLIGHT_MAX, Subscription, Topic};
 pub use error::TopicError;
 pub(crate) use fifo::{FifoGroup, FifoTopic};
@@ -80,6 +92,7 @@ pub use job::PushSettings;
 pub use manage::IfSubscribed;
 pub use memory::DISPATCH_BYTES_MAX;
 pub use outbox::{DELIVER_WITHIN, Leased, Outbox};
+pub use policy::with_backlog_policy;
 pub use publication::{Publication, PublishId, Published};
 pub use publish::Publisher;
 pub use settings::{DeliveryPolicy, Dialect, Origin, SubscriptionSettings, TopicSettings};
@@ -104,6 +117,8 @@ pub(super) struct Shared {
     endpoints: OnceLock<Arc<dyn Endpoints>>,
     push_memory: memory::Pool,
     queue_memory: memory::Pool,
+    /// Unset: they follow from the smallest volume.
+    bounds: OnceLock<bounds::Bounds>,
 }
 
 impl Service {

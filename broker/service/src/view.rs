@@ -147,7 +147,8 @@ pub fn body(bytes: &[u8], part: BodyPart) -> Body {
 }
 
 /// What a message carries beside its body and its group.
-pub fn metadata(head: MessageHead) -> admin::Metadata {
+pub fn metadata(mut head: MessageHead) -> admin::Metadata {
+    crate::topics::take_origin(&mut head);
     let attribute = |Attribute { name, data_type, value }| admin::Attribute {
         name: name.into(),
         data_type: data_type.into(),

@@ -1,4 +1,4 @@
-//! From a FIFO topic to the queues of its subscriptions.
+//! From a FIFO topic to its subscriptions.
 
 use std::time::Duration;
 
@@ -6,15 +6,11 @@ use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::drain_to;
+use super::{PAUSE_MAX, PAUSE_MIN, drain_to};
 use crate::topics::{FifoGroup, FifoTopic, LEASE};
 
 /// Receives of one topic whose messages are on their way at once.
 const BATCHES_AT_ONCE: usize = 8;
-/// The first pause before a queue is tried again; each further one is twice as long.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-/// The longest pause, well within a [`LEASE`].
-const PAUSE_MAX: Duration = Duration::from_secs(4);
 
 /// Fans out until the topic is closed.
 pub(super) async fn run(topic: FifoTopic) {
@@ -29,8 +25,7 @@ pub(super) async fn run(topic: FifoTopic) {
     drain_to(&mut batches, 0).await;
 }
 
-/// Keeps the lease until all subscriptions have the messages. A new receive would send to all of them again, and queues recognise a
-/// repetition for five minutes only.
+/// Keeps the lease until all subscriptions have the messages. A new receive would send to all of them again.
 async fn fan_out(topic: &FifoTopic, mut group: FifoGroup) {
     let mut pause = PAUSE_MIN;
     while !topic.fan_out(&mut group).await {

@@ -1,10 +1,12 @@
 //! Messages as the admin API lists them, with their attributes.
 
+use cmq_admin::topics::{ListedMessage, MessageList};
 use cmq_admin::{Body, Message, MessagePage};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::MessageHead;
 
 use super::{BodyPart, Cursor, MessageName, MessageQuery, MessageRef, OperatorError, SeenMessage, SortKey};
+use crate::topics::take_origin;
 use crate::uuid::Uuids;
 use crate::{Service, view};
 
@@ -28,6 +30,19 @@ impl Service {
         query: MessageQuery,
         order: MessageOrder,
     ) -> Result<MessagePage, OperatorError> {
+        self.list_messages(queue, query, order).await.map(Into::into)
+    }
+
+    /// As [`Service::browse`], with the origins of the dead letters of subscriptions.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn list_messages(
+        &self,
+        queue: &str,
+        query: MessageQuery,
+        order: MessageOrder,
+    ) -> Result<MessageList, OperatorError> {
         self.catch_up().await?;
         let entry = self.find(queue).await?;
         self.browse_entry(&entry, &query, order).await
@@ -38,7 +53,7 @@ impl Service {
         entry: &QueueEntry,
         query: &MessageQuery,
         order: MessageOrder,
-    ) -> Result<MessagePage, OperatorError> {
+    ) -> Result<MessageList, OperatorError> {
         let (uuids, mut page) = (self.uuids()?, self.begin_page(query)?);
         let (cursor, partial) = match order {
             MessageOrder::Stored => {
@@ -51,7 +66,10 @@ impl Service {
         };
         let messages =
             page.messages.into_iter().map(|(seen, head)| self.show(seen, &head, query.body, &uuids));
-        Ok(MessagePage { messages: messages.collect(), cursor, looked_at: page.looked_at, partial })
+        let mut list = MessageList::default();
+        (list.messages, list.cursor, list.looked_at, list.partial) =
+            (messages.collect(), cursor, page.looked_at, partial);
+        Ok(list)
     }
 
     /// One message of a queue.
@@ -64,6 +82,19 @@ impl Service {
         name: MessageName,
         body: BodyPart,
     ) -> Result<Message, OperatorError> {
+        Ok(self.listed_message(queue, name, body).await?.message)
+    }
+
+    /// As [`Service::message`], with its origin.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn listed_message(
+        &self,
+        queue: &str,
+        name: MessageName,
+        body: BodyPart,
+    ) -> Result<ListedMessage, OperatorError> {
         self.catch_up().await?;
         let (entry, wanted) = (self.find(queue).await?, self.locate(queue, name).await?);
         let cursor = Some(Cursor { shard: wanted.shard, place: wanted.delivery });
@@ -80,19 +111,24 @@ impl Service {
         Ok(self.show(seen, &head, body, &self.uuids()?))
     }
 
-    fn show(&self, seen: SeenMessage, head: &[u8], part: BodyPart, uuids: &Uuids) -> Message {
-        let message =
-            Message { sqs_id: uuids.of(seen.id), ..view::message(seen, part, |queue| self.name_of(queue)) };
+    fn show(&self, seen: SeenMessage, head: &[u8], part: BodyPart, uuids: &Uuids) -> ListedMessage {
+        let mut listed = ListedMessage::from(Message {
+            sqs_id: uuids.of(seen.id),
+            ..view::message(seen, part, |queue| self.name_of(queue))
+        });
         if head.is_empty() {
-            return message;
+            return listed;
         }
         match MessageHead::decode(head) {
-            Ok(head) => Message {
-                group: head.group.as_deref().map(Into::into),
-                metadata: view::metadata(head),
-                ..message
-            },
-            Err(error) => Message { body: Some(Body::Damaged(error.to_string())), ..message },
+            Ok(mut head) => {
+                listed.origin = take_origin(&mut head);
+                if part == BodyPart::Whole {
+                    listed.message.group = head.group.as_deref().map(Into::into);
+                    listed.message.metadata = view::metadata(head);
+                }
+            }
+            Err(error) => listed.message.body = Some(Body::Damaged(error.to_string())),
         }
+        listed
     }
 }

@@ -9,7 +9,7 @@ use cmq_replication::Request;
 use cmq_replication::driver::Driver;
 use cmq_replication::runtime::{QueryError, Token};
 
-use super::{MessageName, OperatorError};
+use super::{Cursor, MessageName, MessageQuery, OperatorError};
 use crate::Service;
 use crate::reference::MessageRef;
 use crate::types::ServiceError;
@@ -141,7 +141,7 @@ impl Service {
         Ok([latest].into_iter().filter(|latest| latest.started_ms.is_some()).chain(past).collect())
     }
 
-    /// Sends one message to `to`, or to the queue that gave it up.
+    /// Sends one message to `to`, or to the queue or subscription that gave it up.
     ///
     /// # Errors
     /// A queue or the message missing, a message that is not ready or cannot go there, or the broker cannot take the call now.
@@ -163,9 +163,28 @@ impl Service {
             tracing::info!(queue, to = to.as_deref(), reference = %found.encode(), "dead letter sent back by an operator");
         };
         match self.operate(queue, request, log).await {
+            Err(OperatorError::WrongState) if target.is_none() => {
+                self.redrive_to_subscription(queue, found).await
+            }
             Err(OperatorError::WrongState) => Err(OperatorError::CannotGo),
             other => other.map(|()| found),
         }
+    }
+
+    async fn redrive_to_subscription(
+        &self,
+        queue: &str,
+        found: MessageRef,
+    ) -> Result<MessageRef, OperatorError> {
+        let from_here = MessageQuery {
+            cursor: Some(Cursor { shard: found.shard, place: found.delivery }),
+            ..MessageQuery::all(1)
+        };
+        let seen = self.messages(queue, from_here.clone()).await?.messages.pop();
+        let id = seen.filter(|seen| seen.reference == found).ok_or(OperatorError::CannotGo)?.id;
+        let progress =
+            self.redrive_dead_copies(queue, None, MessageQuery { id: Some(id), ..from_here }).await?;
+        if progress.done > 0 { Ok(found) } else { Err(OperatorError::CannotGo) }
     }
 
     /// The name that the target of a redrive had. A caller with a scope gets none: a deleted queue may have been another team's.

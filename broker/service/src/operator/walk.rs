@@ -150,7 +150,11 @@ impl Service {
                 if page.group.is_none_or(|wanted| group.as_deref() == Some(wanted))
                     && let Some(body) = page.part_of(body)
                 {
-                    let head = if page.part == BodyPart::Whole { head } else { Bytes::new() };
+                    let head = match page.part {
+                        BodyPart::None => Bytes::new(),
+                        BodyPart::Prefix(_) => only_tags(&head),
+                        BodyPart::Whole => head,
+                    };
                     page.body_bytes += head.len();
                     page.messages
                         .push((SeenMessage::new(shard, MessageView { group, ..view.clone() }, body), head));
@@ -191,7 +195,7 @@ pub(super) struct Page<'a> {
     pub(super) looked_at: usize,
     /// The last message that was put on the page, or left out for its body.
     pub(super) last_considered: Option<SortKey>,
-    /// Each with its encoded head, which is empty unless whole bodies were requested.
+    /// Each with its encoded head, which is whole only if the body is.
     pub(super) messages: Vec<(SeenMessage, Bytes)>,
 }
 
@@ -240,6 +244,12 @@ impl Page<'_> {
         self.body_bytes += part.len();
         Some(Some(LookedUp::Found(part)))
     }
+}
+
+/// A head with nothing but its tags, which hold the origin of a copy. Attributes can be as large as a body.
+fn only_tags(head: &[u8]) -> Bytes {
+    let tags = MessageHead::decode(head).unwrap_or_default().tags;
+    MessageHead { tags, ..MessageHead::default() }.encode().into()
 }
 
 /// How many messages at the front are read together.

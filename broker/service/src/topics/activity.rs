@@ -1,20 +1,21 @@
 //! What this broker observes of a topic or a subscription, and which part of that the catalogue has yet to hear.
 
+mod record;
+
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use cmq_admin::topics::Failure;
-use cmq_base::wall_clock;
-use cmq_engine::catalogue::{DeliveryFailure, Health};
+use cmq_engine::catalogue::{DeliveryFailure, Health, QueueEntry};
 use cmq_metrics::topics::{GivenUp, TopicTotals};
 
 use super::FailureCause;
+use super::bounds::{Allowance, Intake, Usage};
+use record::HealthRecord;
 
 /// Characters of an error that the status keeps.
 const ERROR_CHARS_MAX: usize = 300;
-/// Least time between two reports that differ only in the text of the error.
-const ERROR_REFRESH_MS: u64 = 30_000;
 /// The catalogue stores a cause as its position here, so new ones go to the end.
 const CAUSES: [FailureCause; 4] = [
     FailureCause::QueueMissing,
@@ -40,9 +41,34 @@ pub enum GiveUpReason {
     Unfit,
 }
 
-/// The label of each [`GiveUpReason`] in metrics, in the order of the variants.
-const REASONS: [&str; 6] =
-    ["retries_exhausted", "expired", "queue_missing", "queue_full", "backlog_full", "unfit"];
+/// The label of each [`GiveUpReason`] in metrics, in the order of the variants; then those of the other ways to lose a copy.
+const REASONS: [&str; 8] = [
+    "retries_exhausted",
+    "expired",
+    "queue_missing",
+    "queue_full",
+    "backlog_full",
+    "unfit",
+    "suspended",
+    "unsubscribed",
+];
+const SUSPENDED: usize = 6;
+const UNSUBSCRIBED: usize = 7;
+
+impl GiveUpReason {
+    pub(super) fn label(self) -> &'static str {
+        REASONS[self as usize]
+    }
+}
+
+/// The two health records of a subscription.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Subject {
+    /// On its own entry.
+    Delivery,
+    /// On the entry of its parked copies: a failure says that it is suspended, and the dropped messages are those that it missed.
+    Suspension,
+}
 
 /// Messages since the start of the process.
 #[derive(Debug, Default)]
@@ -76,54 +102,75 @@ pub(super) struct Activity {
     own: Counters,
     /// Of the whole broker.
     all: Arc<Counters>,
+    parked_queue: OnceLock<Arc<QueueEntry>>,
     state: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    replicated: Health,
-    /// The latest delivery that this broker tried, and the counts that it has not reported.
-    local: Health,
-    /// Messages that the engine has dropped from the hidden queue, as far as they are counted.
+    delivery: HealthRecord,
+    suspension: HealthRecord,
+    /// Messages that the engine has dropped from the hidden queues, as far as they are counted.
     expired: u64,
+    usage: Usage,
+    allowance: Allowance,
+}
+
+impl State {
+    fn record(&mut self, subject: Subject) -> &mut HealthRecord {
+        match subject {
+            Subject::Delivery => &mut self.delivery,
+            Subject::Suspension => &mut self.suspension,
+        }
+    }
 }
 
 impl Activity {
     pub(super) fn new(all: Arc<Counters>) -> Self {
-        Self { own: Counters::default(), all, state: Mutex::default() }
+        Self { own: Counters::default(), all, parked_queue: OnceLock::new(), state: Mutex::default() }
     }
 
     pub(super) fn published(&self, messages: usize) {
         self.count(|counters| &counters.published, messages);
     }
 
-    pub(super) fn delivered(&self, messages: usize) {
+    pub(super) fn delivered(&self, messages: usize, now_ms: u64) {
         self.count(|counters| &counters.delivered, messages);
-        self.clear_failure();
+        self.clear_failure(now_ms);
     }
 
-    pub(super) fn clear_failure(&self) {
-        self.observe(None);
+    pub(super) fn clear_failure(&self, now_ms: u64) {
+        self.lock().delivery.observe(None, now_ms);
     }
 
-    pub(super) fn failed(&self, cause: FailureCause, error: &str) {
+    pub(super) fn failed(&self, cause: FailureCause, error: &str, now_ms: u64) {
         self.count(|counters| &counters.failed_tries, 1);
-        let printable = error.chars().map(|c| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c });
-        self.observe(Some(DeliveryFailure {
-            since_ms: wall_clock::now_ms(),
-            cause: CAUSES.iter().position(|known| *known == cause).map_or(u8::MAX, |at| at as u8),
-            error: printable.take(ERROR_CHARS_MAX).collect(),
-        }));
+        let cause = CAUSES.iter().position(|known| *known == cause).map_or(u8::MAX, |at| at as u8);
+        let failure = DeliveryFailure { since_ms: now_ms, cause, error: printable(error).into() };
+        self.lock().delivery.observe(Some(failure), now_ms);
     }
 
     pub(super) fn dead_lettered(&self, reason: GiveUpReason, messages: usize) {
         self.count(|counters| &counters.dead_lettered[reason as usize], messages);
-        self.lock().local.dead_lettered += messages as u64;
+        self.lock().delivery.local.dead_lettered += messages as u64;
     }
 
     pub(super) fn dropped(&self, reason: GiveUpReason, messages: usize) {
-        self.count(|counters| &counters.dropped[reason as usize], messages);
-        self.lock().local.dropped += messages as u64;
+        self.lost(reason as usize, messages);
+    }
+
+    pub(super) fn missed(&self, messages: usize) {
+        self.lost(SUSPENDED, messages);
+        self.lock().suspension.local.dropped += messages as u64;
+    }
+
+    pub(super) fn unsubscribed(&self, messages: usize) {
+        self.lost(UNSUBSCRIBED, messages);
+    }
+
+    fn lost(&self, reason: usize, messages: usize) {
+        self.count(|counters| &counters.dropped[reason], messages);
+        self.lock().delivery.local.dropped += messages as u64;
     }
 
     /// Takes the engine's total of expired messages, and returns by how many it has grown.
@@ -131,58 +178,75 @@ impl Activity {
         total.saturating_sub(std::mem::replace(&mut self.lock().expired, total)) as usize
     }
 
+    pub(super) fn measured(&self, usage: Usage, allowance: Allowance, now_ms: u64) {
+        let mut state = self.lock();
+        (state.usage, state.allowance) = (usage, allowance);
+        let since_ms = state.suspension.local.failure.as_ref().map_or(now_ms, |earlier| earlier.since_ms);
+        let suspension = DeliveryFailure { since_ms, cause: 0, error: Box::default() };
+        state
+            .suspension
+            .observe((usage.intake(&allowance) == Intake::Suspended).then_some(suspension), now_ms);
+    }
+
+    pub(super) fn measurement(&self) -> (Usage, Allowance) {
+        let state = self.lock();
+        (state.usage, state.allowance)
+    }
+
+    pub(super) fn intake(&self) -> Intake {
+        let state = self.lock();
+        state.usage.intake(&state.allowance)
+    }
+
+    /// Since when it is suspended, and how many messages it has ever missed.
+    pub(super) fn suspension(&self) -> (Option<u64>, u64) {
+        let HealthRecord { replicated, local, .. } = &self.lock().suspension;
+        let current = local.failure.as_ref().map(|own| replicated.failure.as_ref().unwrap_or(own));
+        (current.map(|suspension| suspension.since_ms), replicated.dropped + local.dropped)
+    }
+
     pub(super) fn totals(&self) -> TopicTotals {
         self.own.read()
     }
 
-    pub(super) fn set_health(&self, health: &Health) {
-        self.lock().replicated.clone_from(health);
+    pub(super) fn parked_queue(&self) -> Option<&Arc<QueueEntry>> {
+        self.parked_queue.get()
+    }
+
+    pub(super) fn set_parked_queue(&self, entry: &Arc<QueueEntry>) {
+        _ = self.parked_queue.set(entry.clone());
+    }
+
+    pub(super) fn set_health(&self, subject: Subject, health: &Health) {
+        self.lock().record(subject).replicated.clone_from(health);
     }
 
     /// Messages that all brokers have reported as dead-lettered, and as dropped.
     pub(super) fn given_up(&self) -> (u64, u64) {
-        let state = self.lock();
-        (state.replicated.dead_lettered, state.replicated.dropped)
+        let replicated = &self.lock().delivery.replicated;
+        (replicated.dead_lettered, replicated.dropped)
     }
 
     /// The failure that the catalogue knows.
     pub(super) fn failure(&self) -> Option<Failure> {
-        self.lock().replicated.failure.as_ref().map(|failure| Failure {
+        self.lock().delivery.replicated.failure.as_ref().map(|failure| Failure {
             cause: CAUSES.get(usize::from(failure.cause)).copied().unwrap_or(FailureCause::Other),
             failing_since_ms: failure.since_ms,
             last_error: failure.error.to_string(),
         })
     }
 
-    /// What the catalogue should hear; None while deliveries go as it knows. The counts are taken out.
-    pub(super) fn take_report(&self) -> Option<Health> {
-        let mut state = self.lock();
-        let State { replicated, local, .. } = &mut *state;
-        let newer_by_ms = local.observed_ms.saturating_sub(replicated.observed_ms);
-        let differs = match (&local.failure, &replicated.failure) {
-            (Some(own), Some(known)) => {
-                own.cause != known.cause || own.error != known.error && newer_by_ms >= ERROR_REFRESH_MS
-            }
-            (own, known) => own.is_some() != known.is_some(),
-        };
-        let is_news = differs && newer_by_ms > 0 || local.dead_lettered + local.dropped > 0;
-        let report = is_news.then(|| local.clone());
-        (local.dead_lettered, local.dropped) = (0, 0);
-        report
+    /// That of this broker's latest attempt; empty if it succeeded.
+    pub(super) fn last_error(&self) -> Box<str> {
+        self.lock().delivery.local.failure.as_ref().map(|failure| failure.error.clone()).unwrap_or_default()
     }
 
-    /// Takes back the counts of a report that the catalogue did not get.
-    pub(super) fn restore_report(&self, report: &Health) {
-        let mut state = self.lock();
-        state.local.dead_lettered += report.dead_lettered;
-        state.local.dropped += report.dropped;
+    pub(super) fn take_report(&self, subject: Subject) -> Option<Health> {
+        self.lock().record(subject).take_report()
     }
 
-    fn observe(&self, failure: Option<DeliveryFailure>) {
-        let mut state = self.lock();
-        // An observation is later than all that this broker has heard of, even if its clock is slow.
-        state.local.observed_ms = wall_clock::now_ms().max(state.replicated.observed_ms + 1);
-        state.local.failure = failure;
+    pub(super) fn restore_report(&self, subject: Subject, report: &Health) {
+        self.lock().record(subject).restore_report(report);
     }
 
     fn count(&self, counter: impl Fn(&Counters) -> &AtomicU64, messages: usize) {
@@ -193,4 +257,13 @@ impl Activity {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// An error as it is stored: short, and without control characters.
+pub(super) fn printable(error: &str) -> String {
+    error
+        .chars()
+        .map(|c| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c })
+        .take(ERROR_CHARS_MAX)
+        .collect()
 }

@@ -1,5 +1,6 @@
 //! Receiving from a hidden queue. It goes by the queue's number, because a name may pass to another subscription.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,19 +11,22 @@ use cmq_engine::message::DeliveryId;
 use cmq_engine::outcome::VisibilityChange;
 use cmq_replication::{GroupId, Receive, Received, Reply, Request};
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::Job;
-use super::memory::{Account, Charge};
+use super::memory::{Account, Charge, PUSH_BYTES_MIN};
 use crate::Service;
-use crate::types::BATCH_MESSAGES_MAX;
 
 /// How long a dispatcher has for a message before another one gets it.
 pub const LEASE: Duration = Duration::from_secs(20);
+/// Messages that move between queues at once.
+pub(crate) const TRANSFER_MESSAGES_MAX: usize = 256;
 /// A message ends a long poll at once, so its length only sets what an idle subscription costs.
 const LONG_POLL: Duration = Duration::from_secs(300);
 /// Pause after a receive that the broker could not take.
 const RECEIVE_PAUSE: Duration = Duration::from_millis(500);
+/// How long a closed consumer waits for a receive that may be in the log, whose lease would hold up a FIFO queue.
+const CLOSE_GRACE: Duration = Duration::from_millis(200);
 
 /// One dispatcher's access to a hidden queue; cheap to clone.
 #[derive(Clone, Debug)]
@@ -38,16 +42,22 @@ pub(super) struct Consumer {
 pub(super) struct Lease {
     shard: GroupId,
     deliveries: Vec<DeliveryId>,
-    _memory: Charge,
+    _memory: Option<Charge>,
 }
 
 impl Consumer {
     /// It is closed when the sender of `open` is dropped.
     pub(super) fn new(service: Service, queue: QueueId, job: &Job, open: watch::Receiver<()>) -> Self {
-        let memory = Account::new(match job {
-            Job::Push(_) => &service.inner.topics.push_memory,
-            Job::FanOut | Job::Forward => &service.inner.topics.queue_memory,
-        });
+        let subscription = service.index().subscription(queue);
+        let topic_id = subscription.as_ref().and_then(|one| one.entry.role.topic()).unwrap_or(queue);
+        let topic = service.index().topic_by_id(topic_id);
+        let namespace =
+            subscription.as_ref().and_then(|one| one.namespace()).or_else(|| topic.as_ref()?.namespace());
+        let (pool, message_bytes_min) = match job {
+            Job::Push(_) => (&service.inner.topics.push_memory, PUSH_BYTES_MIN),
+            Job::FanOut | Job::Forward => (&service.inner.topics.queue_memory, 0),
+        };
+        let memory = Account::new(pool, namespace, topic_id, message_bytes_min);
         Self { service, queue, open, memory }
     }
 
@@ -56,7 +66,9 @@ impl Consumer {
         Some(Lease {
             shard: messages.first()?.shard,
             deliveries: messages.iter().map(|message| message.delivery.id).collect(),
-            _memory: self.memory.charge(messages.iter().map(|message| message.delivery.bytes as usize).sum()),
+            _memory: Some(
+                self.memory.charge(messages.iter().map(|message| message.delivery.bytes as usize).sum()),
+            ),
         })
     }
 
@@ -73,19 +85,29 @@ impl Consumer {
         while open.changed().await.is_ok() {}
     }
 
+    /// Waits for so long; None: the consumer is closed.
+    pub(super) async fn pause(&self, duration: Duration) -> Option<()> {
+        timeout(duration, self.closed()).await.is_err().then_some(())
+    }
+
     /// Waits for at least one message; None: the consumer is closed.
     pub(super) async fn receive(&self, max: usize) -> Option<Vec<Received>> {
+        self.open.has_changed().ok()?;
+        let mut poll = pin!(self.poll(max));
         tokio::select! {
             biased;
-            () = self.closed() => None,
-            messages = self.poll(max) => Some(messages),
+            () = self.closed() => {}
+            messages = &mut poll => return Some(messages),
         }
+        let late = timeout(CLOSE_GRACE, poll).await.ok()?;
+        self.hide(&self.lease(&late)?, Duration::ZERO).await;
+        None
     }
 
     async fn poll(&self, max: usize) -> Vec<Received> {
         let receive = Receive {
             queue: self.queue,
-            max: max.clamp(1, BATCH_MESSAGES_MAX) as u16,
+            max: max.clamp(1, TRANSFER_MESSAGES_MAX) as u16,
             wait_ms: LONG_POLL.as_millis() as u64,
             visibility_ms: Some(LEASE.as_millis() as u64),
             attempt: None,
@@ -98,6 +120,21 @@ impl Consumer {
                 Reply::Received(_) => {}
                 _ => sleep(RECEIVE_PAUSE).await,
             }
+        }
+    }
+
+    /// Renews a lease for as long as `work` takes. Otherwise work that outlasts it would be repeated for ever.
+    pub(super) async fn renewing<T>(&self, lease: &Lease, work: impl Future<Output = T>) -> T {
+        let renew = async {
+            loop {
+                sleep(LEASE / 4).await;
+                self.hide(lease, LEASE).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            result = work => result,
+            never = renew => never,
         }
     }
 
@@ -123,5 +160,12 @@ impl Consumer {
             }
             _ => true,
         }
+    }
+}
+
+impl Lease {
+    /// Takes out the first `count` messages. The memory of all stays charged to the rest.
+    pub(super) fn split_front(&mut self, count: usize) -> Self {
+        Self { shard: self.shard, deliveries: self.deliveries.drain(..count).collect(), _memory: None }
     }
 }

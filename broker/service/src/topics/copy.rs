@@ -1,11 +1,18 @@
 //! One subscription's copy of a message, and its form in a queue and in an outbox.
 
-use bytes::Bytes;
-use cmq_engine::attributes::QueueKind;
-use cmq_engine::catalogue::QueueEntry;
-use cmq_engine::head::{Attribute, MessageHead};
+pub(super) mod origin;
 
-use super::PublishId;
+use bytes::Bytes;
+use cmq_engine::attributes::{QueueId, QueueKind};
+use cmq_engine::catalogue::{QueueEntry, Role};
+use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, MessageHead};
+use cmq_engine::message::DEFAULT_LANE;
+use cmq_engine::transfer::Sequence;
+use cmq_replication::{GroupId, Received};
+use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+use super::{Format, PublishId, Subscription};
+use crate::envelope::Contents;
 use crate::types::{MessageId, Outgoing};
 
 /// What an endpoint gets.
@@ -38,6 +45,10 @@ impl MessageKind {
     const ALL: [Self; 4] =
         [Self::Raw, Self::Envelope, Self::SubscriptionConfirmation, Self::UnsubscribeConfirmation];
 
+    fn of_label(label: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.label() == label)
+    }
+
     /// How an outbox stores it.
     fn label(self) -> &'static str {
         match self {
@@ -49,47 +60,108 @@ impl MessageKind {
     }
 }
 
+/// The stored message that a copy is made of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Source {
+    pub(super) queue: QueueId,
+    id: MessageId,
+    /// Whether it leaves its queue in the order of ids, so that a watermark can recognise it. Otherwise a hash does, for five minutes.
+    pub(super) is_sequenced: bool,
+}
+
+impl Source {
+    pub(super) fn of(Received { shard, delivery, .. }: &Received) -> Self {
+        let id = MessageId::of(*shard, delivery.body);
+        Self { queue: delivery.id.queue.queue, id, is_sequenced: delivery.id.lane == DEFAULT_LANE }
+    }
+
+    pub(super) fn unordered(queue: QueueId, id: MessageId) -> Self {
+        Self { queue, id, is_sequenced: false }
+    }
+
+    pub(super) fn id(self) -> MessageId {
+        self.id
+    }
+
+    pub(super) fn shard(self) -> GroupId {
+        self.id.place().0
+    }
+
+    pub(super) fn sequence(self) -> Option<Sequence> {
+        let (shard, body) = self.id.place();
+        self.is_sequenced.then(|| Sequence::new(self.queue, shard.0.into(), body.packed()))
+    }
+
+    pub(super) fn hash(self, subscription: &Subscription) -> u128 {
+        xxh3_128_with_seed(subscription.uuid.as_bytes(), self.id.0)
+    }
+}
+
 /// A rendered message on its way to one subscription.
 #[derive(Clone, Debug)]
 pub(super) struct MessageCopy {
     pub(super) message: PushMessage,
     /// What a queue gets beside the body.
     pub(super) head: MessageHead,
-    /// The message in the queue of a FIFO topic that it is a copy of.
-    pub(super) source: Option<MessageId>,
-    /// Whether it could not be rendered as its target wants it.
-    pub(super) is_unfit: bool,
+    /// None: it is being published.
+    pub(super) source: Option<Source>,
+    /// Whether a fan-out of engine version 2 may have delivered it. It then keeps the hash of its source on its way through the outbox.
+    pub(super) is_in_doubt: bool,
+    pub(super) attempts: u32,
 }
 
 impl MessageCopy {
     pub(super) fn new(message: PushMessage) -> Self {
-        Self { message, head: MessageHead::default(), source: None, is_unfit: false }
+        Self { message, head: MessageHead::default(), source: None, is_in_doubt: false, attempts: 1 }
     }
 
-    /// Bytes that count against the limit of a queue.
+    /// Bytes of the body and the attributes.
     pub(super) fn size(&self) -> usize {
         self.message.body.len() + self.head.attributes.iter().map(Attribute::size).sum::<usize>()
     }
 
+    /// Whether the message, as it was published, is within the size limit of a queue.
     pub(super) fn fits(&self, queue: &QueueEntry) -> bool {
-        self.size() <= queue.attributes.max_message_bytes as usize
+        let limit = queue.attributes.max_message_bytes as usize;
+        self.size() <= limit || self.contents().is_some_and(|contents| contents.size() <= limit)
     }
 
-    pub(super) fn for_queue(&self, queue: &QueueEntry) -> Outgoing {
+    /// Whether it fits its target queue, in the format of its subscription.
+    pub(super) fn suits(&self, subscription: &Subscription, queue: &QueueEntry) -> bool {
+        let can_be_raw = || self.contents().is_none_or(|contents| contents.attributes() <= ATTRIBUTES_MAX);
+        self.fits(queue) && (subscription.settings.format != Format::Raw || can_be_raw())
+    }
+
+    fn contents(&self) -> Option<Contents> {
+        if self.message.kind == MessageKind::Envelope { Contents::of(&self.message.body) } else { None }
+    }
+
+    pub(super) fn for_queue(&self, subscription: &Subscription, queue: &QueueEntry) -> Outgoing {
         let mut head = self.head.clone();
-        if queue.attributes.kind == QueueKind::Standard {
+        if queue.attributes.kind == QueueKind::Standard && queue.role == Role::Queue {
             head.deduplication_id = None;
             // As in SNS, only a standard topic passes groups on to a standard queue.
-            head.group.take_if(|_| self.source.is_some());
+            head.group.take_if(|_| subscription.is_fifo());
         }
         let head = (head != MessageHead::default()).then(|| Box::new(head));
         Outgoing { head, ..Outgoing::text(self.message.body.clone()) }
     }
 
-    /// An outbox has no use for a deduplication id or a sender, so these hold the publish id and the kind. All ten attributes stay free.
-    pub(super) fn for_outbox(&self) -> Outgoing {
+    /// All ten attributes stay free: the sender holds the kind, and the deduplication id the publish id. On a FIFO topic, the source that
+    /// is in doubt and the real deduplication id follow that, each after a space.
+    pub(super) fn for_outbox(&self, is_fifo: bool) -> Outgoing {
+        let mut ids = self.message.id.to_string();
+        if is_fifo {
+            let in_doubt = self.source.filter(|_| self.is_in_doubt).map(|source| source.id.0.to_string());
+            ids.extend([
+                " ",
+                &in_doubt.unwrap_or_default(),
+                " ",
+                self.head.deduplication_id.as_deref().unwrap_or_default(),
+            ]);
+        }
         let head = MessageHead {
-            deduplication_id: Some(self.message.id.to_string().into()),
+            deduplication_id: Some(ids.into()),
             sender: Some(self.message.kind.label().into()),
             tags: self.message.tags.clone(),
             ..self.head.clone()
@@ -98,11 +170,21 @@ impl MessageCopy {
     }
 
     /// Reads what [`MessageCopy::for_outbox`] made.
-    pub(super) fn from_outbox(head: &[u8], body: Bytes) -> Option<Self> {
+    pub(super) fn from_outbox(head: &[u8], body: Bytes, source: Source) -> Option<Self> {
         let mut head = MessageHead::decode(head).ok()?;
-        let (id, label) = (PublishId::parse(&head.deduplication_id.take()?)?, head.sender.take()?);
-        let kind = MessageKind::ALL.into_iter().find(|kind| kind.label() == &*label)?;
+        let (ids, kind) = (head.deduplication_id.take()?, MessageKind::of_label(&head.sender.take()?)?);
+        let mut ids = ids.splitn(3, ' ');
+        let id = PublishId::parse(ids.next()?)?;
+        let in_doubt = ids
+            .next()
+            .and_then(|id| id.parse().ok())
+            .map(|id| Source::unordered(source.queue, MessageId(id)));
+        head.deduplication_id = ids.next().filter(|id| !id.is_empty()).map(Into::into);
         let tags = std::mem::take(&mut head.tags);
-        Some(Self { head, ..Self::new(PushMessage { id, kind, body, tags }) })
+        Some(Self {
+            head,
+            source: in_doubt.or(Some(source)),
+            ..Self::new(PushMessage { id, kind, body, tags })
+        })
     }
 }

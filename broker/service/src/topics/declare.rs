@@ -50,8 +50,8 @@ impl Service {
         let subscriptions =
             each(&request.subscriptions, |item| &item.object, |item| call.declare_subscription(item)).await;
 
-        let mut queues = Vec::from_iter(topics.iter().flatten().map(|topic| topic.id));
-        queues.extend(subscriptions.iter().flatten().map(|subscription| subscription.backlog_queue()));
+        let mut queues = Vec::from_iter(topics.iter().flatten().flat_map(|topic| self.queues_of(topic)));
+        queues.extend(subscriptions.iter().flatten().flat_map(|subscription| subscription.queues()));
         let backlogs = self.backlogs(&queues).await?;
         Ok(DeclareResponse {
             topics: outcomes(topics, |topic| self.topic_row(&topic, &backlogs)),

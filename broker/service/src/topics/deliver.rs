@@ -1,92 +1,89 @@
-//! Where a copy goes: to its target queue, to the outbox, or to the dead-letter queue.
-//!
-//! These functions run outside any scope, and take copies of one message group, which fit one send.
+//! Stores copies in their target queue, or in a hidden one. These functions run outside any scope.
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use cmq_engine::attributes::QueueKind;
-use cmq_engine::catalogue::QueueEntry;
-use cmq_replication::Reply;
-use xxhash_rust::xxh3::xxh3_128_with_seed;
+use cmq_engine::catalogue::{QueueEntry, Role};
+use cmq_engine::command::NewMessage;
+use cmq_engine::transfer::Transfer;
+use cmq_replication::{GroupId, Reply};
 
-use super::copy::MessageCopy;
+use super::copy::{MessageCopy, Source};
 use super::faults::Fault;
-use super::{Dialect, FailureCause, GiveUpReason, Subscription, Target};
+use super::{FailureCause, Subscription, Target};
 use crate::messages::MEMORY_FULL;
-use crate::types::ServiceError;
+use crate::types::{Outgoing, ServiceError};
 use crate::{Service, failure, send};
 
 /// What a publisher gets where a copy has no place. SDKs retry it.
-pub(super) const NO_ROOM: ServiceError =
-    ServiceError::Busy("the backlog of the topic or of a subscription is full, or a dead-letter queue");
+pub(super) const NO_ROOM: ServiceError = ServiceError::Busy(
+    "the backlog of the topic or of a subscription is full (repair that subscriber, or set whenBacklogFull: Suspend on the topic)",
+);
+/// Bytes of several copies that go in one send.
+const SEND_BYTES_MAX: usize = 512 << 10;
 
 /// Why copies are not in their target queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Rejection {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rejection {
     /// The queue does not exist, or may not be used.
     Missing,
     /// The queue has no room.
     Full,
     /// The broker cannot write now, or does not know whether it did.
     Unavailable,
-    /// Some do not fit the queue, and the dead-letter queue cannot take them now.
-    Unfit(ServiceError),
+}
+
+/// Copies that one command stores.
+#[derive(Default)]
+struct Batch {
+    home: Option<GroupId>,
+    messages: Vec<NewMessage>,
+    bodies: Vec<Bytes>,
+    bytes: usize,
 }
 
 impl Service {
-    /// Stores copies for a subscription of a standard topic.
+    /// Stores copies for a subscription of a standard topic. What its queue does not take goes to the outbox, so a subscriber's trouble
+    /// never fails the publish.
     pub(super) async fn deliver(
         &self,
         subscription: &Subscription,
         mut copies: Vec<MessageCopy>,
     ) -> Result<(), ServiceError> {
-        if let Target::Queue(_) = subscription.settings.target {
-            // Frameworks for SNS delete their temporary queues and leave the subscriptions behind, whose outboxes would fill up.
-            let waits_for_queue =
-                subscription.owner.is_some() || subscription.settings.dialect == Dialect::Cmq;
-            match self.send_to_target(subscription, &mut copies).await {
-                Ok(()) => return Ok(()),
-                Err(Rejection::Unfit(error)) => return Err(error),
-                Err(Rejection::Missing) if !waits_for_queue => {
-                    return self.give_up(subscription, &copies, GiveUpReason::QueueMissing).await;
-                }
-                Err(Rejection::Missing | Rejection::Full | Rejection::Unavailable) => {}
+        if let Some(queue) = self.target_queue(subscription) {
+            let unfit = Vec::from_iter(copies.extract_if(.., |copy| !copy.suits(subscription, &queue)));
+            if self.send_to_target(subscription, &copies).await.is_ok() {
+                copies.clear();
             }
+            copies.extend(unfit);
         }
         self.store_in_outbox(subscription, &copies).await
     }
 
-    /// Sends copies to the target queue, and gives up those that it will never take. After an error, `copies` has those that are left.
+    /// Sends copies to the target queue, and notes the outcome. After an error it may have some of them.
     pub(super) async fn send_to_target(
         &self,
         subscription: &Subscription,
-        copies: &mut Vec<MessageCopy>,
+        copies: &[MessageCopy],
     ) -> Result<(), Rejection> {
-        let (name, activity) = (subscription.settings.target.endpoint(), &subscription.activity);
-        let queue = self.usable_queue(subscription, name);
-        let is_unfit =
-            |copy: &MessageCopy| copy.is_unfit || queue.as_ref().is_some_and(|queue| !copy.fits(queue));
-        let unfit = Vec::from_iter(copies.iter().filter(|copy| is_unfit(copy)).cloned());
-        if !unfit.is_empty() {
-            let error = format!("a message is too large for queue {name}, or has too many attributes");
-            activity.failed(FailureCause::QueueFull, &error);
-            self.give_up(subscription, &unfit, GiveUpReason::Unfit).await.map_err(Rejection::Unfit)?;
-            copies.retain(|copy| !is_unfit(copy));
-        }
-        if copies.is_empty() {
-            return Ok(());
-        }
-        let sent = match &queue {
-            Some(queue) => self.send_copies(subscription, queue, copies).await,
+        let Some(first) = copies.first() else { return Ok(()) };
+        let name = subscription.settings.target.endpoint();
+        let sent = match self.target_queue(subscription) {
+            Some(queue) => {
+                self.send_copies(subscription, &queue, copies, |copy| copy.for_queue(subscription, &queue))
+                    .await
+            }
             None => Err(ServiceError::QueueMissing(name.into())),
         };
+        let (activity, now_ms) = (&subscription.activity, self.clock().0);
         match sent {
             Ok(()) => {
-                activity.delivered(copies.len());
+                activity.delivered(copies.len(), now_ms);
                 Ok(())
             }
             Err(ServiceError::QueueMissing(_) | ServiceError::QueueClosed(_)) => {
-                activity.failed(FailureCause::QueueMissing, &queue_missing(subscription));
+                activity.failed(FailureCause::QueueMissing, &queue_missing(subscription), now_ms);
                 Err(Rejection::Missing)
             }
             Err(
@@ -94,8 +91,13 @@ impl Service {
                 | ServiceError::TooManyInFlightOrDelayed
                 | ServiceError::Busy(MEMORY_FULL)),
             ) => {
-                activity.failed(FailureCause::QueueFull, &format!("queue {name}: {error}"));
+                activity.failed(FailureCause::QueueFull, &format!("queue {name}: {error}"), now_ms);
                 Err(Rejection::Full)
+            }
+            // Without a source the publisher hears of it, and no copy waits.
+            Err(error @ ServiceError::DiskFull) if first.source.is_some() => {
+                activity.failed(FailureCause::QueueFull, &error.to_string(), now_ms);
+                Err(Rejection::Unavailable)
             }
             Err(_) => Err(Rejection::Unavailable),
         }
@@ -106,41 +108,26 @@ impl Service {
         subscription: &Subscription,
         copies: &[MessageCopy],
     ) -> Result<(), ServiceError> {
-        match self.store(&subscription.entry, copies.iter().map(MessageCopy::for_outbox).collect()).await {
-            Ok(_) => Ok(()),
+        let form = |copy: &MessageCopy| copy.for_outbox(subscription.is_fifo());
+        match self.send_copies(subscription, &subscription.entry, copies, form).await {
             Err(ServiceError::QueueMissing(_)) if !self.index().has(subscription.id) => Ok(()),
-            Err(ServiceError::HeapFull) => {
-                self.give_up(subscription, copies, GiveUpReason::BacklogFull).await
-            }
-            Err(error) => Err(retryable(error)),
+            other => other.map_err(retryable),
         }
     }
 
-    /// Sends copies to the dead-letter queue, and drops those that none takes. Lack of room is never a reason to drop one: that is an error.
-    pub(super) async fn give_up(
-        &self,
-        subscription: &Subscription,
-        copies: &[MessageCopy],
-        reason: GiveUpReason,
-    ) -> Result<(), ServiceError> {
-        let name = subscription.settings.dead_letter_queue.as_deref();
-        let queue = name.and_then(|name| self.usable_queue(subscription, name));
-        let fits = |copy: &&MessageCopy| queue.as_ref().is_some_and(|queue| copy.fits(queue));
-        let kept = Vec::from_iter(copies.iter().filter(fits).cloned());
-        let dropped = copies.len() - kept.len();
-        if dropped > 0 && matches!(reason, GiveUpReason::QueueFull | GiveUpReason::BacklogFull) {
-            return Err(NO_ROOM);
-        }
-        if let Some(queue) = queue.filter(|_| !kept.is_empty()) {
-            self.send_copies(subscription, &queue, &kept).await.map_err(retryable)?;
-        }
-        subscription.activity.dead_lettered(reason, kept.len());
-        subscription.activity.dropped(reason, dropped);
-        Ok(())
+    /// None: it is missing, or the target is an endpoint.
+    pub(super) fn target_queue(&self, subscription: &Subscription) -> Option<Arc<QueueEntry>> {
+        let Target::Queue(name) = &subscription.settings.target else { return None };
+        self.usable_queue(subscription, name)
+    }
+
+    /// None: it is missing, or the subscription names none.
+    pub(super) fn dead_letter_queue(&self, subscription: &Subscription) -> Option<Arc<QueueEntry>> {
+        self.usable_queue(subscription, subscription.settings.dead_letter_queue.as_ref()?)
     }
 
     /// The queue of a name, if a subscription may send to it. Owners change, so this is asked for each copy.
-    pub(super) fn usable_queue(&self, subscription: &Subscription, name: &str) -> Option<Arc<QueueEntry>> {
+    fn usable_queue(&self, subscription: &Subscription, name: &str) -> Option<Arc<QueueEntry>> {
         self.directory.find(name).filter(|queue| {
             let is_own = subscription.may_send_to(queue);
             let suits = subscription.is_fifo() || queue.attributes.kind == QueueKind::Standard;
@@ -148,29 +135,55 @@ impl Service {
         })
     }
 
-    async fn send_copies(
+    /// Stores copies in a `form`, those for one shard in order. It stops at the first error, so no watermark passes a missing copy.
+    pub(super) async fn send_copies(
         &self,
         subscription: &Subscription,
         queue: &QueueEntry,
         copies: &[MessageCopy],
+        form: impl Fn(&MessageCopy) -> Outgoing,
     ) -> Result<(), ServiceError> {
-        let (mut messages, mut bodies, mut home) = (Vec::new(), Vec::new(), None);
+        let mut batches: Vec<Batch> = Vec::new();
         for copy in copies {
-            let outgoing = copy.for_queue(queue);
-            // Shards deduplicate each for itself, so a repeated copy must go where the first one went.
-            home = send::home(queue, &outgoing).or(copy.source.map(|source| source.place().0));
+            let outgoing = form(copy);
+            let own_home = if queue.role == Role::Queue { send::home(queue, &outgoing) } else { None };
+            // Each shard recognises repetitions by itself, so a repeated copy must go where the first one went.
+            let home = own_home.or(copy.source.map(|source| source.shard()));
             let (mut message, body) = send::parts(queue, outgoing);
-            let source = copy.source.filter(|_| !Fault::CopyWithoutHash.is_active());
-            message.deduplication =
-                source.map(|source| xxh3_128_with_seed(subscription.uuid.as_bytes(), source.0));
-            messages.push(message);
-            bodies.push(body);
+            mark(&mut message, copy.source, subscription);
+            let open = batches.iter().rposition(|batch| batch.home == home);
+            let at =
+                open.filter(|at| batches[*at].bytes + body.len() <= SEND_BYTES_MAX).unwrap_or_else(|| {
+                    batches.push(Batch { home, ..Batch::default() });
+                    batches.len() - 1
+                });
+            batches[at].bytes += body.len();
+            batches[at].messages.push(message);
+            batches[at].bodies.push(body);
         }
-        match self.inner.node.send(queue.id, messages, bodies, home).await {
-            Reply::Sent(..) => Ok(()),
-            Reply::Refused(refusal) => Err(self.refused(refusal, queue).await),
-            other => Err(failure(other)),
+        for Batch { home, messages, bodies, .. } in batches {
+            match self.inner.node.send(queue.id, messages, bodies, home).await {
+                Reply::Sent(..) => {}
+                Reply::Refused(refusal) => return Err(self.refused(refusal, queue).await),
+                other => return Err(failure(other)),
+            }
         }
+        Ok(())
+    }
+}
+
+/// Tells the engine where a copy comes from, and on a FIFO topic how to recognise a repetition.
+fn mark(message: &mut NewMessage, source: Option<Source>, subscription: &Subscription) {
+    let once = source.filter(|_| subscription.is_fifo());
+    message.deduplication =
+        once.filter(|_| !Fault::CopyWithoutHash.is_active()).map(|source| source.hash(subscription));
+    if let Some(source) = source.filter(|_| subscription.has_relays()) {
+        let transfer =
+            if Some(source.queue) == subscription.fifo_topic() { Transfer::FanOut } else { Transfer::Move };
+        message.set_transfer(
+            transfer,
+            once.and_then(Source::sequence).filter(|_| !Fault::TransferWithoutWatermark.is_active()),
+        );
     }
 }
 

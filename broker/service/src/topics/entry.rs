@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use cmq_admin::access::Grant;
 use cmq_engine::attributes::{self, QueueAttributes, QueueId, QueueKind};
-use cmq_engine::catalogue::{DeletionPolicy, Labels, ObjectRef, Owner, QueueEntry, Settings, TopicPut};
+use cmq_engine::catalogue::{
+    DeletionPolicy, Labels, ObjectRef, Owner, PARKED_PREFIX, QueueEntry, Settings, TopicPut,
+};
 use serde::{Deserialize, Serialize};
 
 use super::activity::Activity;
@@ -13,11 +15,12 @@ use super::{DeduplicationScope, PublishId, SubscriptionSettings, TopicSettings, 
 use crate::filter::{Candidate, Filter};
 use crate::grants;
 
-/// Messages that an outbox, or a FIFO topic, holds at most.
+/// Messages that an outbox or a FIFO topic holds at most, and copies that a subscription parks.
 pub const BACKLOG_MESSAGES_MAX: u64 = 1_000_000;
-/// How long an outbox, or a FIFO topic, keeps a message that nobody delivers or gives up.
+/// How long a copy waits in a backlog, and how long it stays parked.
 pub const BACKLOG_RETENTION: Duration = Duration::from_secs(14 * 86_400);
-/// Messages of an outbox that are being delivered or wait for their retry.
+/// Copies of an outbox that can always be in delivery or wait for their retry. From engine version 3 on it may have more, within
+/// [`super::RETRYING_MAX`].
 pub const OUTBOX_IN_FLIGHT_MAX: u32 = 1_000;
 
 // No protocol allows a colon in the name of a queue.
@@ -178,6 +181,29 @@ impl Subscription {
     /// Whether its topic is FIFO.
     pub(super) fn is_fifo(&self) -> bool {
         validate::is_fifo_name(&self.topic_name)
+    }
+
+    /// Whether engine version 3 rules its queues, so that it can park and transfer copies.
+    pub(super) fn has_relays(&self) -> bool {
+        self.entry.attributes.is_relay()
+    }
+
+    /// None: it has not needed one yet.
+    pub(super) fn parked_queue(&self) -> Option<&Arc<QueueEntry>> {
+        self.activity.parked_queue()
+    }
+
+    /// The command that creates the queue of its parked copies.
+    pub(super) fn parked_put(&self) -> TopicPut {
+        TopicPut {
+            name: format!("{PARKED_PREFIX}{}:{}", self.topic_name, self.name).into(),
+            revision: None,
+            topic: Some(self.id),
+            attributes: hidden_queue(),
+            settings: Settings(Arc::default()),
+            labels: Labels::default(),
+            owner: None,
+        }
     }
 
     pub(super) fn matches(&self, message: &Candidate<'_>) -> bool {

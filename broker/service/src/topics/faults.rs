@@ -1,9 +1,10 @@
-//! Bugs planted in the fan-out, so that tests can prove that they find them. The simulator runs no service, so these are not among
-//! [`cmq_engine::faults`]. Outside unit tests every question here is a constant `false`.
+//! Bugs planted in the delivery of topics, so that tests and the simulator can prove that they find them. In a build for users every
+//! question here is a constant `false`.
 
 /// A bug that a test can switch on for its thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fault {
+#[non_exhaustive]
+pub enum Fault {
     /// A publish goes by the subscriptions that one broker knows.
     StaleSubscriptions,
     /// A publish is acknowledged when its first copy is stored.
@@ -16,20 +17,32 @@ pub(crate) enum Fault {
     CommandUnderOldEngine,
     /// A declared subscription delivers into the queue of another namespace.
     ForeignQueue,
+    /// A copy that should be parked is dropped.
+    DropInsteadOfPark,
+    /// The fan-out of a FIFO topic waits for a subscriber whose target fails.
+    FanOutWaitsForTarget,
+    /// A repeated FIFO copy is recognised only by its hash, for five minutes.
+    TransferWithoutWatermark,
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "test-support"))]
 thread_local! {
-    pub(crate) static ACTIVE: std::cell::Cell<Option<Fault>> = const { std::cell::Cell::new(None) };
+    static ACTIVE: std::cell::Cell<Option<Fault>> = const { std::cell::Cell::new(None) };
+}
+
+/// Switches one bug on for this thread, or all off.
+#[cfg(any(test, feature = "test-support"))]
+pub fn activate(fault: Option<Fault>) {
+    ACTIVE.set(fault);
 }
 
 impl Fault {
-    #[cfg(test)]
+    #[cfg(any(test, feature = "test-support"))]
     pub(crate) fn is_active(self) -> bool {
         ACTIVE.get() == Some(self)
     }
 
-    #[cfg(not(test))]
+    #[cfg(not(any(test, feature = "test-support")))]
     pub(crate) const fn is_active(self) -> bool {
         false
     }

@@ -1,7 +1,10 @@
 //! FIFO topics. A publish is one send to the topic's own queue, which orders and deduplicates; a dispatcher fans it out from there.
 //!
 //! Direct sends would not do: two FIFO targets are on different shards in general, and could see concurrent publishes in different orders.
+//!
+//! The fan-out goes to the outboxes, which never refuse it, so no subscriber holds up another.
 
+mod direct;
 pub(super) mod record;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,11 +17,13 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use tokio::sync::watch;
 
-use super::consumer::{Consumer, Lease};
+use super::consumer::{Consumer, Lease, TRANSFER_MESSAGES_MAX};
+use super::copy::{MessageCopy, Source};
 use super::deliver::retryable;
+use super::faults::Fault;
 use super::publication::{Original, sequence_number};
 use super::publish::{Routed, runs, sends_at_once};
-use super::{GiveUpReason, Job, PublishId, Published, Rejection, Topic, TopicError};
+use super::{Job, PublishId, Published, Topic, TopicError};
 use crate::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
 use crate::uuid::Uuids;
 use crate::{Service, send};
@@ -71,13 +76,15 @@ fn publish_id(uuids: &Uuids, message: MessageId) -> PublishId {
 #[derive(Clone, Debug)]
 pub(crate) struct FifoTopic(Consumer);
 
-/// The next messages of one message group. Their lease locks the group.
+/// The next messages of one lane, which their lease locks: that of a shard, or under engine version 2 that of a message group.
 #[derive(Debug)]
 pub(crate) struct FifoGroup {
     lease: Lease,
     messages: Vec<Routed>,
     /// The subscriptions that lack some of them, each with how many of the messages it is through with.
     waiting: Vec<(QueueId, usize)>,
+    /// Whether a fan-out of engine version 2 may have delivered some of them.
+    is_in_doubt: bool,
 }
 
 impl FifoTopic {
@@ -88,27 +95,39 @@ impl FifoTopic {
 
     /// Waits for messages; None: it is closed.
     pub(crate) async fn receive(&self) -> Option<Vec<FifoGroup>> {
-        let received = self.0.receive(BATCH_MESSAGES_MAX).await?;
+        let received =
+            self.0.receive(if self.is_relay() { TRANSFER_MESSAGES_MAX } else { BATCH_MESSAGES_MAX }).await?;
         let groups = received.chunk_by(|one, next| one.delivery.id.lane == next.delivery.id.lane);
         Some(groups.filter_map(|group| self.read(group)).collect())
+    }
+
+    fn is_relay(&self) -> bool {
+        self.0
+            .service()
+            .index()
+            .topic_by_id(self.0.queue())
+            .is_some_and(|topic| topic.entry.attributes.is_relay())
     }
 
     /// None: a message cannot be read. It stays, and holds up its group.
     fn read(&self, group: &[Received]) -> Option<FifoGroup> {
         let uuids = self.0.service().uuids().ok()?;
         let mut messages = Vec::new();
-        for Received { shard, delivery, head, body } in group {
+        for received @ Received { delivery, head, body, .. } in group {
             let (message, subscriptions) = record::decode(head, body)
                 .inspect_err(|error| tracing::error!(%error, "a message group of a FIFO topic is held up"))
                 .ok()?;
-            let source = MessageId::of(*shard, delivery.body);
-            let original = Original::new(publish_id(&uuids, source), message, delivery.sent_ms, Some(source));
+            let source = Source::of(received);
+            let original =
+                Original::new(publish_id(&uuids, source.id()), message, delivery.sent_ms, Some(source));
             messages.push(Routed { original, subscriptions });
         }
         let matched =
             BTreeSet::from_iter(messages.iter().flat_map(|routed| routed.subscriptions.iter().copied()));
         let waiting = matched.into_iter().map(|subscription| (subscription, 0)).collect();
-        Some(FifoGroup { lease: self.0.lease(group)?, messages, waiting })
+        let is_in_doubt =
+            group.iter().any(|one| !Source::of(one).is_sequenced && one.delivery.receive_count > 1);
+        Some(FifoGroup { lease: self.0.lease(group)?, messages, waiting, is_in_doubt })
     }
 
     /// Sends the group's messages to the subscriptions that lack them. Returns whether all have them now.
@@ -117,33 +136,37 @@ impl FifoTopic {
         if self.0.service().refresh().await.is_err() {
             return false;
         }
-        let messages = &group.messages[..];
+        group.is_in_doubt |= !self.is_relay();
+        let (messages, is_in_doubt) = (&group.messages[..], group.is_in_doubt);
         let resume = |(subscription, done): (QueueId, usize)| async move {
-            (subscription, done + self.deliver(subscription, &messages[done..]).await)
+            (subscription, done + self.deliver(subscription, &messages[done..], is_in_doubt).await)
         };
         let sends = stream::iter(group.waiting.clone()).map(resume).buffer_unordered(sends_at_once(messages));
-        group.waiting = sends.collect().await;
+        group.waiting = self.0.renewing(&group.lease, sends.collect()).await;
         group.waiting.retain(|(_, done)| *done < messages.len());
         group.waiting.is_empty()
     }
 
-    /// Delivers in order, and returns how many of the messages the subscription is through with. An outbox would break the order.
-    async fn deliver(&self, subscription: QueueId, messages: &[Routed]) -> usize {
+    /// Delivers in order, and returns how many of the messages the subscription is through with.
+    async fn deliver(&self, subscription: QueueId, messages: &[Routed], is_in_doubt: bool) -> usize {
         let service = self.0.service();
         let Some(subscription) = service.index().subscription(subscription) else { return messages.len() };
         let Some(topic) = service.index().topic_of(&subscription) else { return messages.len() };
+        let copy = |routed: &Routed| MessageCopy {
+            is_in_doubt,
+            ..routed.original.copy_for(&topic, &subscription, service.signer())
+        };
+        let copies = |run: &[Routed]| {
+            Vec::from_iter(run.iter().filter(|routed| routed.is_for(&subscription)).map(copy))
+        };
+        if subscription.has_relays() {
+            let waits =
+                Fault::FanOutWaitsForTarget.is_active() && service.target_failure(&subscription).is_some();
+            let is_stored = !waits && service.store_in_outbox(&subscription, &copies(messages)).await.is_ok();
+            return if is_stored { messages.len() } else { 0 };
+        }
         for run in runs(messages) {
-            let matched = messages[run.clone()].iter().filter(|routed| routed.is_for(&subscription));
-            let mut copies = matched
-                .map(|routed| routed.original.copy_for(&topic, &subscription, service.signer()))
-                .collect();
-            let reason = match service.send_to_target(&subscription, &mut copies).await {
-                Ok(()) => continue,
-                Err(Rejection::Missing) => GiveUpReason::QueueMissing,
-                Err(Rejection::Full) => GiveUpReason::QueueFull,
-                Err(Rejection::Unavailable | Rejection::Unfit(_)) => return run.start,
-            };
-            if service.give_up(&subscription, &copies, reason).await.is_err() {
+            if !service.deliver_directly(&subscription, copies(&messages[run.clone()])).await {
                 return run.start;
             }
         }

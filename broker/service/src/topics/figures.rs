@@ -7,7 +7,8 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::shard::Counts;
 use cmq_metrics::topics::{SubscriptionFigures, TopicsFigures};
 
-use super::status::Backlogs;
+use super::backlogs::Backlogs;
+use super::bounds::stored;
 use crate::Service;
 
 impl Service {
@@ -21,7 +22,7 @@ impl Service {
         let mut ranked =
             Vec::from_iter(subscriptions.map(|one| (self.failure_of(&one, &backlogs).is_some(), one)));
         ranked.sort_by_cached_key(|(fails, one)| {
-            (Reverse((*fails, backlogs.messages(one.backlog_queue()))), one.id)
+            (Reverse((*fails, stored(&backlogs.waiting_for(one)))), one.id)
         });
         let shown = ranked.iter().take(shown_max).map(|(_, subscription)| SubscriptionFigures {
             row: self.subscription_row(subscription, &backlogs),
@@ -35,7 +36,12 @@ impl Service {
             topics: topics.len(),
             subscriptions: ranked.len(),
             failing: ranked.iter().filter(|(fails, _)| *fails).count(),
-            backlog: backlogs.0.keys().map(|queue| backlogs.messages(*queue)).sum(),
+            backlog: topics
+                .iter()
+                .map(|topic| topic.id)
+                .chain(ranked.iter().map(|(_, one)| one.id))
+                .map(|queue| backlogs.messages(queue))
+                .sum(),
             totals: self.index().totals().read(),
             published: published.collect(),
             shown: shown.collect(),

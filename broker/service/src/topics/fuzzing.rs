@@ -6,9 +6,11 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::head::{Attribute, AttributeValue, MessageHead};
 
 use super::confirm::Tokens;
-use super::copy::MessageCopy;
+use super::copy::{MessageCopy, Source};
 use super::fifo::record;
 use super::{MessageKind, Publication, PublishId, PushMessage};
+use crate::envelope::Contents;
+use crate::types::MessageId;
 
 pub const TARGETS: &[Target] = &[
     Target { name: "fifo_record", run: fifo_record, seeds: fifo_records },
@@ -39,14 +41,22 @@ fn fifo_records() -> Vec<Vec<u8>> {
 }
 
 fn outbox_copy(input: &[u8]) {
-    let Some(copy) = MessageCopy::from_outbox(input, Bytes::new()) else { return };
-    let again =
-        MessageCopy::from_outbox(&outbox_head(&copy), Bytes::new()).expect("a stored copy is readable");
+    _ = (
+        MessageCopy::from_given_up(input, Bytes::new()),
+        Contents::of(input).map(|contents| contents.size()),
+    );
+    let source = Source::unordered(SUBSCRIPTION, MessageId(1));
+    let Some(copy) = MessageCopy::from_outbox(input, Bytes::new(), source) else { return };
+    let again = MessageCopy::from_outbox(&outbox_head(&copy), Bytes::new(), source)
+        .expect("a stored copy is readable");
     assert_eq!((again.message, again.head), (copy.message, copy.head));
 }
 
 fn outbox_head(copy: &MessageCopy) -> Vec<u8> {
-    copy.for_outbox().head.expect("a copy in an outbox has a head").encode()
+    copy.for_outbox(copy.head.deduplication_id.is_some())
+        .head
+        .expect("a copy in an outbox has a head")
+        .encode()
 }
 
 fn outbox_heads() -> Vec<Vec<u8>> {

@@ -1,13 +1,13 @@
 //! This broker's view of topics and subscriptions, kept in step with the catalogue by the driver's thread.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueEvent, ObjectRef, QueueEntry, Role};
 use tokio::sync::watch;
 
-use super::activity::{Activity, Counters};
+use super::activity::{Activity, Counters, Subject};
 use super::confirm::Tokens;
 use super::{Subscription, Topic};
 
@@ -22,7 +22,8 @@ pub(crate) struct Index {
 #[derive(Debug, Default)]
 struct Tables {
     topics: HashMap<QueueId, Arc<Topic>>,
-    subscriptions: HashMap<QueueId, Arc<Subscription>>,
+    subscriptions: BTreeMap<QueueId, Arc<Subscription>>,
+    parked_queues: HashSet<QueueId>,
     topic_ids: BTreeMap<String, QueueId>,
     /// By the topic's id and their name.
     by_topic: HashMap<QueueId, BTreeMap<String, Arc<Subscription>>>,
@@ -41,7 +42,8 @@ impl Index {
             CatalogueEvent::Removed(entry) if entry.role != Role::Queue => self.remove(&mut tables, entry.id),
             CatalogueEvent::Reloaded(mut entries) => {
                 let hidden = entries.extract_if(.., |entry| entry.role != Role::Queue);
-                let hidden: HashMap<_, _> = hidden.map(|entry| (entry.id, entry)).collect();
+                // In the order of ids, so that a subscription comes before its parked copies.
+                let hidden: BTreeMap<_, _> = hidden.map(|entry| (entry.id, entry)).collect();
                 let known = tables.topics.keys().chain(tables.subscriptions.keys()).copied();
                 for gone in Vec::from_iter(known.filter(|id| !hidden.contains_key(id))) {
                     self.remove(&mut tables, gone);
@@ -59,13 +61,16 @@ impl Index {
     }
 
     fn put(&self, tables: &mut Tables, entry: &Arc<QueueEntry>) {
+        if let Some(id) = entry.parks_for() {
+            return tables.insert_parked(id, entry);
+        }
         let topic = tables.topics.get(&entry.id).map(|old| (&old.entry, &old.activity));
         let old =
             topic.or_else(|| tables.subscriptions.get(&entry.id).map(|old| (&old.entry, &old.activity)));
         let activity =
             old.map_or_else(|| Arc::new(Activity::new(self.totals.clone())), |(_, old)| old.clone());
         if let Role::Subscription { health, .. } = &entry.role {
-            activity.set_health(health);
+            activity.set_health(Subject::Delivery, health);
         }
         if old.is_some_and(|(old, _)| (old.revision, old.modified_ms) == (entry.revision, entry.modified_ms))
         {
@@ -84,9 +89,9 @@ impl Index {
             tables.topic_ids.remove(&topic.name);
             for subscription in tables.by_topic.remove(&id).unwrap_or_default().values() {
                 tables.disown(subscription.id);
-                tables.subscriptions.remove(&subscription.id);
+                tables.remove_subscription(subscription.id);
             }
-        } else if let Some(subscription) = tables.subscriptions.remove(&id)
+        } else if let Some(subscription) = tables.remove_subscription(id)
             && let Some(siblings) =
                 subscription.entry.role.topic().and_then(|id| tables.by_topic.get_mut(&id))
         {
@@ -105,14 +110,20 @@ impl Index {
         &self.totals
     }
 
-    /// Each hidden queue, with the entry whose namespace is charged for it. A topic pays for its undeclared subscriptions.
+    /// Each hidden queue, with the entry whose namespace is charged for it. A topic pays for its undeclared subscriptions. What a
+    /// pool bounds is charged to nobody.
     pub(crate) fn charged_queues(&self) -> Vec<(QueueId, Arc<QueueEntry>)> {
         let (tables, mut charged) = (self.read(), Vec::new());
         for topic in tables.topics.values() {
             charged.push((topic.id, topic.entry.clone()));
             for subscription in tables.by_topic.get(&topic.id).into_iter().flat_map(BTreeMap::values) {
                 let payer = if subscription.owner.is_some() { &subscription.entry } else { &topic.entry };
-                charged.push((subscription.id, payer.clone()));
+                let (_, allowance) = subscription.activity.measurement();
+                let outbox = Some(subscription.id).filter(|_| allowance.backlog_bytes.is_none());
+                let parked = subscription.parked_queue().filter(|_| allowance.parked_bytes.is_none());
+                charged.extend(
+                    outbox.into_iter().chain(parked.map(|parked| parked.id)).map(|id| (id, payer.clone())),
+                );
             }
         }
         charged
@@ -144,7 +155,11 @@ impl Index {
     }
 
     pub(super) fn topic_of(&self, subscription: &Subscription) -> Option<Arc<Topic>> {
-        self.read().topics.get(&subscription.entry.role.topic()?).cloned()
+        self.topic_by_id(subscription.entry.role.topic()?)
+    }
+
+    pub(super) fn topic_by_id(&self, id: QueueId) -> Option<Arc<Topic>> {
+        self.read().topics.get(&id).cloned()
     }
 
     pub(super) fn subscription(&self, id: QueueId) -> Option<Arc<Subscription>> {
@@ -160,15 +175,21 @@ impl Index {
         self.read().by_topic.get(&topic.id).map(|all| all.values().cloned().collect()).unwrap_or_default()
     }
 
-    /// Those of all topics, in any order.
+    /// Those of all topics, in the order of ids.
     pub(super) fn subscriptions(&self) -> Vec<Arc<Subscription>> {
         self.read().subscriptions.values().cloned().collect()
     }
 
-    /// Whether this is the number of a topic or a subscription.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.read().topics.is_empty()
+    }
+
+    /// Whether this is the number of a hidden queue.
     pub(crate) fn has(&self, id: QueueId) -> bool {
         let tables = self.read();
-        tables.topics.contains_key(&id) || tables.subscriptions.contains_key(&id)
+        tables.topics.contains_key(&id)
+            || tables.subscriptions.contains_key(&id)
+            || tables.parked_queues.contains(&id)
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Tables> {
@@ -177,6 +198,24 @@ impl Index {
 }
 
 impl Tables {
+    fn insert_parked(&mut self, subscription: QueueId, entry: &Arc<QueueEntry>) {
+        if let (Some(subscription), Role::Subscription { health, .. }) =
+            (self.subscriptions.get(&subscription), &entry.role)
+        {
+            subscription.activity.set_parked_queue(entry);
+            subscription.activity.set_health(Subject::Suspension, health);
+            self.parked_queues.insert(entry.id);
+        }
+    }
+
+    fn remove_subscription(&mut self, id: QueueId) -> Option<Arc<Subscription>> {
+        let subscription = self.subscriptions.remove(&id)?;
+        if let Some(parked) = subscription.parked_queue() {
+            self.parked_queues.remove(&parked.id);
+        }
+        Some(subscription)
+    }
+
     fn disown(&mut self, id: QueueId) {
         if let Some(owner) = self.topics.get(&id).and_then(|topic| topic.owner.as_ref()) {
             self.topic_owners.remove(owner);

@@ -1,6 +1,6 @@
 //! Which dispatcher each hidden queue needs.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cmq_engine::attributes::QueueId;
@@ -50,8 +50,9 @@ impl PushSettings {
         let Target::Http(target) = &settings.target else { return None };
         let delivery = settings.effective_delivery(&topic.settings);
         let default_retry = match settings.dialect {
-            Dialect::Sns => Retry::Phases(RetryPhases::default()),
-            Dialect::Cmq => Retry::ExponentialDecay,
+            // The owner of a dead-letter queue expects failures there after a minute, as in the hosted service.
+            Dialect::Sns if settings.dead_letter_queue.is_some() => Retry::Phases(RetryPhases::default()),
+            Dialect::Sns | Dialect::Cmq => Retry::ExponentialDecay,
         };
         Some(Self {
             target: target.clone(),
@@ -69,7 +70,7 @@ impl PushSettings {
 
 impl Service {
     /// The job of each hidden queue that has one, as far as this broker has heard.
-    pub(crate) fn jobs(&self) -> HashMap<QueueId, Job> {
+    pub(crate) fn jobs(&self) -> BTreeMap<QueueId, Job> {
         let fifo_topics = self.index().topics().into_iter().filter(|topic| topic.settings.fifo.is_some());
         let subscriptions = self.index().subscriptions().into_iter();
         let outboxes =
@@ -83,7 +84,7 @@ impl Service {
     }
 
     pub(super) fn job_of(&self, subscription: &Subscription) -> Option<Job> {
-        if subscription.is_fifo() || subscription.settings.is_paused {
+        if subscription.is_fifo() && !subscription.has_relays() || subscription.settings.is_paused {
             return None;
         }
         let topic = self.index().topic_of(subscription)?;

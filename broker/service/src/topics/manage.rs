@@ -14,6 +14,7 @@ use cmq_replication::{Reply, Request};
 
 use super::entry::Draft;
 use super::faults::Fault;
+use super::removal::FLUSHING;
 use super::{Topic, TopicError, TopicSettings, validate};
 use crate::trail::Object;
 use crate::types::ServiceError;
@@ -81,8 +82,12 @@ impl Service {
         labels: Labels,
     ) -> Result<Arc<Topic>, TopicError> {
         self.refresh().await?;
-        if self.known_topic(name).is_ok() {
-            return Err(TopicError::TopicExists(name.into()));
+        if let Ok(topic) = self.known_topic(name) {
+            return Err(if topic.is_closed() {
+                FLUSHING.into()
+            } else {
+                TopicError::TopicExists(name.into())
+            });
         }
         self.check_may_create()?;
         if !self.has_topics().await? {
@@ -117,7 +122,7 @@ impl Service {
         Err(CONTENDED.into())
     }
 
-    /// Deletes a topic with all that waits for delivery.
+    /// Deletes a topic. Queues that can take their copies get them first; all other copies are dropped, and counted.
     ///
     /// # Errors
     /// Topic missing, declared or in use, or the broker cannot take the call now.
@@ -125,7 +130,7 @@ impl Service {
         for _ in 0..TRIES_MAX {
             let topic = self.topic(name).await?;
             check_undeclared("Topic", topic.owner.as_ref())?;
-            if self.delete_entry(&topic.entry, if_subscribed).await? == Commit::Done {
+            if self.remove_topic(&topic, if_subscribed).await? == Commit::Done {
                 return Ok(());
             }
         }
@@ -155,7 +160,7 @@ impl Service {
         Ok(())
     }
 
-    /// Creates a topic, or replaces `old`. Writes nothing if it is as drafted.
+    /// Creates a topic, or replaces `old`, which cancels its deletion. Writes nothing if it is as drafted.
     pub(super) async fn put_topic(
         &self,
         name: &str,
@@ -163,7 +168,7 @@ impl Service {
         draft: Draft<TopicSettings>,
     ) -> Result<Commit, TopicError> {
         match old {
-            Some(old) if old.draft() == draft => return Ok(Commit::Done),
+            Some(old) if old.draft() == draft && !old.is_closed() => return Ok(Commit::Done),
             Some(old) => old.settings.check_change(&draft.settings)?,
             None => {}
         }

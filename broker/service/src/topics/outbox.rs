@@ -1,23 +1,26 @@
 //! The outbox of a subscription, as its dispatcher uses it. A try is a receive, success a delete, and a retry a longer lease.
 
+mod forward;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueId;
-use cmq_engine::head::MessageHead;
 use cmq_replication::Received;
 use tokio::sync::watch;
-use tokio::time::timeout;
 
 use super::consumer::{Consumer, Lease};
-use super::copy::MessageCopy;
-use super::{FailureCause, GiveUpReason, Job, MessageKind, PushMessage, Rejection, Subscription};
+use super::copy::{MessageCopy, Source};
+use super::{FailureCause, GiveUpReason, Job, MessageKind, PushMessage, Subscription};
 use crate::Service;
+use crate::types::BATCH_MESSAGES_MAX;
 
-/// The age at which a message that fails is given up.
+/// For how long after its first attempt a push is retried at most.
 pub const DELIVER_WITHIN: Duration = Duration::from_secs(86_400);
-/// How long a dispatcher whose job has changed waits to be replaced before it looks again.
-const REPLACED_WITHIN: Duration = Duration::from_secs(1);
+/// How long a dispatcher that cannot go on waits before it looks again.
+const RECHECK: Duration = Duration::from_secs(1);
+/// The delay of a push that could not be given up.
+const GIVE_UP_AGAIN: Duration = Duration::from_secs(60);
 
 /// A dispatcher's handle of an outbox; cheap to clone. If one of its writes fails, the lease runs out and the message comes again.
 #[derive(Clone, Debug)]
@@ -35,18 +38,15 @@ pub struct Leased {
     pub age: Duration,
     /// How often it was received, this time included.
     pub receive_count: u32,
-    head: MessageHead,
+    since_first_attempt: Duration,
+    copy: MessageCopy,
     lease: Lease,
 }
 
 impl Leased {
-    /// Whether it is older than [`DELIVER_WITHIN`].
+    /// Whether its first attempt was longer ago than [`DELIVER_WITHIN`].
     pub fn is_expired(&self) -> bool {
-        self.age > DELIVER_WITHIN
-    }
-
-    fn copy(&self) -> MessageCopy {
-        MessageCopy { head: self.head.clone(), ..MessageCopy::new(self.message.clone()) }
+        self.since_first_attempt > DELIVER_WITHIN
     }
 }
 
@@ -60,18 +60,28 @@ impl Outbox {
     /// come again after their lease.
     pub async fn receive(&self, max: usize) -> Option<Vec<Leased>> {
         loop {
-            let received = self.consumer.receive(max).await?;
-            let job = self.subscription().and_then(|subscription| self.service().job_of(&subscription));
-            if job.as_ref() != Some(&self.job) {
-                // What is published after a change must not go to the former endpoint.
-                self.consumer.hide(&self.consumer.lease(&received)?, Duration::ZERO).await;
-                _ = timeout(REPLACED_WITHIN, self.closed()).await;
-                continue;
-            }
-            let leased = Vec::from_iter(received.iter().filter_map(|message| self.read(message)));
+            let (_, received) = self.receive_current(max.min(BATCH_MESSAGES_MAX)).await?;
+            let leased = Vec::from_iter(received.iter().filter_map(|message| self.leased(message)));
             if !leased.is_empty() {
                 return Some(leased);
             }
+        }
+    }
+
+    /// Receives for a subscription that still has this job.
+    async fn receive_current(&self, max: usize) -> Option<(Arc<Subscription>, Vec<Received>)> {
+        loop {
+            if self.subscription().is_none_or(|one| one.activity.measurement().1.may_lease) {
+                let received = self.consumer.receive(max).await?;
+                if let Some(current) =
+                    self.subscription().filter(|one| self.service().job_of(one).as_ref() == Some(&self.job))
+                {
+                    return Some((current, received));
+                }
+                // What is published after a change must not go to the former endpoint.
+                self.consumer.hide(&self.consumer.lease(&received)?, Duration::ZERO).await;
+            }
+            self.consumer.pause(RECHECK).await?;
         }
     }
 
@@ -88,9 +98,9 @@ impl Outbox {
     /// Finishes a message that the endpoint has taken.
     pub async fn ack(&self, leased: Leased) {
         if let Some(subscription) = self.subscription() {
-            subscription.activity.delivered(1);
+            subscription.activity.delivered(1, self.service().clock().0);
         }
-        self.delete(&leased).await;
+        self.consumer.delete(&leased.lease).await;
     }
 
     /// Has a message come again after `delay`.
@@ -98,41 +108,40 @@ impl Outbox {
         self.consumer.hide(&leased.lease, delay).await;
     }
 
-    /// Moves a message to the dead-letter queue, or drops it if there is none. It stays while that queue has no room.
+    /// As [`Outbox::give_up_after`], with the failure that was reported last.
     pub async fn give_up(&self, leased: Leased, reason: GiveUpReason) {
-        if leased.message.kind == MessageKind::SubscriptionConfirmation {
+        let error = self.subscription().map(|subscription| subscription.activity.last_error());
+        self.give_up_after(leased, reason, &error.unwrap_or_default()).await;
+    }
+
+    /// Moves a message to the dead-letter queue, or parks it if there is none. It stays while that queue is missing or has no room.
+    pub async fn give_up_after(&self, leased: Leased, reason: GiveUpReason, error: &str) {
+        let Leased { copy, lease, .. } = leased;
+        if copy.message.kind == MessageKind::SubscriptionConfirmation {
             // Nobody published it, and its token is for the endpoint alone.
-            return self.delete(&leased).await;
+            return self.consumer.delete(&lease).await;
         }
         // Another broker may just have acknowledged a dead-letter queue.
         if self.service().refresh().await.is_ok()
             && let Some(subscription) = self.subscription()
-            && self.service().give_up(&subscription, &[leased.copy()], reason).await.is_ok()
+            && self.service().give_up(&subscription, &[copy], reason, error).await.is_ok()
         {
-            self.delete(&leased).await;
+            self.consumer.delete(&lease).await;
+        } else {
+            self.consumer.hide(&lease, GIVE_UP_AGAIN).await;
         }
     }
 
     /// Notes a failed try for the status and the metrics.
     pub fn report_failure(&self, cause: FailureCause, error: &str) {
         if let Some(subscription) = self.subscription() {
-            subscription.activity.failed(cause, error);
+            subscription.activity.failed(cause, error, self.service().clock().0);
         }
     }
 
-    /// Sends a message to the target queue, and notes the outcome. It stays in the outbox.
-    pub(crate) async fn send_to_target(&self, leased: &Leased) -> Result<(), Rejection> {
-        let subscription = self.subscription().ok_or(Rejection::Unavailable)?;
-        self.service().send_to_target(&subscription, &mut vec![leased.copy()]).await
-    }
-
-    pub(crate) async fn delete(&self, leased: &Leased) {
-        self.consumer.delete(&leased.lease).await;
-    }
-
-    fn read(&self, received: &Received) -> Option<Leased> {
-        let Some(MessageCopy { message, head, .. }) =
-            MessageCopy::from_outbox(&received.head, received.body.clone())
+    fn read(&self, received: &Received) -> Option<MessageCopy> {
+        let Some(copy) =
+            MessageCopy::from_outbox(&received.head, received.body.clone(), Source::of(received))
         else {
             tracing::error!(
                 outbox = self.consumer.queue().0,
@@ -140,11 +149,18 @@ impl Outbox {
             );
             return None;
         };
+        Some(MessageCopy { attempts: received.delivery.receive_count, ..copy })
+    }
+
+    fn leased(&self, received: &Received) -> Option<Leased> {
+        let since = |stamp_ms: u64| Duration::from_millis(self.service().clock().0.saturating_sub(stamp_ms));
+        let copy = self.read(received)?;
         Some(Leased {
-            message,
-            age: Duration::from_millis(self.service().clock().0.saturating_sub(received.delivery.sent_ms)),
-            receive_count: received.delivery.receive_count,
-            head,
+            message: copy.message.clone(),
+            age: since(received.delivery.sent_ms),
+            receive_count: copy.attempts,
+            since_first_attempt: since(received.delivery.first_received_ms),
+            copy,
             lease: self.consumer.lease(std::slice::from_ref(received))?,
         })
     }

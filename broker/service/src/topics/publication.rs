@@ -8,7 +8,7 @@ use cmq_engine::attributes::MAX_MESSAGE_BYTES;
 use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, MessageHead};
 use uuid::{Builder, Uuid};
 
-use super::copy::MessageCopy;
+use super::copy::{MessageCopy, Source};
 use super::{Format, MessageKind, PushMessage, Subscription, Target, Topic, TopicError};
 use crate::envelope::{CmqNotification, Notification, Signature, Signer};
 use crate::types::MessageId;
@@ -118,7 +118,7 @@ pub(super) struct Original {
     pub(super) message: Publication,
     timestamp_ms: u64,
     /// The message in the queue of a FIFO topic.
-    source: Option<MessageId>,
+    source: Option<Source>,
     /// By topic ARN and body, which most subscriptions have in common.
     signatures: Mutex<Vec<(String, Bytes, Signature)>>,
 }
@@ -128,7 +128,7 @@ impl Original {
         id: PublishId,
         message: Publication,
         timestamp_ms: u64,
-        source: Option<MessageId>,
+        source: Option<Source>,
     ) -> Self {
         Self { id, message, timestamp_ms, source, signatures: Mutex::default() }
     }
@@ -152,7 +152,7 @@ impl Original {
                 }
                 (MessageKind::Raw, body.clone())
             }
-            // Only an envelope can take all attributes of an unfit message to the dead-letter queue.
+            // Only an envelope can keep all attributes of an unfit message until it is given up.
             Format::Raw | Format::Sns => {
                 let is_signed =
                     topic.settings.fifo.is_none() && (!is_for_queue || topic.settings.signs_for_queues);
@@ -161,7 +161,7 @@ impl Original {
             Format::Cmq => (MessageKind::Envelope, self.cmq_notification(subscription, body)),
         };
         let message = PushMessage { id: self.id, kind, body, tags: message.tags.clone() };
-        MessageCopy { message, head, source: self.source, is_unfit }
+        MessageCopy { head, source: self.source, ..MessageCopy::new(message) }
     }
 
     /// Refuses a message whose copy no queue could store.
@@ -179,7 +179,7 @@ impl Original {
     }
 
     fn sns_envelope(&self, subscription: &Subscription, body: &Bytes, signer: Option<&Signer>) -> Bytes {
-        let sequence_number = self.source.map(sequence_number);
+        let sequence_number = self.source.map(|source| sequence_number(source.id()));
         let notification = Notification {
             message_id: &self.id.to_string(),
             sequence_number: sequence_number.as_deref(),

@@ -6,6 +6,9 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::head::{BESIDE_BYTES_MAX, TAGS_MAX};
 use futures_util::{StreamExt, stream};
 
+use super::bounds::Intake;
+use super::copy::Source;
+use super::deliver::NO_ROOM;
 use super::faults::Fault;
 use super::publication::Original;
 use super::validate::require;
@@ -19,6 +22,8 @@ use crate::types::{BATCH_MESSAGES_MAX, MessageId, ServiceError};
 const SENDS_AT_ONCE: usize = 256;
 /// Bytes of the messages in them, about.
 const BYTES_AT_ONCE: usize = 4 << 20;
+/// What a copy takes beside its message, about.
+const COPY_BYTES: usize = 512;
 /// Bytes of several messages that go in one send. Their envelopes still fit one log entry.
 const SEND_BYTES_MAX: usize = 128 << 10;
 
@@ -56,6 +61,9 @@ impl Service {
             self.refresh().await?;
         }
         let topic = self.known_topic(topic)?;
+        if topic.is_closed() {
+            return Err(TopicError::TopicMissing(topic.name.clone()));
+        }
         if !self.may_publish(&topic) {
             return Err(TopicError::Forbidden(
                 "this access key may not publish to the topic; add its namespace to the Topic's publishers",
@@ -66,7 +74,9 @@ impl Service {
         }
         let mut subscriptions = self.index().subscriptions_of(&topic);
         subscriptions.retain(|subscription| {
-            !subscription.settings.is_pending && topic.admits(subscription.namespace())
+            !subscription.settings.is_pending
+                && !subscription.is_draining()
+                && topic.admits(subscription.namespace())
         });
         let service = Self { directory: self.directory.unscoped(), ..self.clone() };
         Ok(Publisher { service, topic, subscriptions })
@@ -85,7 +95,7 @@ impl Publisher {
     }
 
     /// Publishes up to [`BATCH_MESSAGES_MAX`] messages, and says of each what became of it. One that failed can be published again, and
-    /// may have reached some subscribers of a standard topic.
+    /// may have reached some subscribers of a standard topic, unless a full backlog refused it.
     ///
     /// # Errors
     /// A message is not valid; then none is stored.
@@ -95,14 +105,40 @@ impl Publisher {
     ) -> Result<Vec<Result<Published, ServiceError>>, TopicError> {
         require(messages.len() <= BATCH_MESSAGES_MAX, "a batch has too many messages")?;
         self.service.admit_messages(&self.topic.entry, messages.len()).map_err(ServiceError::Quota)?;
-        let routed =
+        let mut routed =
             messages.into_iter().map(|message| self.route(message)).collect::<Result<Vec<_>, _>>()?;
+        let Some(missed) = self.admit(&mut routed) else { return Ok(vec![Err(NO_ROOM); routed.len()]) };
         let outcomes = match self.topic.settings.fifo {
             Some(_) => self.service.append_to_fifo(&self.topic, &routed).await?,
             None => self.fan_out(&routed).await,
         };
         self.topic.activity.published(outcomes.iter().flatten().count());
+        missed
+            .into_iter()
+            .filter(|(at, _)| outcomes[*at].is_ok())
+            .for_each(|(_, subscription)| subscription.activity.missed(1));
         Ok(outcomes)
+    }
+
+    /// Leaves out suspended subscriptions, and returns which message each one misses. None: a full backlog refuses the batch.
+    fn admit(&self, routed: &mut [Routed]) -> Option<Vec<(usize, &Subscription)>> {
+        let mut missed = Vec::new();
+        for subscription in &self.subscriptions {
+            let intake = subscription.activity.intake();
+            if intake == Intake::Open {
+                continue;
+            }
+            for (at, routed) in
+                routed.iter_mut().enumerate().filter(|(_, routed)| routed.is_for(subscription))
+            {
+                if intake == Intake::Refused {
+                    return None;
+                }
+                routed.subscriptions.retain(|id| *id != subscription.id);
+                missed.push((at, &**subscription));
+            }
+        }
+        Some(missed)
     }
 
     fn route(&self, mut message: Publication) -> Result<Routed, TopicError> {
@@ -111,7 +147,7 @@ impl Publisher {
         }
         self.check(&message)?;
         // A FIFO message has no number yet. Any other makes an envelope of the same size.
-        let source = self.topic.settings.fifo.map(|_| MessageId(0));
+        let source = self.topic.settings.fifo.map(|_| Source::unordered(self.topic.id, MessageId(0)));
         let original = Original::new(PublishId::random(), message, self.service.clock().0, source);
         let subscriptions = self.matching(&original)?;
         Ok(Routed { original, subscriptions })
@@ -206,6 +242,6 @@ pub(super) fn runs(messages: &[Routed]) -> Vec<std::ops::Range<usize>> {
 
 /// How many sends with copies of these messages may be on their way at once.
 pub(super) fn sends_at_once(messages: &[Routed]) -> usize {
-    let bytes: usize = messages.iter().map(|routed| routed.original.message.size()).sum();
+    let bytes: usize = messages.iter().map(|routed| routed.original.message.size() + COPY_BYTES).sum();
     (BYTES_AT_ONCE / bytes.max(1)).clamp(1, SENDS_AT_ONCE)
 }

@@ -9,6 +9,7 @@ use cmq_replication::figures::SurveyCursor;
 use cmq_replication::{Reply, Request};
 use futures_util::{StreamExt, stream};
 
+use super::activity::Subject;
 use super::{GiveUpReason, Subscription};
 use crate::Service;
 use crate::types::ServiceError;
@@ -19,20 +20,38 @@ const REPORTS_AT_ONCE: usize = 256;
 impl Service {
     /// Reports the subscriptions that began or ceased to fail, or gave up messages. The others cost no write.
     pub(crate) async fn report_health(&self) {
-        let news =
-            |subscription: Arc<Subscription>| Some((subscription.activity.take_report()?, subscription));
-        let reports = Vec::from_iter(self.index().subscriptions().into_iter().filter_map(news));
+        let mut reports = Vec::new();
+        for subscription in self.index().subscriptions() {
+            for subject in [Subject::Delivery, Subject::Suspension] {
+                reports.extend(
+                    subscription
+                        .activity
+                        .take_report(subject)
+                        .map(|report| (subscription.clone(), subject, report)),
+                );
+            }
+        }
         stream::iter(reports)
-            .for_each_concurrent(REPORTS_AT_ONCE, |(report, subscription)| self.report(subscription, report))
+            .for_each_concurrent(REPORTS_AT_ONCE, |(subscription, subject, report)| {
+                self.report(subscription, subject, report)
+            })
             .await;
     }
 
-    async fn report(&self, subscription: Arc<Subscription>, report: Health) {
-        let (topic, name) = (&subscription.topic_name, &subscription.name);
-        let was_failing = subscription.activity.failure().is_some();
-        let command = CatalogueCommand::Topic(TopicCommand::Report(subscription.id, report.clone()));
+    async fn report(&self, subscription: Arc<Subscription>, subject: Subject, report: Health) {
+        let (topic, name, activity) = (&subscription.topic_name, &subscription.name, &subscription.activity);
+        let entry = match subject {
+            Subject::Delivery => subscription.id,
+            Subject::Suspension => match self.parked_queue_of(&subscription).await {
+                Ok(parked) => parked.id,
+                Err(_) => return activity.restore_report(subject, &report),
+            },
+        };
+        let was_failing = activity.failure().is_some();
+        let command = CatalogueCommand::Topic(TopicCommand::Report(entry, report.clone()));
         match self.inner.node.request(Request::Catalogue(command)).await {
-            Reply::Catalogue(_) => match (was_failing, subscription.activity.failure()) {
+            Reply::Catalogue(_) if subject == Subject::Suspension => {}
+            Reply::Catalogue(_) => match (was_failing, activity.failure()) {
                 (false, Some(failure)) => {
                     tracing::warn!(topic, name, error = failure.last_error, "subscription fails")
                 }
@@ -40,7 +59,7 @@ impl Service {
                 _ => {}
             },
             // Where the outcome is unknown, a loss that is shown twice is better than one that is not shown.
-            _ => subscription.activity.restore_report(&report),
+            _ => activity.restore_report(subject, &report),
         }
     }
 
@@ -60,7 +79,8 @@ impl Service {
         for topic in topics {
             let of_topic = topic.activity.newly_expired(total(topic.id));
             for subscription in self.index().subscriptions_of(&topic) {
-                let of_outbox = subscription.activity.newly_expired(total(subscription.id));
+                let parked = subscription.parked_queue().map_or(0, |parked| total(parked.id));
+                let of_outbox = subscription.activity.newly_expired(total(subscription.id) + parked);
                 subscription.activity.dropped(GiveUpReason::Expired, of_topic + of_outbox);
             }
         }

@@ -1,41 +1,19 @@
 //! How much waits for a subscription, and whether it delivers.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use cmq_admin::MessagePage;
-use cmq_admin::topics::{Failure, SubscriptionRow, TopicRow};
+use cmq_admin::topics::{Failure, SubscriptionRow, SubscriptionStatus, TopicRow};
 use cmq_engine::attributes::QueueId;
-use cmq_engine::shard::Counts;
-use cmq_replication::figures::SURVEY_QUEUES;
 
+use super::backlogs::Backlogs;
+use super::bounds::{Intake, percent, stored};
 use super::deliver::queue_missing;
-use super::{FailureCause, Subscription, Target, Topic, TopicError};
+use super::{BACKLOG_MESSAGES_MAX, FailureCause, Subscription, Target, Topic, TopicError};
 use crate::Service;
 use crate::operator::{MessageOrder, MessageQuery, OperatorError};
 use crate::types::ServiceError;
 use crate::view::declared_by;
-
-/// What some hidden queues hold.
-#[derive(Debug)]
-pub(super) struct Backlogs(pub(super) HashMap<QueueId, Counts>);
-
-impl Backlogs {
-    pub(super) fn messages(&self, queue: QueueId) -> u64 {
-        self.0.get(&queue).map_or(0, |counts| counts.active + counts.in_flight + counts.delayed)
-    }
-
-    fn oldest_ms(&self, queue: QueueId) -> Option<u64> {
-        self.0.get(&queue)?.oldest_ms
-    }
-}
-
-impl Subscription {
-    /// The hidden queue in which its messages wait.
-    pub(super) fn backlog_queue(&self) -> QueueId {
-        self.entry.role.topic().filter(|_| self.is_fifo()).unwrap_or(self.id)
-    }
-}
 
 impl Service {
     /// Messages that wait in a topic and in the outboxes of its subscriptions.
@@ -54,8 +32,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn subscription_backlog(&self, subscription: &Subscription) -> Result<u64, TopicError> {
-        let queue = subscription.backlog_queue();
-        Ok(self.backlogs(&[queue]).await?.messages(queue))
+        Ok(stored(&self.backlogs(&Vec::from_iter(subscription.queues())).await?.waiting_for(subscription)))
     }
 
     /// The status of each topic.
@@ -63,7 +40,12 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn topic_rows(&self, topics: &[Arc<Topic>]) -> Result<Vec<TopicRow>, ServiceError> {
-        let queues = Vec::from_iter(topics.iter().map(|topic| topic.id));
+        let queues = Vec::from_iter(
+            topics
+                .iter()
+                .filter(|topic| topic.settings.fifo.is_some())
+                .flat_map(|topic| self.queues_of(topic)),
+        );
         let backlogs = self.backlogs(&queues).await?;
         Ok(topics.iter().map(|topic| self.topic_row(topic, &backlogs)).collect())
     }
@@ -76,9 +58,22 @@ impl Service {
         &self,
         subscriptions: &[Arc<Subscription>],
     ) -> Result<Vec<SubscriptionRow>, ServiceError> {
-        let queues = Vec::from_iter(subscriptions.iter().map(|subscription| subscription.backlog_queue()));
-        let backlogs = self.backlogs(&queues).await?;
-        Ok(subscriptions.iter().map(|subscription| self.subscription_row(subscription, &backlogs)).collect())
+        Ok(self.subscription_statuses(subscriptions).await?.into_iter().map(|status| status.row).collect())
+    }
+
+    /// The whole status of each subscription.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn subscription_statuses(
+        &self,
+        subscriptions: &[Arc<Subscription>],
+    ) -> Result<Vec<SubscriptionStatus>, ServiceError> {
+        let backlogs = self.backlogs_of(subscriptions).await?;
+        Ok(subscriptions
+            .iter()
+            .map(|subscription| self.subscription_status(subscription, &backlogs))
+            .collect())
     }
 
     /// The subscriptions that do not deliver.
@@ -89,8 +84,7 @@ impl Service {
         &self,
         mut subscriptions: Vec<Arc<Subscription>>,
     ) -> Result<Vec<Arc<Subscription>>, ServiceError> {
-        let queues = Vec::from_iter(subscriptions.iter().map(|subscription| subscription.backlog_queue()));
-        let backlogs = self.backlogs(&queues).await?;
+        let backlogs = self.backlogs_of(&subscriptions).await?;
         subscriptions.retain(|subscription| self.failure_of(subscription, &backlogs).is_some());
         Ok(subscriptions)
     }
@@ -106,7 +100,7 @@ impl Service {
         order: MessageOrder,
     ) -> Result<MessagePage, OperatorError> {
         self.catch_up().await?;
-        let mut page = self.browse_entry(&subscription.entry, &query, order).await?;
+        let mut page = MessagePage::from(self.browse_entry(&subscription.entry, &query, order).await?);
         for message in &mut page.messages {
             // An outbox keeps the publish id and the kind of a message in these two fields.
             (message.metadata.deduplication_id, message.metadata.sender) = (None, None);
@@ -121,21 +115,10 @@ impl Service {
         })
     }
 
-    pub(super) async fn backlogs(&self, queues: &[QueueId]) -> Result<Backlogs, ServiceError> {
-        self.catch_up().await?;
-        let mut counts = HashMap::new();
-        for page in queues.chunks(SURVEY_QUEUES) {
-            let page = page.to_vec();
-            let counted = self
-                .inner
-                .node
-                .query(move |driver| Vec::from_iter(page.into_iter().map(|id| (id, driver.counts(id)))));
-            counts.extend(counted.await?);
-        }
-        Ok(Backlogs(counts))
-    }
-
     pub(super) fn topic_row(&self, topic: &Topic, backlogs: &Backlogs) -> TopicRow {
+        let subscriptions = self.index().subscriptions_of(topic);
+        let slowest =
+            subscriptions.iter().filter(|one| one.is_fifo()).map(|one| backlogs.messages(one.id)).max();
         TopicRow {
             grants: topic.grants(),
             name: topic.name.clone(),
@@ -144,9 +127,29 @@ impl Service {
             fifo: topic.settings.fifo.is_some(),
             filter_type: topic.settings.filter_type,
             max_message_bytes: topic.settings.max_message_bytes,
-            subscriptions: self.index().subscriptions_of(topic).len() as u32,
-            backlog: backlogs.messages(topic.id),
+            subscriptions: subscriptions.len() as u32,
+            backlog: backlogs.messages(topic.id) + slowest.unwrap_or(0),
         }
+    }
+
+    pub(super) fn subscription_status(
+        &self,
+        subscription: &Subscription,
+        backlogs: &Backlogs,
+    ) -> SubscriptionStatus {
+        let (usage, (_, allowance)) =
+            (self.usage(subscription, backlogs), subscription.activity.measurement());
+        let mut status = SubscriptionStatus::from(self.subscription_row(subscription, backlogs));
+        status.parked = stored(&usage.parked);
+        status.oldest_parked_age_ms =
+            usage.parked.oldest_ms.map(|parked_ms| self.clock().0.saturating_sub(parked_ms));
+        // A FIFO topic has a bound of its own, which refuses publishes too.
+        let of_topic = percent(stored(&backlogs.of(subscription.fifo_topic())), BACKLOG_MESSAGES_MAX);
+        status.backlog_percent = usage.backlog_percent(&allowance).max(of_topic);
+        status.parked_percent = usage.parked_percent(&allowance);
+        (status.abandoned, status.draining) = (usage.is_abandoned(), subscription.is_draining());
+        (status.suspended_since_ms, status.missed) = subscription.activity.suspension();
+        status
     }
 
     pub(super) fn subscription_row(
@@ -154,7 +157,7 @@ impl Service {
         subscription: &Subscription,
         backlogs: &Backlogs,
     ) -> SubscriptionRow {
-        let (settings, queue) = (&subscription.settings, subscription.backlog_queue());
+        let (settings, waiting) = (&subscription.settings, backlogs.waiting_for(subscription));
         let (dead_lettered, dropped) = subscription.activity.given_up();
         SubscriptionRow {
             topic: subscription.topic_name.clone(),
@@ -168,8 +171,8 @@ impl Service {
             dead_letter_queue: settings.dead_letter_queue.clone(),
             pending: settings.is_pending,
             paused: settings.is_paused,
-            backlog: backlogs.messages(queue),
-            oldest_age_ms: backlogs.oldest_ms(queue).map(|sent_ms| self.clock().0.saturating_sub(sent_ms)),
+            backlog: stored(&waiting),
+            oldest_age_ms: waiting.oldest_ms.map(|sent_ms| self.clock().0.saturating_sub(sent_ms)),
             failure: self.failure_of(subscription, backlogs),
             dead_lettered,
             dropped,
@@ -179,26 +182,42 @@ impl Service {
     /// What the catalogue and the counts show goes before what dispatchers have reported: it is true without any traffic.
     pub(super) fn failure_of(&self, subscription: &Subscription, backlogs: &Backlogs) -> Option<Failure> {
         let topic = self.index().topic_of(subscription)?;
-        let reported = subscription.activity.failure();
-        let since_ms = reported.as_ref().map_or(subscription.modified_ms, |failure| failure.failing_since_ms);
-        let backlog = backlogs.messages(subscription.backlog_queue());
-        let (cause, failing_since_ms, last_error) = if !topic.admits(subscription.namespace()) {
-            let error = format!("topic {} does not list this namespace among its subscribers", topic.name);
-            (FailureCause::NamespaceNotAllowed, topic.modified_ms, error)
-        } else if backlog >= subscription.entry.attributes.max_messages {
-            let why = reported.map(|failure| format!(": {}", failure.last_error)).unwrap_or_default();
-            (
-                FailureCause::BacklogFull,
-                since_ms,
-                format!("{backlog} messages wait, and no more are taken{why}"),
-            )
-        } else if let Target::Queue(name) = &subscription.settings.target
-            && self.usable_queue(subscription, name).is_none()
-        {
-            (FailureCause::QueueMissing, since_ms, queue_missing(subscription))
-        } else {
-            return reported.filter(|failure| failure.cause != FailureCause::QueueMissing);
+        if !topic.admits(subscription.namespace()) {
+            let last_error =
+                format!("topic {} does not list this namespace among its subscribers", topic.name);
+            return Some(Failure {
+                cause: FailureCause::NamespaceNotAllowed,
+                failing_since_ms: topic.modified_ms,
+                last_error,
+            });
+        }
+        let failure = self.target_failure(subscription);
+        let is_topic_full = backlogs.messages(topic.id) >= topic.entry.attributes.max_messages;
+        let effect = match self.usage(subscription, backlogs).intake(&subscription.activity.measurement().1) {
+            Intake::Open if !is_topic_full => return failure,
+            Intake::Suspended => "it is suspended",
+            Intake::Open | Intake::Refused => "publishes are refused",
         };
-        Some(Failure { cause, failing_since_ms, last_error })
+        let why = failure.as_ref().map(|failure| format!(": {}", failure.last_error)).unwrap_or_default();
+        Some(Failure {
+            cause: FailureCause::BacklogFull,
+            failing_since_ms: failure.map_or(subscription.modified_ms, |failure| failure.failing_since_ms),
+            last_error: format!("its backlog is full, so {effect}{why}"),
+        })
+    }
+
+    /// Why the target takes no copies.
+    pub(super) fn target_failure(&self, subscription: &Subscription) -> Option<Failure> {
+        let reported = subscription.activity.failure();
+        if matches!(subscription.settings.target, Target::Http(_))
+            || self.target_queue(subscription).is_some()
+        {
+            return reported.filter(|failure| failure.cause != FailureCause::QueueMissing);
+        }
+        Some(Failure {
+            cause: FailureCause::QueueMissing,
+            failing_since_ms: reported.map_or(subscription.modified_ms, |failure| failure.failing_since_ms),
+            last_error: queue_missing(subscription),
+        })
     }
 }

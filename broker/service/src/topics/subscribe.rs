@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use cmq_admin::topics::SubscriptionDeletion;
 use cmq_engine::catalogue::Labels;
 
 use super::entry::Draft;
 use super::manage::{CONTENDED, Commit, TRIES_MAX, check_undeclared};
-use super::{IfSubscribed, Subscription, SubscriptionSettings, Target, Topic, TopicError, validate};
+use super::removal::Removal;
+use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError, validate};
 use crate::Service;
 
 /// How a caller names a subscription of a topic.
@@ -68,7 +70,10 @@ impl Service {
         let is_wanted = |subscription: &Arc<Subscription>| match name {
             Some(name) if subscription.owner.is_none() => subscription.name == name,
             // The names of declared subscriptions are none that a client could choose.
-            _ => subscription.settings.target.endpoint() == settings.target.endpoint(),
+            _ => {
+                !subscription.is_draining()
+                    && subscription.settings.target.endpoint() == settings.target.endpoint()
+            }
         };
         let name = name.map_or_else(|| settings.default_name(), str::to_owned);
         validate::name("subscription", &name)?;
@@ -118,7 +123,7 @@ impl Service {
         Err(CONTENDED.into())
     }
 
-    /// Deletes a subscription with its outbox.
+    /// Deletes a subscription at once. Its copies are dropped, and counted.
     ///
     /// # Errors
     /// Topic or subscription missing, it is declared, or the broker cannot take the call now.
@@ -127,7 +132,9 @@ impl Service {
             let topic = self.topic(topic).await?;
             let subscription = self.known_subscription(&topic, key)?;
             check_undeclared("Subscription", subscription.owner.as_ref())?;
-            if self.delete_entry(&subscription.entry, IfSubscribed::Refuse).await? == Commit::Done {
+            if self.remove_subscription(&subscription, SubscriptionDeletion::Delete).await?
+                != Removal::Conflict
+            {
                 self.announce_unsubscription(&topic, &subscription);
                 return Ok(());
             }
@@ -154,7 +161,7 @@ impl Service {
         }
         let commit = self.put_entry(draft.into_put(topic, name, old)).await?;
         if let Some(old) = old.filter(|_| has_new_target && commit == Commit::Done) {
-            old.activity.clear_failure();
+            old.activity.clear_failure(self.clock().0);
         }
         Ok(commit)
     }

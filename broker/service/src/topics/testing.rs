@@ -50,6 +50,11 @@ pub async fn subscribe(
     assert!(service.subscribe(topic, Some(name), settings, Labels::default()).await.unwrap().is_new);
 }
 
+/// Lowers the bounds of backlogs and parked copies: in messages of a subscription, and in bytes of each pool.
+pub fn set_bounds(service: &Service, messages: u64, pool_bytes: u64) {
+    service.inner.topics.bounds.set(super::bounds::Bounds { messages, pool_bytes }).unwrap();
+}
+
 /// An endpoint for tests that push nothing.
 pub fn endpoint(path: &str) -> Target {
     Target::Http(HttpTarget { url: format!("http://127.0.0.1:1/{path}"), ..HttpTarget::default() })

@@ -1,25 +1,30 @@
 //! Topics on whole nodes, by subject. Tests run on one thread, so a planted [`Fault`] reaches their dispatchers too.
 
+mod bounding;
 mod declaring;
 mod managing;
 mod ordering;
 mod outboxes;
+mod parking;
 mod publishing;
 
-use cmq_admin::topics::SubscriptionRow;
-use cmq_base::testing::until;
+use std::time::Duration;
+
+use cmq_admin::topics::{SubscriptionRow, SubscriptionStatus};
+use cmq_base::testing::{SOON, until};
 use cmq_engine::catalogue::Labels;
 use cmq_replication::driver::Config;
 use serde_json::{Value, json};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 use super::faults::{self, Fault};
 use super::testing::{bodies, endpoint, message, publish, queue, subscribe, take, topic};
 use super::*;
 use crate::Rules;
 use crate::dispatch;
+use crate::operator::MessageQuery;
 use crate::testing::TestNode;
-use crate::types::ServiceError;
+use crate::types::{Outgoing, ServiceError};
 
 const ROOMY: u64 = 1_000;
 
@@ -30,14 +35,55 @@ async fn start(shards: u16, name: &str) -> (Service, TestNode) {
     (node.service.clone(), node)
 }
 
+/// The same with one shard and a clock that the test turns.
+async fn start_with_clock(name: &str) -> (Service, (TestNode, tempfile::TempDir)) {
+    let dir = tempfile::tempdir().unwrap();
+    let config = Config { is_clock_manual: true, ..Config::standalone(1, (1, [7; 32])) };
+    let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
+    topic(&node.service, name).await;
+    (node.service.clone(), (node, dir))
+}
+
+/// Runs dispatchers that hand the outbox of each HTTP subscription to the test.
+fn intercept(service: &Service) -> (mpsc::UnboundedReceiver<(Outbox, PushSettings)>, watch::Sender<bool>) {
+    let ((started, outboxes), (stop, stopped)) = (mpsc::unbounded_channel(), watch::channel(false));
+    let push = move |outbox, settings| {
+        _ = started.send((outbox, settings));
+        async {}
+    };
+    tokio::spawn(dispatch::run(service.clone(), push, stopped));
+    (outboxes, stop)
+}
+
+async fn next(outbox: &Outbox) -> Leased {
+    outbox.receive(1).await.unwrap().remove(0)
+}
+
 async fn subscription(service: &Service, topic: &str, name: &str) -> Arc<Subscription> {
     service.subscription(topic, SubscriptionKey::Name(name)).await.unwrap()
 }
 
 /// The status, with all that this broker has observed.
-async fn status(service: &Service, topic: &str, name: &str) -> SubscriptionRow {
+async fn whole_status(service: &Service, topic: &str, name: &str) -> SubscriptionStatus {
     service.report_health().await;
-    service.subscription_rows(&[subscription(service, topic, name).await]).await.unwrap().remove(0)
+    service.subscription_statuses(&[subscription(service, topic, name).await]).await.unwrap().remove(0)
+}
+
+async fn status(service: &Service, topic: &str, name: &str) -> SubscriptionRow {
+    whole_status(service, topic, name).await.row
+}
+
+async fn until_status(
+    service: &Service,
+    topic: &str,
+    name: &str,
+    holds: impl Fn(&SubscriptionStatus) -> bool,
+) {
+    let deadline = tokio::time::Instant::now() + SOON;
+    while let Some(status) = Some(whole_status(service, topic, name).await).filter(|status| !holds(status)) {
+        assert!(tokio::time::Instant::now() < deadline, "{status:?}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
 }
 
 async fn cause(service: &Service, topic: &str, name: &str) -> Option<FailureCause> {
@@ -47,8 +93,8 @@ async fn cause(service: &Service, topic: &str, name: &str) -> Option<FailureCaus
 /// Asserts that a property holds, and that its check finds the planted bug.
 async fn holds_unless(fault: Fault, holds: impl AsyncFn() -> bool) {
     assert!(holds().await);
-    faults::ACTIVE.set(Some(fault));
+    faults::activate(Some(fault));
     let is_found = !holds().await;
-    faults::ACTIVE.set(None);
+    faults::activate(None);
     assert!(is_found, "{fault:?} was not found");
 }

@@ -1,7 +1,5 @@
 //! FIFO topics.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 
 use super::*;
@@ -28,9 +26,13 @@ async fn targets_agree_in_order_whichever_broker_is_asked() {
 }
 
 #[tokio::test]
-async fn a_repeated_publish_or_fan_out_makes_no_duplicate() {
+async fn under_engine_2_a_repeated_publish_or_fan_out_makes_no_duplicate() {
     holds_unless(Fault::CopyWithoutHash, async || {
-        let (service, node) = start(3, "t.fifo").await;
+        let dir = tempfile::tempdir().unwrap();
+        let config = Config { engines: 1..=2, ..Config::standalone(3, (1, [7; 32])) };
+        let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
+        let service = node.service.clone();
+        topic(&service, "t.fifo").await;
         for name in ["q.fifo", "standard"] {
             queue(&service, name, ROOMY).await;
             subscribe(&service, "t.fifo", name, |_| ()).await;
@@ -53,7 +55,29 @@ async fn a_repeated_publish_or_fan_out_makes_no_duplicate() {
 }
 
 #[tokio::test]
-async fn a_group_waits_for_a_full_queue_and_skips_later_subscribers() {
+async fn a_fan_out_that_is_repeated_after_a_day_makes_no_duplicate() {
+    holds_unless(Fault::TransferWithoutWatermark, async || {
+        let (service, _node) = start_with_clock("t.fifo").await;
+        queue(&service, "q.fifo", ROOMY).await;
+        subscribe(&service, "t.fifo", "q.fifo", |_| ()).await;
+        let (_keep_open, open) = watch::channel(());
+        let topic = FifoTopic::new(service.clone(), service.topic("t.fifo").await.unwrap().id, open);
+        publish(&service, "t.fifo", Publication { deduplication_id: Some("a b".into()), ..message("1") })
+            .await
+            .unwrap();
+        assert!(topic.fan_out(&mut topic.receive().await.unwrap().remove(0)).await);
+        service.advance_clock(DELIVER_WITHIN).await.unwrap();
+        publish(&service, "t.fifo", message("2")).await.unwrap();
+        let _dispatchers = dispatch::testing::start(&service);
+        let arrived = take(&service, "q.fifo", 2).await;
+        assert_eq!(arrived[0].head.deduplication_id.as_deref(), Some("a b"));
+        arrived.iter().map(|copy| &copy.body).eq(["1", "2"].iter())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_full_queue_holds_up_no_other_and_later_subscribers_are_skipped() {
     let (service, node) = start(1, "t.fifo").await;
     for (name, room) in [("small.fifo", 3), ("large.fifo", ROOMY)] {
         queue(&service, name, room).await;
@@ -67,13 +91,13 @@ async fn a_group_waits_for_a_full_queue_and_skips_later_subscribers() {
     subscribe(&service, "t.fifo", "late.fifo", |_| ()).await;
 
     let _dispatchers = dispatch::testing::start(&service);
-    until("a second try", || service.index().totals().read().failed_tries >= 2).await;
-    assert_eq!(cause(&service, "t.fifo", "small.fifo").await, Some(FailureCause::QueueFull));
     publish(&service, "t.fifo", message("4")).await.unwrap();
-    assert_eq!(status(&service, "t.fifo", "small.fifo").await.backlog, 4);
-    assert_eq!(bodies(&service, "small.fifo", 5).await, ["0", "1", "2", "3", "4"]);
     assert_eq!(bodies(&service, "large.fifo", 4).await, ["1", "2", "3", "4"]);
     assert_eq!(bodies(&service, "late.fifo", 1).await, ["4"]);
+    let is_full =
+        |row: &SubscriptionRow| row.failure.as_ref().is_some_and(|it| it.cause == FailureCause::QueueFull);
+    until_status(&service, "t.fifo", "small.fifo", |it| it.row.backlog == 2 && is_full(&it.row)).await;
+    assert_eq!(bodies(&service, "small.fifo", 5).await, ["0", "1", "2", "3", "4"]);
     node.end().await;
 }
 

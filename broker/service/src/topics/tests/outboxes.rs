@@ -1,25 +1,6 @@
 //! Outboxes, their dispatchers, and the status that they report.
 
-use std::time::Duration;
-
-use tokio::sync::mpsc;
-
 use super::*;
-
-/// Runs dispatchers that hand the outbox of each HTTP subscription to the test.
-fn intercept(service: &Service) -> (mpsc::UnboundedReceiver<(Outbox, PushSettings)>, watch::Sender<bool>) {
-    let ((started, outboxes), (stop, stopped)) = (mpsc::unbounded_channel(), watch::channel(false));
-    let push = move |outbox, settings| {
-        _ = started.send((outbox, settings));
-        async {}
-    };
-    tokio::spawn(dispatch::run(service.clone(), push, stopped));
-    (outboxes, stop)
-}
-
-async fn next(outbox: &Outbox) -> Leased {
-    outbox.receive(1).await.unwrap().remove(0)
-}
 
 #[tokio::test]
 async fn a_message_waits_for_its_queue() {
@@ -29,7 +10,7 @@ async fn a_message_waits_for_its_queue() {
         subscribe(&service, "t", "q", |_| ()).await;
         assert_eq!(cause(&service, "t", "q").await, Some(FailureCause::QueueMissing));
         publish(&service, "t", message("m")).await.unwrap();
-        until("a try of the dispatcher", || service.index().totals().read().failed_tries >= 2).await;
+        until("a try of the dispatcher", || service.index().totals().read().failed_tries >= 1).await;
         let backlog = status(&service, "t", "q").await.backlog;
         queue(&service, "q", ROOMY).await;
         let arrived = take(&service, "q", backlog as usize).await;
@@ -50,8 +31,8 @@ async fn every_broker_shows_the_status_that_one_has_observed() {
     let observe = async |service: &Service, error: Option<&str>| {
         let activity = subscription(service, "t", "hook").await.activity.clone();
         match error {
-            Some(error) => activity.failed(FailureCause::EndpointFailing, error),
-            None => activity.delivered(1),
+            Some(error) => activity.failed(FailureCause::EndpointFailing, error, service.clock().0),
+            None => activity.delivered(1, service.clock().0),
         }
         activity.dropped(GiveUpReason::Expired, 1);
         service.report_health().await;
@@ -155,6 +136,8 @@ async fn what_is_too_old_is_given_up_and_counted() {
     service.expire_pending_subscriptions().await.unwrap();
     assert_eq!(service.subscriptions(None).await.unwrap().len(), 2);
     for _ in 0..2 {
+        service.measure_backlogs().await.unwrap();
+        service.evict_copies().await;
         service.count_expired_backlog().await.unwrap();
         assert_eq!(status(service, "t", "paused").await.dropped, 1);
     }

@@ -55,15 +55,14 @@ async fn each_matching_subscription_gets_a_copy_in_its_format() {
 async fn a_publish_is_acknowledged_after_its_last_copy() {
     holds_unless(Fault::EarlyAcknowledgement, async || {
         let (service, node) = start(1, "t").await;
-        // The copy for a missing queue is settled first, without any write.
-        subscribe(&service, "t", "absent", |settings| settings.dialect = Dialect::Sns).await;
-        queue(&service, "present", ROOMY).await;
-        subscribe(&service, "t", "present", |_| ()).await;
-        publish(&service, "t", message("m")).await.unwrap();
-        assert_eq!(status(&service, "t", "absent").await.dropped, 1);
-        let copies = bodies(&service, "present", 0).await;
+        // These are more copies than are on their way at once.
+        for number in 0..20 {
+            subscribe(&service, "t", &format!("q{number}"), |_| ()).await;
+        }
+        publish(&service, "t", message(&"x".repeat(256 << 10))).await.unwrap();
+        let copies = service.topic_backlog(&service.topic("t").await.unwrap()).await.unwrap();
         node.end().await;
-        copies == ["m"]
+        copies == 20
     })
     .await;
 }
@@ -91,33 +90,6 @@ async fn a_broker_that_is_behind_publishes_to_a_new_subscription() {
 }
 
 #[tokio::test]
-async fn a_publish_fails_when_a_copy_has_room_nowhere() {
-    let (service, node) = start(1, "t").await;
-    queue(&service, "q", 1).await;
-    subscribe(&service, "t", "q", |settings| settings.dead_letter_queue = Some("dead".into())).await;
-    let old = subscription(&service, "t", "q").await;
-    let mut put = old.draft().into_put(&service.topic("t").await.unwrap(), "q", Some(&old));
-    put.attributes.max_messages = 1;
-    _ = service.put_entry(put).await.unwrap();
-
-    for body in ["to the queue", "to the outbox"] {
-        publish(&service, "t", message(body)).await.unwrap();
-    }
-    assert_eq!(publish(&service, "t", message("refused")).await, Err(deliver::NO_ROOM));
-    queue(&service, "dead", 1).await;
-    publish(&service, "t", message("dead letter")).await.unwrap();
-    assert_eq!(publish(&service, "t", message("refused")).await, Err(deliver::NO_ROOM));
-    let row = status(&service, "t", "q").await;
-    assert_eq!((row.backlog, row.dead_lettered, row.dropped), (1, 1, 0));
-    assert_eq!(row.failure.unwrap().cause, FailureCause::BacklogFull);
-
-    let _dispatchers = dispatch::testing::start(&service);
-    assert_eq!(bodies(&service, "q", 2).await, ["to the queue", "to the outbox"]);
-    assert_eq!(bodies(&service, "dead", 0).await, ["dead letter"]);
-    node.end().await;
-}
-
-#[tokio::test]
 async fn what_a_queue_can_never_take_is_given_up_alone() {
     let (service, node) = start(1, "t").await;
     queue(&service, "q", ROOMY).await;
@@ -126,9 +98,10 @@ async fn what_a_queue_can_never_take_is_given_up_alone() {
     let batch = vec![with_attributes(11), message(&"x".repeat(5_000)), message("fits")];
     assert!(service.publisher("t").await.unwrap().publish(batch).await.unwrap().iter().all(Result::is_ok));
     assert_eq!(bodies(&service, "q", 0).await, ["fits"]);
-    assert!(bodies(&service, "dead", 0).await[0].contains("\"a10\""));
-    let row = status(&service, "t", "q").await;
-    assert_eq!((row.dead_lettered, row.dropped), (1, 1));
+    let _dispatchers = dispatch::testing::start(&service);
+    assert!(bodies(&service, "dead", 1).await[0].contains("\"a10\""));
+    until_status(&service, "t", "q", |it| (it.row.dead_lettered, it.parked, it.row.dropped) == (1, 1, 0))
+        .await;
     node.end().await;
 }
 

@@ -1,0 +1,78 @@
+//! The form of a copy that was given up. Its origin is one tag of its head: no protocol shows or sets the tags of a queue's message.
+
+use bytes::Bytes;
+use cmq_admin::topics::CopyOrigin;
+use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::head::MessageHead;
+use serde::{Deserialize, Serialize};
+
+use super::{MessageCopy, MessageKind, PushMessage};
+use crate::topics::activity::printable;
+use crate::topics::{GiveUpReason, PublishId, Subscription};
+use crate::types::Outgoing;
+
+/// Begins the tag.
+const MARK: char = '\0';
+
+/// The origin, and what else a redrive needs and a queue may not keep.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Stored {
+    origin: CopyOrigin,
+    kind: Box<str>,
+    tags: Vec<Box<str>>,
+    group: Option<Box<str>>,
+    deduplication_id: Option<Box<str>>,
+}
+
+impl Stored {
+    fn take(head: &mut MessageHead) -> Option<Self> {
+        let stored = serde_json::from_str(head.tags.first()?.strip_prefix(MARK)?).ok()?;
+        head.tags.clear();
+        Some(stored)
+    }
+}
+
+/// Takes the origin out of the head of a parked copy or a dead letter.
+pub(crate) fn take_origin(head: &mut MessageHead) -> Option<CopyOrigin> {
+    Stored::take(head).map(|stored| stored.origin)
+}
+
+impl MessageCopy {
+    pub(in crate::topics) fn given_up(
+        &self,
+        subscription: &Subscription,
+        queue: &QueueEntry,
+        reason: GiveUpReason,
+        error: &str,
+    ) -> Outgoing {
+        let mut origin = CopyOrigin::default();
+        (origin.topic, origin.subscription) = (subscription.topic_name.clone(), subscription.name.clone());
+        (origin.publish_id, origin.attempts) = (self.message.id.to_string(), self.attempts);
+        (origin.reason, origin.last_error) = (reason.label().into(), printable(error));
+        let stored = Stored {
+            origin,
+            kind: self.message.kind.label().into(),
+            tags: self.message.tags.clone(),
+            group: self.head.group.clone(),
+            deduplication_id: self.head.deduplication_id.clone(),
+        };
+        let json = serde_json::to_string(&stored).expect("it has only text keys");
+        let mut outgoing = self.for_queue(subscription, queue);
+        outgoing.head.get_or_insert_default().tags = vec![format!("{MARK}{json}").into()];
+        outgoing
+    }
+
+    /// Reads what [`MessageCopy::given_up`] made.
+    pub(in crate::topics) fn from_given_up(head: &[u8], body: Bytes) -> Option<(Self, CopyOrigin)> {
+        let mut head = MessageHead::decode(head).ok()?;
+        let Stored { origin, kind, tags, group, deduplication_id } = Stored::take(&mut head)?;
+        let message = PushMessage {
+            id: PublishId::parse(&origin.publish_id)?,
+            kind: MessageKind::of_label(&kind)?,
+            body,
+            tags,
+        };
+        Some((Self { head: MessageHead { group, deduplication_id, ..head }, ..Self::new(message) }, origin))
+    }
+}

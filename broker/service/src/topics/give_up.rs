@@ -1,0 +1,67 @@
+//! A copy that cannot be delivered goes to the dead-letter queue, or is parked: kept in a second hidden queue of its subscription.
+
+use std::sync::Arc;
+
+use cmq_engine::catalogue::QueueEntry;
+
+use super::copy::MessageCopy;
+use super::faults::Fault;
+use super::{FailureCause, GiveUpReason, Subscription, TopicError};
+use crate::Service;
+use crate::types::ServiceError;
+
+impl Service {
+    /// Stores copies with their origin, in order. After an error they must stay in the outbox: the dead-letter queue is missing or full,
+    /// or engine version 2 rules, which cannot park.
+    pub(super) async fn give_up(
+        &self,
+        subscription: &Subscription,
+        copies: &[MessageCopy],
+        reason: GiveUpReason,
+        error: &str,
+    ) -> Result<(), TopicError> {
+        let dead_letters = self.dead_letter_queue(subscription);
+        if let (Some(name), None) = (&subscription.settings.dead_letter_queue, &dead_letters) {
+            return Err(ServiceError::QueueMissing(name.clone()).into());
+        }
+        let taker = |copy: &MessageCopy| dead_letters.clone().filter(|queue| copy.fits(queue));
+        for run in copies.chunk_by(|one, next| taker(one).is_some() == taker(next).is_some()) {
+            let queue = match taker(&run[0]) {
+                Some(queue) => queue,
+                None if Fault::DropInsteadOfPark.is_active() => continue,
+                None => self.parked_queue_of(subscription).await?,
+            };
+            self.send_copies(subscription, &queue, run, |copy| {
+                copy.given_up(subscription, &queue, reason, error)
+            })
+            .await?;
+            if queue.parks_for().is_none() {
+                subscription.activity.dead_lettered(reason, run.len());
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes that the target queue will never take a copy, and returns the error.
+    pub(super) fn report_unfit(&self, subscription: &Subscription) -> String {
+        let name = subscription.settings.target.endpoint();
+        let error = format!("a message is too large for queue {name}, or has too many attributes");
+        subscription.activity.failed(FailureCause::QueueFull, &error, self.clock().0);
+        error
+    }
+
+    /// Creates the queue when it is first needed.
+    pub(super) async fn parked_queue_of(
+        &self,
+        subscription: &Subscription,
+    ) -> Result<Arc<QueueEntry>, TopicError> {
+        if !subscription.has_relays() {
+            return Err(TopicError::EngineWaits);
+        }
+        if subscription.parked_queue().is_none() {
+            // In a conflict another dispatcher was faster.
+            _ = self.put_entry(subscription.parked_put()).await?;
+        }
+        subscription.parked_queue().cloned().ok_or(TopicError::SubscriptionMissing)
+    }
+}

@@ -1,0 +1,57 @@
+//! What owners choose for a full backlog and for a deletion. It is stored in labels that no client can set, because the types of the
+//! settings are released.
+
+use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
+use cmq_engine::catalogue::Labels;
+
+use super::{Dialect, Subscription, Topic};
+
+const WHEN_BACKLOG_FULL: &str = "engine:when-backlog-full";
+const DROPS_BACKLOG: &str = "engine:deletion-drops-backlog";
+const DRAINING: &str = "engine:draining";
+
+/// The labels of a topic, with another policy for full backlogs.
+pub fn with_backlog_policy(labels: &Labels, policy: Option<WhenBacklogFull>) -> Labels {
+    let text = policy.map(|policy| if policy == WhenBacklogFull::Suspend { "Suspend" } else { "Refuse" });
+    labels.with(&[(WHEN_BACKLOG_FULL.into(), text.map(Into::into))])
+}
+
+pub(super) fn with_deletion_policy(labels: &Labels, policy: SubscriptionDeletion) -> Labels {
+    labels.with(&[(DROPS_BACKLOG.into(), (policy == SubscriptionDeletion::Delete).then(Box::default))])
+}
+
+pub(super) fn draining(labels: &Labels) -> Labels {
+    labels.with(&[(DRAINING.into(), Some(Box::default()))])
+}
+
+impl Topic {
+    /// None: its owner has not chosen.
+    pub fn when_backlog_full(&self) -> Option<WhenBacklogFull> {
+        let text = self.labels.get(WHEN_BACKLOG_FULL)?;
+        Some(if text == "Suspend" { WhenBacklogFull::Suspend } else { WhenBacklogFull::Refuse })
+    }
+
+    /// Whether it is being deleted, and takes no publishes.
+    pub(super) fn is_closed(&self) -> bool {
+        self.entry.attributes.closed
+    }
+}
+
+impl Subscription {
+    /// What becomes of its copies when its object is deleted.
+    pub fn deletion_policy(&self) -> SubscriptionDeletion {
+        self.labels
+            .get(DROPS_BACKLOG)
+            .map_or(SubscriptionDeletion::DeleteIfEmpty, |_| SubscriptionDeletion::Delete)
+    }
+
+    /// Whether its object is deleted, so that it only delivers what it has.
+    pub fn is_draining(&self) -> bool {
+        self.labels.get(DRAINING).is_some()
+    }
+
+    /// Whether an SNS client created it. Such a client expects what the hosted service does.
+    pub(super) fn is_of_sns_client(&self) -> bool {
+        self.owner.is_none() && self.settings.dialect == Dialect::Sns
+    }
+}

@@ -1,0 +1,144 @@
+//! Full backlogs, old ones, and what a deletion waits for.
+
+use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
+
+use super::*;
+use crate::topics::removal::Removal;
+use crate::topics::testing::set_bounds;
+
+async fn publish_numbers(service: &Service, topic: &str, count: usize) -> Vec<String> {
+    let bodies = Vec::from_iter((0..count).map(|number| number.to_string()));
+    for body in &bodies {
+        publish(service, topic, message(body)).await.unwrap();
+    }
+    service.measure_backlogs().await.unwrap();
+    bodies
+}
+
+async fn set_policy(service: &Service, policy: WhenBacklogFull) {
+    let change = service.update_topic::<TopicError>("t", |_, labels| {
+        *labels = with_backlog_policy(labels, Some(policy));
+        Ok(())
+    });
+    change.await.unwrap();
+    service.measure_backlogs().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_full_backlog_refuses_before_any_copy_or_suspends_its_subscription() {
+    let (service, node) = start(2, "t").await;
+    set_bounds(&service, 2, u64::MAX);
+    subscribe(&service, "t", "slow", |_| ()).await;
+    let waiting = publish_numbers(&service, "t", 2).await;
+    queue(&service, "healthy", ROOMY).await;
+    subscribe(&service, "t", "healthy", |_| ()).await;
+    assert_eq!(publish(&service, "t", message("refused")).await, Err(deliver::NO_ROOM));
+    assert_eq!(cause(&service, "t", "slow").await, Some(FailureCause::BacklogFull));
+
+    set_policy(&service, WhenBacklogFull::Suspend).await;
+    publish(&service, "t", message("missed")).await.unwrap();
+    assert_eq!(bodies(&service, "healthy", 0).await, ["missed"]);
+    let shown = whole_status(&service, "t", "slow").await;
+    assert_eq!((shown.missed, shown.row.dropped, shown.suspended_since_ms.is_some()), (1, 1, true));
+
+    let _dispatchers = dispatch::testing::start(&service);
+    queue(&service, "slow", ROOMY).await;
+    assert_eq!(bodies(&service, "slow", 2).await.len(), waiting.len());
+    until_status(&service, "t", "slow", |status| (status.suspended_since_ms, status.missed) == (None, 1))
+        .await;
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_subscription_that_was_left_behind_fails_no_publish_and_fills_no_quota() {
+    let (service, node) = start(1, "t").await;
+    set_bounds(&service, ROOMY, 200);
+    subscribe(&service, "t", "temporary", |settings| settings.dialect = Dialect::Sns).await;
+    publish_numbers(&service, "t", 5).await;
+    publish_numbers(&service, "t", 3).await;
+    let shown = whole_status(&service, "t", "temporary").await;
+    assert_eq!((shown.abandoned, shown.row.backlog, shown.missed), (true, 5, 3));
+    assert_eq!(service.index().charged_queues().len(), 1, "the topic alone");
+
+    set_policy(&service, WhenBacklogFull::Refuse).await;
+    publish_numbers(&service, "t", 1).await;
+    assert_eq!(status(&service, "t", "temporary").await.backlog, 6);
+    node.end().await;
+}
+
+#[tokio::test]
+async fn the_oldest_copies_go_to_the_dead_letter_queue_for_room_and_by_age() {
+    let (service, _node) = start_with_clock("t").await;
+    set_bounds(&service, 10, u64::MAX);
+    queue(&service, "dead", ROOMY).await;
+    subscribe(&service, "t", "paused", |settings| {
+        (settings.target, settings.is_paused, settings.dead_letter_queue) =
+            (endpoint(""), true, Some("dead".into()));
+    })
+    .await;
+    let published = publish_numbers(&service, "t", 11).await;
+    service.evict_copies().await;
+    assert_eq!(bodies(&service, "dead", 0).await, published[..2]);
+
+    service.advance_clock(BACKLOG_RETENTION + DELIVER_WITHIN).await.unwrap();
+    service.measure_backlogs().await.unwrap();
+    publish(&service, "t", message("new")).await.unwrap();
+    service.evict_copies().await;
+    assert_eq!(bodies(&service, "dead", 0).await, published[2..]);
+    let row = status(&service, "t", "paused").await;
+    assert_eq!((row.backlog, row.dead_lettered, row.dropped), (1, 11, 0));
+}
+
+#[tokio::test]
+async fn parked_copies_beyond_their_bounds_are_counted() {
+    let (service, _node) = start_with_clock("t").await;
+    set_bounds(&service, 2, u64::MAX);
+    let (mut outboxes, _dispatchers) = intercept(&service);
+    subscribe(&service, "t", "hook", |settings| settings.target = endpoint("")).await;
+    let (outbox, _) = outboxes.recv().await.unwrap();
+    for _ in 0..3 {
+        publish(&service, "t", message("m")).await.unwrap();
+        outbox.give_up(next(&outbox).await, GiveUpReason::RetriesExhausted).await;
+    }
+    until_status(&service, "t", "hook", |status| (status.parked, status.row.dropped) == (2, 1)).await;
+    service.advance_clock(BACKLOG_RETENTION).await.unwrap();
+    service.count_expired_backlog().await.unwrap();
+    until_status(&service, "t", "hook", |status| (status.parked, status.row.dropped) == (0, 3)).await;
+}
+
+#[tokio::test]
+async fn a_draining_subscription_delivers_what_it_has_and_then_goes() {
+    for (name, target) in [("t", "q"), ("t.fifo", "q.fifo")] {
+        let (service, node) = start(1, name).await;
+        subscribe(&service, name, target, |_| ()).await;
+        subscribe(&service, name, "forced", |_| ()).await;
+        let published = publish_numbers(&service, name, 3).await;
+        let remove = async |which, policy| {
+            service.remove_subscription(&*subscription(&service, name, which).await, policy).await
+        };
+        assert_eq!(remove("forced", SubscriptionDeletion::Delete).await, Ok(Removal::Deleted { dropped: 3 }));
+        assert_eq!(remove(target, SubscriptionDeletion::DeleteIfEmpty).await, Ok(Removal::Draining));
+        assert_eq!(publish(&service, name, message("late")).await.unwrap().matched, 0);
+        queue(&service, target, ROOMY).await;
+        let _dispatchers = dispatch::testing::start(&service);
+        until("the subscription is gone", || service.index().subscriptions().is_empty()).await;
+        assert_eq!(bodies(&service, target, 0).await, published);
+        node.end().await;
+    }
+}
+
+#[tokio::test]
+async fn the_deletion_of_a_topic_waits_only_for_queues_that_can_take_their_copies() {
+    let (service, node) = start(3, "t.fifo").await;
+    queue(&service, "q.fifo", ROOMY).await;
+    for name in ["q.fifo", "missing.fifo"] {
+        subscribe(&service, "t.fifo", name, |_| ()).await;
+    }
+    let published = publish_numbers(&service, "t.fifo", 20).await;
+    let _dispatchers = dispatch::testing::start(&service);
+    service.delete_topic("t.fifo", IfSubscribed::Unsubscribe).await.unwrap();
+    assert_eq!(bodies(&service, "q.fifo", 0).await, published);
+    let dropped = || service.index().totals().read().given_up.iter().map(|it| it.dropped).sum::<u64>();
+    until("the other copies are counted", || dropped() == 20).await;
+    node.end().await;
+}
