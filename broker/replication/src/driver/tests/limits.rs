@@ -1,9 +1,12 @@
 //! Limits of a queue on three shards.
 
 use cmq_engine::attributes::{DeduplicationScope, QueueKind};
+use cmq_engine::browse::{BrowseBounds, Place, Visited};
+use cmq_engine::chunk::Pages;
 use cmq_engine::outcome::Refusal;
 
 use super::*;
+use crate::runtime::browse::{Filter, Walk};
 
 const QUEUE: QueueId = QueueId(0);
 
@@ -282,4 +285,45 @@ fn the_memory_budget_holds_for_all_shards_together() {
     assert_eq!(bench.ask(delete(&held)), Reply::Deleted(vec![cmq_engine::outcome::Deleted::Done]));
     bench.pass(2_000);
     assert!(matches!(bench.ask(send(1_000, None)), Reply::Sent(..)));
+}
+
+fn send_to_group(bench: &mut Bench, group: usize) {
+    let messages = vec![NewMessage { group: Some(group.to_string().into()), ..MESSAGE }];
+    let bodies = vec![Bytes::from_static(b"x")];
+    let sent = bench.ask(Request::Send { queue: QUEUE, messages, bodies, home: Some(GroupId(1)) });
+    assert!(matches!(sent, Reply::Sent(..)), "{sent:?}");
+}
+
+#[test]
+fn a_walk_finds_a_group_in_its_own_lane_and_in_one_of_few_shared_ones() {
+    let mut bench = with_queue(QueueAttributes::default());
+    (0..100).for_each(|group| send_to_group(&mut bench, group));
+    bench.driver.shared.config.state_bytes = 60_000;
+    send_to_group(&mut bench, 7);
+    let filter = Filter { group: Some("7".into()), ..Filter::default() };
+    let bounds = BrowseBounds { found_max: 10, looks_max: 100, pages_max: 1, lane: None };
+    let (mut next, mut groups) = (Some(Place::FIRST), Vec::new());
+    while let Some(from) = next {
+        let walk =
+            Walk { shard: GroupId(1), queue: QUEUE, from, visited: Visited::STORED, filter: filter.clone() };
+        let browsed = bench.driver.browse(&walk, bounds, &Pages::default()).unwrap().browsed;
+        next = browsed.next;
+        groups.extend(browsed.found.into_iter().map(|view| view.group));
+    }
+    assert_eq!(groups, [Some("7".into()), None]);
+}
+
+#[test]
+fn beyond_the_budget_a_fifo_receive_waits_for_messages_in_flight() {
+    let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
+    let mut bench = with_queue(QueueAttributes { kind, ..QueueAttributes::default() });
+    (0..101).for_each(|group| send_to_group(&mut bench, group));
+    bench.driver.shared.config.state_bytes = 8_000;
+    let held = Vec::from_iter((0..100).map(|_| bench.receive(QUEUE)));
+    assert_eq!(bench.settle(vec![receive(2, 20_000)]), []);
+    let replies = bench.settle(vec![Input::Request(0, delete(&held[0]))]);
+    assert!(
+        matches!(&replies[..], [Reply::Deleted(_), Reply::Received(last)] if last.len() == 1),
+        "{replies:?}"
+    );
 }
