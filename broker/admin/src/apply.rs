@@ -76,7 +76,8 @@ pub enum ApplyAction {
     Unchanged,
     /// It is deleted.
     Delete,
-    /// The queue refuses sends. A later prune deletes it once it is empty.
+    /// It stays while it has messages. A queue refuses sends, and a subscription takes no new copies. The broker deletes the
+    /// subscription once it is empty; a queue or a topic takes a later prune.
     Close,
     /// The queue stays, and clients may change it.
     Release,

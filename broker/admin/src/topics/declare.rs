@@ -1,4 +1,4 @@
-//! `POST /api/v1/declare/topics`.
+//! `POST /api/v1/declare/topics` as of 0.2.0. [`Declarations`](super::Declarations) has all fields.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ pub struct DeclareRequest {
     pub subscriptions: Vec<DeclaredSubscription>,
     /// Objects whose topics are deleted, with all their subscriptions.
     pub withdraw_topics: Vec<ObjectName>,
-    /// Objects whose subscriptions are deleted, with their backlog.
+    /// Objects whose subscriptions are deleted, by their deletion policy.
     pub withdraw_subscriptions: Vec<ObjectName>,
 }
 
