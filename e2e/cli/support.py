@@ -34,9 +34,10 @@ def aws_client(service, url):
     return boto3.client(service, endpoint_url=url, region_name="us-east-1")
 
 
-def manifest(kind, name, **spec):
-    metadata = {"name": name, "namespace": "shop"}
-    spec = {"brokerRef": {"name": "main"}, **spec}
+def manifest(kind, name, namespace="shop", **spec):
+    metadata = {"name": name, "namespace": namespace}
+    if kind != "Subscription":
+        spec = {"brokerRef": {"name": "main"}, **spec}
     return json.dumps({"apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec})
 
 

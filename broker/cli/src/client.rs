@@ -101,6 +101,7 @@ impl Client {
                 "key_missing" | "key_wrong" | "key_unavailable" | "certificate_not_allowed" => {
                     return Err(anyhow!("{}\n{remedy}", error.0.message));
                 }
+                "unknown_call" => return Err(UnknownCall.into()),
                 _ => return Err(error.into()),
             }
         }
@@ -137,8 +138,9 @@ impl Client {
 pub(crate) struct Path(String);
 
 impl Path {
-    pub(crate) fn new<const N: usize>(segments: [&str; N]) -> Self {
-        let segments = segments.map(|segment| utf8_percent_encode(segment, RESERVED).to_string());
+    pub(crate) fn new<'a>(segments: impl IntoIterator<Item = &'a str>) -> Self {
+        let escape = |segment| utf8_percent_encode(segment, RESERVED).to_string();
+        let segments = Vec::from_iter(segments.into_iter().map(escape));
         Self(format!("api/v1/{}", segments.join("/")))
     }
 
@@ -154,6 +156,11 @@ impl Path {
         }
     }
 }
+
+/// The broker does not have a call.
+#[derive(Debug, thiserror::Error)]
+#[error("the broker has no such call; check the names and the URL, or upgrade it to {}", env!("CARGO_PKG_VERSION"))]
+pub(crate) struct UnknownCall;
 
 /// A broker's refusal of a call, or of one message in it.
 #[derive(Debug, thiserror::Error)]

@@ -5,14 +5,15 @@ mod backup;
 mod can_i;
 mod console;
 mod import;
-mod list;
 mod peek;
+mod queues;
 mod receive;
 mod redrive;
 mod remove;
 mod rewind;
 mod send;
 mod status;
+mod topics;
 mod transfer;
 mod upgrade;
 
@@ -28,22 +29,22 @@ pub(crate) enum Command {
     /// Show the health of the cluster and its members
     Status,
     /// List queues with their backlog, or show the settings of one
-    Queues(list::Queues),
+    Queues(queues::Queues),
     /// List topics with the state of each subscription
-    Topics(list::Topics),
+    Topics(topics::Topics),
     /// Send messages to a queue
     Send(send::SendMessages),
     /// Publish a message to a topic
     Publish(send::Publish),
     /// Receive messages as a consumer does
     Receive(receive::Receive),
-    /// Read messages without receiving them
+    /// Read the messages of a queue, or the parked ones of a subscription, without receiving them
     Peek(peek::Peek),
-    /// Send dead letters back
+    /// Send dead letters or parked messages back
     Redrive(redrive::Redrive),
     /// Delete one message
     Delete(remove::Delete),
-    /// Delete all messages of a queue
+    /// Delete all messages of a queue, or the parked ones of a subscription
     Purge(remove::Purge),
     /// Deliver deleted messages again
     Rewind(rewind::Rewind),

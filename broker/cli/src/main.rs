@@ -8,6 +8,7 @@ mod aws;
 mod client;
 mod commands;
 mod kubernetes;
+mod subscription;
 mod target;
 mod terminal;
 mod transport;

@@ -1,16 +1,17 @@
-//! `cmq redrive`. The broker does the work, and continues if this program ends.
+//! `cmq redrive`. The broker moves the dead letters of queues by itself, and the copies of subscriptions step by step as this program asks.
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Args;
 use cmq_admin::{MessageDone, Redrive as Task, RedriveRequest, RedriveState};
 use http::Method;
+use serde_json::json;
 
 use super::Outcome;
 use super::peek::find_reference;
-use crate::client::{Client, Path};
-use crate::kubernetes::Subject;
+use crate::client::{Client, Path, UnknownCall};
+use crate::subscription::{self, Selection, Subscription};
 use crate::target::Target;
 use crate::terminal::format::count;
 use crate::terminal::{Terminal, progress};
@@ -19,39 +20,90 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Args)]
 pub(crate) struct Redrive {
-    /// Name of the dead-letter queue
+    /// Name of the dead-letter queue, or TOPIC/SUBSCRIPTION for its parked messages and dead letters
     queue: String,
     /// Send the messages to this queue [default: each to its source]
     #[arg(long, value_name = "QUEUE")]
     to: Option<String>,
-    /// Only the message with this CMQ or SQS id
-    #[arg(long)]
-    id: Option<String>,
+    #[command(flatten)]
+    selection: Selection,
     /// Stop the running redrive, which Ctrl-C does not
-    #[arg(long, conflicts_with_all = ["to", "id"])]
+    #[arg(long, conflicts_with_all = ["to", "id", "contains"])]
     stop: bool,
 }
 
 impl Redrive {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let client = target.connect(Subject::Queue(&self.queue)).await?;
+        match subscription::connect(target, &self.queue).await? {
+            (client, Some(subscription)) => self.redrive_subscription(&client, &subscription, terminal).await,
+            (client, None) => self.redrive_queue(&client, terminal).await,
+        }
+    }
+
+    async fn redrive_subscription(
+        self,
+        client: &Client,
+        subscription: &Subscription,
+        terminal: &Terminal,
+    ) -> Result<Outcome> {
+        ensure!(
+            self.to.is_none() && !self.stop,
+            "--to and --stop need a queue; leave them out for a subscription"
+        );
+        let row = &subscription.status().row;
+        // Dead letters go first. Otherwise a parked copy that fails again could be found among them.
+        let dead = self.selection.apply(client, subscription.path("dead-letters/redrive"), None).await?;
+        let parked = self.selection.apply(client, subscription.path("parked/redrive"), None).await?;
+        let (moved, kept) = (dead.done + parked.done, dead.kept + parked.kept);
+        let mut what = count(parked.done, "parked message");
+        what.extend(
+            row.dead_letter_queue.as_ref().map(|_| format!(" and {}", count(dead.done, "dead letter"))),
+        );
+        let mut lines = vec![format!("Sent {what} back to {subscription}.")];
+        if kept > 0 {
+            lines.push(format!(
+                "Kept {} that it cannot take; read them with `cmq peek`.",
+                count(kept, "message")
+            ));
+        }
+        terminal.show(
+            &json!({"topic": row.topic, "subscription": row.name, "moved": moved, "kept": kept}),
+            lines,
+        )?;
+        Ok(Outcome::success_if(kept == 0 && (moved > 0 || self.selection.is_all())))
+    }
+
+    async fn redrive_queue(self, client: &Client, terminal: &Terminal) -> Result<Outcome> {
+        ensure!(
+            self.selection.contains.is_none(),
+            "--contains needs TOPIC/SUBSCRIPTION; use --id for a queue"
+        );
         let request = RedriveRequest { to: self.to };
-        if let Some(id) = &self.id {
-            let reference = find_reference(&client, &self.queue, id).await?;
+        if let Some(id) = &self.selection.id {
+            let reference = find_reference(client, &self.queue, id).await?;
             let path = Path::new(["queues", &self.queue, "messages", &reference, "redrive"]);
             let done: MessageDone = client.post(&path, &request).await?;
             terminal.show(&done, [format!("Moved message {id} out of {}.", self.queue)])?;
             return Ok(Outcome::Success);
         }
         let path = Path::new(["queues", &self.queue, "redrive"]);
-        let task = if self.stop {
+        let mut task = if self.stop {
             client.call(Method::DELETE, &path).await?
         } else {
-            follow(&client, &path, &request).await?
+            follow(client, &path, &request).await?
         };
         if self.stop && task.state != RedriveState::Stopped {
             terminal.show(&task, [format!("No redrive of {} is running.", self.queue)])?;
             return Ok(Outcome::Success);
+        }
+        // The broker's own redrive keeps the dead letters of subscriptions.
+        if task.state == RedriveState::Done && task.kept > 0 && request.to.is_none() {
+            let path = Path::new(["queues", &self.queue, "copies", "redrive"]);
+            let moved = match self.selection.apply(client, path, None).await {
+                Err(error) if error.is::<UnknownCall>() => 0,
+                result => result?.done,
+            };
+            (task.moved, task.kept) = (task.moved + moved, task.kept.saturating_sub(moved));
         }
         terminal.show(&task, summary(&task))?;
         Ok(Outcome::success_if(self.stop || (task.state == RedriveState::Done && task.kept == 0)))

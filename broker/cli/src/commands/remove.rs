@@ -1,14 +1,16 @@
 //! `cmq delete` and `cmq purge`. Their questions name the broker, so that nobody empties the wrong cluster.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Args;
 use cmq_admin::{MessageCounts, MessageDone, QueueDetails, QueueDone};
 use http::Method;
+use serde_json::json;
 
 use super::Outcome;
 use super::peek::find_reference;
-use crate::client::Path;
+use crate::client::{Client, Path};
 use crate::kubernetes::Subject;
+use crate::subscription::{self, Selection, Subscription};
 use crate::target::Target;
 use crate::terminal::Terminal;
 use crate::terminal::format::count;
@@ -37,14 +39,49 @@ impl Delete {
 
 #[derive(Args)]
 pub(crate) struct Purge {
-    /// Name of the queue
+    /// Name of the queue, or TOPIC/SUBSCRIPTION for its parked messages
     queue: String,
+    #[command(flatten)]
+    selection: Selection,
 }
 
 impl Purge {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        match subscription::connect(target, &self.queue).await? {
+            (client, Some(subscription)) => self.purge_parked(&client, &subscription, terminal).await,
+            (client, None) => self.purge_queue(&client, terminal).await,
+        }
+    }
+
+    async fn purge_parked(
+        self,
+        client: &Client,
+        subscription: &Subscription,
+        terminal: &Terminal,
+    ) -> Result<Outcome> {
+        let (broker, status) = (client.broker().await?, subscription.status());
+        let extent = if self.selection.is_all() { "" } else { "what matches among " };
+        let parked = count(status.parked, "parked message");
+        terminal.confirm(format!(
+            "This deletes {extent}{parked} of {subscription} on {}. It cannot be undone.",
+            broker.name
+        ))?;
+        // The answer does not cover what was parked while the question was open.
+        let before_ms = Some(broker.now_ms + 1);
+        let purged = self.selection.apply(client, subscription.path("parked/purge"), before_ms).await?.done;
+        terminal.show(
+            &json!({"topic": status.row.topic, "subscription": status.row.name, "purged": purged}),
+            [format!("Purged {} of {subscription}.", count(purged, "parked message"))],
+        )?;
+        Ok(Outcome::success_if(purged > 0 || self.selection.is_all()))
+    }
+
+    async fn purge_queue(self, client: &Client, terminal: &Terminal) -> Result<Outcome> {
+        ensure!(
+            self.selection.is_all(),
+            "--id and --contains need TOPIC/SUBSCRIPTION; use `cmq delete` for a queue"
+        );
         let queue = &self.queue;
-        let client = target.connect(Subject::Queue(queue)).await?;
         let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
         let MessageCounts { ready, in_flight, delayed, rewindable, .. } = details.counts;
         let messages = count(ready + in_flight + delayed, "message");

@@ -1,11 +1,13 @@
 //! A message as text: a heading, its metadata, and its body.
 
-use cmq_admin::{Body, Message, Metadata, ReceivedMessage};
+use cmq_admin::topics::{CopyOrigin, ListedMessage};
+use cmq_admin::{Body, Metadata, ReceivedMessage};
 
 use super::format::{count, time, word};
 
 /// A message that was looked at, with at most `body_bytes_max` of its body.
-pub(crate) fn stored(message: &Message, body_bytes_max: usize) -> Vec<String> {
+pub(crate) fn stored(listed: &ListedMessage, body_bytes_max: usize) -> Vec<String> {
+    let message = &listed.message;
     let history = history(message.sent_ms, message.receive_count);
     let mut lines = vec![format!("{}  {}, {history}", message.id, word(&message.state))];
     lines.extend(field("ready at", message.visible_again_ms.or(message.due_ms).map(time).as_deref()));
@@ -17,6 +19,7 @@ pub(crate) fn stored(message: &Message, body_bytes_max: usize) -> Vec<String> {
             word(&origin.reason)
         ));
     }
+    lines.extend(listed.origin.iter().flat_map(origin));
     lines.extend(metadata(message.group.as_deref(), &message.metadata));
     lines.extend(message.body.iter().flat_map(|content| body(content, body_bytes_max)));
     lines
@@ -27,6 +30,15 @@ pub(crate) fn received(message: &ReceivedMessage) -> Vec<String> {
     let mut lines = vec![format!("{}  {}", message.id, history(message.sent_ms, message.receive_count))];
     lines.extend(metadata(message.group.as_deref(), &message.metadata));
     lines.extend(body(&message.body, usize::MAX));
+    lines
+}
+
+fn origin(origin: &CopyOrigin) -> Vec<String> {
+    let CopyOrigin { topic, subscription, publish_id, attempts, reason, last_error, .. } = origin;
+    let attempts = count((*attempts).into(), "attempt");
+    let mut lines = vec![format!("  given up: by {topic}/{subscription} after {attempts}, {}", word(reason))];
+    lines.extend(field("last error", (!last_error.is_empty()).then_some(last_error.as_str())));
+    lines.extend(field("publish id", Some(publish_id)));
     lines
 }
 

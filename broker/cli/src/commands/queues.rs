@@ -1,19 +1,16 @@
-//! `cmq queues` and `cmq topics`.
+//! `cmq queues`.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
-use cmq_admin::topics::{SubscriptionPage, SubscriptionRow, TopicPage, TopicRow};
 use cmq_admin::{QueueDetails, QueueList, QueueSummary};
-use serde::Serialize;
 
 use super::Outcome;
 use crate::client::Path;
 use crate::kubernetes::Subject;
 use crate::target::Target;
-use crate::terminal::format::{age, cell, labels, time};
+use crate::terminal::format::{age, cell, labels};
 use crate::terminal::{Terminal, table};
 
 #[derive(Args)]
@@ -77,57 +74,4 @@ fn queue_row(queue: &QueueSummary) -> [String; 7] {
         cell(queue.dead_letter_queue.as_ref()),
         notes.unwrap_or_default(),
     ]
-}
-
-#[derive(Args)]
-pub(crate) struct Topics {
-    /// Only names that contain this text
-    #[arg(long, value_name = "TEXT")]
-    search: Option<String>,
-}
-
-#[derive(Serialize)]
-struct TopicEntry {
-    topic: TopicRow,
-    subscriptions: Vec<SubscriptionRow>,
-}
-
-impl Topics {
-    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let client = target.connect(Subject::Broker).await?;
-        let path = Path::new(["topics"]).with_optional("search", self.search);
-        let topics = client.list(path, |page: TopicPage| (page.topics, page.cursor)).await?;
-        let mut by_topic = HashMap::<_, Vec<_>>::new();
-        let path = Path::new(["subscriptions"]);
-        for subscription in
-            client.list(path, |page: SubscriptionPage| (page.subscriptions, page.cursor)).await?
-        {
-            by_topic.entry(subscription.topic.clone()).or_default().push(subscription);
-        }
-        let entry = |topic: TopicRow| TopicEntry {
-            subscriptions: by_topic.remove(&topic.name).unwrap_or_default(),
-            topic,
-        };
-        let entries = Vec::from_iter(topics.into_iter().map(entry));
-        let header = ["TOPIC", "SUBSCRIPTION", "TARGET", "BACKLOG", "STATE"];
-        terminal.show_all(&entries, table(header, entries.iter().flat_map(topic_rows)))?;
-        Ok(Outcome::Success)
-    }
-}
-
-fn topic_rows(entry: &TopicEntry) -> Vec<[String; 5]> {
-    if entry.subscriptions.is_empty() {
-        return vec![[entry.topic.name.as_str(), "-", "-", "-", "no subscriptions"].map(String::from)];
-    }
-    entry.subscriptions.iter().map(subscription_row).collect()
-}
-
-fn subscription_row(row: &SubscriptionRow) -> [String; 5] {
-    let state = match &row.failure {
-        _ if row.pending => "unconfirmed".into(),
-        _ if row.paused => "paused".into(),
-        Some(failure) => format!("failing since {}: {}", time(failure.failing_since_ms), failure.last_error),
-        None => "ok".into(),
-    };
-    [row.topic.clone(), row.name.clone(), row.endpoint.clone(), row.backlog.to_string(), state]
 }

@@ -1,0 +1,121 @@
+//! `cmq topics`.
+
+use std::collections::HashMap;
+
+use anyhow::Result;
+use clap::Args;
+use cmq_admin::topics::{SubscriptionStatus, TopicPage, TopicRow};
+use serde::Serialize;
+
+use super::Outcome;
+use crate::client::Path;
+use crate::kubernetes::Subject;
+use crate::subscription;
+use crate::target::Target;
+use crate::terminal::format::{cell, count, labels, time};
+use crate::terminal::{Terminal, table};
+
+#[derive(Args)]
+pub(crate) struct Topics {
+    /// Show the subscriptions of this topic, with their parked messages and last error
+    #[arg(conflicts_with = "search")]
+    topic: Option<String>,
+    /// Only names that contain this text
+    #[arg(long, value_name = "TEXT")]
+    search: Option<String>,
+}
+
+#[derive(Serialize)]
+struct TopicEntry {
+    topic: TopicRow,
+    subscriptions: Vec<SubscriptionStatus>,
+}
+
+impl Topics {
+    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        match &self.topic {
+            Some(name) => show_one(target, terminal, name).await?,
+            None => show_all(target, terminal, self.search).await?,
+        }
+        Ok(Outcome::Success)
+    }
+}
+
+async fn show_one(target: &Target, terminal: &Terminal, name: &str) -> Result<()> {
+    let client = target.connect(Subject::Topic(name)).await?;
+    let entry = TopicEntry {
+        topic: client.get(&Path::new(["topics", name])).await?,
+        subscriptions: subscription::list(&client, Path::new(["topics", name, "subscriptions"])).await?,
+    };
+    let header = ["SUBSCRIPTION", "TARGET", "BACKLOG", "PARKED", "STATE", "LAST ERROR"];
+    terminal.show(&entry, table(header, entry.subscriptions.iter().map(detailed_row)))
+}
+
+async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) -> Result<()> {
+    let client = target.connect(Subject::Broker).await?;
+    let path = Path::new(["topics"]).with_optional("search", search);
+    let topics = client.list(path, |page: TopicPage| (page.topics, page.cursor)).await?;
+    let mut by_topic = HashMap::<_, Vec<_>>::new();
+    for status in subscription::list(&client, Path::new(["subscriptions"])).await? {
+        by_topic.entry(status.row.topic.clone()).or_default().push(status);
+    }
+    let entry = |topic: TopicRow| TopicEntry {
+        subscriptions: by_topic.remove(&topic.name).unwrap_or_default(),
+        topic,
+    };
+    let entries = Vec::from_iter(topics.into_iter().map(entry));
+    let header = ["TOPIC", "SUBSCRIPTION", "TARGET", "BACKLOG", "STATE"];
+    terminal.show_all(&entries, table(header, entries.iter().flat_map(topic_rows)))
+}
+
+fn topic_rows(entry: &TopicEntry) -> Vec<[String; 5]> {
+    if entry.subscriptions.is_empty() {
+        return vec![[entry.topic.name.as_str(), "-", "-", "-", "no subscriptions"].map(String::from)];
+    }
+    entry.subscriptions.iter().map(brief_row).collect()
+}
+
+fn brief_row(status: &SubscriptionStatus) -> [String; 5] {
+    let row = &status.row;
+    let mut state = state(status);
+    state.extend(row.failure.as_ref().map(|failure| format!(": {}", failure.last_error)));
+    state.extend((status.parked > 0).then(|| format!("; {}", count(status.parked, "parked message"))));
+    [row.topic.clone(), row.name.clone(), row.endpoint.clone(), row.backlog.to_string(), state]
+}
+
+fn detailed_row(status: &SubscriptionStatus) -> [String; 6] {
+    let row = &status.row;
+    [
+        row.name.clone(),
+        row.endpoint.clone(),
+        row.backlog.to_string(),
+        status.parked.to_string(),
+        state(status),
+        cell(row.failure.as_ref().map(|failure| &failure.last_error)),
+    ]
+}
+
+fn state(status: &SubscriptionStatus) -> String {
+    let row = &status.row;
+    let parts = [
+        labels([(row.pending, "unconfirmed"), (row.paused, "paused"), (status.draining, "draining")]),
+        status.suspended_since_ms.map(|since| format!("suspended since {}", time(since))),
+        (status.missed > 0).then(|| format!("missed {}", count(status.missed, "message"))),
+        row.failure.as_ref().map(|failure| format!("failing since {}", time(failure.failing_since_ms))),
+    ];
+    let parts = Vec::from_iter(parts.into_iter().flatten());
+    if parts.is_empty() { "ok".into() } else { parts.join(", ") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_state_hides_another() {
+        let mut status = SubscriptionStatus::default();
+        assert_eq!(state(&status), "ok");
+        (status.row.paused, status.suspended_since_ms, status.missed) = (true, Some(0), 3);
+        assert_eq!(state(&status), "paused, suspended since 1970-01-01T00:00:00Z, missed 3 messages");
+    }
+}

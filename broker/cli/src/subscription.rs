@@ -1,0 +1,120 @@
+//! Arguments of the form `TOPIC/SUBSCRIPTION`, and the calls that redrive or purge copies.
+
+use std::fmt::{self, Display};
+
+use anyhow::{Context, Result, bail};
+use clap::Args;
+use cmq_admin::topics::{CopiesDone, SubscriptionList, SubscriptionStatus};
+use http::Method;
+
+use crate::client::{Client, Path};
+use crate::kubernetes::Subject;
+use crate::target::Target;
+use crate::terminal::progress;
+
+/// A subscription that the broker has.
+pub(crate) struct Subscription(SubscriptionStatus);
+
+/// A client of the broker that has `QUEUE` or `TOPIC/SUBSCRIPTION`, and in the second case the subscription.
+pub(crate) async fn connect(target: &Target, argument: &str) -> Result<(Client, Option<Subscription>)> {
+    let Some((topic, name)) = argument.split_once('/') else {
+        return Ok((target.connect(Subject::Queue(argument)).await?, None));
+    };
+    if topic.is_empty() || name.is_empty() {
+        bail!("{argument} lacks a name; write QUEUE or TOPIC/SUBSCRIPTION");
+    }
+    let client = target.connect(Subject::Topic(topic)).await?;
+    let path = Path::new(["topics", topic, "subscriptions"]).with("search", name);
+    let status = choose(list(&client, path).await?, topic, name)?;
+    Ok((client, Some(Subscription(status))))
+}
+
+/// All subscriptions of a list.
+pub(crate) async fn list(client: &Client, path: Path) -> Result<Vec<SubscriptionStatus>> {
+    client.list(path, |page: SubscriptionList| (page.subscriptions, page.cursor)).await
+}
+
+/// The subscription with exactly this name, or else the only one whose object has it.
+fn choose(mut candidates: Vec<SubscriptionStatus>, topic: &str, name: &str) -> Result<SubscriptionStatus> {
+    if let Some(exact) = candidates.iter().position(|one| one.row.name == name) {
+        return Ok(candidates.swap_remove(exact));
+    }
+    candidates.retain(|one| one.row.declared_by.as_ref().is_some_and(|object| object.name == name));
+    if candidates.len() > 1 {
+        let names = Vec::from_iter(candidates.into_iter().map(|one| Subscription(one).to_string()));
+        bail!("several namespaces have a subscription {name}; name one of {}", names.join(", "));
+    }
+    candidates
+        .pop()
+        .with_context(|| format!("{topic} has no subscription {name}; `cmq topics {topic}` lists them"))
+}
+
+impl Subscription {
+    pub(crate) fn status(&self) -> &SubscriptionStatus {
+        &self.0
+    }
+
+    /// The path of one of its calls, such as `parked/redrive`.
+    pub(crate) fn path(&self, call: &str) -> Path {
+        let row = &self.0.row;
+        Path::new(["topics", &row.topic, "subscriptions", &row.name].into_iter().chain(call.split('/')))
+    }
+}
+
+impl Display for Subscription {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.0.row.topic, self.0.row.name)
+    }
+}
+
+#[derive(Args)]
+pub(crate) struct Selection {
+    /// Only the message with this CMQ or SQS id
+    #[arg(long)]
+    pub(crate) id: Option<String>,
+    /// Of a subscription: only bodies that contain this text
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) contains: Option<String>,
+}
+
+/// The sum of all steps of a redrive or a purge.
+#[derive(Default)]
+pub(crate) struct Tally {
+    pub(crate) done: u64,
+    pub(crate) kept: u64,
+}
+
+impl Selection {
+    pub(crate) fn is_all(&self) -> bool {
+        self.id.is_none() && self.contains.is_none()
+    }
+
+    /// Repeats a call until it has seen every selected copy that was given up before `before_ms`; by default, before the first call.
+    pub(crate) async fn apply(
+        &self,
+        client: &Client,
+        path: Path,
+        mut before_ms: Option<u64>,
+    ) -> Result<Tally> {
+        let path =
+            path.with_optional("id", self.id.as_ref()).with_optional("contains", self.contains.as_ref());
+        let progress = progress("{human_pos} messages");
+        let (mut tally, mut cursor) = (Tally::default(), None);
+        loop {
+            let path = path.clone().with_optional("cursor", cursor).with_optional("sent_before", before_ms);
+            let step: CopiesDone = match client.call(Method::POST, &path).await {
+                Err(error) if tally.done > 0 => {
+                    bail!("{error:#}\nAt least {} are done. Repeat the command for the rest.", tally.done)
+                }
+                result => result?,
+            };
+            tally.done += step.done;
+            tally.kept += step.kept;
+            progress.set_position(tally.done);
+            (cursor, before_ms) = (step.cursor, Some(step.sent_before_ms));
+            if cursor.is_none() {
+                return Ok(tally);
+            }
+        }
+    }
+}
