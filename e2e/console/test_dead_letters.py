@@ -74,7 +74,7 @@ def test_selected_fifo_messages_keep_their_order(broker, console):
     assert [message["body"]["text"] for message in received] == ["job 1", "job 2", "job 3"]
 
 
-def test_dead_letters_of_a_subscription_need_a_destination(start, console):
+def test_dead_letters_without_a_source_need_a_destination(start, console):
     broker = start()
     spec = {"topicRef": {"name": "prices"}, "queueRef": {"name": "audit"}, "deadLetter": {"queueRef": {"name": "dead"}}}
     queues = [resource("Queue", name) for name in ["audit", "dead"]]
@@ -83,7 +83,9 @@ def test_dead_letters_of_a_subscription_need_a_destination(start, console):
     console.open(broker, "queues/dead")
     console.shows("1 dead letter from subscriptions")
     console.click("Redrive all")
-    expect(console.field("Destination")).to_have_attribute("required", "")
+    console.confirm("Redrive")
+    console.shows("Sent back 0 messages.")
+    console.click("Redrive all")
     console.field("Destination").fill("audit")
     console.confirm("Redrive")
     console.shows("Last redrive finished: 1 of 1 moved")

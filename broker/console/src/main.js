@@ -7,6 +7,7 @@ import { route } from "./core/route.js";
 import { redraw, refresh, render, requests } from "./core/screen.js";
 import { AccessPage } from "./pages/access.js";
 import { clusterPage } from "./pages/cluster.js";
+import { ParkedPage } from "./pages/parked.js";
 import { QueuePage } from "./pages/queue.js";
 import { QueuesPage } from "./pages/queues.js";
 import { TopicPage } from "./pages/topic.js";
@@ -22,6 +23,7 @@ import { Visit } from "./shell/visit.js";
 function pageFor({ section, name }) {
   switch (section) {
     case "topics":
+      if (name.includes("/")) return new ParkedPage(name);
       return name ? new TopicPage(name) : new TopicsPage();
     case "cluster":
       return clusterPage;

@@ -105,11 +105,28 @@ export interface Message {
   dueMs: number | null;
   group: string | null;
   givenUp?: { by: string | null; reason: "receive_count" | "time_to_live"; atMs: number };
+  origin?: Origin;
   body?: Body;
   attributes?: Attribute[];
   deduplicationId?: string;
   traceHeader?: string;
   sender?: string;
+}
+
+export interface Origin {
+  topic: string;
+  subscription: string;
+  publishId: string;
+  attempts: number;
+  reason: string;
+  lastError: string;
+}
+
+export interface CopiesDone {
+  done: number;
+  kept: number;
+  cursor: string | null;
+  sentBeforeMs: number;
 }
 
 export interface MessagePage {
@@ -132,6 +149,7 @@ export interface ErrorDetail {
 
 export interface Redrive {
   state: "none" | "running" | "done" | "stopped";
+  to: string | null;
   total: number;
   moved: number;
   kept: number;
@@ -163,6 +181,11 @@ export interface Subscription {
   failure: { failingSinceMs: number; lastError: string } | null;
   deadLettered: number;
   dropped: number;
+  parked: number;
+  oldestParkedAgeMs: number | null;
+  suspendedSinceMs: number | null;
+  missed: number;
+  draining: boolean;
 }
 
 export interface SubscriptionPage {

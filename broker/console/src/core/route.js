@@ -6,7 +6,7 @@ import { redraw, refresh } from "./screen.js";
 
 export function route() {
   const [, section, name, query] = /^#\/([^/?]*)\/?([^?]*)\??(.*)/.exec(location.hash) ?? [];
-  // Names of queues and topics have no characters that need escaping.
+  // Names of queues, topics and subscriptions have no characters that need escaping.
   return { section: section || "queues", name: name ?? "", params: Object.fromEntries(new URLSearchParams(query)) };
 }
 
@@ -18,6 +18,11 @@ export function queueHref(name) {
 /** @param {string} name */
 export function topicHref(name) {
   return path`#/topics/${name}`;
+}
+
+/** @param {{ topic: string, name: string }} subscription */
+export function parkedHref({ topic, name }) {
+  return path`#/topics/${topic}/${name}`;
 }
 
 /**

@@ -27,7 +27,8 @@ const OPERATIONS = /** @type {const} */ ({
     method: "POST",
     suffix: "/redrive",
     done: "Moved",
-    effect: "Each message goes back to the queue that it came from. Its receive count and retention start again.",
+    effect:
+      "Each message goes back to the queue or subscription that it came from. Its receive count and retention start again.",
   },
 });
 
@@ -57,7 +58,7 @@ export function openRedriveMatches(scope) {
       </p>`,
     async run(_, job) {
       // The search ends before the first move. Otherwise a message that fails again would be found again.
-      const search = new Search(scope.queue.name, { ...currentFilters(), limit: 100 });
+      const search = new Search(path`queues/${scope.queue.name}/messages`, { ...currentFilters(), limit: 100 });
       const matches = [];
       while (search.hasMore && !job.signal.aborted && matches.length < MAX_MATCHES) {
         job.report(`Searching: ${number(matches.length)} found`);
@@ -108,7 +109,7 @@ export function openExport({ broker, queue }) {
         They stay in the queue.
       </p>`,
     async run(_, { signal, report }) {
-      const search = new Search(queue.name, {
+      const search = new Search(path`queues/${queue.name}/messages`, {
         ...currentFilters(),
         body: broker.showsBodies ? "full" : "none",
         limit: 100,

@@ -5,6 +5,7 @@ import { html } from "../core/screen.js";
 
 /** A longer body would make the page slow. */
 export const SHOWN_BYTES = 64 * 1024;
+const PREVIEW_CHARS = 256;
 /** Without a limit, indentation grows with the square of a body's nesting. */
 const MAX_INDENT = 24;
 const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g;
@@ -16,7 +17,7 @@ const BASE64 = /^(?:[A-Za-z0-9+/]{4}){2,}(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=
  */
 export function preview({ body, id }) {
   if (!body) return id;
-  if ("text" in body) return body.text.trim() || "(white space)";
+  if ("text" in body) return body.text.slice(0, PREVIEW_CHARS).trim() || "(white space)";
   return "base64" in body ? "(binary)" : "(corrupt)";
 }
 

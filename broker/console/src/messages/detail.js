@@ -1,17 +1,14 @@
-/** @import { Attribute, Broker, Message, Queue } from "../types.js" */
+/** @import { Broker, Message, Queue } from "../types.js" */
 import { errorText, get, hasStatus, path } from "../core/api.js";
-import { bytes, timestamp } from "../core/format.js";
 import { route, setParams } from "../core/route.js";
-import { html, nothing, redraw } from "../core/screen.js";
-import { copy, save } from "../ui/save.js";
-import { badge, button, facts, iconButton, notice, queueLink, segments, when } from "../ui/widgets.js";
+import { html, nothing } from "../core/screen.js";
+import { badge, button, iconButton, notice, when } from "../ui/widgets.js";
 import { openBatch } from "./actions.js";
-import { bodyBytes, displays, SHOWN_BYTES } from "./body.js";
 import { openSend } from "./compose.js";
+import { MessageContent } from "./content.js";
 import { STATES } from "./filters.js";
 
 const TONES = /** @type {const} */ ({ ready: "good", in_flight: "info", delayed: "warning" });
-const REASONS = { receive_count: "received too often", time_to_live: "waited too long" };
 
 /** @param {Message} message */
 export function stateBadge({ state }) {
@@ -26,9 +23,9 @@ export function closeMessage() {
 
 /** The panel of the message that the address names. It is read once, so it stays when a consumer deletes the message. */
 export class MessageDetail {
-  /** @type {{ id: string, message?: Message, displays?: Record<string, unknown>, failure?: unknown } | undefined} */
+  /** @type {{ id: string, message?: Message, failure?: unknown } | undefined} */
   #loaded;
-  #display = "";
+  #content = new MessageContent();
   #onChange;
 
   /** @param {() => void} onChange */
@@ -42,9 +39,7 @@ export class MessageDetail {
     if (id !== this.#loaded?.id) this.#loaded = undefined;
     if (!id || this.#loaded?.message || hasStatus(this.#loaded?.failure, 400, 404)) return;
     try {
-      const message = await find(queue.name, id, ref);
-      const { body } = message;
-      this.#loaded = { id, message, displays: body && !("damaged" in body) ? displays(body) : undefined };
+      this.#loaded = { id, message: await find(queue.name, id, ref) };
     } catch (failure) {
       this.#loaded = { id, failure };
     }
@@ -57,10 +52,8 @@ export class MessageDetail {
   view(broker, queue) {
     const id = route().params.message;
     if (!id) return nothing;
-    const { message, displays, failure } = this.#loaded?.id === id ? this.#loaded : {};
-    const content = message
-      ? [this.#body(message, displays), attributes(message.attributes), properties(message)]
-      : html`<p class="muted">Loading…</p>`;
+    const { message, failure } = this.#loaded?.id === id ? this.#loaded : {};
+    const content = message ? this.#content.view(message) : html`<p class="muted">Loading…</p>`;
     return html`<aside class="card detail" aria-label="Message">
       <header>
         <h2>Message${when(message, stateBadge)}</h2>
@@ -69,34 +62,6 @@ export class MessageDetail {
       </header>
       <div class="stack padded">${failure ? notice("warning", errorText(failure)) : content}</div>
     </aside>`;
-  }
-
-  /**
-   * @param {Message} message
-   * @param {Record<string, unknown>} [displays]
-   */
-  #body({ id, body, bytes: size }, displays = {}) {
-    if (!body) return notice("info", "This broker hides bodies and attributes.");
-    if ("damaged" in body) return notice("bad", `The body is corrupt: ${body.damaged}`);
-    const labels = Object.keys(displays);
-    const current = labels.includes(this.#display) ? this.#display : labels[0];
-    /** @param {string} label */
-    const choose = (label) => {
-      this.#display = label;
-      redraw();
-    };
-    return html`<figure class="code body">
-        <figcaption>
-          ${segments(labels, current, choose)}<span
-            >${"text" in body ? button("Copy", () => copy(body.text), "quiet") : nothing}
-            ${button("Save", () => save(`${id}.${"text" in body ? "txt" : "bin"}`, [bodyBytes(body)]), "quiet")}</span
-          >
-        </figcaption>
-        <pre tabindex="0">${displays[current]}</pre>
-      </figure>
-      ${when(size > SHOWN_BYTES, () =>
-        notice("info", `Only the first ${bytes(SHOWN_BYTES)} are shown. Save the body to see all of it.`),
-      )}`;
   }
 
   /**
@@ -115,7 +80,7 @@ export class MessageDetail {
      */
     const action = (verb, style) => button(verb, () => openBatch({ broker, queue, onChange }, verb, [message]), style);
     return [
-      message.state === "ready" ? when(message.givenUp, () => action("Redrive")) : action("Return"),
+      message.state === "ready" ? when(message.givenUp ?? message.origin, () => action("Redrive")) : action("Return"),
       when(message.body && "text" in message.body, () =>
         button("Send again", () => openSend(queue, this.#onChange, message)),
       ),
@@ -138,44 +103,4 @@ async function find(queueName, id, ref) {
     if (ref && hasStatus(error, 404)) return find(queueName, id);
     throw error;
   }
-}
-
-/** @param {Attribute[]} [list] */
-function attributes(list = []) {
-  const entries = list.map(({ name, type, value }) => [name, html`<code>${value}</code>${badge(type)}`]);
-  return when(
-    list.length,
-    () =>
-      html`<div>
-        <h3>Attributes</h3>
-        ${facts(Object.fromEntries(entries))}
-      </div>`,
-  );
-}
-
-/** @param {Message} message */
-function properties(message) {
-  const { givenUp, firstReceivedMs, visibleAgainMs, dueMs } = message;
-  return html`<div>
-    <h3>Delivery</h3>
-    ${facts({
-      "Came from": givenUp && [
-        givenUp.by ? queueLink(givenUp.by) : "a deleted queue or a topic",
-        `: ${REASONS[givenUp.reason]}`,
-      ],
-      "Moved here": givenUp && timestamp(givenUp.atMs),
-      Sent: timestamp(message.sentMs),
-      Receives: message.receiveCount,
-      "First received": firstReceivedMs && timestamp(firstReceivedMs),
-      "Visible again": visibleAgainMs && timestamp(visibleAgainMs),
-      Due: dueMs && timestamp(dueMs),
-      Size: bytes(message.bytes),
-      Group: message.group,
-      "Deduplication ID": message.deduplicationId,
-      Sender: message.sender,
-      Trace: message.traceHeader,
-      "SQS ID": html`<code>${message.sqsId}</code>`,
-      "CMQ ID": html`<code>${message.id}</code>`,
-    })}
-  </div>`;
 }

@@ -20,6 +20,23 @@ export function isFiltered() {
   return Object.keys(currentFilters()).length > 0;
 }
 
+/**
+ * The field `text`, which starts with the address's parameter `contains`.
+ * @param {boolean} showsBodies
+ */
+export function bodySearchField(showsBodies) {
+  return html`<label class="search"
+    >${icon("search")}<input
+      type="search"
+      name="text"
+      maxlength="256"
+      aria-label="Search in bodies"
+      placeholder=${showsBodies ? "Search in bodies" : "This broker hides bodies"}
+      ?disabled=${!showsBodies}
+      .value=${route().params.contains ?? ""}
+  /></label>`;
+}
+
 export class FilterForm {
   #expanded = Object.keys(currentFilters()).some((name) => name !== "contains");
 
@@ -41,16 +58,7 @@ export class FilterForm {
       });
     return html`<form class="filters" role="search" @submit=${withValues(apply)}>
       <div class="actions">
-        <label class="search"
-          >${icon("search")}<input
-            type="search"
-            name="text"
-            maxlength="256"
-            aria-label="Search in bodies"
-            placeholder=${showsBodies ? "Search in bodies" : "This broker hides bodies"}
-            ?disabled=${!showsBodies}
-            .value=${params.contains ?? ""}
-        /></label>
+        ${bodySearchField(showsBodies)}
         <button>Search</button
         ><button type="button" aria-expanded=${this.#expanded} @click=${toggle}>${icon("sliders")}Filters</button
         >${when(isFiltered(), () => button("Clear", clear, "quiet"))}

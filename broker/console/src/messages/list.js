@@ -1,6 +1,6 @@
 /** @import { Broker, Message, Queue } from "../types.js" */
 /** @import { Column } from "../ui/table.js" */
-import { errorText, hasStatus } from "../core/api.js";
+import { errorText, hasStatus, path } from "../core/api.js";
 import { bytes, number, plural, shortTime, zone } from "../core/format.js";
 import { hrefWith, route } from "../core/route.js";
 import { html, nothing, redraw, refresh } from "../core/screen.js";
@@ -14,8 +14,6 @@ import { currentFilters, FilterForm, isFiltered } from "./filters.js";
 import { Search } from "./search.js";
 
 const PAGE_SIZE = 50;
-/** How long one click follows pages without a match. */
-const SCAN_MS = 3000;
 
 /** The messages of a queue, as a snapshot: rows never move while somebody reads them. */
 export class MessageList {
@@ -48,16 +46,17 @@ export class MessageList {
     try {
       if (queryKey !== this.#queryKey || gotFirstMessage) {
         this.#queryKey = queryKey;
-        let search = new Search(queue.name, query);
+        const resource = path`queues/${queue.name}/messages`;
+        let search = new Search(resource, query);
         let messages = await search.next();
         // A search must cover the whole queue, even one that is too long to sort.
         if (search.partial && isFiltered())
-          [search, messages] = [new Search(queue.name, { ...query, order: "stored" }), []];
-        if (!messages.length) messages = await nextMatches(search);
+          [search, messages] = [new Search(resource, { ...query, order: "stored" }), []];
+        if (!messages.length) messages = await search.nextMatches();
         this.#snapshot = { search, messages, selected: new Set(), queue };
         this.#failure = "";
       } else if (this.#wantsMore) {
-        this.#snapshot?.messages.push(...(await nextMatches(this.#snapshot.search)));
+        this.#snapshot?.messages.push(...(await this.#snapshot.search.nextMatches()));
       }
     } catch (error) {
       this.#failure = errorText(error);
@@ -114,7 +113,8 @@ export class MessageList {
    */
   #actions(broker, queue, selected) {
     const scope = { broker, queue, onChange: () => this.invalidate() };
-    const mayRedrive = broker.allowsChanges && queue.deadLetterSources.length > 0;
+    const hasCopies = this.#snapshot?.messages.some(({ origin }) => origin);
+    const mayRedrive = broker.allowsChanges && (queue.deadLetterSources.length > 0 || hasCopies);
     if (selected.length) {
       return [
         when(mayRedrive, () => button("Redrive selected", () => openBatch(scope, "Redrive", selected), "link")),
@@ -126,16 +126,6 @@ export class MessageList {
       button("Export", () => openExport(scope), "link"),
     ];
   }
-}
-
-/** @param {Search} search */
-async function nextMatches(search) {
-  const deadline = performance.now() + SCAN_MS;
-  while (search.hasMore && performance.now() < deadline) {
-    const messages = await search.next();
-    if (messages.length) return messages;
-  }
-  return [];
 }
 
 /**

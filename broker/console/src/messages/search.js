@@ -1,8 +1,11 @@
 /** @import { Query } from "../core/api.js" */
 /** @import { Message, MessagePage } from "../types.js" */
-import { get, path } from "../core/api.js";
+import { get } from "../core/api.js";
 
-/** Follows the cursors of one search through a queue. Browsing receives nothing and changes nothing. */
+/** How long one click follows pages without a match. */
+const SCAN_MS = 3000;
+
+/** Follows the cursors of one search through messages. Browsing receives nothing and changes nothing. */
 export class Search {
   #resource;
   #query;
@@ -17,11 +20,11 @@ export class Search {
   #partial = false;
 
   /**
-   * @param {string} queueName
+   * @param {string} resource The list in the admin API.
    * @param {Query} query
    */
-  constructor(queueName, query) {
-    this.#resource = path`queues/${queueName}/messages`;
+  constructor(resource, query) {
+    this.#resource = resource;
     this.#query = query;
   }
 
@@ -52,5 +55,15 @@ export class Search {
     const unseen = page.messages.filter(({ id }) => !this.#seen.has(id));
     for (const { id } of unseen) this.#seen.add(id);
     return unseen;
+  }
+
+  /** The next page that has a match. It is empty at the end, or if the search takes long. */
+  async nextMatches() {
+    const deadline = performance.now() + SCAN_MS;
+    while (this.hasMore && performance.now() < deadline) {
+      const messages = await this.next();
+      if (messages.length) return messages;
+    }
+    return [];
   }
 }

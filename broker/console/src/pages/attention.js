@@ -1,10 +1,10 @@
 // What an operator should look at first, among all queues and subscriptions.
 
-/** @import { QueueList, QueueSummary, SubscriptionPage } from "../types.js" */
+/** @import { QueueList, QueueSummary, Subscription, SubscriptionPage } from "../types.js" */
 /** @typedef {{ tone: "bad" | "warning", name: string, href: string, text: string }} Finding */
 import { getCached } from "../core/api.js";
 import { duration, number, plural } from "../core/format.js";
-import { queueHref, topicHref } from "../core/route.js";
+import { parkedHref, queueHref, topicHref } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { backlog } from "../core/traffic.js";
 import { icon } from "../ui/icons.js";
@@ -18,11 +18,13 @@ const CACHE_SECONDS = 10;
 export async function loadFindings() {
   // One more than is shown reveals that there are others.
   const limit = SHOWN_PER_KIND + 1;
-  /** @type {[QueueList, QueueList, SubscriptionPage]} */
-  const [dead, oldest, failing] = await Promise.all([
+  /** @type {[QueueList, QueueList, SubscriptionPage, SubscriptionPage, SubscriptionPage]} */
+  const [dead, oldest, failing, suspended, parked] = await Promise.all([
     getCached(CACHE_SECONDS, "queues", { sort: "backlog", dead_letters: true, history: true, limit }),
     getCached(CACHE_SECONDS, "queues", { sort: "age", limit: 100 }),
     getCached(CACHE_SECONDS, "subscriptions", { failing: true, limit }),
+    getCached(CACHE_SECONDS, "subscriptions", { suspended: true, limit }),
+    getCached(CACHE_SECONDS, "subscriptions", { parked: true, limit }),
   ]);
   /** @type {Finding[]} */
   const failures = failing.subscriptions.map(({ topic, name, failure }) => ({
@@ -32,6 +34,8 @@ export async function loadFindings() {
     text: `Delivery to ${name} fails: ${failure?.lastError}`,
   }));
   return [
+    ...shorten(suspended.subscriptions.map(suspension), "Other subscriptions are suspended too", "#/topics"),
+    ...shorten(parked.subscriptions.map(parkedCopies), "Other subscriptions have parked messages too", "#/topics"),
     ...shorten(
       dead.queues.flatMap(deadLetters),
       "Other queues have dead letters too",
@@ -50,6 +54,24 @@ export async function loadFindings() {
 function shorten(findings, text, href) {
   if (findings.length <= SHOWN_PER_KIND) return findings;
   return [...findings.slice(0, SHOWN_PER_KIND), { tone: findings[0].tone, name: "More…", href, text }];
+}
+
+/**
+ * @param {Subscription} subscription
+ * @returns {Finding}
+ */
+function suspension({ topic, name, missed }) {
+  const text = `${name} is suspended because its backlog is full, and has missed ${plural(missed, "message")}`;
+  return { tone: "bad", name: topic, href: topicHref(topic), text };
+}
+
+/**
+ * @param {Subscription} subscription
+ * @returns {Finding}
+ */
+function parkedCopies({ topic, name, parked, oldestParkedAgeMs }) {
+  const text = `${name} has ${plural(parked, "parked message")}, for up to ${duration(oldestParkedAgeMs)}`;
+  return { tone: "bad", name: topic, href: parkedHref({ topic, name }), text };
 }
 
 /**

@@ -2,7 +2,7 @@
 /** @import { Column } from "../ui/table.js" */
 import { get, getCached, path } from "../core/api.js";
 import { duration, number, plural, timestamp } from "../core/format.js";
-import { route } from "../core/route.js";
+import { parkedHref, route } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { preview } from "../messages/body.js";
 import { openPublish } from "../messages/compose.js";
@@ -68,6 +68,11 @@ function columns(broker) {
     },
     { title: "Oldest", style: "numeric", cell: ({ oldestAgeMs }) => duration(oldestAgeMs) },
     {
+      title: "Parked",
+      style: "numeric",
+      cell: (row) => (row.parked ? html`<a href=${parkedHref(row)}>${number(row.parked)}</a>` : 0),
+    },
+    {
       title: "Dead letters",
       style: "numeric",
       cell: (row) => html`${number(row.deadLettered)}<small>${when(row.deadLetterQueue, queueLink)}</small>`,
@@ -89,13 +94,19 @@ function target({ name, endpoint }) {
  * @param {Subscription} subscription
  * @param {number} nowMs
  */
-function state({ failure, pending, paused }, nowMs) {
+function state({ failure, pending, paused, draining, suspendedSinceMs, missed }, nowMs) {
   if (pending) return badge("Awaiting confirmation", "warning");
-  if (paused) return badge("Paused", "warning");
-  if (!failure) return badge("Delivering", "good");
-  return html`${badge(`Failing for ${duration(nowMs - failure.failingSinceMs)}`, "bad")}<small
-      >${failure.lastError}</small
-    >`;
+  return [
+    when(!paused && !suspendedSinceMs && !failure, () => badge("Delivering", "good")),
+    when(paused, () => badge("Paused", "warning")),
+    when(draining, () => badge("Draining", "warning")),
+    when(suspendedSinceMs, (sinceMs) => badge(`Suspended for ${duration(nowMs - sinceMs)}`, "bad")),
+    when(failure, ({ failingSinceMs, lastError }) => [
+      badge(`Failing for ${duration(nowMs - failingSinceMs)}`, "bad"),
+      html`<small>${lastError}</small>`,
+    ]),
+    when(missed, () => html`<small>Missed ${plural(missed, "message")}</small>`),
+  ];
 }
 
 /**

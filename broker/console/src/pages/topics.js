@@ -1,5 +1,5 @@
 /** @import { SubscriptionPage, TopicPage } from "../types.js" */
-import { get } from "../core/api.js";
+import { get, getCached } from "../core/api.js";
 import { NONE, number } from "../core/format.js";
 import { route, topicHref } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
@@ -7,23 +7,29 @@ import { manifest } from "../queue/manifest.js";
 import { rowLink, table } from "../ui/table.js";
 import { badge, codeBlock, empty, pageHeader, pager, searchBox, when } from "../ui/widgets.js";
 
+const TROUBLES = [
+  { filter: "failing", label: "Failing" },
+  { filter: "suspended", label: "Suspended" },
+  { filter: "parked", label: "Parked messages" },
+];
+
 /** One page of topics. */
 export class TopicsPage {
   title = "Topics";
-  /** @type {[TopicPage, SubscriptionPage] | undefined} */
+  /** @type {[TopicPage, ...SubscriptionPage[]] | undefined} */
   #data;
 
   async load() {
     const { search, cursor } = route().params;
     this.#data = await Promise.all([
       get("topics", { search: search?.trim(), cursor, limit: 50 }),
-      get("subscriptions", { failing: true, limit: 100 }),
+      ...TROUBLES.map(({ filter }) => getCached(5, "subscriptions", { [filter]: true, limit: 100 })),
     ]);
   }
 
   view() {
     if (!this.#data) return nothing;
-    const [{ topics, cursor }, failing] = this.#data;
+    const [{ topics, cursor }, ...troubled] = this.#data;
     const list = table(topics, ({ name }) => name, [
       {
         title: "Name",
@@ -31,7 +37,7 @@ export class TopicsPage {
         cell: ({ name, fifo }) => [rowLink(topicHref(name), name), when(fifo, () => badge("FIFO"))],
       },
       { title: "Namespace", style: "wide", cell: ({ declaredBy }) => declaredBy?.namespace ?? NONE },
-      { title: "Delivery", cell: ({ name, subscriptions }) => (subscriptions ? delivery(name, failing) : NONE) },
+      { title: "Delivery", cell: ({ name, subscriptions }) => (subscriptions ? delivery(name, troubled) : NONE) },
       { title: "Subscriptions", style: "numeric", cell: ({ subscriptions }) => number(subscriptions) },
     ]);
     return html`${pageHeader("Topics", "A topic copies each message to the queues and endpoints that subscribe to it.")}
@@ -44,12 +50,13 @@ export class TopicsPage {
 
 /**
  * @param {string} name
- * @param {SubscriptionPage} failing
+ * @param {SubscriptionPage[]} troubled One page for each of `TROUBLES`.
  */
-function delivery(name, failing) {
-  if (failing.subscriptions.some(({ topic }) => topic === name)) return badge("Failing", "bad");
+function delivery(name, troubled) {
+  const found = TROUBLES.filter((_, index) => troubled[index].subscriptions.some(({ topic }) => topic === name));
+  if (found.length) return found.map(({ label }) => badge(label, "bad"));
   // With more failures than fit on a page, a topic that is not listed may fail too.
-  return failing.cursor ? NONE : badge("No failures", "good");
+  return troubled.some(({ cursor }) => cursor) ? NONE : badge("No failures", "good");
 }
 
 function noTopics() {

@@ -3,6 +3,7 @@ import { change, get, getCached, path } from "../core/api.js";
 import { number, plural } from "../core/format.js";
 import { html, nothing } from "../core/screen.js";
 import { backlog } from "../core/traffic.js";
+import { redriveDeadCopies } from "../messages/copies.js";
 import { openAction } from "../ui/dialog.js";
 import { field } from "../ui/form.js";
 import { icon } from "../ui/icons.js";
@@ -37,15 +38,23 @@ export class RedriveBar {
     const redrive = this.#redrive;
     if (!redrive) return nothing;
     const isRunning = redrive.state === "running";
+    const hasQueueSources = queue.deadLetterSources.length > 0;
+    const source = hasQueueSources ? "queue" : "subscription";
     const action = isRunning
       ? button("Stop", () => attempt(() => change("DELETE", path`queues/${queue.name}/redrive`)))
-      : when(queue.counts.ready, () =>
-          button([icon("back"), "Redrive all"], () => this.#confirm(broker, queue), "primary"),
-        );
+      : when(queue.counts.ready, () => [
+          // The broker's own redrive keeps the dead letters of subscriptions.
+          when(hasQueueSources && redrive.kept, () =>
+            button("Redrive to subscriptions", () => this.#confirm(broker, queue, "subscription")),
+          ),
+          button([icon("back"), "Redrive all"], () => this.#confirm(broker, queue, source), "primary"),
+        ]);
+    const hasOutcome = redrive.state !== "none" && (hasQueueSources || redrive.to || redrive.moved);
+    const advice = `A redrive sends them back to the ${source} that they came from.`;
     return html`<section class="card redrive" aria-label="Redrive">
       <div>
         <h2>${plural(backlog(queue.counts), "dead letter")} from ${sources(queue.deadLetterSources)}</h2>
-        <p class="muted">${redrive.state === "none" ? advice(queue) : outcome(redrive)}</p>
+        <p class="muted">${hasOutcome ? outcome(redrive) : advice}</p>
       </div>
       ${when(
         isRunning,
@@ -58,21 +67,23 @@ export class RedriveBar {
   /**
    * @param {Broker} broker
    * @param {Queue} queue
+   * @param {"queue" | "subscription"} source Whose dead letters go back, unless the user names a destination.
    */
-  #confirm(broker, { name, counts, kind, deadLetterSources }) {
-    const destination = deadLetterSources.length
-      ? { placeholder: "The queue that each came from" }
-      : { required: true };
+  #confirm(broker, { name, counts, kind }, source) {
+    const destination = { placeholder: `The ${source} that each came from` };
+    const meanwhile =
+      source === "queue" ? "The broker continues if you close this page." : "Keep this page open meanwhile.";
     openAction({
       title: `Redrive ${name} on ${broker.name}`,
       verb: "Redrive",
       view: () =>
         html`<p>
             This moves <strong>${plural(counts.ready, "message")}</strong> for another try. Receive counts and retention
-            start again. The broker continues if you close this page.
+            start again. ${meanwhile}
           </p>
           ${when(kind !== "fifo", () => field("Destination", "to", destination))}`,
-      run: async ({ to }) => {
+      run: async ({ to }, job) => {
+        if (source === "subscription" && !to) return redriveDeadCopies(name, job).finally(this.#onChange);
         this.#redrive = await change("POST", path`queues/${name}/redrive`, to ? { to: to.trim() } : undefined);
         this.#onChange();
         return "The redrive has started.";
@@ -90,13 +101,6 @@ async function isDeadLetterQueue({ name, deadLetterSources }) {
   /** @type {QueueList} */
   const { queues } = await getCached(60, "queues", { dead_letters: true, search: name, limit: 100 });
   return queues.some((queue) => queue.name === name);
-}
-
-/** @param {Queue} queue */
-function advice({ deadLetterSources }) {
-  return deadLetterSources.length
-    ? "A redrive sends them back to the queue that they came from."
-    : "They cannot be pushed again. A redrive moves them to a standard queue that you name.";
 }
 
 /** @param {string[]} names */

@@ -1,0 +1,113 @@
+/** @import { Attribute, Message, Origin } from "../types.js" */
+import { bytes, timestamp } from "../core/format.js";
+import { topicHref } from "../core/route.js";
+import { html, nothing, redraw } from "../core/screen.js";
+import { copy, save } from "../ui/save.js";
+import { badge, button, facts, notice, queueLink, segments, when } from "../ui/widgets.js";
+import { bodyBytes, displays, SHOWN_BYTES } from "./body.js";
+
+const REASONS = { receive_count: "received too often", time_to_live: "waited too long" };
+
+/** Shows whole messages, one at a time. The chosen form of the body holds for the next message too. */
+export class MessageContent {
+  /** @type {{ message: Message, displays?: Record<string, unknown> } | undefined} */
+  #formatted;
+  #display = "";
+
+  /** @param {Message} message */
+  view(message) {
+    if (this.#formatted?.message !== message) {
+      const { body } = message;
+      this.#formatted = { message, displays: body && !("damaged" in body) ? displays(body) : undefined };
+    }
+    return [
+      this.#body(message, this.#formatted.displays),
+      when(message.origin, origin),
+      attributes(message.attributes),
+      properties(message),
+    ];
+  }
+
+  /**
+   * @param {Message} message
+   * @param {Record<string, unknown>} [displays]
+   */
+  #body({ id, body, bytes: size }, displays = {}) {
+    if (!body) return notice("info", "This broker hides bodies and attributes.");
+    if ("damaged" in body) return notice("bad", `The body is corrupt: ${body.damaged}`);
+    const labels = Object.keys(displays);
+    const current = labels.includes(this.#display) ? this.#display : labels[0];
+    /** @param {string} label */
+    const choose = (label) => {
+      this.#display = label;
+      redraw();
+    };
+    return html`<figure class="code body">
+        <figcaption>
+          ${segments(labels, current, choose)}<span
+            >${"text" in body ? button("Copy", () => copy(body.text), "quiet") : nothing}
+            ${button("Save", () => save(`${id}.${"text" in body ? "txt" : "bin"}`, [bodyBytes(body)]), "quiet")}</span
+          >
+        </figcaption>
+        <pre tabindex="0">${displays[current]}</pre>
+      </figure>
+      ${when(size > SHOWN_BYTES, () =>
+        notice("info", `Only the first ${bytes(SHOWN_BYTES)} are shown. Save the body to see all of it.`),
+      )}`;
+  }
+}
+
+/** @param {Origin} origin */
+function origin({ topic, subscription, publishId, attempts, reason, lastError }) {
+  return html`<div>
+    <h3>Origin</h3>
+    ${facts({
+      Topic: html`<a href=${topicHref(topic)}>${topic}</a>`,
+      Subscription: subscription,
+      "Given up": reason.replaceAll("_", " "),
+      Attempts: attempts,
+      "Last error": lastError,
+      "Publish ID": html`<code>${publishId}</code>`,
+    })}
+  </div>`;
+}
+
+/** @param {Attribute[]} [list] */
+function attributes(list = []) {
+  const entries = list.map(({ name, type, value }) => [name, html`<code>${value}</code>${badge(type)}`]);
+  return when(
+    list.length,
+    () =>
+      html`<div>
+        <h3>Attributes</h3>
+        ${facts(Object.fromEntries(entries))}
+      </div>`,
+  );
+}
+
+/** @param {Message} message */
+function properties(message) {
+  const { givenUp, firstReceivedMs, visibleAgainMs, dueMs } = message;
+  return html`<div>
+    <h3>Delivery</h3>
+    ${facts({
+      "Came from": givenUp && [
+        givenUp.by ? queueLink(givenUp.by) : "a deleted queue or a topic",
+        `: ${REASONS[givenUp.reason]}`,
+      ],
+      "Moved here": givenUp && timestamp(givenUp.atMs),
+      Sent: timestamp(message.sentMs),
+      Receives: message.receiveCount,
+      "First received": firstReceivedMs && timestamp(firstReceivedMs),
+      "Visible again": visibleAgainMs && timestamp(visibleAgainMs),
+      Due: dueMs && timestamp(dueMs),
+      Size: bytes(message.bytes),
+      Group: message.group,
+      "Deduplication ID": message.deduplicationId,
+      Sender: message.sender,
+      Trace: message.traceHeader,
+      "SQS ID": html`<code>${message.sqsId}</code>`,
+      "CMQ ID": html`<code>${message.id}</code>`,
+    })}
+  </div>`;
+}

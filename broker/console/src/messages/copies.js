@@ -1,0 +1,99 @@
+// Redrives and purges of the copies that subscriptions gave up. The broker does one bounded step for each call.
+
+/** @import { Query } from "../core/api.js" */
+/** @import { Broker, CopiesDone, Subscription } from "../types.js" */
+/** @import { Job } from "../ui/dialog.js" */
+import { change, errorText, path, withQuery } from "../core/api.js";
+import { number, plural } from "../core/format.js";
+import { html } from "../core/screen.js";
+import { openAction } from "../ui/dialog.js";
+import { field } from "../ui/form.js";
+import { when } from "../ui/widgets.js";
+
+/**
+ * @typedef {object} Selection Parked copies of one subscription.
+ * @property {Broker} broker
+ * @property {Subscription} subscription
+ * @property {{ id?: string, contains?: string }} query
+ * @property {() => void} onChange
+ */
+
+/** @param {Subscription} subscription */
+export function parkedPath({ topic, name }) {
+  return path`topics/${topic}/subscriptions/${name}/parked`;
+}
+
+/** @param {Selection} selection */
+export function openRedriveParked({ broker, subscription, query, onChange }) {
+  openAction({
+    title: `Redrive ${subscription.topic}/${subscription.name} on ${broker.name}`,
+    verb: "Redrive",
+    view: () =>
+      html`<p>
+        This sends <strong>${extent(subscription, query)}</strong> again, to this subscriber alone. Keep this page open
+        meanwhile.
+      </p>`,
+    run: (_, job) => runSteps(`${parkedPath(subscription)}/redrive`, query, "Sent back", job).finally(onChange),
+  });
+}
+
+/** @param {Selection} selection */
+export function openPurgeParked({ broker, subscription, query, onChange }) {
+  const { topic, name } = subscription;
+  openAction({
+    title: `Purge ${topic}/${name} on ${broker.name}`,
+    verb: "Purge",
+    destructive: true,
+    view: () =>
+      html`<p>This deletes <strong>${extent(subscription, query)}</strong>. It cannot be undone.</p>
+        ${when(!query.id, () => field(`Type ${name} to confirm`, "confirmation", { required: true }))}`,
+    async run({ confirmation }, job) {
+      if (!query.id && confirmation.trim() !== name) throw new Error(`Nothing was deleted: type ${name} to confirm.`);
+      // The confirmation does not cover what was parked while the dialog was open.
+      const confirmed = query.id ? query : { ...query, sent_before: broker.nowMs + 1 };
+      return runSteps(`${parkedPath(subscription)}/purge`, confirmed, "Purged", job).finally(onChange);
+    },
+  });
+}
+
+/**
+ * Sends the dead letters in a queue back to their subscriptions.
+ * @param {string} queueName
+ * @param {Job} job
+ */
+export function redriveDeadCopies(queueName, job) {
+  return runSteps(path`queues/${queueName}/copies/redrive`, {}, "Sent back", job);
+}
+
+/**
+ * @param {Subscription} subscription
+ * @param {Selection["query"]} query
+ */
+function extent({ parked }, { id, contains }) {
+  return contains ? `all parked messages that contain “${contains}”` : plural(id ? 1 : parked, "parked message");
+}
+
+/**
+ * @param {string} resource
+ * @param {Query} query
+ * @param {string} participle Begins the sentence that is returned.
+ * @param {Job} job
+ */
+async function runSteps(resource, query, participle, { signal, report }) {
+  let [done, kept] = [0, 0];
+  const progress = () => `${participle} ${plural(done, "message")}.`;
+  do {
+    if (signal.aborted) return `Stopped. ${progress()}`;
+    report(progress());
+    /** @type {CopiesDone} */
+    const step = await change("POST", withQuery(resource, query)).catch((cause) => {
+      throw new Error(`${progress()} Last error: ${errorText(cause)}`, { cause });
+    });
+    done += step.done;
+    kept += step.kept;
+    query = { ...query, cursor: step.cursor, sent_before: step.sentBeforeMs };
+  } while (query.cursor);
+  return kept
+    ? `${progress()} ${number(kept)} stayed: their subscription is deleted, or they are corrupt.`
+    : progress();
+}
