@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
-use cmq_metrics::node::NodeFigures;
+use cmq_metrics::node::{NodeFigures, NodeReport};
 use cmq_metrics::queues::{QueueFigures, QueuesFigures, deepest};
 use cmq_replication::figures::SurveyCursor;
 use cmq_replication::runtime::HANGS_AFTER;
@@ -34,9 +34,14 @@ impl Service {
         Ok(groups.iter().skip(1).map(|shard| u16::from(shard.is_serving)).sum())
     }
 
+    /// A part of [`Service::metrics_report`].
+    pub async fn figures(&self, queues_max: usize) -> Option<NodeFigures> {
+        Some(self.metrics_report(queues_max).await?.figures)
+    }
+
     /// One look at the node, for metrics, with at most `queues_max` queues by themselves; None when the node is over, hangs, or is
     /// looked at by too many already. The driver's thread is asked for a page of queues at a time and goes on with its work between them.
-    pub async fn figures(&self, queues_max: usize) -> Option<NodeFigures> {
+    pub async fn metrics_report(&self, queues_max: usize) -> Option<NodeReport> {
         let node = &self.inner.node;
         // A look that waits for a stuck driver would hold up all later ones.
         let driver = timeout(HANGS_AFTER, node.query(|driver| driver.figures())).await.ok()?.ok()?;
@@ -77,15 +82,16 @@ impl Service {
         };
         let shown = deepest(queues, queues_max).into_iter().filter_map(figures).collect();
         let queues = QueuesFigures { count, shown, all };
-        let topics = self.topic_figures(hidden, queues_max);
-        Some(NodeFigures {
+        let (topics, delivery) = self.topic_figures(hidden, queues_max);
+        let figures = NodeFigures {
             queues,
             topics,
             quotas: self.inner.quotas.stats(),
             driver,
             runtime: node.figures(),
             ..NodeFigures::default()
-        })
+        };
+        Some(NodeReport::new(figures, delivery))
     }
 }
 

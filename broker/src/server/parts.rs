@@ -10,7 +10,7 @@ use cmq_access::{self as access, Access};
 use cmq_api as api;
 use cmq_api::admin::{Console, ConsoleKey, ConsoleOptions, NotReady, Readiness, Settings, VolumeState};
 use cmq_metrics::Metrics;
-use cmq_metrics::node::Source;
+use cmq_metrics::node::Reporter;
 use cmq_net::http::limits::Limits;
 use cmq_net::tls::{self, Tls};
 use cmq_peers::Members;
@@ -173,7 +173,7 @@ impl Parts {
             tracing::warn!(path = %old.display(), "the database from before a repair takes room: repair --apply --delete-old deletes it");
         }
         let source = figures_of(service.clone(), store.clone(), budget, config.metrics_queues);
-        self.metrics.node.set_source(source);
+        self.metrics.node.set_reporter(source);
         Ok((node, store, service, has_recovered))
     }
 
@@ -403,12 +403,13 @@ async fn check_cluster(service: &Service, dir: &Path, wanted: u128) -> Result<()
 }
 
 /// What the metrics show of the node and its storage.
-fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_max: usize) -> Source {
+fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_max: usize) -> Reporter {
     let reading = Arc::new(Mutex::new(()));
     Box::new(move || {
         let (service, store, reading) = (service.clone(), store.clone(), reading.clone());
         Box::pin(async move {
-            let mut figures = service.figures(queues_max).await?;
+            let mut report = service.metrics_report(queues_max).await?;
+            let figures = &mut report.figures;
             figures.memory = Some(budget);
             figures.takes_sends = store.room() == Room::AboveReserve;
             figures.is_damaged = store.is_damaged();
@@ -418,7 +419,7 @@ fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_m
                 spawn_blocking(move || (store.pressure(), lock).0).await
             };
             figures.pressure = timeout(PRESSURE_WITHIN, pressure).await.ok().and_then(Result::ok);
-            Some(figures)
+            Some(report)
         })
     })
 }

@@ -5,37 +5,41 @@ use std::collections::HashMap;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::shard::Counts;
+use cmq_metrics::delivery::DeliveryFigures;
 use cmq_metrics::topics::{SubscriptionFigures, TopicsFigures};
 
 use super::backlogs::Backlogs;
-use super::bounds::stored;
 use crate::Service;
 
 impl Service {
     /// `counts` are those of the hidden queues on all shards. At most `shown_max` topics and as many subscriptions get series of their
     /// own. Replicated state decides which, so all brokers show the same ones.
-    pub(crate) fn topic_figures(&self, counts: HashMap<QueueId, Counts>, shown_max: usize) -> TopicsFigures {
+    pub(crate) fn topic_figures(
+        &self,
+        counts: HashMap<QueueId, Counts>,
+        shown_max: usize,
+    ) -> (TopicsFigures, DeliveryFigures) {
         let backlogs = Backlogs(counts);
         let mut topics = self.index().topics();
         topics.sort_unstable_by_key(|topic| topic.id);
         let subscriptions = self.index().subscriptions().into_iter();
         let mut ranked =
-            Vec::from_iter(subscriptions.map(|one| (self.failure_of(&one, &backlogs).is_some(), one)));
-        ranked.sort_by_cached_key(|(fails, one)| {
-            (Reverse((*fails, stored(&backlogs.waiting_for(one)))), one.id)
+            Vec::from_iter(subscriptions.map(|one| (self.subscription_status(&one, &backlogs), one)));
+        ranked.sort_by_cached_key(|(status, one)| {
+            (Reverse((status.row.failure.is_some(), status.row.backlog + status.parked)), one.id)
         });
-        let shown = ranked.iter().take(shown_max).map(|(_, subscription)| SubscriptionFigures {
-            row: self.subscription_row(subscription, &backlogs),
+        let shown = ranked.iter().take(shown_max).map(|(status, subscription)| SubscriptionFigures {
+            row: status.row.clone(),
             totals: subscription.activity.totals(),
         });
         let published = topics
             .iter()
             .take(shown_max)
             .map(|topic| (topic.name.clone(), topic.activity.totals().published));
-        TopicsFigures {
+        let figures = TopicsFigures {
             topics: topics.len(),
             subscriptions: ranked.len(),
-            failing: ranked.iter().filter(|(fails, _)| *fails).count(),
+            failing: ranked.iter().filter(|(status, _)| status.row.failure.is_some()).count(),
             backlog: topics
                 .iter()
                 .map(|topic| topic.id)
@@ -45,6 +49,7 @@ impl Service {
             totals: self.index().totals().read(),
             published: published.collect(),
             shown: shown.collect(),
-        }
+        };
+        (figures, DeliveryFigures::new(ranked.into_iter().map(|(status, _)| status).collect(), shown_max))
     }
 }

@@ -198,6 +198,77 @@ groups:
           description: When it is full, publishes to topic {{ $labels.topic }} ({{ $labels.job }}) can fail.
           runbook_url: docs/metrics.md#cmqsubscriptionbacklog
 
+      # In these five, the value of all subscriptions stands in for those without series (--metrics-queues).
+      - alert: CmqSubscriptionBacklogFilling
+        expr: |-
+          max by (namespace, job, topic, subscription) (cmq_subscription_backlog_usage_ratio) > 0.5
+          or on (namespace, job) max by (namespace, job) (cmq_subscriptions_max_backlog_usage_ratio) > 0.5
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A backlog takes more than half of its bound.
+          description: >-
+            At the bound of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
+            ({{ $labels.job }}), publishes fail or messages do not reach it.
+          runbook_url: docs/metrics.md#cmqsubscriptionbacklogfilling
+
+      - alert: CmqSubscriptionBacklogOld
+        expr: |-
+          max by (namespace, job, topic, subscription) (cmq_subscription_oldest_message_age_seconds) > 7 * 86400
+          or on (namespace, job) max by (namespace, job) (cmq_subscriptions_oldest_message_age_seconds) > 7 * 86400
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A backlog is more than 7 days old.
+          description: >-
+            Messages for {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
+            ({{ $labels.job }}) are dead-lettered or dropped after 14 days.
+          runbook_url: docs/metrics.md#cmqsubscriptionbacklogold
+
+      - alert: CmqSubscriptionParked
+        expr: |-
+          max by (namespace, job, topic, subscription) (cmq_subscription_parked_messages) > 0
+          or on (namespace, job) max by (namespace, job) (cmq_parked_messages) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A subscription has parked messages.
+          description: >-
+            Messages for {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
+            ({{ $labels.job }}) wait until somebody redrives or purges them.
+          runbook_url: docs/metrics.md#cmqsubscriptionparked
+
+      - alert: CmqSubscriptionParkedAtRisk
+        expr: |-
+          max by (namespace, job, topic, subscription) (cmq_subscription_parked_usage_ratio) > 0.5
+          or max by (namespace, job, topic, subscription) (cmq_subscription_oldest_parked_age_seconds) > 7 * 86400
+          or on (namespace, job) max by (namespace, job) (cmq_subscriptions_max_parked_usage_ratio) > 0.5
+          or on (namespace, job) max by (namespace, job) (cmq_subscriptions_oldest_parked_age_seconds) > 7 * 86400
+        labels:
+          severity: critical
+        annotations:
+          summary: Parked messages may soon be dropped.
+          description: >-
+            Those of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
+            ({{ $labels.job }}) have used half of their room or of their 14 days.
+          runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
+
+      - alert: CmqSubscriptionSuspended
+        expr: |-
+          max by (namespace, job, topic, subscription) (cmq_subscription_suspended) > 0
+          or on (namespace, job) max by (namespace, job) (cmq_subscriptions_suspended) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A subscription misses all new messages.
+          description: >-
+            The backlog of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
+            ({{ $labels.job }}) is full.
+          runbook_url: docs/metrics.md#cmqsubscriptionsuspended
+
       - alert: CmqMessagesGivenUp
         expr: |-
           sum by (namespace, job, outcome, reason) (

@@ -503,6 +503,174 @@ tests:
       - {eval_time: 40m, alertname: CmqSubscriptionBacklog, exp_alerts: []}
       - {eval_time: 40m, alertname: CmqMessagesGivenUp, exp_alerts: []}
 
+  - name: cmq_subscription_backlog_usage_ratio passes its threshold, with and without series
+    interval: 1m
+    input_series:
+      - series: cmq_subscription_backlog_usage_ratio{job="cmq", instance="a", topic="t", subscription="s"}
+        values: 0.5x9 0.51x9 0x9
+      - series: cmq_subscription_backlog_usage_ratio{job="cmq", instance="b", topic="t", subscription="s"}
+        values: 0.5x9 0.51x9 0x9
+      - series: cmq_subscriptions_max_backlog_usage_ratio{job="cmq", instance="a"}
+        values: 0.5x9 0.51x9 0x9
+      - series: cmq_subscriptions_max_backlog_usage_ratio{job="large", instance="c"}
+        values: 0.5x9 0.51x9 0x9
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CmqSubscriptionBacklogFilling, exp_alerts: []}
+      - eval_time: 12m
+        alertname: CmqSubscriptionBacklogFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, topic: t, subscription: s}
+            exp_annotations:
+              summary: A backlog takes more than half of its bound.
+              description: At the bound of t/s (cmq), publishes fail or messages do not reach it.
+              runbook_url: docs/metrics.md#cmqsubscriptionbacklogfilling
+          - exp_labels: {severity: warning, job: large}
+            exp_annotations:
+              summary: A backlog takes more than half of its bound.
+              description: At the bound of a subscription without series (large), publishes fail or messages do not reach it.
+              runbook_url: docs/metrics.md#cmqsubscriptionbacklogfilling
+      - {eval_time: 22m, alertname: CmqSubscriptionBacklogFilling, exp_alerts: []}
+
+  - name: cmq_subscription_oldest_message_age_seconds passes its threshold, with and without series
+    interval: 1m
+    input_series:
+      - series: cmq_subscription_oldest_message_age_seconds{job="cmq", instance="a", topic="t", subscription="s"}
+        values: 604800x9 604801x9 0x9
+      - series: cmq_subscription_oldest_message_age_seconds{job="cmq", instance="b", topic="t", subscription="s"}
+        values: 604800x9 604801x9 0x9
+      - series: cmq_subscriptions_oldest_message_age_seconds{job="cmq", instance="a"}
+        values: 604800x9 604801x9 0x9
+      - series: cmq_subscriptions_oldest_message_age_seconds{job="large", instance="c"}
+        values: 604800x9 604801x9 0x9
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CmqSubscriptionBacklogOld, exp_alerts: []}
+      - eval_time: 12m
+        alertname: CmqSubscriptionBacklogOld
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cmq, topic: t, subscription: s}
+            exp_annotations:
+              summary: A backlog is more than 7 days old.
+              description: Messages for t/s (cmq) are dead-lettered or dropped after 14 days.
+              runbook_url: docs/metrics.md#cmqsubscriptionbacklogold
+          - exp_labels: {severity: critical, job: large}
+            exp_annotations:
+              summary: A backlog is more than 7 days old.
+              description: Messages for a subscription without series (large) are dead-lettered or dropped after 14 days.
+              runbook_url: docs/metrics.md#cmqsubscriptionbacklogold
+      - {eval_time: 22m, alertname: CmqSubscriptionBacklogOld, exp_alerts: []}
+
+  - name: cmq_subscription_parked_messages passes its threshold, with and without series
+    interval: 1m
+    input_series:
+      - series: cmq_subscription_parked_messages{job="cmq", instance="a", topic="t", subscription="s"}
+        values: 0x9 1x9 0x9
+      - series: cmq_subscription_parked_messages{job="cmq", instance="b", topic="t", subscription="s"}
+        values: 0x9 1x9 0x9
+      - series: cmq_parked_messages{job="cmq", instance="a"}
+        values: 0x9 1x9 0x9
+      - series: cmq_parked_messages{job="large", instance="c"}
+        values: 0x9 1x9 0x9
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CmqSubscriptionParked, exp_alerts: []}
+      - eval_time: 12m
+        alertname: CmqSubscriptionParked
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, topic: t, subscription: s}
+            exp_annotations:
+              summary: A subscription has parked messages.
+              description: Messages for t/s (cmq) wait until somebody redrives or purges them.
+              runbook_url: docs/metrics.md#cmqsubscriptionparked
+          - exp_labels: {severity: warning, job: large}
+            exp_annotations:
+              summary: A subscription has parked messages.
+              description: Messages for a subscription without series (large) wait until somebody redrives or purges them.
+              runbook_url: docs/metrics.md#cmqsubscriptionparked
+      - {eval_time: 22m, alertname: CmqSubscriptionParked, exp_alerts: []}
+
+  - name: cmq_subscription_parked_usage_ratio passes its threshold, with and without series
+    interval: 1m
+    input_series:
+      - series: cmq_subscription_parked_usage_ratio{job="cmq", instance="a", topic="t", subscription="s"}
+        values: 0.5x9 0.51x9 0x9
+      - series: cmq_subscription_parked_usage_ratio{job="cmq", instance="b", topic="t", subscription="s"}
+        values: 0.5x9 0.51x9 0x9
+      - series: cmq_subscriptions_max_parked_usage_ratio{job="cmq", instance="a"}
+        values: 0.5x9 0.51x9 0x9
+      - series: cmq_subscriptions_max_parked_usage_ratio{job="large", instance="c"}
+        values: 0.5x9 0.51x9 0x9
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CmqSubscriptionParkedAtRisk, exp_alerts: []}
+      - eval_time: 12m
+        alertname: CmqSubscriptionParkedAtRisk
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cmq, topic: t, subscription: s}
+            exp_annotations:
+              summary: Parked messages may soon be dropped.
+              description: Those of t/s (cmq) have used half of their room or of their 14 days.
+              runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
+          - exp_labels: {severity: critical, job: large}
+            exp_annotations:
+              summary: Parked messages may soon be dropped.
+              description: Those of a subscription without series (large) have used half of their room or of their 14 days.
+              runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
+      - {eval_time: 22m, alertname: CmqSubscriptionParkedAtRisk, exp_alerts: []}
+
+  - name: cmq_subscription_oldest_parked_age_seconds passes its threshold, with and without series
+    interval: 1m
+    input_series:
+      - series: cmq_subscription_oldest_parked_age_seconds{job="cmq", instance="a", topic="t", subscription="s"}
+        values: 604800x9 604801x9 0x9
+      - series: cmq_subscription_oldest_parked_age_seconds{job="cmq", instance="b", topic="t", subscription="s"}
+        values: 604800x9 604801x9 0x9
+      - series: cmq_subscriptions_oldest_parked_age_seconds{job="cmq", instance="a"}
+        values: 604800x9 604801x9 0x9
+      - series: cmq_subscriptions_oldest_parked_age_seconds{job="large", instance="c"}
+        values: 604800x9 604801x9 0x9
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CmqSubscriptionParkedAtRisk, exp_alerts: []}
+      - eval_time: 12m
+        alertname: CmqSubscriptionParkedAtRisk
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cmq, topic: t, subscription: s}
+            exp_annotations:
+              summary: Parked messages may soon be dropped.
+              description: Those of t/s (cmq) have used half of their room or of their 14 days.
+              runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
+          - exp_labels: {severity: critical, job: large}
+            exp_annotations:
+              summary: Parked messages may soon be dropped.
+              description: Those of a subscription without series (large) have used half of their room or of their 14 days.
+              runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
+      - {eval_time: 22m, alertname: CmqSubscriptionParkedAtRisk, exp_alerts: []}
+
+  - name: cmq_subscription_suspended passes its threshold, with and without series
+    interval: 1m
+    input_series:
+      - series: cmq_subscription_suspended{job="cmq", instance="a", topic="t", subscription="s"}
+        values: 0x9 1x9 0x9
+      - series: cmq_subscription_suspended{job="cmq", instance="b", topic="t", subscription="s"}
+        values: 0x9 1x9 0x9
+      - series: cmq_subscriptions_suspended{job="cmq", instance="a"}
+        values: 0x9 1x9 0x9
+      - series: cmq_subscriptions_suspended{job="large", instance="c"}
+        values: 0x9 1x9 0x9
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CmqSubscriptionSuspended, exp_alerts: []}
+      - eval_time: 12m
+        alertname: CmqSubscriptionSuspended
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cmq, topic: t, subscription: s}
+            exp_annotations:
+              summary: A subscription misses all new messages.
+              description: The backlog of t/s (cmq) is full.
+              runbook_url: docs/metrics.md#cmqsubscriptionsuspended
+          - exp_labels: {severity: critical, job: large}
+            exp_annotations:
+              summary: A subscription misses all new messages.
+              description: The backlog of a subscription without series (large) is full.
+              runbook_url: docs/metrics.md#cmqsubscriptionsuspended
+      - {eval_time: 22m, alertname: CmqSubscriptionSuspended, exp_alerts: []}
+
   - name: a volume that is full in a day, one that fills more slowly, one that is full
     interval: 1m
     input_series:
