@@ -7,6 +7,7 @@ pub mod annotation;
 pub mod bounds;
 pub mod broker;
 pub mod console;
+pub mod current;
 pub mod grant;
 pub mod manifest;
 pub mod queue;

@@ -4,12 +4,12 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::CustomResourceExt;
 use serde_json::{Map, Value, json};
 
-use crate::annotation;
 use crate::bounds::{LIST_ITEMS_MAX, MAP_ENTRIES_MAX, OBJECT_NAME_LENGTH_MAX, STRING_LENGTH_MAX};
 use crate::broker::Broker;
 use crate::queue::Queue;
 use crate::subscription::Subscription;
 use crate::topic::Topic;
+use crate::{annotation, current};
 
 /// Formats that the API server knows among those that the types produce.
 const KNOWN_FORMATS: [&str; 3] = ["int32", "int64", "date-time"];
@@ -26,17 +26,32 @@ pub fn broker() -> CustomResourceDefinition {
 
 /// The definition of `Topic`.
 pub fn topic() -> CustomResourceDefinition {
-    tidied(Topic::crd())
+    tidied(extended(Topic::crd(), current::Topic::crd()))
 }
 
 /// The definition of `Subscription`.
 pub fn subscription() -> CustomResourceDefinition {
-    tidied(Subscription::crd())
+    tidied(extended(Subscription::crd(), current::Subscription::crd()))
 }
 
 /// The definitions of all kinds.
 pub fn all() -> Vec<CustomResourceDefinition> {
     vec![broker(), queue(), topic(), subscription()]
+}
+
+/// A definition with the spec and the status of its successor in [`current`]. The successor's columns go before the times.
+fn extended(
+    mut definition: CustomResourceDefinition,
+    successor: CustomResourceDefinition,
+) -> CustomResourceDefinition {
+    for (version, newer) in definition.spec.versions.iter_mut().zip(successor.spec.versions) {
+        let root = version.schema.get_or_insert_default().open_api_v3_schema.get_or_insert_default();
+        root.properties = newer.schema.and_then(|schema| schema.open_api_v3_schema?.properties);
+        let columns = version.additional_printer_columns.get_or_insert_default();
+        let at = columns.iter().take_while(|column| column.type_ != "date").count();
+        columns.splice(at..at, newer.additional_printer_columns.unwrap_or_default());
+    }
+    definition
 }
 
 fn tidied(definition: CustomResourceDefinition) -> CustomResourceDefinition {

@@ -1,4 +1,4 @@
-//! `Subscription`: which messages of a Topic go to which queue or HTTP endpoint.
+//! `Subscription`: which messages of a Topic go to which queue or HTTP endpoint. [`current`](crate::current) adds the newer fields.
 
 #![allow(
     clippy::duplicated_attributes,
@@ -97,7 +97,7 @@ pub struct SubscriptionSpec {
     /// `Backoff`: three times, 20 seconds apart. CMQ: `notifyStrategy`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry: Option<Retry>,
-    /// Keeps the messages that cannot be delivered. Default: they are dropped. SNS: `RedrivePolicy`.
+    /// Keeps the messages that cannot be delivered. Default: they are parked. SNS: `RedrivePolicy`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dead_letter: Option<DeadLetter>,
     /// While this is true, nothing is posted to the endpoint. Messages wait for up to 14 days.

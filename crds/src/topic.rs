@@ -1,6 +1,6 @@
-//! `Topic`: a topic on a Broker, and the namespaces that may use it.
+//! `Topic`: a topic on a Broker, and the namespaces that may use it. [`current`](crate::current) adds the newer fields.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use kube::CustomResource;
 use kube::core::Rule;
 use schemars::JsonSchema;
@@ -90,14 +90,24 @@ pub struct TopicSpec {
 impl Topic {
     /// The name by which clients call this topic.
     pub fn wire_name(&self) -> &str {
-        self.spec.topic_name.as_deref().or(self.metadata.name.as_deref()).unwrap_or_default()
+        self.spec.wire_name(&self.metadata)
     }
 
     /// Whether Subscriptions of a namespace may refer to this topic.
     pub fn admits_subscriber(&self, namespace: &str) -> bool {
-        self.metadata.namespace.as_deref() == Some(namespace)
-            || self.spec.subscribers.iter().any(|name| name == namespace)
-            || self.spec.grants.iter().any(|grant| grant.admits_subscriptions_of(namespace))
+        self.spec.admits_subscriber(&self.metadata, namespace)
+    }
+}
+
+impl TopicSpec {
+    pub(crate) fn wire_name<'a>(&'a self, metadata: &'a ObjectMeta) -> &'a str {
+        self.topic_name.as_deref().or(metadata.name.as_deref()).unwrap_or_default()
+    }
+
+    pub(crate) fn admits_subscriber(&self, metadata: &ObjectMeta, namespace: &str) -> bool {
+        metadata.namespace.as_deref() == Some(namespace)
+            || self.subscribers.iter().any(|name| name == namespace)
+            || self.grants.iter().any(|grant| grant.admits_subscriptions_of(namespace))
     }
 }
 

@@ -14,4 +14,4 @@ apiVersion: cmq.dev/v1alpha1
 kind: Subscription
 metadata: {name: endpoint}
 spec: {topicRef: {name: letters}, http: {url: "https://hook.shop.svc/a?b"}, filterTags: [paid], retry: Backoff, paused: true,
-  deadLetter: {queueRef: {name: letters}}}
+  deadLetter: {queueRef: {name: letters}}, deletionPolicy: Delete}

@@ -52,3 +52,15 @@ apiVersion: cmq.dev/v1alpha1
 kind: Subscription
 metadata: {name: no-scheme}
 spec: {topicRef: {name: letters}, http: {url: hook.shop.svc}}
+---
+# spec.deletionPolicy: DeleteIfEmpty
+apiVersion: cmq.dev/v1alpha1
+kind: Subscription
+metadata: {name: retained}
+spec: {topicRef: {name: letters}, queueRef: {name: letters}, deletionPolicy: Retain}
+---
+# spec.whenBacklogFull: Suspend
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: dropping}
+spec: {brokerRef: {name: other}, whenBacklogFull: Drop}

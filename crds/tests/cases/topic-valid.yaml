@@ -12,7 +12,8 @@ spec: {brokerRef: {name: other}, fifo: {}}
 apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: with.dots}
-spec: {brokerRef: {name: other}, topicName: Orders_1, filter: RoutingKey, maxMessageBytes: 1024, publishers: [a], subscribers: [a, b]}
+spec: {brokerRef: {name: other}, topicName: Orders_1, filter: RoutingKey, maxMessageBytes: 1024, publishers: [a], subscribers: [a, b],
+  whenBacklogFull: Suspend}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Topic

@@ -28,6 +28,9 @@ spec:
     - jsonPath: .status.backlog
       name: Backlog
       type: integer
+    - jsonPath: .status.parked
+      name: Parked
+      type: integer
     - jsonPath: .status.failingSince
       name: Failing
       type: date
@@ -83,7 +86,7 @@ spec:
                 maxItems: 5
                 type: array
               deadLetter:
-                description: "Keeps the messages that cannot be delivered. Default: they are dropped. SNS: `RedrivePolicy`."
+                description: "Keeps the messages that cannot be delivered. Default: they are parked. SNS: `RedrivePolicy`."
                 properties:
                   queueRef:
                     description: A Queue of this namespace that is on the Topic's Broker.
@@ -100,6 +103,13 @@ spec:
                 required:
                 - queueRef
                 type: object
+              deletionPolicy:
+                default: DeleteIfEmpty
+                description: "What deleting this object does. `DeleteIfEmpty`: the subscription gets no new messages, a pause ends, and the deletion waits until no message waits or is parked. `Delete`: those messages are dropped."
+                enum:
+                - DeleteIfEmpty
+                - Delete
+                type: string
               filterPolicy:
                 description: "Delivers only messages that match this policy, such as `{status: [paid]}`. SNS: `FilterPolicy`."
                 type: object
@@ -288,6 +298,11 @@ spec:
               observedGeneration: -1
             description: The state of the subscription.
             properties:
+              abandoned:
+                description: >-
+                  True if the target has been missing or failing for a day. A full backlog then
+                  suspends the subscription.
+                type: boolean
               arn:
                 description: >-
                   The `SubscriptionArn` for SNS clients. Set once the broker has accepted the
@@ -378,10 +393,29 @@ spec:
                 description: Why the last delivery failed. Left out while deliveries succeed.
                 maxLength: 1024
                 type: string
+              missed:
+                description: >-
+                  Messages that it did not get while it was suspended. They count as `dropped`
+                  too. Left out if there are none.
+                format: int64
+                type: integer
               observedGeneration:
                 description: The `metadata.generation` that this status is about; -1 at first.
                 format: int64
                 type: integer
+              parked:
+                description: >-
+                  Messages that were given up, and wait for `cmq redrive` or `cmq purge`, rounded
+                  down to two digits. Up to a minute old. Left out if there are none.
+                format: int64
+                type: integer
+              suspendedSince:
+                description: >-
+                  Since when the subscription gets no new messages, because its backlog is full.
+                  Left out while it gets them.
+                format: date-time
+                maxLength: 1024
+                type: string
             type: object
         required:
         - spec

@@ -1,0 +1,111 @@
+//! The kinds with all their fields.
+//!
+//! The types in [`topic`] and [`subscription`] have only public fields, so they cannot grow without breaking programs. Each
+//! type here flattens one of them, and dereferences to it. A new field goes here. [`manifest`](crate::manifest) has the
+//! whole definitions; `crd()` of these types lacks short names, columns and the rules about `metadata`.
+
+use std::ops::{Deref, DerefMut};
+
+pub use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::CustomResource;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{subscription, topic};
+
+/// Lets a type stand for its field `base`, and be made of that with the defaults of the listed fields.
+macro_rules! extends {
+    ($successor:ident, $base:ty, [$($field:ident),+]) => {
+        impl From<$base> for $successor {
+            fn from(base: $base) -> Self {
+                Self { base, $($field: Default::default()),+ }
+            }
+        }
+
+        impl Deref for $successor {
+            type Target = $base;
+
+            fn deref(&self) -> &$base {
+                &self.base
+            }
+        }
+
+        impl DerefMut for $successor {
+            fn deref_mut(&mut self) -> &mut $base {
+                &mut self.base
+            }
+        }
+    };
+}
+
+/// The attributes of a topic, and the Broker that it is on.
+#[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[kube(group = "cmq.dev", version = "v1alpha1", kind = "Topic", namespaced)]
+#[kube(status = "topic::TopicStatus", derive = "PartialEq")]
+#[serde(rename_all = "camelCase")]
+pub struct TopicSpec {
+    #[serde(flatten)]
+    base: topic::TopicSpec,
+    /// What a publish does when the backlog of a subscription without a dead-letter queue is full. `Refuse`: it fails, and
+    /// nothing is dropped to make room. `Suspend`: that subscription misses messages until it has room. Default: it fails,
+    /// but an abandoned subscription is suspended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    // With the schema of an `Option`, the description of the enum would replace this one.
+    #[schemars(with = "WhenBacklogFull")]
+    pub when_backlog_full: Option<WhenBacklogFull>,
+}
+
+extends!(TopicSpec, topic::TopicSpec, [when_backlog_full]);
+
+impl Topic {
+    /// The name by which clients call this topic.
+    pub fn wire_name(&self) -> &str {
+        self.spec.wire_name(&self.metadata)
+    }
+
+    /// Whether Subscriptions of a namespace may refer to this topic.
+    pub fn admits_subscriber(&self, namespace: &str) -> bool {
+        self.spec.admits_subscriber(&self.metadata, namespace)
+    }
+}
+
+/// A topic, a target, and at most one filter. Everything but the topic can be changed, and the backlog stays.
+#[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[kube(group = "cmq.dev", version = "v1alpha1", kind = "Subscription", namespaced)]
+#[kube(status = "SubscriptionStatus", derive = "PartialEq")]
+#[kube(printcolumn(name = "Parked", type_ = "integer", json_path = ".status.parked"))]
+#[serde(rename_all = "camelCase")]
+pub struct SubscriptionSpec {
+    #[serde(flatten)]
+    base: subscription::SubscriptionSpec,
+    /// What deleting this object does. `DeleteIfEmpty`: the subscription gets no new messages, a pause ends, and the deletion
+    /// waits until no message waits or is parked. `Delete`: those messages are dropped.
+    #[serde(default)]
+    pub deletion_policy: SubscriptionDeletion,
+}
+
+extends!(SubscriptionSpec, subscription::SubscriptionSpec, [deletion_policy]);
+
+/// The state of the subscription.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SubscriptionStatus {
+    #[serde(flatten)]
+    base: subscription::SubscriptionStatus,
+    /// Messages that were given up, and wait for `cmq redrive` or `cmq purge`, rounded down to two digits. Up to a minute
+    /// old. Left out if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parked: Option<i64>,
+    /// Since when the subscription gets no new messages, because its backlog is full. Left out while it gets them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub suspended_since: Option<Time>,
+    /// Messages that it did not get while it was suspended. They count as `dropped` too. Left out if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missed: Option<i64>,
+    /// True if the target has been missing or failing for a day. A full backlog then suspends the subscription.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub abandoned: Option<bool>,
+}
+
+extends!(SubscriptionStatus, subscription::SubscriptionStatus, [parked, suspended_since, missed, abandoned]);
