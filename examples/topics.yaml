@@ -11,7 +11,7 @@ metadata:
 spec:
   storage:
     size: 10Gi
-    # For a trial. Where messages matter, leave out both `deletionPolicy` fields of this file.
+    # For a trial. Where messages matter, leave out all `deletionPolicy` fields of this file.
     deletionPolicy: Delete
 ---
 apiVersion: cmq.dev/v1alpha1
@@ -41,6 +41,7 @@ spec:
     name: order-events
   queueRef:
     name: billing
+  deletionPolicy: Delete
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Subscription
@@ -51,5 +52,6 @@ spec:
     name: order-events
   http:
     # Put your endpoint here: a Service of this namespace or, on one machine, http://127.0.0.1:8080/orders.
-    # Until it responds with 2xx, its messages wait for up to a day, and `billing` is not affected.
+    # Until it responds with 2xx, its messages are retried for a day, and then parked. `billing` is not affected.
     url: http://shipping.default.svc:8080/orders
+  deletionPolicy: Delete

@@ -237,8 +237,7 @@ impl Declarer {
 
     /// Takes manifests for what is wanted from now on.
     fn take(&mut self, manifests: Manifests, texts: &Texts) {
-        self.topics
-            .set_wanted(manifests.topic_declarations().clone(), texts.empty_error(&self.path).is_some());
+        self.topics.set_wanted(manifests.topic_objects().clone(), texts.empty_error(&self.path).is_some());
         let brokers = manifests.brokers();
         if brokers > 0 {
             tracing::info!(brokers, "manifests hold Brokers; a broker that runs alone ignores them");

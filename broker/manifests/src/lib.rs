@@ -7,9 +7,10 @@
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use cmq_admin::access::Grant;
-use cmq_admin::topics::DeclareRequest;
+use cmq_admin::topics::{Declarations, DeclareRequest};
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
 
@@ -103,7 +104,7 @@ pub fn examine(texts: &Texts) -> (Manifests, Vec<Problem>) {
         let topics = topics::resolve(&manifests);
         problems.extend(topics.problems);
         manifests.warnings.extend(topics.warnings);
-        manifests.topic_declarations = topics.declarations;
+        manifests.topic_objects = topics.declarations;
     }
     manifests.warnings.extend(resolve::warnings(&manifests.objects, &manifests.brokers));
     (manifests, problems)
@@ -120,7 +121,8 @@ pub struct Manifests {
     topics: Vec<Object<topics::Topic>>,
     subscriptions: Vec<Object<topics::Subscription>>,
     secrets: topics::Secrets,
-    topic_declarations: DeclareRequest,
+    topic_objects: Declarations,
+    topic_declarations: OnceLock<DeclareRequest>,
 }
 
 /// A queue that exists already, as far as manifests cannot change it.
@@ -193,8 +195,13 @@ impl Manifests {
     }
 
     /// The topics and subscriptions, as the request that declares them.
+    pub fn topic_objects(&self) -> &Declarations {
+        &self.topic_objects
+    }
+
+    /// [`topic_objects`](Self::topic_objects) with only the fields of 0.2.0.
     pub fn topic_declarations(&self) -> &DeclareRequest {
-        &self.topic_declarations
+        self.topic_declarations.get_or_init(|| self.topic_objects.clone().into())
     }
 
     /// How many Brokers there are.

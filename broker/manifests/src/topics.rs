@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
-use cmq_admin::topics::{DeclareRequest, DeclaredSubscription, HttpTarget, Secret, Target};
+use cmq_admin::topics::{
+    Declarations, DeclaredSubscription, HttpTarget, Secret, SubscriptionDeclaration, Target, TopicDeclaration,
+};
 
 use super::object::Object;
 use super::queue::Queue;
@@ -21,7 +23,7 @@ mod tests;
 /// What the Topics and Subscriptions of a set of files amount to.
 #[derive(Debug, Default)]
 pub(super) struct Resolved {
-    pub(super) declarations: DeclareRequest,
+    pub(super) declarations: Declarations,
     pub(super) problems: Vec<Problem>,
     /// What works in a cluster but not with these files alone, or the other way round.
     pub(super) warnings: Vec<Warning>,
@@ -64,6 +66,8 @@ impl<'a> Resolver<'a> {
             return Err(object.problem(&["spec", "topicName"], problem, "each topic name once"));
         }
         check_declared_topic(&topic).map_err(|error| rejected(object, &["spec"], &error))?;
+        let mut topic = TopicDeclaration::from(topic);
+        topic.when_backlog_full = object.content.when_backlog_full;
         self.resolved.declarations.topics.push(topic);
         Ok(())
     }
@@ -99,6 +103,8 @@ impl<'a> Resolver<'a> {
             TopicError::Endpoint(_) => rejected(object, &["spec", "http"], &error),
             _ => rejected(object, &["spec"], &error),
         })?;
+        let mut subscription = SubscriptionDeclaration::from(subscription);
+        subscription.deletion_policy = spec.deletion_policy;
         self.resolved.declarations.subscriptions.push(subscription);
         Ok(())
     }

@@ -6,7 +6,7 @@ mod diff;
 
 use std::time::Duration;
 
-use cmq_admin::topics::{DeclareRequest, DeclareResponse, ObjectName, Outcome};
+use cmq_admin::topics::{Declarations, DeclareRequest};
 use cmq_admin::{AppliedObject, ApplyAction, ApplyResponse};
 use cmq_engine::catalogue::Realm;
 use tokio::time::sleep;
@@ -45,13 +45,27 @@ pub enum ApplyMode {
 }
 
 impl Service {
+    /// [`apply_manifests`](Self::apply_manifests) with the types of 0.2.0.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn apply(&self, desired: Desired, mode: ApplyMode) -> Result<ApplyResponse, TopicError> {
+        self.apply_manifests(&desired.queues, desired.topics.into(), desired.prunes, mode).await
+    }
+
     /// Plans the way to what is desired, and takes it if `mode` allows. It must not be cancelled, nor may two run at once.
+    /// With `prunes`, all else that manifests have declared is removed.
     ///
     /// # Errors
     /// The broker cannot take the call now. A part may be done; repeating the call does the rest.
-    pub async fn apply(&self, desired: Desired, mode: ApplyMode) -> Result<ApplyResponse, TopicError> {
-        let Desired { queues, mut topics, prunes } = desired;
-        let mut objects = self.preview_queues(&queues, prunes).await?;
+    pub async fn apply_manifests(
+        &self,
+        queues: &[WantedQueue],
+        mut topics: Declarations,
+        prunes: bool,
+        mode: ApplyMode,
+    ) -> Result<ApplyResponse, TopicError> {
+        let mut objects = self.preview_queues(queues, prunes).await?;
         objects.extend(self.preview_topics(&topics).await?);
         if prunes {
             objects.extend(self.add_pruned_topics(&mut topics).await?);
@@ -64,14 +78,22 @@ impl Service {
         }
 
         let leaving = if prunes { Leaving::Others } else { Leaving::Named(&[]) };
-        for problem in self.declare(REALM, &queues, leaving).await.problems {
+        for problem in self.declare(REALM, queues, leaving).await.problems {
             fail(
                 &mut objects,
                 ["Queue", &problem.owner.namespace, &problem.owner.name],
                 problem.error.to_string(),
             );
         }
-        fail_topics(&mut objects, &topics, &self.declare_topics(REALM, &topics).await?);
+        let outcomes = self.declare_topic_objects(REALM, &topics).await?;
+        for (kind, object, problem) in outcomes.problems(&topics) {
+            let Some(entry) = find(&mut objects, [kind, &object.namespace, &object.name]) else { continue };
+            if kind == "Subscription" && outcomes.waiting_for(object).is_some() {
+                entry.action = ApplyAction::Close;
+            } else {
+                entry.problem = Some(problem.message.clone());
+            }
+        }
         if prunes {
             self.delete_pruned(&mut objects).await?;
         }
@@ -80,7 +102,8 @@ impl Service {
 
     /// Deletes the queues that are closed and empty. One that got a message since the plan was made stays closed.
     async fn delete_pruned(&self, objects: &mut [AppliedObject]) -> Result<(), TopicError> {
-        let staying = objects.iter().filter(|object| object.action == ApplyAction::Close).count();
+        let staying =
+            objects.iter().filter(|it| it.kind == "Queue" && it.action == ApplyAction::Close).count();
         for _ in 0..CLOSING_CHECKS {
             if self.delete_closed(REALM).await?.waiting <= staying {
                 return Ok(());
@@ -121,23 +144,4 @@ fn fail(objects: &mut [AppliedObject], key: [&str; 3], problem: String) {
     if let Some(object) = find(objects, key) {
         object.problem = Some(problem);
     }
-}
-
-fn fail_topics(objects: &mut [AppliedObject], request: &DeclareRequest, response: &DeclareResponse) {
-    fn each<'a, T>(
-        objects: &mut [AppliedObject],
-        kind: &str,
-        names: impl Iterator<Item = &'a ObjectName>,
-        outcomes: &[Outcome<T>],
-    ) {
-        for (ObjectName { namespace, name }, outcome) in names.zip(outcomes) {
-            if let Outcome::Problem(problem) = outcome {
-                fail(objects, [kind, namespace, name], problem.message.clone());
-            }
-        }
-    }
-    each(objects, "Topic", request.topics.iter().map(|it| &it.object), &response.topics);
-    each(objects, "Topic", request.withdraw_topics.iter(), &response.withdraw_topics);
-    each(objects, "Subscription", request.subscriptions.iter().map(|it| &it.object), &response.subscriptions);
-    each(objects, "Subscription", request.withdraw_subscriptions.iter(), &response.withdraw_subscriptions);
 }

@@ -1,12 +1,15 @@
 //! Reconciles topics and subscriptions with the manifests.
 //!
-//! A removed subscription waits for its [`Grace`]. A removed topic waits until it has no subscriptions, because
-//! restoring the file would not bring back those that clients created.
+//! A removed subscription waits for its [`Grace`], and then follows its deletion policy. A removed topic waits until it has no
+//! subscriptions, because restoring the file would not bring back those that clients created.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::slice;
 use std::time::Duration;
 
-use cmq_admin::topics::{DeclareRequest, DeclareResponse, ObjectName, Outcome, Problem, ProblemCode};
+use cmq_admin::topics::{
+    Declarations, ObjectName, ProblemCode, SubscriptionDeletion, SubscriptionRow, Withdrawal,
+};
 use cmq_base::text::escape;
 use cmq_engine::catalogue::ObjectRef;
 use cmq_service::Service;
@@ -20,7 +23,7 @@ use super::{LOGGED_MAX, REALM};
 /// The topics and subscriptions that the files declare, and how far they are in force.
 #[derive(Debug)]
 pub(super) struct TopicDeclarer {
-    wanted: DeclareRequest,
+    wanted: Declarations,
     /// Whether a file or the directory is empty. The program that writes them may have failed, so nothing is removed.
     has_empty_input: bool,
     grace: Grace,
@@ -33,7 +36,7 @@ pub(super) struct TopicDeclarer {
 impl TopicDeclarer {
     pub(super) fn new(grace: Duration) -> Self {
         Self {
-            wanted: DeclareRequest::default(),
+            wanted: Declarations::default(),
             has_empty_input: false,
             grace: Grace::new(grace),
             problems: BTreeSet::new(),
@@ -42,7 +45,7 @@ impl TopicDeclarer {
         }
     }
 
-    pub(super) fn set_wanted(&mut self, wanted: DeclareRequest, has_empty_input: bool) {
+    pub(super) fn set_wanted(&mut self, wanted: Declarations, has_empty_input: bool) {
         (self.wanted, self.has_empty_input, self.is_settled) = (wanted, has_empty_input, false);
     }
 
@@ -86,16 +89,21 @@ impl TopicDeclarer {
     async fn apply(&mut self, service: &Service) -> Result<BTreeSet<String>, TopicError> {
         let (mut request, mut problems) = (self.wanted.clone(), BTreeSet::new());
         self.add_withdrawals(service, &mut request, &mut problems).await?;
-        let refused = refusals(&request, &service.declare_topics(REALM, &request).await?);
-        self.is_busy = refused.iter().any(|problem| problem.code == ProblemCode::Busy);
-        problems.extend(refused.into_iter().map(|problem| problem.message));
+        let outcomes = service.declare_topic_objects(REALM, &request).await?;
+        self.is_busy = false;
+        for (kind, object, problem) in outcomes.problems(&request) {
+            let drains = outcomes.waiting_for(object).filter(|_| kind == "Subscription");
+            self.is_busy |= drains.is_none() && problem.code == ProblemCode::Busy;
+            let message = drains.map_or_else(|| problem.message.clone(), |status| draining(&status.row));
+            problems.insert(format!("{kind} {}/{}: {message}", object.namespace, object.name));
+        }
         Ok(problems)
     }
 
     async fn add_withdrawals(
         &mut self,
         service: &Service,
-        request: &mut DeclareRequest,
+        request: &mut Declarations,
         problems: &mut BTreeSet<String>,
     ) -> Result<(), TopicError> {
         let (topics, subscriptions) = (service.topics().await?, service.subscriptions(None).await?);
@@ -104,17 +112,35 @@ impl TopicDeclarer {
             .filter_map(|topic| Some((topic.name.as_str(), declared_by(topic.owner.as_ref())?)))
             .collect();
         let wanted: HashMap<_, _> =
-            self.wanted.subscriptions.iter().map(|wanted| (&wanted.object, &wanted.topic)).collect();
+            self.wanted.subscriptions.iter().map(|wanted| (&wanted.base.object, wanted)).collect();
 
         let (mut removed, mut in_use) = (Vec::new(), HashSet::new());
         for subscription in &subscriptions {
             let topic = subscription.topic_name.as_str();
             // A subscription cannot move to another topic, so it is removed and created again.
-            let is_removed = |object: &ObjectName| wanted.get(object).copied() != topic_owners.get(topic);
+            let is_removed = |object: &ObjectName| {
+                wanted.get(object).map(|wanted| &wanted.base.topic) != topic_owners.get(topic)
+            };
             match declared_by(subscription.owner.as_ref()).filter(is_removed) {
                 Some(object) if self.has_empty_input => _ = problems.insert(kept("Subscription", &object)),
                 Some(object) => {
-                    removed.push((object, topic, service.subscription_backlog(subscription).await?))
+                    let status =
+                        service.subscription_statuses(slice::from_ref(subscription)).await?.remove(0);
+                    let copies = status.row.backlog + status.parked;
+                    let policy = wanted
+                        .get(&object)
+                        .map_or(subscription.deletion_policy(), |moved| moved.deletion_policy);
+                    let at_risk = if policy == SubscriptionDeletion::Delete { copies } else { 0 };
+                    if copies > at_risk {
+                        in_use.insert(topic);
+                    }
+                    let withdrawal = Withdrawal::new(object, Some(policy));
+                    // A draining subscription has had its grace period, perhaps before a restart.
+                    if status.draining && at_risk == 0 {
+                        request.withdraw_subscriptions.push(withdrawal);
+                    } else {
+                        removed.push((withdrawal, topic, at_risk));
+                    }
                 }
                 None => _ = in_use.insert(topic),
             }
@@ -125,16 +151,16 @@ impl TopicDeclarer {
             cause: if wanted.contains_key(object) { Cause::Removed } else { Cause::Unsubscribed },
         };
         self.grace
-            .review(removed.iter().map(|(object, _, backlog)| (loss(object), *backlog)), Instant::now());
-        for (object, topic, _) in removed {
-            if self.grace.holds(&loss(&object)) {
+            .review(removed.iter().map(|(item, _, at_risk)| (loss(&item.object), *at_risk)), Instant::now());
+        for (item, topic, _) in removed {
+            if self.grace.holds(&loss(&item.object)) {
                 in_use.insert(topic);
             } else {
-                request.withdraw_subscriptions.push(object);
+                request.withdraw_subscriptions.push(item);
             }
         }
 
-        let wanted: HashSet<_> = self.wanted.topics.iter().map(|topic| &topic.object).collect();
+        let wanted: HashSet<_> = self.wanted.topics.iter().map(|topic| &topic.base.object).collect();
         for (name, object) in topic_owners.into_iter().filter(|(_, object)| !wanted.contains(object)) {
             if self.has_empty_input {
                 problems.insert(kept("Topic", &object));
@@ -143,7 +169,7 @@ impl TopicDeclarer {
                     "no file declares topic {name}; it is deleted when it has no subscriptions"
                 ));
             } else {
-                request.withdraw_topics.push(object);
+                request.withdraw_topics.push(Withdrawal::new(object, None));
             }
         }
         Ok(())
@@ -161,31 +187,10 @@ fn kept(kind: &str, ObjectName { namespace, name }: &ObjectName) -> String {
     )
 }
 
-fn refusals(request: &DeclareRequest, response: &DeclareResponse) -> Vec<Problem> {
-    fn of<'a, T>(
-        kind: &str,
-        objects: impl Iterator<Item = &'a ObjectName>,
-        outcomes: &[Outcome<T>],
-    ) -> Vec<Problem> {
-        let refused =
-            objects.zip(outcomes).filter_map(|(ObjectName { namespace, name }, outcome)| match outcome {
-                Outcome::Done(_) => None,
-                Outcome::Problem(problem) => Some(Problem {
-                    code: problem.code,
-                    message: format!("{kind} {namespace}/{name}: {}", problem.message),
-                }),
-            });
-        refused.collect()
-    }
-    [
-        of("Topic", request.topics.iter().map(|topic| &topic.object), &response.topics),
-        of("Topic", request.withdraw_topics.iter(), &response.withdraw_topics),
-        of(
-            "Subscription",
-            request.subscriptions.iter().map(|wanted| &wanted.object),
-            &response.subscriptions,
-        ),
-        of("Subscription", request.withdraw_subscriptions.iter(), &response.withdraw_subscriptions),
-    ]
-    .concat()
+/// This text has no counts, because each new text is logged.
+fn draining(SubscriptionRow { topic, name, .. }: &SubscriptionRow) -> String {
+    format!(
+        "it is removed from topic {topic} when no message waits or is parked; repair its target, run `cmq redrive {topic}/{name}` or \
+         `cmq purge {topic}/{name}`, or first declare it with deletionPolicy: Delete"
+    )
 }

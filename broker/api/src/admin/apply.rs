@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use cmq_admin::{ApplyRequest, ApplyResponse, ManifestFile};
-use cmq_manifests::{FILES_MAX, ManifestError, Texts};
+use cmq_manifests::{FILES_MAX, ManifestError, Manifests, Texts};
 use cmq_service::Service;
-use cmq_service::apply::{ApplyMode, Desired};
+use cmq_service::apply::ApplyMode;
 use hyper::StatusCode;
 
 use super::call::Call;
@@ -35,15 +35,22 @@ pub(super) async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
     service.catch_up().await?;
     // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
     let work = tokio::spawn(async move {
-        let (_lock, reader) = (lock, service.clone());
-        let (desired, warnings) = tokio::task::spawn_blocking(move || read(&request, &reader)).await??;
-        Ok(ApplyResponse { warnings, ..service.apply(desired, mode).await? })
+        let (_lock, reader, prunes) = (lock, service.clone(), request.prune);
+        let (queues, topics, warnings) = tokio::task::spawn_blocking(move || {
+            read(&request, &reader).map(|manifests| {
+                let warnings = manifests.warnings().iter().map(ToString::to_string).collect();
+                let topics = manifests.topic_objects().clone();
+                (cmq_manifests::wanted(manifests.into_queues()), topics, warnings)
+            })
+        })
+        .await??;
+        Ok(ApplyResponse { warnings, ..service.apply_manifests(&queues, topics, prunes, mode).await? })
     });
     work.await?
 }
 
-/// What the files declare, and their warnings.
-fn read(request: &ApplyRequest, service: &Service) -> Result<(Desired, Vec<String>), ManifestError> {
+/// What the files declare.
+fn read(request: &ApplyRequest, service: &Service) -> Result<Manifests, ManifestError> {
     let text = |file: &ManifestFile| Texts::from_reader(Path::new(&file.name), file.text.as_bytes());
     let texts: Texts = request.files.iter().map(text).collect::<Result<_, _>>()?;
     // An empty file may be the output of a program that failed.
@@ -54,12 +61,7 @@ fn read(request: &ApplyRequest, service: &Service) -> Result<(Desired, Vec<Strin
     }
     let manifests = cmq_manifests::parse(&texts)?;
     manifests.check_against(&service.queues())?;
-    let warnings = manifests.warnings().iter().map(ToString::to_string).collect();
-    let topics = manifests.topic_declarations().clone();
-    Ok((
-        Desired { queues: cmq_manifests::wanted(manifests.into_queues()), topics, prunes: request.prune },
-        warnings,
-    ))
+    Ok(manifests)
 }
 
 impl From<ManifestError> for ApiError {

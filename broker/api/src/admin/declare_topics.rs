@@ -1,6 +1,6 @@
 //! `POST /api/v1/declare/topics`.
 
-use cmq_admin::topics::{DeclareRequest, DeclareResponse};
+use cmq_admin::topics::{Declarations, Outcomes};
 use cmq_engine::catalogue::Realm;
 
 use super::call::{Call, object_of};
@@ -11,13 +11,13 @@ use super::error::ApiError;
 const FORM: &str =
     r#"{"topics": […], "subscriptions": […], "withdrawTopics": […], "withdrawSubscriptions": […]}"#;
 
-pub(super) async fn declare(call: Call) -> Result<DeclareResponse, ApiError> {
-    Ok(call.service()?.declare_topics(Realm::Cluster, &read_declaration(&call.body)?).await?)
+pub(super) async fn declare(call: Call) -> Result<Outcomes, ApiError> {
+    Ok(call.service()?.declare_topic_objects(Realm::Cluster, &read_declaration(&call.body)?).await?)
 }
 
-pub(super) fn read_declaration(body: &[u8]) -> Result<DeclareRequest, ApiError> {
-    let request: DeclareRequest = object_of(body, FORM)?;
-    let DeclareRequest { topics, subscriptions, withdraw_topics, withdraw_subscriptions } = &request;
+pub(super) fn read_declaration(body: &[u8]) -> Result<Declarations, ApiError> {
+    let request: Declarations = object_of(body, FORM)?;
+    let Declarations { topics, subscriptions, withdraw_topics, withdraw_subscriptions, .. } = &request;
     let lengths = [topics.len(), subscriptions.len(), withdraw_topics.len(), withdraw_subscriptions.len()];
     if lengths.into_iter().any(|length| length > OBJECTS_MAX) {
         return Err(ApiError::body(

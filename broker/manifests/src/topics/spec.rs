@@ -2,7 +2,10 @@
 
 use cmq_admin::DeduplicationScope;
 use cmq_admin::access::Grant;
-use cmq_admin::topics::{DeclaredTopic, FilterType, Format, MessageFilter, ObjectName, Retry};
+use cmq_admin::topics::{
+    DeclaredTopic, FilterType, Format, MessageFilter, ObjectName, Retry, SubscriptionDeletion,
+    WhenBacklogFull,
+};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -32,6 +35,7 @@ pub(crate) struct Topic {
     subscribers: Vec<String>,
     #[serde(default)]
     grants: Vec<Grant>,
+    pub(super) when_backlog_full: Option<WhenBacklogFull>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -50,6 +54,7 @@ pub(crate) struct Subscription {
     pub(super) format: Format,
     pub(super) dead_letter: Option<DeadLetter>,
     pub(super) paused: bool,
+    pub(super) deletion_policy: SubscriptionDeletion,
     retry: Option<RetryName>,
     #[serde(default)]
     filter_tags: Vec<String>,

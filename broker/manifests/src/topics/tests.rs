@@ -1,6 +1,6 @@
 use std::path::Path;
 
-use cmq_admin::topics::{MessageFilter, Retry};
+use cmq_admin::topics::{DeclareRequest, MessageFilter, Retry};
 
 use super::*;
 use crate::{self as manifests, Texts};

@@ -2,20 +2,21 @@
 
 mod preview;
 mod spec;
+mod withdraw;
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use cmq_admin::topics::{
-    DeclareRequest, DeclareResponse, DeclaredSubscription, DeclaredTopic, ObjectName, Outcome, Problem,
-    ProblemCode,
+    Declarations, DeclareRequest, DeclareResponse, DeclaredTopic, ObjectName, Outcome, Outcomes, Problem,
+    ProblemCode, SubscriptionDeclaration, TopicDeclaration,
 };
-use cmq_engine::catalogue::{ObjectRef, QueueEntry, Realm};
+use cmq_engine::catalogue::{Labels, ObjectRef, Realm};
 use futures_util::future::join_all;
 
 use super::entry::Draft;
 use super::manage::{CONTENDED, Commit};
-use super::{IfSubscribed, Subscription, Topic, TopicError, validate};
+use super::{Subscription, Topic, TopicError, policy, validate};
 use crate::trail::Object;
 use crate::types::ServiceError;
 use crate::{Service, grants};
@@ -31,36 +32,47 @@ impl Service {
     ///
     /// # Errors
     /// The broker cannot take the call now.
+    pub async fn declare_topic_objects(
+        &self,
+        realm: Realm,
+        request: &Declarations,
+    ) -> Result<Outcomes, ServiceError> {
+        self.refresh().await?;
+        let call = Declaration { service: self, realm, has_topics: self.has_topics().await? };
+        let unsubscribed = each(
+            &request.withdraw_subscriptions,
+            |item| &item.object,
+            |item| call.withdraw_subscription(item),
+        )
+        .await;
+        let deleted =
+            each(&request.withdraw_topics, |item| &item.object, |item| call.withdraw_topic(item)).await;
+        let topics = each(&request.topics, |item| &item.base.object, |item| call.declare_topic(item)).await;
+        let subscriptions =
+            each(&request.subscriptions, |item| &item.base.object, |item| call.declare_subscription(item))
+                .await;
+
+        let mut queues = Vec::from_iter(topics.iter().flatten().flat_map(|topic| self.queues_of(topic)));
+        queues.extend(subscriptions.iter().flatten().flat_map(|subscription| subscription.queues()));
+        let backlogs = self.backlogs(&queues).await?;
+        let mut response = Outcomes::default();
+        response.topics = outcomes(topics, |topic| self.topic_row(&topic, &backlogs));
+        response.subscriptions = outcomes(subscriptions, |one| self.subscription_status(&one, &backlogs));
+        response.withdraw_topics = withdraw::outcomes(deleted, &mut response);
+        response.withdraw_subscriptions = withdraw::outcomes(unsubscribed, &mut response);
+        Ok(response)
+    }
+
+    /// [`declare_topic_objects`](Self::declare_topic_objects) with the types of 0.2.0.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
     pub async fn declare_topics(
         &self,
         realm: Realm,
         request: &DeclareRequest,
     ) -> Result<DeclareResponse, ServiceError> {
-        self.refresh().await?;
-        let call = Declaration { service: self, realm, has_topics: self.has_topics().await? };
-        let unsubscribed = each(
-            &request.withdraw_subscriptions,
-            |object| object,
-            |object| call.withdraw_subscription(object),
-        )
-        .await;
-        let deleted =
-            each(&request.withdraw_topics, |object| object, |object| call.withdraw_topic(object)).await;
-        let topics = each(&request.topics, |item| &item.object, |item| call.declare_topic(item)).await;
-        let subscriptions =
-            each(&request.subscriptions, |item| &item.object, |item| call.declare_subscription(item)).await;
-
-        let mut queues = Vec::from_iter(topics.iter().flatten().flat_map(|topic| self.queues_of(topic)));
-        queues.extend(subscriptions.iter().flatten().flat_map(|subscription| subscription.queues()));
-        let backlogs = self.backlogs(&queues).await?;
-        Ok(DeclareResponse {
-            topics: outcomes(topics, |topic| self.topic_row(&topic, &backlogs)),
-            subscriptions: outcomes(subscriptions, |subscription| {
-                self.subscription_row(&subscription, &backlogs)
-            }),
-            withdraw_topics: outcomes(deleted, drop),
-            withdraw_subscriptions: outcomes(unsubscribed, drop),
-        })
+        Ok(self.declare_topic_objects(realm, &request.clone().into()).await?.into())
     }
 }
 
@@ -72,24 +84,6 @@ struct Declaration<'a> {
 }
 
 impl Declaration<'_> {
-    async fn withdraw_topic(&self, object: &ObjectName) -> Result<(), Problem> {
-        let Some(topic) = self.service.index().topic_declared_by(&self.owner(object)) else { return Ok(()) };
-        self.delete(&topic.entry).await?;
-        self.service.report_grants(Object::Topic(&topic.name), Some(&topic.entry), None);
-        Ok(())
-    }
-
-    async fn withdraw_subscription(&self, object: &ObjectName) -> Result<(), Problem> {
-        let Some(subscription) = self.service.index().subscription_declared_by(&self.owner(object)) else {
-            return Ok(());
-        };
-        self.delete(&subscription.entry).await
-    }
-
-    async fn delete(&self, entry: &QueueEntry) -> Result<(), Problem> {
-        committed(self.service.delete_entry(entry, IfSubscribed::Unsubscribe).await?)
-    }
-
     /// Checks a declaration, and returns the topic that has its name.
     fn topic_to_replace(&self, wanted: &DeclaredTopic) -> Result<Option<Arc<Topic>>, Problem> {
         check_declared_topic(wanted)?;
@@ -105,11 +99,13 @@ impl Declaration<'_> {
         Ok(old)
     }
 
-    async fn declare_topic(&self, wanted: &DeclaredTopic) -> Result<Arc<Topic>, Problem> {
+    async fn declare_topic(&self, item: &TopicDeclaration) -> Result<Arc<Topic>, Problem> {
+        let wanted = &item.base;
         let old = self.topic_to_replace(wanted)?;
         let (owner, name) = (self.owner(&wanted.object), &wanted.topic_name);
         let labels = old.as_ref().map(|old| old.labels.clone()).unwrap_or_default();
         let labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
+        let labels = policy::with_backlog_policy(&labels, item.when_backlog_full);
         let draft = Draft { settings: spec::topic_settings(wanted), labels, owner: Some(owner) };
         committed(self.service.put_topic(name, old.as_deref(), draft).await?)?;
         let topic = self.service.index().topic(name).ok_or(CONTENDED)?;
@@ -149,8 +145,9 @@ impl Declaration<'_> {
 
     async fn declare_subscription(
         &self,
-        wanted: &DeclaredSubscription,
+        item: &SubscriptionDeclaration,
     ) -> Result<Arc<Subscription>, Problem> {
+        let wanted = &item.base;
         spec::check_object(&wanted.object)?;
         spec::check_object(&wanted.topic)?;
         self.check_engine()?;
@@ -174,8 +171,17 @@ impl Declaration<'_> {
         }
         let name = format!("{}.{}", owner.namespace, owner.name);
         let old = index.subscription_named(&topic, &name);
-        let settings = spec::subscription_settings(wanted, self.service.account());
-        let draft = Draft { settings, labels: Default::default(), owner: Some(owner) };
+        let mut settings = spec::subscription_settings(wanted, self.service.account());
+        let mut labels = policy::with_deletion_policy(&Labels::default(), item.deletion_policy);
+        if item.draining {
+            let is_draining = old.as_ref().is_some_and(|old| old.is_draining());
+            validate::require(
+                is_draining,
+                "the subscription is not draining; declare it without `draining`",
+            )?;
+            (labels, settings.is_paused) = (policy::draining(&labels), false);
+        }
+        let draft = Draft { settings, labels, owner: Some(owner) };
         committed(self.service.put_subscription(&topic, &name, old.as_deref(), draft).await?)?;
         Ok(index.subscription_named(&topic, &name).ok_or(CONTENDED)?)
     }

@@ -60,11 +60,28 @@ async fn removed_subscriptions_stay_for_the_grace_period_even_without_a_backlog(
 async fn an_empty_file_removes_nothing_and_a_comment_everything() {
     let place = Place::new();
     published(&place).await.end().await;
+    place.write("topic.yaml", &manifest().replace("http: ", "deletionPolicy: Delete, http: "));
+    place.start().await.end().await;
     place.write("topic.yaml", "");
     let broker = place.start().await;
     assert_eq!((backlogs(&broker).await, broker.metrics.pending.get()), (vec![0, 1], 3));
     place.write("topic.yaml", "# none");
     broker.until("the removal", |it| it.metrics.pending.get() == 0).await;
     assert!(broker.service.topics().await.unwrap().is_empty());
+    broker.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_subscription_drains_and_does_not_hold_up_a_start() {
+    let place = Place::new();
+    published(&place).await.end().await;
+    place.write("topic.yaml", "# none");
+    let broker = place.start().await;
+    let is_draining = async || broker.service.subscriptions(None).await.unwrap().pop().unwrap().is_draining();
+    assert_eq!((backlogs(&broker).await, broker.metrics.pending.get()), (vec![1], 2));
+    assert!(is_draining().await);
+    place.write("topic.yaml", &manifest());
+    broker.until("the removal is cancelled", |it| it.metrics.pending.get() == 0).await;
+    assert_eq!((backlogs(&broker).await, is_draining().await), (vec![0, 1], false));
     broker.end().await;
 }

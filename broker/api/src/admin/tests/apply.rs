@@ -2,7 +2,7 @@
 
 use cmq_service::Rules;
 use cmq_service::testing::TestNode;
-use cmq_service::topics::testing::subscribe;
+use cmq_service::topics::testing::{message, publish, subscribe};
 use serde_json::{Value, json};
 
 use super::{Broker, each};
@@ -79,6 +79,32 @@ async fn messages_are_dropped_only_if_the_loss_is_accepted() {
     broker.service.purge_queue("b").await.unwrap();
     apply(&broker, "# none", &["prune"], true).await;
     assert_eq!(queues(&broker).await, ["c"]);
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn a_pruned_subscription_follows_its_deletion_policy() {
+    let broker = start().await;
+    let text = |topic: &str, subscription: &str| {
+        let target = "topicRef: {name: t}, http: {url: 'http://127.0.0.1:1/'}";
+        object("Topic", "t", &format!("brokerRef: {{name: main}}, {topic}"))
+            + &object("Subscription", "s", &format!("{target}, {subscription}"))
+    };
+    apply(&broker, &text("", ""), &[], true).await;
+    publish(&broker.service, "t", message("waits")).await.unwrap();
+    let plan = apply(&broker, "# none", &["prune", "dryRun"], false).await;
+    assert_eq!(each(&plan, "/action"), ["close"; 2]);
+    assert_eq!(apply(&broker, "# none", &["prune"], true).await, plan);
+
+    let changed = text("whenBacklogFull: Suspend", "deletionPolicy: Delete");
+    let plan = apply(&broker, &changed, &[], true).await;
+    assert_eq!(plan[0]["changes"], json!([{"field": "whenBacklogFull", "from": "none", "to": "Suspend"}]));
+    assert_eq!(each(&plan[1]["changes"], "/field"), ["deletionPolicy", "draining"]);
+    assert_eq!(each(&apply(&broker, &changed, &[], true).await, "/action"), ["unchanged"; 2]);
+
+    assert_eq!(each(&apply(&broker, "# none", &["prune"], false).await, "/drops"), [1, 0]);
+    apply(&broker, "# none", &["prune", "acceptLoss"], true).await;
+    assert!(broker.service.topics().await.unwrap().is_empty());
     broker.end().await;
 }
 

@@ -2,9 +2,13 @@
 
 use std::collections::HashSet;
 
-use cmq_admin::topics::{DeclareRequest, DeclaredSubscription, DeclaredTopic, ObjectName, Problem};
+use cmq_admin::topics::{
+    Declarations, ObjectName, Problem, SubscriptionDeclaration, SubscriptionDeletion, TopicDeclaration,
+    Withdrawal,
+};
 use cmq_admin::{AppliedObject, ApplyAction, FieldChange};
 use cmq_engine::catalogue::ObjectRef;
+use serde_json::json;
 
 use super::{Declaration, spec};
 use crate::apply::{REALM, changes, planned};
@@ -17,60 +21,79 @@ impl Service {
     /// An entry for each topic and each subscription that a request declares.
     pub(crate) async fn preview_topics(
         &self,
-        request: &DeclareRequest,
+        request: &Declarations,
     ) -> Result<Vec<AppliedObject>, TopicError> {
         let call = Declaration { service: self, realm: REALM, has_topics: self.has_topics().await? };
-        let topics = request.topics.iter().map(|it| entry("Topic", &it.object, call.preview_topic(it)));
+        let topics = request.topics.iter().map(|it| entry("Topic", &it.base.object, call.preview_topic(it)));
         let subscriptions = request
             .subscriptions
             .iter()
-            .map(|it| entry("Subscription", &it.object, call.preview_subscription(it)));
+            .map(|it| entry("Subscription", &it.base.object, call.preview_subscription(it)));
         Ok(topics.chain(subscriptions).collect())
     }
 
     /// Makes a request withdraw all else that manifests have declared, and returns an entry for each such object.
     pub(crate) async fn add_pruned_topics(
         &self,
-        request: &mut DeclareRequest,
+        request: &mut Declarations,
     ) -> Result<Vec<AppliedObject>, TopicError> {
         let mut objects = Vec::new();
-        let deletion = |kind, object: &ObjectName| entry(kind, object, Ok((ApplyAction::Delete, Vec::new())));
-        let (mut in_use, wanted) =
-            (HashSet::new(), HashSet::from_iter(request.subscriptions.iter().map(|it| &it.object)));
-        for subscription in self.index().subscriptions() {
+        let removal = |kind, object: &ObjectName, stays| {
+            entry(
+                kind,
+                object,
+                Ok((if stays { ApplyAction::Close } else { ApplyAction::Delete }, Vec::new())),
+            )
+        };
+        let (mut in_use, mut draining) = (HashSet::new(), HashSet::new());
+        let wanted = HashSet::from_iter(request.subscriptions.iter().map(|it| &it.base.object));
+        let subscriptions = self.index().subscriptions();
+        for (subscription, status) in
+            subscriptions.iter().zip(self.subscription_statuses(&subscriptions).await?)
+        {
             let Some(object) = unwanted(subscription.owner.as_ref(), &wanted) else {
-                in_use.insert(subscription.topic_name.clone());
+                in_use.insert(&subscription.topic_name);
                 continue;
             };
-            let drops = self.subscription_backlog(&subscription).await?;
-            objects.push(AppliedObject { drops, ..deletion("Subscription", &object) });
-            request.withdraw_subscriptions.push(object);
+            let copies = status.row.backlog + status.parked;
+            let drains = copies > 0 && subscription.deletion_policy() != SubscriptionDeletion::Delete;
+            draining.extend(drains.then_some(&subscription.topic_name));
+            let drops = if drains { 0 } else { copies };
+            objects.push(AppliedObject { drops, ..removal("Subscription", &object, drains) });
+            request.withdraw_subscriptions.push(Withdrawal::new(object, None));
         }
-        let wanted = HashSet::from_iter(request.topics.iter().map(|it| &it.object));
+        let wanted = HashSet::from_iter(request.topics.iter().map(|it| &it.base.object));
         for topic in self.index().topics() {
             let Some(object) = unwanted(topic.owner.as_ref(), &wanted) else { continue };
             // Applying the old files again would not bring back the subscriptions of clients.
             let problem =
                 in_use.contains(&topic.name).then(|| TopicError::TopicInUse(topic.name.clone()).to_string());
-            objects.push(AppliedObject { problem, ..deletion("Topic", &object) });
-            request.withdraw_topics.push(object);
+            let stays = draining.contains(&topic.name);
+            objects.push(AppliedObject { problem, ..removal("Topic", &object, stays) });
+            if !stays {
+                request.withdraw_topics.push(Withdrawal::new(object, None));
+            }
         }
         Ok(objects)
     }
 }
 
 impl Declaration<'_> {
-    fn preview_topic(&self, wanted: &DeclaredTopic) -> Preview {
+    fn preview_topic(&self, item: &TopicDeclaration) -> Preview {
+        let wanted = &item.base;
         let Some(old) = self.topic_to_replace(wanted)? else { return Ok((ApplyAction::Create, Vec::new())) };
         let new = spec::topic_settings(wanted);
         old.settings.check_change(&new)?;
-        let mut changes = changes(&old.settings, &new);
+        let [from, to] =
+            [old.when_backlog_full(), item.when_backlog_full].map(|it| json!({"whenBacklogFull": it}));
+        let mut changes = [changes(&old.settings, &new), changes(&from, &to)].concat();
         let grants = grants::encode(&wanted.grants, &wanted.object.namespace);
         changes.extend(grants::change(old.labels.grants(), grants.as_deref()));
         Ok(if old.owner.is_none() { (ApplyAction::Adopt, changes) } else { update(changes) })
     }
 
-    fn preview_subscription(&self, wanted: &DeclaredSubscription) -> Preview {
+    fn preview_subscription(&self, item: &SubscriptionDeclaration) -> Preview {
+        let wanted = &item.base;
         self.check_engine()?;
         let index = self.service.index();
         let old = index.subscription_declared_by(&self.owner(&wanted.object));
@@ -84,7 +107,10 @@ impl Declaration<'_> {
         {
             return Err(TopicError::Immutable("the topic of a subscription").into());
         }
-        Ok(update(changes(&old.settings, &spec::subscription_settings(wanted, self.service.account()))))
+        let new = spec::subscription_settings(wanted, self.service.account());
+        let from = json!({"deletionPolicy": old.deletion_policy(), "draining": old.is_draining()});
+        let to = json!({"deletionPolicy": item.deletion_policy, "draining": item.draining});
+        Ok(update([changes(&old.settings, &new), changes(&from, &to)].concat()))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Declared topics and subscriptions, and the keys of teams.
 
+use cmq_admin::topics::{Declarations, DeclareRequest, DeclareResponse, Outcome};
 use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
 
 use super::*;
@@ -21,7 +22,7 @@ fn orders() -> Value {
 /// The codes of the problems, those of topics first.
 async fn declare(service: &Service, request: Value) -> Vec<String> {
     let request = serde_json::from_value(request).unwrap();
-    let response = json!(service.declare_topics(Realm::Cluster, &request).await.unwrap());
+    let response = json!(service.declare_topic_objects(Realm::Cluster, &request).await.unwrap());
     let lists = ["topics", "subscriptions", "withdrawTopics", "withdrawSubscriptions"];
     let outcomes = lists.into_iter().flat_map(|list| response[list].as_array().unwrap());
     outcomes.filter_map(|outcome| Some(outcome["problem"]["code"].as_str()?.to_owned())).collect()
@@ -135,4 +136,54 @@ async fn the_queue_of_another_namespace_counts_as_missing() {
         backlog == 1 && leaked.is_empty()
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_withdrawal_waits_for_copies_unless_it_says_delete() {
+    let (service, node) = start_declared("rival").await;
+    let matched = async || publish(&service, "orders", message("m")).await.unwrap().matched;
+    assert_eq!(matched().await, 1);
+    let mut both = json!({"withdrawTopics": [object("shop")], "withdrawSubscriptions": [object("billing")]});
+    assert_eq!(declare(&service, both.clone()).await, ["busy", "busy"]);
+    assert_eq!(matched().await, 0);
+
+    let mut corrected = orders();
+    corrected["subscriptions"][0]["draining"] = true.into();
+    corrected["subscriptions"][0]["target"]["queue"] = "other".into();
+    assert!(declare(&service, corrected.clone()).await.is_empty());
+    assert_eq!(
+        (matched().await, &*status(&service, "orders", "billing.orders").await.endpoint),
+        (0, "other")
+    );
+    assert!(declare(&service, orders()).await.is_empty());
+    assert_eq!(matched().await, 1);
+
+    both["withdrawSubscriptions"][0]["deletionPolicy"] = "Delete".into();
+    let request = serde_json::from_value(both).unwrap();
+    let response = service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
+    assert_eq!((response.dropped, response.problems(&request).count()), (2, 0));
+    assert_eq!(declare(&service, corrected).await, ["invalid"], "a late correction must not subscribe again");
+    node.end().await;
+}
+
+#[tokio::test]
+async fn the_released_types_read_the_same_json() {
+    let request: Declarations = serde_json::from_value(orders()).unwrap();
+    assert_eq!(json!(request), json!(serde_json::from_value::<DeclareRequest>(orders()).unwrap()));
+    for list in ["topics", "subscriptions"] {
+        let mut wrong = orders();
+        wrong[list][0]["typo"] = true.into();
+        assert!(
+            serde_json::from_value::<Declarations>(wrong).unwrap_err().to_string().contains("unknown field")
+        );
+    }
+
+    let (service, node) = start_declared("rival").await;
+    publish(&service, "orders", message("m")).await.unwrap();
+    let request = serde_json::from_value(json!({"withdrawSubscriptions": [object("billing")]})).unwrap();
+    let response = json!(service.declare_topic_objects(Realm::Cluster, &request).await.unwrap());
+    let response: DeclareResponse = serde_json::from_value(response).unwrap();
+    let [Outcome::Problem(problem)] = &response.withdraw_subscriptions[..] else { panic!("{response:?}") };
+    assert!(problem.message.contains("1 waiting, 0 parked"), "{problem:?}");
+    node.end().await;
 }

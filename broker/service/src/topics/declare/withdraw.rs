@@ -1,0 +1,95 @@
+//! Withdrawals of topics and subscriptions, by their deletion policies.
+
+use cmq_admin::topics::{
+    Outcome, Outcomes, Problem, ProblemCode, SubscriptionDeletion, SubscriptionStatus, Withdrawal,
+};
+
+use super::{Declaration, committed};
+use crate::topics::manage::CONTENDED;
+use crate::topics::removal::Removal;
+use crate::topics::{IfSubscribed, TopicError};
+use crate::trail::Object;
+
+/// How far a withdrawal has got.
+pub(super) enum Withdrawn {
+    Gone {
+        dropped: u64,
+    },
+    /// It waits for the copies of this subscription.
+    NotEmpty(Box<SubscriptionStatus>),
+}
+
+impl Declaration<'_> {
+    pub(super) async fn withdraw_subscription(&self, item: &Withdrawal) -> Result<Withdrawn, Problem> {
+        let index = self.service.index();
+        let Some(subscription) = index.subscription_declared_by(&self.owner(&item.object)) else {
+            return Ok(Withdrawn::Gone { dropped: 0 });
+        };
+        let policy = item.deletion_policy.unwrap_or(subscription.deletion_policy());
+        match self.service.remove_subscription(&subscription, policy).await? {
+            Removal::Deleted { dropped } => Ok(Withdrawn::Gone { dropped }),
+            Removal::Conflict => Err(CONTENDED.into()),
+            Removal::Draining => {
+                let current = Vec::from_iter(index.subscription(subscription.id));
+                let status =
+                    self.service.subscription_statuses(&current).await.map_err(TopicError::from)?.pop();
+                Ok(status.map_or(Withdrawn::Gone { dropped: 0 }, |status| Withdrawn::NotEmpty(status.into())))
+            }
+        }
+    }
+
+    pub(super) async fn withdraw_topic(&self, item: &Withdrawal) -> Result<Withdrawn, Problem> {
+        let index = self.service.index();
+        let Some(topic) = index.topic_declared_by(&self.owner(&item.object)) else {
+            return Ok(Withdrawn::Gone { dropped: 0 });
+        };
+        let subscriptions = index.subscriptions_of(&topic);
+        let statuses = self.service.subscription_statuses(&subscriptions).await.map_err(TopicError::from)?;
+        let mut dropped = 0;
+        for (subscription, status) in
+            subscriptions.iter().zip(statuses).filter(|(_, status)| !status.row.pending)
+        {
+            let is_kept =
+                subscription.owner.is_some() && item.deletion_policy != Some(SubscriptionDeletion::Delete);
+            if is_kept && status.row.backlog + status.parked > 0 {
+                return Ok(Withdrawn::NotEmpty(status.into()));
+            }
+            // The removal waits for the queues that can take their copies.
+            let arrives = self.service.target_queue(subscription).is_some() && status.row.failure.is_none();
+            dropped += status.parked + if arrives { 0 } else { status.row.backlog };
+        }
+        committed(self.service.remove_topic(&topic, IfSubscribed::Unsubscribe).await?)?;
+        self.service.report_grants(Object::Topic(&topic.name), Some(&topic.entry), None);
+        Ok(Withdrawn::Gone { dropped })
+    }
+}
+
+/// The outcomes of withdrawals. What they drop or wait for is added to `response`.
+pub(super) fn outcomes(
+    results: Vec<Result<Withdrawn, Problem>>,
+    response: &mut Outcomes,
+) -> Vec<Outcome<()>> {
+    let outcome = |result| match result {
+        Ok(Withdrawn::Gone { dropped }) => {
+            response.dropped += dropped;
+            Outcome::Done(())
+        }
+        Ok(Withdrawn::NotEmpty(status)) => {
+            let problem = not_empty(&status);
+            response.not_empty.push(*status);
+            Outcome::Problem(problem)
+        }
+        Err(problem) => Outcome::Problem(problem),
+    };
+    results.into_iter().map(outcome).collect()
+}
+
+/// `Busy` makes a client of 0.2.0 show the message, and ask again.
+fn not_empty(SubscriptionStatus { row, parked, .. }: &SubscriptionStatus) -> Problem {
+    let (path, backlog) = (format!("{}/{}", row.topic, row.name), row.backlog);
+    let message = format!(
+        "subscription {path} has undelivered messages: {backlog} waiting, {parked} parked; repair its target, run \
+         `cmq redrive {path}` or `cmq purge {path}`, or set deletionPolicy to Delete"
+    );
+    Problem { code: ProblemCode::Busy, message }
+}
