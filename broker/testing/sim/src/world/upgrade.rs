@@ -12,14 +12,26 @@ use crate::finding::{Finding, Verdict};
 use crate::plan::Plan;
 use crate::tally::Sight;
 
-/// What the older program knows, and the newer one.
-const OLD: u32 = *ENGINE_VERSIONS.start();
+/// What the newer program knows.
 const NEW: u32 = *ENGINE_VERSIONS.end();
+
+/// Seeds in a row that have the same older program. A prime, because other choices go by small divisors of the seed.
+const SEEDS_PER_OLD: u64 = 101;
+
+/// What the older program knows: each earlier version in turn.
+fn old_engine(plan: &Plan) -> u32 {
+    let oldest = *ENGINE_VERSIONS.start();
+    oldest + (plan.seed / SEEDS_PER_OLD % u64::from(NEW - oldest)) as u32
+}
 
 /// The newest version that the first program of a node knows. One seed in three has only old programs. The others have only new ones,
 /// or, if there is an upgrade, founders of both kinds.
 pub(super) fn first_engine(id: NodeId, plan: &Plan) -> u32 {
-    if plan.seed.is_multiple_of(3) || plan.has_upgrade && !id.is_multiple_of(2) { OLD } else { NEW }
+    if plan.seed.is_multiple_of(3) || plan.has_upgrade && !id.is_multiple_of(2) {
+        old_engine(plan)
+    } else {
+        NEW
+    }
 }
 
 impl World {
@@ -30,8 +42,8 @@ impl World {
         }
         let installed = self.node(id).engine;
         let engine = match installed {
-            OLD if self.rng.bool() => NEW,
-            NEW if self.phase == Phase::Storm && self.rng.u8(..6) == 0 => OLD,
+            ..NEW if self.rng.bool() => NEW,
+            NEW if self.phase == Phase::Storm && self.rng.u8(..6) == 0 => old_engine(&self.plan),
             _ => return,
         };
         self.set_engine(id, engine);
