@@ -11,7 +11,7 @@ pub mod disk;
 pub mod finding;
 mod guard;
 pub mod history;
-mod network;
+pub mod network;
 pub mod plan;
 pub mod recorded;
 pub mod tally;

@@ -12,7 +12,7 @@ const LATE_US: u64 = 4_000_000;
 
 /// How the network treats messages now.
 #[derive(Debug)]
-pub(crate) struct Network {
+pub struct Network {
     ordinary: Link,
     /// The state of a bad spell, while it lasts.
     pub(crate) spell: Option<Link>,
@@ -23,7 +23,7 @@ pub(crate) struct Network {
 
 impl Network {
     /// A whole network.
-    pub(crate) fn new(link: Link, rng: Rng) -> Self {
+    pub fn new(link: Link, rng: Rng) -> Self {
         Self { ordinary: link, spell: None, blocked: BTreeSet::new(), latest_us: BTreeMap::new(), rng }
     }
 
@@ -33,22 +33,22 @@ impl Network {
     }
 
     /// Cuts the way from one node to another.
-    pub(crate) fn block(&mut self, from: NodeId, to: NodeId) {
+    pub fn block(&mut self, from: NodeId, to: NodeId) {
         self.blocked.insert((from, to));
     }
 
     /// Whether the way is cut.
-    pub(crate) fn is_blocked(&self, from: NodeId, to: NodeId) -> bool {
+    pub fn is_blocked(&self, from: NodeId, to: NodeId) -> bool {
         self.blocked.contains(&(from, to))
     }
 
     /// Mends all cuts.
-    pub(crate) fn heal(&mut self) {
+    pub fn heal(&mut self) {
         self.blocked.clear();
     }
 
     /// Ends everything that is bad about the network.
-    pub(crate) fn calm(&mut self) {
+    pub fn calm(&mut self) {
         self.heal();
         self.spell = None;
         self.ordinary.loss = 0.0;
@@ -56,7 +56,7 @@ impl Network {
     }
 
     /// When a message that is sent now arrives: never, once or twice.
-    pub(crate) fn arrivals(&mut self, from: NodeId, to: NodeId, now_us: u64) -> Vec<u64> {
+    pub fn arrivals(&mut self, from: NodeId, to: NodeId, now_us: u64) -> Vec<u64> {
         let link = self.spell.unwrap_or(self.ordinary);
         if self.is_blocked(from, to) || self.rng.f64() < link.loss {
             return Vec::new();

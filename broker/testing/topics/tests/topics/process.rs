@@ -1,0 +1,86 @@
+//! A broker process: a driver on its disk, the service, and the dispatchers.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use cmq_replication::driver::Config;
+use cmq_replication::runtime::simulated::SimulatedNode;
+use cmq_replication::runtime::{NodeHandle, Outgoing, Outlets};
+use cmq_service::topics::PushSettings;
+use cmq_service::{Feed, Rules, Service, dispatch};
+use cmq_sim::disk::SimDisk;
+use cmq_storage::options::RESERVE_BYTES;
+use fastrand::Rng;
+use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use crate::endpoint::Endpoints;
+
+const VOLUME_BYTES: u64 = 100 << 30;
+
+/// What outlives the processes of a node.
+#[derive(Default)]
+pub(crate) struct Machine {
+    pub(crate) disk: Arc<SimDisk>,
+    pub(crate) turn_ms_max: u64,
+    /// Whether only the reserve of the disk is left.
+    pub(crate) is_full: AtomicBool,
+    /// A batch has gone to the disk.
+    pub(crate) writes: Notify,
+}
+
+/// Dropping it kills its tasks.
+pub(crate) struct Process {
+    pub(crate) handle: NodeHandle,
+    pub(crate) service: Service,
+    _tasks: JoinSet<()>,
+    _stop: watch::Sender<bool>,
+}
+
+impl Process {
+    pub(crate) fn start(
+        config: Config,
+        machine: Arc<Machine>,
+        wall_ms: u64,
+        endpoints: Endpoints,
+        send: impl FnMut(Outgoing) + Send + 'static,
+    ) -> Self {
+        let (feed, rng) = (Feed::default(), Rng::with_seed(config.seed));
+        let fed = feed.clone();
+        let outlets = Outlets { events: Box::new(move |event| fed.apply(event)), messages: Box::new(send) };
+        let last_batch = machine.disk.open(false).unwrap();
+        let node = SimulatedNode::open(config, machine.disk.clone(), last_batch, wall_ms, outlets).unwrap();
+        let handle = node.handle();
+        let service = Service::new(handle.clone(), feed, Rules::default());
+        let push = move |outbox, settings: PushSettings| {
+            let (endpoints, url) = (endpoints.clone(), settings.target.url.clone());
+            cmq_push::testing::deliver(outbox, settings, move |push| endpoints.respond(&url, &push))
+        };
+        let (mut tasks, (stop, stopped)) = (JoinSet::new(), watch::channel(false));
+        tasks.spawn(turn(node, machine, rng));
+        tasks.spawn(dispatch::run(service.clone(), push, stopped));
+        Self { handle, service, _tasks: tasks, _stop: stop }
+    }
+}
+
+/// Stands in for the threads of the driver and the committer.
+async fn turn(mut node: SimulatedNode, machine: Arc<Machine>, mut rng: Rng) {
+    loop {
+        let has_room = !machine.is_full.load(Ordering::Relaxed);
+        node.report_space(if has_room { VOLUME_BYTES / 2 } else { RESERVE_BYTES - 1 }, VOLUME_BYTES);
+        let writing = node.turn(has_room).unwrap().map(|(batch, is_synced)| {
+            let number = batch.number;
+            machine.disk.submit(batch);
+            machine.writes.notify_waiters();
+            (number, is_synced)
+        });
+        sleep(Duration::from_millis(rng.u64(1..=machine.turn_ms_max))).await;
+        if let Some((number, is_synced)) = writing {
+            machine.disk.complete(is_synced);
+            node.persisted(number);
+        }
+        node.due().await;
+    }
+}
