@@ -189,3 +189,16 @@ async fn only_a_confirmation_needs_no_key() {
         assert_refused(&broker, &format!("{action}&{TOPIC}&Token=00"), reason).await;
     }
 }
+
+#[tokio::test]
+async fn the_backlog_policy_reads_back_only_when_it_is_set() {
+    let (broker, _) = subscribed().await;
+    let create = "CreateTopic&Name=t&Attributes.entry.1.key=WhenBacklogFull&Attributes.entry.1.value=Suspend";
+    for value in [Some("Suspend"), Some("Refuse"), None] {
+        call(&broker, &set("Topic", TOPIC, "WhenBacklogFull", value.unwrap_or_default())).await.unwrap();
+        let shown = attributes(&broker, &format!("GetTopicAttributes&{TOPIC}")).await;
+        assert_eq!(shown["WhenBacklogFull"].as_str(), value);
+        assert_eq!(call(&broker, create).await.is_ok(), value == Some("Suspend"));
+    }
+    assert_refused(&broker, &set("Topic", TOPIC, "WhenBacklogFull", "Drop"), "Refuse or Suspend").await;
+}

@@ -3,14 +3,18 @@
 use std::sync::Arc;
 
 use cmq_admin::DeduplicationScope;
+use cmq_admin::topics::WhenBacklogFull;
 use cmq_engine::attributes::MAX_MESSAGE_BYTES;
 use cmq_engine::catalogue::Labels;
-use cmq_service::topics::{Subscription, Topic, TopicSettings};
+use cmq_service::topics::{Subscription, Topic, TopicSettings, with_backlog_policy};
 use serde_json::{Map, Value, json};
 
 use crate::sns::labels::ATTRIBUTES;
 use crate::sns::parameters::{self, Attributes, boolean, is_equivalent};
 use crate::sns::{Context, Error, delivery_policy, permissions};
+
+/// An extension. Topics return it only if it is set, so that tools which compare attributes see no drift.
+const WHEN_BACKLOG_FULL: &str = "WhenBacklogFull";
 
 pub(super) fn set_all(
     given: &Attributes,
@@ -39,6 +43,10 @@ pub(in crate::sns) fn set(
             } else {
                 Ok(())
             };
+        }
+        WHEN_BACKLOG_FULL => {
+            *labels = with_backlog_policy(labels, backlog_policy(value)?);
+            return Ok(());
         }
         "ArchivePolicy" => return refuse_archive(name, value),
         "FifoThroughputScope" => {
@@ -73,6 +81,15 @@ pub(in crate::sns) fn set(
     Ok(())
 }
 
+fn backlog_policy(value: &str) -> Result<Option<WhenBacklogFull>, Error> {
+    match value {
+        "" => Ok(None),
+        "Refuse" => Ok(Some(WhenBacklogFull::Refuse)),
+        "Suspend" => Ok(Some(WhenBacklogFull::Suspend)),
+        _ => Err(Error::invalid_value(WHEN_BACKLOG_FULL, value, "Must be Refuse or Suspend.")),
+    }
+}
+
 /// Accepts only the value of `ArchivePolicy` or `ReplayPolicy` that turns it off.
 pub(in crate::sns) fn refuse_archive(name: &str, value: &str) -> Result<(), Error> {
     if parameters::json::<Map<String, Value>>(name, value)?.is_empty() {
@@ -103,6 +120,7 @@ pub(super) fn are_in_force(context: &Context, topic: &Topic, given: &Attributes)
             _ if has_no_effect(name) && topic.owner.is_some() => true,
             "Policy" => is_equivalent(&permissions::policy(context, &topic.name, &topic.labels), value),
             "SignatureVersion" => stored.unwrap_or("1") == value,
+            WHEN_BACKLOG_FULL => backlog_policy(value) == Ok(topic.when_backlog_full()),
             "TracingConfig" => stored.unwrap_or("PassThrough") == value,
             _ if has_no_effect(name) => stored.unwrap_or_default() == value,
             _ => {
@@ -128,6 +146,7 @@ pub(super) fn show(context: &Context, topic: &Topic, subscriptions: &[Arc<Subscr
         "FifoTopic": settings.fifo.map(|_| true),
         "ContentBasedDeduplication": settings.fifo.map(|_| settings.content_based_deduplication),
         "FifoThroughputScope": (settings.fifo == Some(DeduplicationScope::MessageGroup)).then_some("MessageGroup"),
+        WHEN_BACKLOG_FULL: topic.when_backlog_full(),
     });
     for (name, value) in ATTRIBUTES.iter(labels) {
         shown[name] = value.into();
