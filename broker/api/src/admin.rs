@@ -14,6 +14,7 @@ mod broker;
 mod call;
 mod clock;
 mod console;
+mod copies;
 pub mod declare;
 mod declare_topics;
 mod error;

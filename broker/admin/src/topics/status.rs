@@ -36,7 +36,7 @@ pub struct TopicRow {
     pub grants: Vec<Grant>,
     /// How many subscriptions it has.
     pub subscriptions: u32,
-    /// FIFO: messages that it has not fanned out yet.
+    /// FIFO: messages that have not reached all subscribers yet.
     pub backlog: u64,
 }
 

@@ -10,6 +10,9 @@ use super::error::shortened;
 use super::guard::{Principal, REQUESTED_BY};
 use super::route::{self, Need};
 
+/// Names in a path may have any length. The longest real one is `NAMESPACE.NAME`.
+const NAME_CHARS_MAX: usize = 63 + 1 + 253;
+
 /// Begins the record of a call that is not authenticated yet.
 pub(super) fn begin(audit: &Audit, head: &Parts, address: IpAddr) -> Record {
     let requested_by =
@@ -23,10 +26,15 @@ pub(super) fn begin(audit: &Audit, head: &Parts, address: IpAddr) -> Record {
     let objects = route.path_parameters().filter_map(|(name, _)| match name {
         "queue" => Some(Object::Queue(matched.parameter(name)).to_string()),
         "topic" => Some(Object::Topic(matched.parameter(name)).to_string()),
+        "name" => {
+            let (topic, name) = (matched.parameter("topic"), matched.parameter(name));
+            Some(format!("subscription/{topic:.NAME_CHARS_MAX$}/{name:.NAME_CHARS_MAX$}"))
+        }
         _ => None,
     });
     let event = Event { action: route.id, objects: objects.collect(), ..event };
-    let is_sensitive = route.needs != Need::Read || route.path.contains("/messages");
+    let is_sensitive =
+        route.needs != Need::Read || route.path.contains("/messages") || route.path.ends_with("/parked");
     audit.begin(if is_sensitive { Level::Changes } else { Level::All }, None, event)
 }
 

@@ -1,6 +1,7 @@
 //! Looking at messages, and changing single ones.
 
-use cmq_admin::{Message, MessageDone, MessagePage};
+use cmq_admin::MessageDone;
+use cmq_admin::topics::{ListedMessage, MessageList};
 use cmq_engine::browse::Visited;
 use cmq_service::operator::{BodyPart, MessageName, MessageOrder, MessageQuery, SortKey};
 use cmq_service::reference::{Cursor, MessageRef};
@@ -16,17 +17,24 @@ const PREFIX_BYTES_DEFAULT: u64 = 256;
 /// A time below this would be in 1973, so its sender means seconds.
 const UNIX_MS_MIN: u64 = 100_000_000_000;
 
+pub(super) const ID: Parameter = Parameter::new("id", Any, "Only the message with this CMQ or SQS id.");
+pub(super) const GROUP: Parameter = Parameter::new("group", Text(128), "Only this message group.");
+pub(super) const CONTAINS: Parameter =
+    Parameter::new("contains", Text(TEXT_MAX), "Only messages whose body contains this text.");
+pub(super) const SENT_BEFORE: Parameter =
+    Parameter::new("sent_before", Number(0, u64::MAX >> 1), "Sent before this Unix millisecond.");
+
 pub(super) const LIST: &[Parameter] = &[
     Parameter::new("state", OneOf(&["any", "ready", "in_flight", "delayed"]), "Only messages in this state."),
     Parameter::new("order", OneOf(&["stored", "newest"]), "By shard and position, or the newest first."),
     LIMIT,
     CURSOR,
     Parameter::new("sent_after", Number(0, u64::MAX >> 1), "Sent at this Unix millisecond or later."),
-    Parameter::new("sent_before", Number(0, u64::MAX >> 1), "Sent before this Unix millisecond."),
+    SENT_BEFORE,
     Parameter::new("min_receives", Number(0, u32::MAX as u64), "Received at least so often."),
-    Parameter::new("id", Any, "Only the message with this CMQ or SQS id."),
-    Parameter::new("group", Text(128), "Only this message group."),
-    Parameter::new("contains", Text(TEXT_MAX), "Only messages whose body contains this text."),
+    ID,
+    GROUP,
+    CONTAINS,
     Parameter::new(
         "body",
         OneOf(&["none", "prefix", "full"]),
@@ -35,14 +43,14 @@ pub(super) const LIST: &[Parameter] = &[
     Parameter::new("prefix", Number(1, 4_096), "The bytes that `body=prefix` shows. Default: 256."),
 ];
 
-pub(super) async fn list(call: Call) -> Result<MessagePage, ApiError> {
+pub(super) async fn list(call: Call) -> Result<MessageList, ApiError> {
     let (query, order) = read_query(&call.query, call.shows_bodies())?;
-    Ok(call.service()?.browse(call.path("queue"), query, order).await?)
+    Ok(call.service()?.list_messages(call.path("queue"), query, order).await?)
 }
 
-pub(super) async fn get(call: Call) -> Result<Message, ApiError> {
+pub(super) async fn get(call: Call) -> Result<ListedMessage, ApiError> {
     let body = if call.shows_bodies() { BodyPart::Whole } else { BodyPart::None };
-    Ok(call.service()?.message(call.path("queue"), named(&call)?, body).await?)
+    Ok(call.service()?.listed_message(call.path("queue"), named(&call)?, body).await?)
 }
 
 pub(super) async fn delete(call: Call) -> Result<MessageDone, ApiError> {

@@ -11,8 +11,8 @@ use super::queues::Spec;
 use super::route::Need::{Backup, Change, Operate, Read};
 use super::route::Route;
 use super::{
-    access, apply, backup, broker, clock, declare, declare_topics, members, messages, openapi, operations,
-    queues, quotas, topics, traffic, upgrade,
+    access, apply, backup, broker, clock, copies, declare, declare_topics, members, messages, openapi,
+    operations, queues, quotas, topics, traffic, upgrade,
 };
 
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -110,6 +110,45 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("GET /topics/{topic}/subscriptions/{name}/messages", "listOutbox", Read, topics::outbox)
             .query(messages::LIST)
             .about("List the messages that wait for delivery."),
+        // Copies that subscriptions gave up
+        Route::new(
+            "GET /topics/{topic}/subscriptions/{name}/parked",
+            "listParked",
+            Read,
+            copies::list_parked,
+        )
+        .query(messages::LIST)
+        .about("List the parked copies."),
+        Route::new(
+            "POST /topics/{topic}/subscriptions/{name}/parked/redrive",
+            "redriveParked",
+            Change,
+            copies::redrive_parked,
+        )
+        .query(copies::SELECTION)
+        .about(
+            "Send parked copies again, to this subscriber alone. Each call does one step: repeat it \
+                 with the `cursor` and `sentBeforeMs` of the response until the cursor is null.",
+        ),
+        Route::new(
+            "POST /topics/{topic}/subscriptions/{name}/parked/purge",
+            "purgeParked",
+            Change,
+            copies::purge_parked,
+        )
+        .query(copies::SELECTION)
+        .about("Delete parked copies. Repeat the call as for `redriveParked`."),
+        Route::new(
+            "POST /topics/{topic}/subscriptions/{name}/dead-letters/redrive",
+            "redriveDeadLetters",
+            Change,
+            copies::redrive_dead_letters,
+        )
+        .query(copies::SELECTION)
+        .about("Send a subscription's dead letters again. Repeat the call as for `redriveParked`."),
+        Route::new("POST /queues/{queue}/copies/redrive", "redriveCopies", Change, copies::redrive_queue)
+            .query(copies::SELECTION)
+            .about("Send dead letters back to their subscriptions. Repeat the call as for `redriveParked`."),
         // Access
         Route::new("GET /access", "getAccess", Read, access::info)
             .about("Get the issuer and the deny list that this broker has loaded."),
@@ -128,7 +167,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                  stops no other.",
             ),
         Route::new("POST /declare/topics", "declareTopics", Operate, declare_topics::declare)
-            .large_body::<cmq_admin::topics::DeclareRequest>()
+            .large_body::<cmq_admin::topics::Declarations>()
             .about(
                 "Declare and withdraw Topic and Subscription objects. Each list may have 10,000. \
                  Withdrawals come first.",

@@ -2,6 +2,7 @@
 
 mod access;
 mod apply;
+mod copies;
 mod lists;
 pub(super) mod openapi;
 mod traffic;

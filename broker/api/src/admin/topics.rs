@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cmq_admin::MessagePage;
-use cmq_admin::topics::{SubscriptionPage, SubscriptionRow, TopicPage, TopicRow};
+use cmq_admin::topics::{SubscriptionList, SubscriptionStatus, TopicPage, TopicRow};
 use cmq_service::topics::{Subscription, SubscriptionKey, TopicError};
 use hyper::StatusCode;
 
@@ -13,8 +13,14 @@ use super::messages;
 use super::query::{CURSOR, LIMIT, Parameter, Query, SEARCH, Values, cursor_after};
 
 pub(super) const LIST: &[Parameter] = &[SEARCH, CURSOR, LIMIT];
-pub(super) const SUBSCRIPTIONS: &[Parameter] =
-    &[SEARCH, CURSOR, LIMIT, Parameter::new("failing", Values::Flag, "Only those with a `failure`.")];
+pub(super) const SUBSCRIPTIONS: &[Parameter] = &[
+    SEARCH,
+    CURSOR,
+    LIMIT,
+    Parameter::new("failing", Values::Flag, "Only those with a `failure`."),
+    Parameter::new("parked", Values::Flag, "Only those with parked copies."),
+    Parameter::new("suspended", Values::Flag, "Only those that are suspended."),
+];
 
 pub(super) async fn list(call: Call) -> Result<TopicPage, ApiError> {
     let service = call.service()?;
@@ -27,27 +33,39 @@ pub(super) async fn get(call: Call) -> Result<TopicRow, ApiError> {
     Ok(service.topic_rows(&[service.topic(call.path("topic")).await?]).await?.remove(0))
 }
 
-pub(super) async fn all_subscriptions(call: Call) -> Result<SubscriptionPage, ApiError> {
+pub(super) async fn all_subscriptions(call: Call) -> Result<SubscriptionList, ApiError> {
     subscription_page(&call, None).await
 }
 
-pub(super) async fn subscriptions(call: Call) -> Result<SubscriptionPage, ApiError> {
+pub(super) async fn subscriptions(call: Call) -> Result<SubscriptionList, ApiError> {
     subscription_page(&call, Some(call.path("topic"))).await
 }
 
-async fn subscription_page(call: &Call, topic: Option<&str>) -> Result<SubscriptionPage, ApiError> {
+async fn subscription_page(call: &Call, topic: Option<&str>) -> Result<SubscriptionList, ApiError> {
     let service = call.service()?;
     let mut all = service.subscriptions(topic).await?;
     if call.query.flag("failing") {
         all = service.failing(all).await?;
     }
+    let (parked, suspended) = (call.query.flag("parked"), call.query.flag("suspended"));
+    if parked || suspended {
+        let is_wanted = |status: &SubscriptionStatus| {
+            (!parked || status.parked > 0) && (!suspended || status.suspended_since_ms.is_some())
+        };
+        let statuses = service.subscription_statuses(&all).await?;
+        all = all
+            .into_iter()
+            .zip(statuses)
+            .filter_map(|(one, status)| is_wanted(&status).then_some(one))
+            .collect();
+    }
     // A space sorts before every character of a name, so the keys are in the order of the list.
     let (found, cursor) = page(all, &call.query, |one| format!("{} {}", one.topic_name, one.name))?;
-    Ok(SubscriptionPage { subscriptions: service.subscription_rows(&found).await?, cursor })
+    Ok(SubscriptionList::new(service.subscription_statuses(&found).await?, cursor))
 }
 
-pub(super) async fn subscription(call: Call) -> Result<SubscriptionRow, ApiError> {
-    Ok(call.service()?.subscription_rows(&[named(&call).await?]).await?.remove(0))
+pub(super) async fn subscription(call: Call) -> Result<SubscriptionStatus, ApiError> {
+    Ok(call.service()?.subscription_statuses(&[named(&call).await?]).await?.remove(0))
 }
 
 pub(super) async fn outbox(call: Call) -> Result<MessagePage, ApiError> {
@@ -56,7 +74,7 @@ pub(super) async fn outbox(call: Call) -> Result<MessagePage, ApiError> {
     Ok(call.service()?.outbox_messages(&subscription, query, order).await?)
 }
 
-async fn named(call: &Call) -> Result<Arc<Subscription>, ApiError> {
+pub(super) async fn named(call: &Call) -> Result<Arc<Subscription>, ApiError> {
     Ok(call.service()?.subscription(call.path("topic"), SubscriptionKey::Name(call.path("name"))).await?)
 }
 

@@ -70,7 +70,7 @@ mod tests {
     async fn the_call_succeeds_where_no_upgrade_waits() {
         let broker = Broker::start(1, true).await;
         let response = broker.ask("POST", "/api/v1/upgrade/finish", BY).await;
-        assert_eq!(response, (200, json!({ "version": 2, "waitsFor": null })));
+        assert_eq!(response, (200, json!({ "version": 3, "waitsFor": null })));
         broker.end().await;
     }
 }
