@@ -25,8 +25,8 @@ step_crash() {
         leave_out "loss of power: there is no /dev/fuse"
         return
     fi
-    echo "--- power cut under load"
-    "$loop" --broker "$BROKER_PROGRAM" --forget --kills 5
+    echo "--- power cut under load, with topics"
+    "$loop" --broker "$BROKER_PROGRAM" --topics --forget --kills 5
     echo "--- the same while rows move to the tables, and tables are compacted and rewritten"
     CMQ_TEST_SMALL_STORE=1 "$loop" --broker target/debug/cmq-broker --forget --kills 8 --dir "$SCRATCH/small"
     # The number of this file counts the changes to the tables of the bodies.

@@ -10,7 +10,6 @@ mod members;
 mod network;
 mod probe;
 mod report;
-mod topics;
 
 use std::fmt;
 use std::io;
@@ -26,6 +25,7 @@ use cmq_harness::session::Book;
 use crate::command::Setup;
 use crate::load::Load;
 use crate::report::acknowledged;
+use crate::topics::Topics;
 use crate::{queues, rest};
 use disk::DiskTimer;
 use fleet::Fleet;
@@ -35,7 +35,6 @@ pub use network::Direction;
 use probe::Probe;
 use report::Gap;
 pub use report::Report;
-use topics::Topics;
 
 /// Visibility timeouts of the queues, in seconds.
 const VISIBILITY_S: [u64; 3] = [2, 5, 15];
@@ -190,7 +189,8 @@ impl Run<'_> {
             0 => None,
             groups => Some(Groups::start(&self.book, &self.fleet, groups, &mut self.random).await?),
         };
-        let topics = if self.plan.topics { Some(Topics::start(&self.fleet).await?) } else { None };
+        let ports = Vec::from_iter(members.iter().map(|at| self.fleet.brokers[*at].ports));
+        let mut topics = if self.plan.topics { Some(Topics::start(&ports).await?) } else { None };
         let mut faults = self.plan.faults.clone();
         if !self.plan.joins {
             self.random.shuffle(&mut faults);
@@ -202,16 +202,19 @@ impl Run<'_> {
             let now = self.book.now();
             println!("{} from {began:.1?} to {now:.1?}: {fault}, {findings} findings", number + 1);
             done?;
+            if let Some(topics) = &mut topics {
+                topics.toggle_outage().await?;
+            }
         }
         let drain_groups = async {
             let (groups, tasks) = groups?;
             Some(groups.drain(tasks).await)
         };
-        let drain_topics = async { Some(topics?.drain(&self.fleet, &self.book).await) };
+        let drain_topics = async { Some(topics?.drain(&self.book).await) };
         let (drained, totals, published) =
             tokio::join!(rest::drain(&self.book, self.fleet.doors[0].address), drain_groups, drain_topics);
         self.report.groups = totals;
-        self.report.published = published.transpose()?;
+        self.report.summary.topics = published.transpose()?;
         drained?;
         self.fleet.check()?;
         self.report.summary.is_drained = true;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use cmq_harness::cmq::Client;
 use cmq_harness::ledger::Finding;
-use cmq_harness::process::Server;
+use cmq_harness::process::{Ports, Server};
 use cmq_harness::session::Book;
 
 use crate::command::Setup;
@@ -15,6 +15,7 @@ use crate::load::Load;
 use crate::queues;
 use crate::report::{Report, acknowledged};
 use crate::rest;
+use crate::topics::Topics;
 use crate::volume::Volume;
 
 /// Of a hundred kills so many are followed by one during recovery, and that one again.
@@ -44,12 +45,26 @@ pub struct Plan {
 /// The test itself cannot go on: the broker cannot be run or killed, the volume not be made. What the broker
 /// does wrong is in the report. Must run in a `LocalSet`.
 pub async fn run(plan: &Plan) -> io::Result<Report> {
+    run_at(plan, None).await
+}
+
+/// As [`run`], with topics whose subscribers come and go beside the other load.
+///
+/// # Errors
+/// As [`run`].
+pub async fn run_with_topics(plan: &Plan) -> io::Result<Report> {
+    let mut plan = plan.clone();
+    plan.setup.program = plan.setup.program.with(&["--push-loopback-only"]);
+    run_at(&plan, Some(Ports::reserve(1).map_err(io::Error::other)?[0])).await
+}
+
+async fn run_at(plan: &Plan, topic_ports: Option<Ports>) -> io::Result<Report> {
     let volume = Volume::new(&plan.setup.root, plan.setup.loss)?;
     let book = queues::book(&plan.visibility_s, Duration::ZERO, plan.setup.seed);
     let load = Rc::new(Load::new(book.clone()));
     let random = fastrand::Rng::with_seed(plan.setup.seed);
     let report = Report::default();
-    let mut run = Run { plan, volume, book, load, random, report, is_first: true };
+    let mut run = Run { plan, volume, book, load, random, report, is_first: true, topic_ports, topics: None };
     let ended = run.rounds().await;
     let Run { volume, book, mut report, .. } = run;
     report.summary.close(&book, plan.setup.seed);
@@ -66,6 +81,9 @@ struct Run<'a> {
     random: fastrand::Rng,
     report: Report,
     is_first: bool,
+    /// In a run with topics the broker keeps its ports, because publishers go on through its restarts.
+    topic_ports: Option<Ports>,
+    topics: Option<Topics>,
 }
 
 impl Run<'_> {
@@ -91,30 +109,36 @@ impl Run<'_> {
     }
 
     fn spawn(&self) -> io::Result<Server> {
-        let mut command = self.plan.setup.program.command(self.volume.data_dir());
+        let ports = self.topic_ports.unwrap_or(Ports::ANY);
+        let mut command = self.plan.setup.program.command_at(self.volume.data_dir(), &ports);
         Server::spawn("broker", &mut command, &self.plan.setup.root.join("log")).map_err(io::Error::other)
     }
 
     /// Starts the broker and looks whether everything is there. None when it does not come up.
     async fn start(&mut self) -> io::Result<Option<Server>> {
         let mut broker = self.spawn()?;
-        let looked = match broker.ready().await {
-            Ok(_) if self.is_first => {
-                queues::create(&self.book, &self.plan.visibility_s, broker.client).await
-            }
-            Ok(after) => {
-                self.report.summary.restarts.push(after);
-                rest::check_counts(&self.book, broker.client).await
-            }
-            Err(error) => Err(error),
-        };
-        self.is_first = false;
-        if let Err(error) = looked {
+        if let Err(error) = self.prepare(&mut broker).await {
             self.not_serving(&broker, &error.to_string());
             self.kill(&mut broker).await?;
             return Ok(None);
         }
         Ok(Some(broker))
+    }
+
+    async fn prepare(&mut self, broker: &mut Server) -> cmq_harness::error::Result<()> {
+        let after = broker.ready().await?;
+        if std::mem::take(&mut self.is_first) {
+            queues::create(&self.book, &self.plan.visibility_s, broker.client).await?;
+        } else {
+            self.report.summary.restarts.push(after);
+            rest::check_counts(&self.book, broker.client).await?;
+        }
+        match (&mut self.topics, self.topic_ports) {
+            (Some(topics), _) => topics.toggle_outage().await?,
+            (None, Some(ports)) => self.topics = Some(Topics::start(&[ports]).await?),
+            (None, None) => {}
+        }
+        Ok(())
     }
 
     /// Loads the broker until enough is acknowledged, then kills it. False when it ended before that.
@@ -171,8 +195,10 @@ impl Run<'_> {
     }
 
     async fn drain(&mut self, mut broker: Server) -> io::Result<()> {
-        match rest::drain(&self.book, broker.client).await {
-            Ok(()) => self.report.summary.is_drained = true,
+        let drain_topics = async { Some(self.topics.take()?.drain(&self.book).await) };
+        let (drained, totals) = tokio::join!(rest::drain(&self.book, broker.client), drain_topics);
+        match drained.and(totals.transpose()) {
+            Ok(totals) => (self.report.summary.is_drained, self.report.summary.topics) = (true, totals),
             Err(error) => self.not_serving(&broker, &error.to_string()),
         }
         self.kill(&mut broker).await.map(drop)

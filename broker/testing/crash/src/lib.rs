@@ -13,4 +13,5 @@ mod load;
 mod queues;
 pub mod report;
 mod rest;
+mod topics;
 pub mod volume;

@@ -8,6 +8,7 @@ use cmq_harness::session::Book;
 use cmq_harness::tally::Tally;
 
 use crate::forgetfs::Forgotten;
+use crate::topics;
 
 /// A restart takes about this long before one was measured.
 const USUAL_RESTART: Duration = Duration::from_millis(200);
@@ -20,6 +21,7 @@ pub(crate) struct Summary {
     pub(crate) restarts: Vec<Duration>,
     pub(crate) recovery_kills: u32,
     pub(crate) is_drained: bool,
+    pub(crate) topics: Option<topics::Totals>,
     elapsed: Duration,
     totals: Tally<Event>,
     pub(crate) findings: Findings,
@@ -73,6 +75,9 @@ impl Summary {
 /// The last rows of a report's table, and the first findings in words.
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(topics) = &self.topics {
+            write!(f, "{topics}")?;
+        }
         let (median, slowest) = median_and_longest(&self.restarts);
         writeln!(f, "| kills during recovery | {} |", self.recovery_kills)?;
         writeln!(f, "| ready after a restart, median and slowest | {median:.0?}, {slowest:.0?} |")?;

@@ -1,6 +1,9 @@
 //! An HTTP endpoint on loopback for brokers to push to.
 
+use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
 
 use http_body_util::{BodyExt, Empty};
 use hyper::body::{Bytes, Incoming};
@@ -16,11 +19,12 @@ use crate::cmq::{Client, FORM, PATH};
 use crate::error::{Error, Result};
 use crate::http;
 
-/// Responds to every request with 200 and keeps its body, until it is dropped.
+/// Responds to requests with 200 and keeps their bodies, until it is dropped or [fails](Endpoint::respond_with).
 #[derive(Debug)]
 pub struct Endpoint {
     address: SocketAddr,
     bodies: mpsc::UnboundedReceiver<Bytes>,
+    status: Arc<AtomicU16>,
     _server: JoinSet<()>,
 }
 
@@ -34,8 +38,9 @@ impl Endpoint {
         let address = listener.local_addr().map_err(Error::io("cannot listen"))?;
         let (sender, bodies) = mpsc::unbounded_channel();
         let mut server = JoinSet::new();
-        server.spawn(serve(listener, sender));
-        Ok(Self { address, bodies, _server: server })
+        let status = Arc::new(AtomicU16::new(200));
+        server.spawn(serve(listener, sender, status.clone()));
+        Ok(Self { address, bodies, status, _server: server })
     }
 
     /// Where it listens.
@@ -44,18 +49,31 @@ impl Endpoint {
         self.address
     }
 
+    /// Sets the status of its responses. It keeps a body only with 200.
+    pub fn respond_with(&self, status: u16) {
+        self.status.store(status, Ordering::Relaxed);
+    }
+
+    /// The body of the next request, if one has arrived.
+    pub fn try_next(&mut self) -> Option<Bytes> {
+        self.bodies.try_recv().ok()
+    }
+
     /// Waits for the body of the next request.
     pub async fn next(&mut self) -> Bytes {
         self.bodies.recv().await.expect("the server runs until the endpoint is dropped")
     }
 }
 
-async fn serve(listener: TcpListener, bodies: mpsc::UnboundedSender<Bytes>) {
+async fn serve(listener: TcpListener, bodies: mpsc::UnboundedSender<Bytes>, status: Arc<AtomicU16>) {
     let service = service_fn(move |request: Request<Incoming>| {
-        let bodies = bodies.clone();
+        let (bodies, status) = (bodies.clone(), status.load(Ordering::Relaxed));
         async move {
-            _ = bodies.send(request.into_body().collect().await?.to_bytes());
-            hyper::Result::Ok(Response::new(Empty::<Bytes>::new()))
+            let body = request.into_body().collect().await.map_err(io::Error::other)?;
+            if status == 200 {
+                _ = bodies.send(body.to_bytes());
+            }
+            Response::builder().status(status).body(Empty::<Bytes>::new()).map_err(io::Error::other)
         }
     });
     loop {

@@ -2,6 +2,7 @@
 //!
 //! It knows the broker's command line, log and protocols, and nothing of its code.
 
+pub mod admin;
 pub mod blocking;
 pub mod cmq;
 pub mod endpoint;

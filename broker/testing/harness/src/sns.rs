@@ -25,6 +25,18 @@ pub async fn call(client: &mut Client, action: &str, parameters: &[(&str, &str)]
     client.exchange(action, &request(action, parameters), |response| response.success().map(drop)).await
 }
 
+/// Creates a topic, which is a FIFO topic if its name says so.
+///
+/// # Errors
+/// As [`call`].
+pub async fn create_topic(client: &mut Client, name: &str) -> Result<()> {
+    let mut parameters = vec![("Name", name)];
+    if name.ends_with(".fifo") {
+        parameters.extend([("Attributes.entry.1.key", "FifoTopic"), ("Attributes.entry.1.value", "true")]);
+    }
+    call(client, "CreateTopic", &parameters).await
+}
+
 /// Subscribes a queue with raw delivery. The filter policy `{}` matches every message.
 ///
 /// # Errors

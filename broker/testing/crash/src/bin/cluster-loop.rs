@@ -46,7 +46,7 @@ struct Flags {
     /// Message groups of a FIFO queue with 200 consumers beside the other load, each received in its order. 0: no such queue.
     #[arg(long, default_value_t = 0)]
     fifo_groups: usize,
-    /// Also publish to a standard and a FIFO topic, and check what their queues and an HTTP endpoint receive.
+    /// Also publish to a standard and a FIFO topic, whose queues and HTTP endpoints come and go, and check what those receive.
     #[arg(long, conflicts_with = "members")]
     topics: bool,
     /// Instead of all that, change the members from one broker to three, to five, and back, so many times, with kills in

@@ -25,19 +25,22 @@ struct Flags {
     /// Kills under load; by default 100, with --forget 30. Kills during recovery come on top.
     #[arg(long)]
     kills: Option<u32>,
+    /// Also publish to a standard and a FIFO topic, whose queues and HTTP endpoints come and go, and check what those receive.
+    #[arg(long)]
+    topics: bool,
     #[command(flatten)]
     common: Common,
 }
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    let Flags { kills, common } = Flags::parse();
+    let Flags { kills, topics, common } = Flags::parse();
     let kills = kills.unwrap_or(if common.forget { KILLS_FORGET } else { KILLS });
     let run = async |setup: Setup| {
         println!("{kills} kills of {}, seed {}", setup.program.path.display(), setup.seed);
         let visibility_s = if kills <= KILLS_SHORT { VISIBILITY_SHORT_S } else { VISIBILITY_S }.to_vec();
         let plan = Plan { setup, kills, visibility_s, stop_at_loss: common.expect_loss };
-        kill_loop::run(&plan).await
+        if topics { kill_loop::run_with_topics(&plan).await } else { kill_loop::run(&plan).await }
     };
     command::run("kill-loop", &common, run).await
 }

@@ -24,8 +24,6 @@ pub struct Report {
     gaps: BTreeMap<Option<Harm>, Vec<Gap>>,
     pub(super) bytes_lost: u64,
     pub(super) groups: Option<Totals>,
-    /// Acknowledged publishes to each of the two topics.
-    pub(super) published: Option<u64>,
 }
 
 impl Report {
@@ -69,9 +67,6 @@ impl fmt::Display for Report {
         writeln!(f, "| unsynced bytes lost | {} |", self.bytes_lost)?;
         if let Some(groups) = &self.groups {
             writeln!(f, "| FIFO queue: messages | {groups} |")?;
-        }
-        if let Some(published) = self.published {
-            writeln!(f, "| publishes to each of two topics | {published} |")?;
         }
         write!(f, "{}", self.summary)
     }
