@@ -130,8 +130,12 @@ enum Command {
     Production,
     /// The same load on one broker by CMQ, by SQS in JSON and by SQS in the Query form
     Protocols,
-    /// Fan-out to queues, pushes beside a dead endpoint, and idle subscriptions
-    Topics,
+    /// Standard and FIFO fan-out, the drain of an outbox, failing consumers, pushes beside a dead endpoint, and idle subscriptions
+    Topics {
+        /// Measure only what has gates, in about two minutes; standard fan-out needs --last-release
+        #[arg(long)]
+        aims: bool,
+    },
     /// Clients that mean no good, against a broker with the least memory: resident memory stays bounded
     Abuse,
     /// Four rates against those of --last-release
@@ -251,7 +255,12 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
         Command::Access => show(&access::measure(bench).await?),
         Command::Quota => show(&over_quota::measure(bench).await?),
         Command::Protocols => show(&protocols::measure(bench).await?),
-        Command::Topics => show(&topics::measure(bench, options.rabbitmq).await?),
+        Command::Topics { aims } => {
+            show(&topics::measure_aims(bench, options.last_release.as_deref()).await?);
+            if !aims {
+                show(&topics::measure(bench, options.rabbitmq).await?);
+            }
+        }
         Command::Abuse => show(&abuse::measure(bench).await?),
         Command::Noisy(noise) => show(&noisy::measure(bench, noise.kinds()).await?),
         Command::Release => against_release(options, bench, &mut show).await?,
@@ -269,6 +278,7 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
             show(&queues::measure(bench).await?);
             show(&cluster::measure(bench, options.rabbitmq).await?);
             show(&protocols::measure(bench).await?);
+            show(&topics::measure_aims(bench, options.last_release.as_deref()).await?);
             show(&topics::measure(bench, options.rabbitmq).await?);
             show(&noisy::measure(bench, &Noise::ALL).await?);
             show(&abuse::measure(bench).await?);

@@ -14,8 +14,9 @@ use tokio::net::TcpStream;
 use super::{Bench, create_queue};
 use crate::report::{Bound, Section, grouped, megabytes};
 use crate::sqs::{self, Form};
+use workload::FIFO_RATE;
 pub use workload::Workload;
-use workload::{FIFO_RATE, call};
+pub(super) use workload::{call, stored};
 
 /// What a broker chooses in a pod of 1 GiB. The manual clock lets minutes of deduplication window pass in seconds.
 const FLAGS: [&str; 6] = ["--memory", "512MiB", "--state-memory", "256MiB", "--clock", "manual"];
@@ -67,7 +68,7 @@ async fn measure_one(bench: &Bench, workload: Workload, messages: u64, section: 
     let killed = Instant::now();
     let broker = bench.start_broker_with(&name, &FLAGS).await?;
     let (restart_seconds, restarted) = (killed.elapsed().as_secs_f64(), broker.memory()?);
-    let stored = workload::stored(&broker, workload.final_queue()).await?;
+    let stored = stored(&broker, workload.final_queue()).await?;
     if stored != messages {
         return Err(broker.failure(&format!("has {stored} of {messages} messages after its restart")));
     }
@@ -124,19 +125,19 @@ async fn maintain(broker: &Server, queue: &str) -> Result<()> {
     post(admin_port(broker)?, "backup").await
 }
 
-async fn state_bytes(broker: &Server) -> Result<u64> {
+pub(super) async fn state_bytes(broker: &Server) -> Result<u64> {
     let mut connection = Connection::open(admin_port(broker)?).await?;
     let page = String::from_utf8_lossy(connection.call(&http::get("/metrics")).await?);
     let bytes = page.lines().find_map(|line| line.strip_prefix("cmq_state_memory_bytes ")?.parse().ok());
     bytes.ok_or_else(|| broker.failure("has no metric cmq_state_memory_bytes"))
 }
 
-fn admin_port(broker: &Server) -> Result<SocketAddr> {
+pub(super) fn admin_port(broker: &Server) -> Result<SocketAddr> {
     broker.admin.ok_or_else(|| broker.failure("has no admin port"))
 }
 
 /// Calls the admin API and discards the response, which may be too long for a [`Connection`].
-async fn post(admin: SocketAddr, path: &str) -> Result<()> {
+pub(super) async fn post(admin: SocketAddr, path: &str) -> Result<()> {
     let request = format!(
         "POST /api/v1/{path} HTTP/1.1\r\nHost: localhost\r\nX-Requested-By: bench\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
     );

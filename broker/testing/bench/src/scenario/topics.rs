@@ -1,5 +1,7 @@
 //! Topics: the rate of fan-out beside sends and beside RabbitMQ, and what dead and idle subscriptions cost.
 
+mod aims;
+mod failing;
 mod push;
 
 use std::net::SocketAddr;
@@ -11,12 +13,14 @@ use cmq_harness::http::Connection;
 use cmq_harness::process::Server;
 use cmq_harness::sns;
 
+use super::ceilings::call;
 use super::pairs::ONE;
 use super::{Bench, alternate, create_queue};
 use crate::report::{Section, spread};
 use crate::stats::Series;
 use crate::work::{Protocol, Send, Work};
 use crate::{cmq, rabbitmq, sqs};
+pub use aims::measure_aims;
 
 /// Queues of the comparison with RabbitMQ.
 const FAN_OUT: u64 = 10;
@@ -81,16 +85,26 @@ fn client(broker: &Server) -> Client {
     Client::of_cluster([broker.client], RESPONSE_TIMEOUT)
 }
 
-/// Creates a topic, and subscribes the new queues `TOPIC-0`, `TOPIC-1`, and so on.
-async fn create_topic(broker: &Server, topic: &str, queues: u64) -> Result<()> {
+/// Creates a topic, and subscribes the new queues `TOPIC-0`, `TOPIC-1`, and so on, of the same kind. Returns their names.
+async fn create_topic(broker: &Server, topic: &str, queues: u64) -> Result<Vec<String>> {
     let mut client = client(broker);
-    sns::call(&mut client, "CreateTopic", &[("Name", topic)]).await?;
-    for number in 0..queues {
-        let queue = format!("{topic}-{number}");
-        create_queue(broker, &queue).await?;
-        sns::subscribe_queue(&mut client, topic, &queue, "{}").await?;
+    sns::create_topic(&mut client, topic).await?;
+    let (stem, suffix) = topic.split_at(topic.find(".fifo").unwrap_or(topic.len()));
+    let queues = Vec::from_iter((0..queues).map(|number| format!("{stem}-{number}{suffix}")));
+    for queue in &queues {
+        create_target(broker, queue).await?;
+        sns::subscribe_queue(&mut client, topic, queue, "{}").await?;
     }
-    Ok(())
+    Ok(queues)
+}
+
+/// Creates a queue, which is a FIFO queue if its name says so.
+async fn create_target(broker: &Server, queue: &str) -> Result<()> {
+    if !queue.ends_with(".fifo") {
+        return create_queue(broker, queue).await;
+    }
+    let create = format!(r#"{{"QueueName":"{queue}","Attributes":{{"FifoQueue":"true"}}}}"#);
+    call(&mut Connection::open(broker.client).await?, "CreateQueue", &create).await.map(drop)
 }
 
 /// Adds a row for pairs of a figure and its baseline.

@@ -163,7 +163,7 @@ impl Work for Repeat {
 }
 
 /// The messages of a queue, in any state.
-pub(super) async fn stored(broker: &Server, queue: &str) -> Result<u64> {
+pub(crate) async fn stored(broker: &Server, queue: &str) -> Result<u64> {
     let mut connection = Connection::open(broker.client).await?;
     let all = format!(r#"{{"QueueUrl":"{queue}","AttributeNames":["All"]}}"#);
     let response = call(&mut connection, "GetQueueAttributes", &all).await?;
@@ -176,7 +176,7 @@ pub(super) async fn stored(broker: &Server, queue: &str) -> Result<u64> {
     sum.ok_or_else(|| Error::refused("GetQueueAttributes", response))
 }
 
-pub(super) async fn call<'a>(
+pub(crate) async fn call<'a>(
     connection: &'a mut Connection,
     action: &'static str,
     parameters: &str,
