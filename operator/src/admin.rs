@@ -7,6 +7,8 @@ use std::sync::Arc;
 use cmq_admin::topics;
 use cmq_crds::queue::QueueSpec;
 use futures_util::future::BoxFuture;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::names;
 use crate::wakes::Key;
@@ -67,6 +69,25 @@ pub trait BrokerConnector: Send + Sync {
         Box::pin(async { Err(pod.has_no_topics()) })
     }
 
+    /// [`declare_topics`](Self::declare_topics) with all fields. By default it makes that call, and refuses newer fields as a
+    /// broker of 0.2.0 does.
+    fn declare_topic_objects<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        request: &'a topics::Declarations,
+    ) -> BoxFuture<'a, Result<topics::Outcomes, CallError>> {
+        Box::pin(async move { transcode(pod, &self.declare_topics(pod, &transcode(pod, request)?).await?) })
+    }
+
+    /// [`subscriptions`](Self::subscriptions) with all fields. By default it makes that call.
+    fn subscription_statuses<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        cursor: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<topics::SubscriptionList, CallError>> {
+        Box::pin(async move { transcode(pod, &self.subscriptions(pod, cursor).await?) })
+    }
+
     /// `GET /api/v1/members`: the pod's volume, and what it knows of its cluster. Answered before it serves.
     fn members<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<MembersAnswer, CallError>>;
 
@@ -83,6 +104,16 @@ pub trait BrokerConnector: Send + Sync {
         let (code, message) = ("unknown_call".into(), "no such call".into());
         Box::pin(std::future::ready(Err(CallError::Refused { pod, status: 404, code, message })))
     }
+}
+
+/// Reads the JSON of a value as another type, as the other end of a call would.
+fn transcode<T: DeserializeOwned>(pod: &PodAddress, value: &impl Serialize) -> Result<T, CallError> {
+    serde_json::to_value(value).and_then(serde_json::from_value).map_err(|error| CallError::Refused {
+        pod: names::pod(&pod.broker, pod.ordinal),
+        status: 400,
+        code: "invalid_body".into(),
+        message: error.to_string(),
+    })
 }
 
 /// One broker pod, and by what the operator and it know each other.

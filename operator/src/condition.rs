@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
-use crate::reason::Reason;
+use crate::reason::{AnyReason, Reason};
 
 /// Bytes of a condition's message at most.
 pub const MESSAGE_BYTES_MAX: usize = 1_024;
@@ -108,6 +108,21 @@ impl Finding {
     }
 }
 
+/// A [`Finding`] that may have any reason.
+#[derive(Clone, Debug)]
+pub(crate) struct AnyFinding {
+    pub(crate) condition: ConditionType,
+    pub(crate) state: State,
+    pub(crate) reason: AnyReason,
+    pub(crate) message: String,
+}
+
+impl From<Finding> for AnyFinding {
+    fn from(Finding { condition, state, reason, message }: Finding) -> Self {
+        Self { condition, state, reason: reason.into(), message }
+    }
+}
+
 /// The condition of a type, if it is there.
 pub fn find(conditions: &[Condition], kind: ConditionType) -> Option<&Condition> {
     conditions.iter().find(|condition| condition.type_ == kind.as_str())
@@ -121,13 +136,22 @@ pub fn is_true(conditions: &[Condition], kind: ConditionType) -> bool {
 /// The conditions to write, in the order of their types. A condition that is not found is dropped; of several findings of one
 /// type the first counts. `lastTransitionTime` moves only when `status` does.
 pub fn merge(before: &[Condition], found: &[Finding], generation: i64, now: Timestamp) -> Vec<Condition> {
-    let mut found: Vec<&Finding> = found.iter().collect();
-    found.sort_by_key(|finding| finding.condition);
-    found.dedup_by_key(|finding| finding.condition);
-    found.into_iter().map(|finding| condition(before, finding, generation, now)).collect()
+    merge_any(before, found.iter().cloned().map(Into::into).collect(), generation, now)
 }
 
-fn condition(before: &[Condition], finding: &Finding, generation: i64, now: Timestamp) -> Condition {
+/// [`merge`] for findings with any reason.
+pub(crate) fn merge_any(
+    before: &[Condition],
+    mut found: Vec<AnyFinding>,
+    generation: i64,
+    now: Timestamp,
+) -> Vec<Condition> {
+    found.sort_by_key(|finding| finding.condition);
+    found.dedup_by_key(|finding| finding.condition);
+    found.iter().map(|finding| condition(before, finding, generation, now)).collect()
+}
+
+fn condition(before: &[Condition], finding: &AnyFinding, generation: i64, now: Timestamp) -> Condition {
     let (type_, status) = (finding.condition.as_str(), finding.state.as_str());
     let unchanged = before.iter().find(|old| old.type_ == type_ && old.status == status);
     Condition {

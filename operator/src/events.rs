@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::{Client, Resource};
 use tokio::time::timeout;
 
-use crate::reason::Reason;
+use crate::reason::{AnyReason, Reason};
 
 /// Time for an event. Clusters throttle them apart from other calls, and the step that it tells of waits meanwhile.
 const PUBLISHED_WITHIN: Duration = Duration::from_secs(3);
@@ -34,7 +33,7 @@ impl Events {
         action: &str,
         note: String,
     ) {
-        self.publish(object.object_ref(&()), EventType::Normal, reason, action, note).await;
+        self.publish(object, EventType::Normal, reason.into(), action, note).await;
     }
 
     /// Something wants attention. Never fails: a lost event is logged.
@@ -45,7 +44,7 @@ impl Events {
         action: &str,
         note: String,
     ) {
-        self.publish(object.object_ref(&()), EventType::Warning, reason, action, note).await;
+        self.publish(object, EventType::Warning, reason.into(), action, note).await;
     }
 
     /// One event for each reason that is new in the conditions of an object and needs a person.
@@ -59,18 +58,30 @@ impl Events {
             let says = |other: &Condition| other.reason == condition.reason;
             let told = before.iter().any(says) || after[..at].iter().any(says);
             if let Some(reason) =
-                Reason::named(&condition.reason).filter(|reason| reason.needs_a_person() && !told)
+                AnyReason::named(&condition.reason).filter(|reason| reason.needs_a_person() && !told)
             {
-                self.warning(object, reason, "Reconcile", condition.message.clone()).await;
+                self.report(object, reason, "Reconcile", condition.message.clone()).await;
             }
         }
     }
 
+    /// A warning if the reason needs a person, else a normal event.
+    pub(crate) async fn report(
+        &self,
+        object: &impl Resource<DynamicType = ()>,
+        reason: AnyReason,
+        action: &str,
+        note: String,
+    ) {
+        let type_ = if reason.needs_a_person() { EventType::Warning } else { EventType::Normal };
+        self.publish(object, type_, reason, action, note).await;
+    }
+
     async fn publish(
         &self,
-        object: ObjectReference,
+        object: &impl Resource<DynamicType = ()>,
         type_: EventType,
-        reason: Reason,
+        reason: AnyReason,
         action: &str,
         mut note: String,
     ) {
@@ -82,7 +93,7 @@ impl Events {
             action: action.into(),
             secondary: None,
         };
-        match timeout(PUBLISHED_WITHIN, self.recorder.publish(&event, &object)).await {
+        match timeout(PUBLISHED_WITHIN, self.recorder.publish(&event, &object.object_ref(&()))).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!(%error, %reason, "an event was not published"),
             Err(_) => tracing::debug!(%reason, "an event was not published in time"),

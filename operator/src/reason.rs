@@ -1,40 +1,59 @@
 //! Every reason that a condition or an event gives, what it means and what a person can do. Names never change within an API
 //! version.
 
+/// Makes [`Reason`] of the reasons before `added`, and [`AnyReason`] of all.
 macro_rules! reasons {
-    ($($name:ident: $meaning:literal => $remedy:literal,)+) => {
-        /// Why a condition is as it is.
+    ($($name:ident: $meaning:literal => $remedy:literal,)+ [added] $($added:tt)+) => {
+        reasons!(@enum "Why a condition is as it is: the reasons of 0.2.0. docs/reasons.md lists all."
+            pub Reason $($name: $meaning => $remedy,)+);
+        reasons!(@enum "Why a condition is as it is. Programs match on [`Reason`], so only this enum gets new variants."
+            pub(crate) AnyReason $($name: $meaning => $remedy,)+ $($added)+);
+
+        impl From<Reason> for AnyReason {
+            fn from(reason: Reason) -> Self {
+                match reason { $(Reason::$name => Self::$name,)+ }
+            }
+        }
+    };
+    (@enum $doc:literal $visibility:vis $type:ident $($name:ident: $meaning:literal => $remedy:literal,)+) => {
+        #[doc = $doc]
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum Reason {
+        $visibility enum $type {
             $(#[doc = $meaning] $name,)+
         }
 
-        impl Reason {
+        impl std::fmt::Display for $type {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.write_str(self.as_str())
+            }
+        }
+
+        impl $type {
             /// Every reason, in the order of the table for users.
-            pub const ALL: &[Self] = &[$(Self::$name,)+];
+            $visibility const ALL: &[Self] = &[$(Self::$name,)+];
 
             /// The name as it stands in a condition.
-            pub const fn as_str(self) -> &'static str {
+            $visibility const fn as_str(self) -> &'static str {
                 match self { $(Self::$name => stringify!($name),)+ }
             }
 
             /// What it means.
-            pub const fn meaning(self) -> &'static str {
+            $visibility const fn meaning(self) -> &'static str {
                 match self { $(Self::$name => $meaning,)+ }
             }
 
             /// What a person can do.
-            pub const fn remedy(self) -> &'static str {
+            $visibility const fn remedy(self) -> &'static str {
                 match self { $(Self::$name => $remedy,)+ }
             }
 
             /// The reason of this name, as it stands in a condition.
-            pub fn named(name: &str) -> Option<Self> {
+            $visibility fn named(name: &str) -> Option<Self> {
                 Self::ALL.iter().copied().find(|reason| reason.as_str() == name)
             }
 
             /// Whether a person must do something about it.
-            pub fn needs_a_person(self) -> bool {
+            $visibility fn needs_a_person(self) -> bool {
                 !["Wait.", "Nothing to do."].iter().any(|nothing| self.remedy().starts_with(nothing))
             }
         }
@@ -232,7 +251,7 @@ reasons! {
         => "Nothing to do.",
     Withdrawn: "The queue, topic or subscription was deleted from the broker."
         => "Nothing to do.",
-    Retained: "The object was deleted. The queue stays on the broker."
+    Retained: "The object was deleted. The queue stays on the broker. So does a topic or subscription with undelivered messages that cannot wait for them."
         => "Nothing to do.",
     Adopted: "A queue that existed on the broker was taken over."
         => "Nothing to do.",
@@ -266,7 +285,21 @@ reasons! {
     EndpointNotAllowed: "The broker may not connect to the endpoint, or cannot use its URL, CA or credentials."
         => "Correct spec.http. A Service of this namespace is NAME.NAMESPACE.svc; other private addresses need spec.push.allowedNetworks of the Broker.",
     BacklogFull: "The backlog of the subscription is full. Without a dead-letter queue, publishes that match it fail."
-        => "Repair the target, set spec.deadLetter, or delete the Subscription.",
+        => "Repair the target, set spec.deadLetter, or delete the Subscription. With spec.whenBacklogFull: Suspend of the Topic, publishes go on without it.",
+
+    [added]
+    MessagesParked: "Messages were given up, and are parked with the subscription for up to 14 days."
+        => "Remove the cause, which `cmq peek TOPIC/SUBSCRIPTION` shows. Then `cmq redrive TOPIC/SUBSCRIPTION` sends them again.",
+    Suspended: "The backlog of the subscription is full, so it misses new messages. status.missed counts them."
+        => "Repair the target, or set spec.deadLetter. The subscription gets messages again when it has room.",
+    Abandoned: "The target has been missing or failing for a day. The subscription is suspended when its backlog has used up its share of the volume."
+        => "Repair the target, or delete the Subscription with spec.deletionPolicy: Delete.",
+    Draining: "The subscription will be deleted when no message waits or is parked."
+        => "Repair the target if it fails. `cmq redrive TOPIC/SUBSCRIPTION` sends parked messages again, and `cmq purge TOPIC/SUBSCRIPTION` drops them. To drop all messages, set spec.deletionPolicy to Delete.",
+    MessagesDropped: "A deletion dropped messages that a subscription had not delivered. The event says how many."
+        => "Publish them again if the subscriber needs them.",
+    BrokerTooOld: "The spec has a field that the version of the broker does not know. An earlier spec stays in force."
+        => "Upgrade the Broker, or remove the field.",
 }
 
 impl Reason {
@@ -283,21 +316,15 @@ impl Reason {
     }
 }
 
-impl std::fmt::Display for Reason {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::path::Path;
 
-    use super::Reason;
+    use super::AnyReason;
 
     /// The page for users.
     fn page() -> String {
-        let rows = Reason::ALL
+        let rows = AnyReason::ALL
             .iter()
             .map(|reason| format!("| `{reason}` | {} | {} |\n", reason.meaning(), reason.remedy()));
         format!(
@@ -326,7 +353,7 @@ mod tests {
 
     #[test]
     fn each_says_what_it_means_and_what_to_do() {
-        for reason in Reason::ALL {
+        for reason in AnyReason::ALL {
             assert!(reason.meaning().ends_with('.'), "{reason}");
             assert!(!reason.remedy().is_empty(), "{reason}");
         }

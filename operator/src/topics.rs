@@ -9,9 +9,8 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use cmq_admin::topics::{DeclareRequest, ObjectName};
-use cmq_crds::subscription::Subscription;
-use cmq_crds::topic::Topic;
+use cmq_admin::topics::{Declarations, ObjectName, SubscriptionDeletion, Withdrawal};
+use cmq_crds::current::{Subscription, Topic};
 use futures_util::future;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -25,6 +24,7 @@ use crate::watch::Scope;
 use blocker::Blocker;
 use controller::Tracked;
 use deliveries::Deliveries;
+pub(crate) use subscription::draining_into;
 pub(crate) use topic::topics_on;
 
 mod blocker;
@@ -118,11 +118,22 @@ pub(crate) trait Declarable:
         Vec::new()
     }
 
+    /// The Queues that it delivers to.
+    fn queues(&self) -> Vec<Key> {
+        Vec::new()
+    }
+
+    /// The Subscriptions whose undelivered messages would go with this object.
+    fn subscriptions(&self, context: &Context) -> Vec<Arc<Subscription>>;
+
+    /// What a withdrawal does to those messages.
+    fn deletion_policy(&self, namespace_ends: bool) -> SubscriptionDeletion;
+
     /// Puts the spec into force. `self` is updated with any status that has to be written first.
     fn declare(&mut self, context: &Context) -> impl Future<Output = Result<Self::Row, Blocker>> + Send;
 
-    /// The request that deletes the object from its broker.
-    fn withdrawal(&self) -> DeclareRequest;
+    /// The request that deletes an object of this kind from its broker.
+    fn withdrawal(item: Withdrawal) -> Declarations;
 
     /// The status that describes the outcome of a reconcile.
     fn next_status(&self, context: &Context, outcome: &Result<Self::Row, Blocker>) -> Self::Status;

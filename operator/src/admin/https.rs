@@ -199,9 +199,20 @@ where
         pod: &'a PodAddress,
         request: &'a topics::DeclareRequest,
     ) -> BoxFuture<'a, Result<topics::DeclareResponse, CallError>> {
+        async move { Ok(self.declare_topic_objects(pod, &request.clone().into()).await?.into()) }.boxed()
+    }
+
+    fn declare_topic_objects<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        request: &'a topics::Declarations,
+    ) -> BoxFuture<'a, Result<topics::Outcomes, CallError>> {
         let call =
             write("declare_topics", Method::POST, "/api/v1/declare/topics", request, DECLARE_TOPIC_TIME);
-        let queues = request.topics.len() + request.subscriptions.len() * QUEUES_PER_SUBSCRIPTION;
+        let rows = request.subscriptions.len()
+            + request.withdraw_subscriptions.len()
+            + request.withdraw_topics.len();
+        let queues = request.topics.len() + rows * QUEUES_PER_SUBSCRIPTION;
         self.call(pod, Call { queues, ..call }).boxed()
     }
 
@@ -210,6 +221,14 @@ where
         pod: &'a PodAddress,
         cursor: Option<&'a str>,
     ) -> BoxFuture<'a, Result<topics::SubscriptionPage, CallError>> {
+        async move { super::transcode(pod, &self.subscription_statuses(pod, cursor).await?) }.boxed()
+    }
+
+    fn subscription_statuses<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        cursor: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<topics::SubscriptionList, CallError>> {
         let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
         let call = read("subscriptions", format!("/api/v1/subscriptions?limit={SUBSCRIPTIONS_PAGE}{cursor}"));
         self.call(pod, Call { queues: SUBSCRIPTIONS_PAGE * QUEUES_PER_SUBSCRIPTION, ..call }).boxed()

@@ -18,7 +18,7 @@ use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, Wit
 use crate::context::Context;
 use crate::reason::Reason;
 use crate::wakes::Key;
-use crate::{finalizer, labels, namespaces};
+use crate::{finalizer, labels, namespaces, topics};
 
 /// How long a broker that does not answer is waited for, where nothing is lost by not waiting.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -52,6 +52,8 @@ struct Facts {
     leaving_sources: Vec<Key>,
     /// Whether all `leaving_sources` have Retain, and one of them owns the Broker. That one waits for this queue, and still uses it.
     kept_in_use: bool,
+    /// A Subscription that is being deleted too, and could not drain into a closed queue.
+    draining: Option<Key>,
     /// Queues that stay and live on the Broker that goes with this one.
     guests: Vec<Key>,
     /// The same, being deleted.
@@ -178,6 +180,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         sources: sources.map(|(key, _)| key).collect(),
         leaving_sources: leaving_sources.into_iter().map(|(key, _)| key).collect(),
         kept_in_use,
+        draining: if forced { None } else { topics::draining_into(context, &key).await? },
         guests: guests.into_iter().map(|(key, _)| key).collect(),
         leaving: leaving.into_iter().map(|(key, _)| key).collect(),
         volumes_stay,
@@ -254,6 +257,10 @@ fn plan(facts: &Facts) -> Step {
     if !facts.sources.is_empty() {
         let detail = format!("the dead letters of {} come here", named(&facts.sources));
         return blocked(Verdict::waiting(Reason::InUse, detail));
+    }
+    if let Some(subscription) = &facts.draining {
+        let detail = format!("Subscription {subscription} is being deleted, and first delivers what it has");
+        return blocked(Verdict::waiting(Reason::Deleting, detail));
     }
     if !facts.guests.is_empty() {
         let detail = format!("{} on the Broker that goes with this one", live(&facts.guests));

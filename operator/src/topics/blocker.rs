@@ -1,15 +1,16 @@
 //! What keeps a spec from being in force, or an object from being deleted.
 
-use cmq_admin::topics::{Problem, ProblemCode};
+use cmq_admin::topics::{Problem, ProblemCode, SubscriptionStatus};
 
 use crate::admin::CallError;
-use crate::reason::Reason;
+use crate::queue::coarse::two_digits;
+use crate::reason::{AnyReason, Reason};
 
 /// Why a reconcile stopped early.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Blocker {
     severity: Severity,
-    reason: Reason,
+    reason: AnyReason,
     detail: String,
 }
 
@@ -27,27 +28,38 @@ pub(super) enum Severity {
 }
 
 impl Blocker {
-    pub(super) fn waiting(reason: Reason, detail: String) -> Self {
+    pub(super) fn waiting(reason: AnyReason, detail: String) -> Self {
         Self { severity: Severity::Waiting, reason, detail }
     }
 
-    pub(super) fn failing(reason: Reason, detail: String) -> Self {
+    pub(super) fn failing(reason: AnyReason, detail: String) -> Self {
         Self { severity: Severity::Failing, reason, detail }
     }
 
-    pub(super) fn stalled(reason: Reason, detail: String) -> Self {
+    pub(super) fn stalled(reason: AnyReason, detail: String) -> Self {
         Self { severity: Severity::Stalled, reason, detail }
     }
 
     pub(super) fn paused() -> Self {
-        Self { severity: Severity::Paused, reason: Reason::Paused, detail: Reason::Paused.meaning().into() }
+        Self {
+            severity: Severity::Paused,
+            reason: AnyReason::Paused,
+            detail: AnyReason::Paused.meaning().into(),
+        }
+    }
+
+    /// A withdrawal waits for the messages of this subscription.
+    pub(super) fn draining(status: &SubscriptionStatus) -> Self {
+        let [backlog, parked] = [status.row.backlog, status.parked].map(two_digits);
+        let detail = format!("undelivered messages: {backlog} waiting, {parked} parked");
+        Self::waiting(AnyReason::Draining, detail)
     }
 
     pub(super) fn severity(&self) -> Severity {
         self.severity
     }
 
-    pub(super) fn reason(&self) -> Reason {
+    pub(super) fn reason(&self) -> AnyReason {
         self.reason
     }
 
@@ -56,8 +68,9 @@ impl Blocker {
         &self.detail
     }
 
+    /// Whether a deletion waits for the object to finish its work, and not for its broker.
     pub(super) fn is_in_use(&self) -> bool {
-        self.reason == Reason::InUse
+        matches!(self.reason, AnyReason::InUse | AnyReason::Draining)
     }
 }
 
@@ -65,7 +78,7 @@ impl From<kube::Error> for Blocker {
     fn from(error: kube::Error) -> Self {
         let (reason, detail) =
             Reason::of_refusal(&error).unwrap_or_else(|| (Reason::ApiServerFails, error.to_string()));
-        Self::failing(reason, detail)
+        Self::failing(reason.into(), detail)
     }
 }
 
@@ -73,11 +86,14 @@ impl From<CallError> for Blocker {
     fn from(error: CallError) -> Self {
         let reason = match &error {
             CallError::Refused { status: 404, pod, .. } => {
-                return Self::waiting(Reason::EngineWaits, format!("{pod} runs a version without topics"));
+                return Self::waiting(AnyReason::EngineWaits, format!("{pod} runs a version without topics"));
             }
-            CallError::Refused { status: ..500, .. } => Reason::BrokerRefused,
-            CallError::Refused { .. } => Reason::BrokerBusy,
-            CallError::Unreachable { .. } | CallError::Resting { .. } => Reason::BrokerUnreachable,
+            CallError::Refused { status: 400, message, .. } if message.contains("unknown field") => {
+                return Self::waiting(AnyReason::BrokerTooOld, error.to_string());
+            }
+            CallError::Refused { status: ..500, .. } => AnyReason::BrokerRefused,
+            CallError::Refused { .. } => AnyReason::BrokerBusy,
+            CallError::Unreachable { .. } | CallError::Resting { .. } => AnyReason::BrokerUnreachable,
         };
         Self::failing(reason, error.to_string())
     }
@@ -87,21 +103,21 @@ impl From<Problem> for Blocker {
     fn from(Problem { code, message }: Problem) -> Self {
         match code {
             ProblemCode::EngineWaits => {
-                Self::waiting(Reason::EngineWaits, Reason::EngineWaits.meaning().into())
+                Self::waiting(AnyReason::EngineWaits, AnyReason::EngineWaits.meaning().into())
             }
-            ProblemCode::TopicMissing => Self::waiting(Reason::TopicMissing, message),
+            ProblemCode::TopicMissing => Self::waiting(AnyReason::TopicMissing, message),
             // The operator has checked the Topic object, so the broker is only behind it.
-            ProblemCode::NamespaceNotAllowed => Self::waiting(Reason::SubscriberNotAllowed, message),
-            ProblemCode::Invalid | ProblemCode::Immutable => Self::stalled(Reason::Invalid, message),
+            ProblemCode::NamespaceNotAllowed => Self::waiting(AnyReason::SubscriberNotAllowed, message),
+            ProblemCode::Invalid | ProblemCode::Immutable => Self::stalled(AnyReason::Invalid, message),
             // The broker's message names the owner, which may be an object of another team.
             ProblemCode::NameTaken => {
-                Self::stalled(Reason::OtherTopicDeclares, Reason::OtherTopicDeclares.meaning().into())
+                Self::stalled(AnyReason::OtherTopicDeclares, AnyReason::OtherTopicDeclares.meaning().into())
             }
-            ProblemCode::Exists => Self::stalled(Reason::TopicExists, message),
-            ProblemCode::EndpointNotAllowed => Self::stalled(Reason::EndpointNotAllowed, message),
-            ProblemCode::Limit => Self::stalled(Reason::LimitReached, message),
-            ProblemCode::Busy => Self::failing(Reason::BrokerBusy, message),
-            ProblemCode::Internal | ProblemCode::Other => Self::failing(Reason::BrokerRefused, message),
+            ProblemCode::Exists => Self::stalled(AnyReason::TopicExists, message),
+            ProblemCode::EndpointNotAllowed => Self::stalled(AnyReason::EndpointNotAllowed, message),
+            ProblemCode::Limit => Self::stalled(AnyReason::LimitReached, message),
+            ProblemCode::Busy => Self::failing(AnyReason::BrokerBusy, message),
+            ProblemCode::Internal | ProblemCode::Other => Self::failing(AnyReason::BrokerRefused, message),
         }
     }
 }

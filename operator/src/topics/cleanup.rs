@@ -2,14 +2,20 @@
 //!
 //! A subscription that stayed behind would keep delivering, and clients cannot remove a declared one. So a deletion waits for a
 //! Broker that is down, unless that Broker or the object's namespace is being deleted too.
+//!
+//! Undelivered messages are treated like those of a Queue: a deletion waits for them, but a namespace never does. It leaves them on
+//! the broker.
 
 use cmq_crds::broker::Broker;
+use cmq_crds::broker::storage::VolumeDeletionPolicy;
+use cmq_crds::current::SubscriptionDeletion;
 use jiff::SignedDuration;
 
 use super::blocker::Blocker;
 use super::{Declarable, calls, is_deleting, references};
 use crate::context::Context;
-use crate::reason::Reason;
+use crate::queue::declare::is_stopped;
+use crate::reason::AnyReason;
 use crate::wakes::Key;
 use crate::{labels, namespaces};
 
@@ -22,37 +28,76 @@ const NAMED_MAX: usize = 5;
 pub(super) async fn withdraw<K: Declarable>(
     context: &Context,
     object: &K,
-) -> Result<(Reason, String), Blocker> {
+) -> Result<(AnyReason, String), Blocker> {
     let Some(key) = object.bound_broker() else {
-        return Ok((Reason::Withdrawn, "it was never declared".into()));
+        return Ok((AnyReason::Withdrawn, "it was never declared".into()));
     };
     if is_deleting(object) && labels::is_on(object, labels::FORCE_DELETE) {
-        return Ok((Reason::ForceDeleted, format!("the {} may remain on Broker {key}", K::LABEL)));
+        return Ok((AnyReason::ForceDeleted, format!("the {} may remain on Broker {key}", K::LABEL)));
     }
     let Some(broker) = current_broker(context, &key).await? else {
-        return Ok((Reason::BrokerGone, format!("Broker {key} does not exist")));
+        return Ok((AnyReason::BrokerGone, format!("Broker {key} does not exist")));
     };
     let namespace = Key::of(object).namespace;
     let namespace_ends = namespaces::ends(&context.client, &namespace).await?;
     if namespace_ends && namespace == key.namespace {
-        return Ok((Reason::NamespaceGone, format!("Broker {key} is deleted with the same namespace")));
+        warn_other_teams(context, object).await;
+        return Ok((AnyReason::NamespaceGone, format!("Broker {key} is deleted with the same namespace")));
     }
-    if !namespace_ends {
-        check_unused(object.dependents(context))?;
-    }
+    let mut dependents = object.dependents(context);
+    dependents.retain(|dependent| !namespace_ends || dependent.namespace == namespace);
+    check_unused(dependents)?;
+    let policy = object.deletion_policy(namespace_ends);
     let withdrawn = match references::check_serving(&broker) {
-        Ok(()) => calls::withdraw(context, &key, &object.withdrawal()).await,
-        unavailable => unavailable,
+        Ok(()) => calls::withdraw(context, &key, object, policy).await,
+        Err(unavailable) => Err(unavailable),
     };
+    let volumes_stay = broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Retain;
+    let has_nothing_to_lose = policy == SubscriptionDeletion::Delete
+        || !object.was_declared()
+        || (is_stopped(&broker) && volumes_stay);
+    // An object that is not being deleted moves to another Broker, and would miss the publishes there.
+    let cannot_wait = namespace_ends || !is_deleting(object);
     let deleted_at = object.meta().deletion_timestamp.as_ref();
     let is_overdue = deleted_at.is_some_and(|time| context.clock.now().duration_since(time.0) >= PATIENCE);
     match withdrawn {
-        Ok(()) => Ok((Reason::Withdrawn, format!("the {} was deleted from Broker {key}", K::LABEL))),
-        Err(blocker) if is_overdue && (namespace_ends || is_deleting(&broker)) => Ok((
-            Reason::BrokerGone,
-            format!("the {} may remain on the broker: {}", K::LABEL, blocker.detail()),
+        Ok(0) => Ok((AnyReason::Withdrawn, format!("the {} was deleted from Broker {key}", K::LABEL))),
+        Ok(dropped) => {
+            warn_other_teams(context, object).await;
+            let note = format!(
+                "the {} was deleted from Broker {key}; undelivered messages dropped: {dropped}",
+                K::LABEL
+            );
+            Ok((AnyReason::MessagesDropped, note))
+        }
+        Err(blocker) if blocker.reason() == AnyReason::Draining && cannot_wait => Ok((
+            AnyReason::Retained,
+            format!("the {} stays on Broker {key} with {}", K::LABEL, blocker.detail()),
         )),
+        Err(blocker) if is_overdue && (namespace_ends || (is_deleting(&broker) && has_nothing_to_lose)) => {
+            Ok((
+                AnyReason::BrokerGone,
+                format!("the {} may remain on the broker: {}", K::LABEL, blocker.detail()),
+            ))
+        }
         Err(blocker) => Err(blocker),
+    }
+}
+
+/// Tells the Subscriptions of other namespaces that their messages go with this object. Their owners do not see its events.
+async fn warn_other_teams<K: Declarable>(context: &Context, object: &K) {
+    let key = Key::of(object);
+    for subscription in object.subscriptions(context) {
+        let Some(status) = subscription.status.as_ref().filter(|_| subscription.was_declared()) else {
+            continue;
+        };
+        // The Broker's pods may be gone already, and the figures with them.
+        let count = status.backlog.map(|backlog| backlog.saturating_add(status.parked.unwrap_or_default()));
+        if count != Some(0) && Key::of(&*subscription).namespace != key.namespace {
+            let count = count.map_or("unknown".into(), |count| format!("about {count}"));
+            let note = format!("{} {key} was deleted; undelivered messages dropped: {count}", K::LABEL);
+            context.events.report(&*subscription, AnyReason::MessagesDropped, "Delete", note).await;
+        }
     }
 }
 
@@ -76,5 +121,8 @@ fn check_unused(mut dependents: Vec<Key>) -> Result<(), Blocker> {
     if dependents.len() > NAMED_MAX {
         names.push(format!("{} more", dependents.len() - NAMED_MAX));
     }
-    Err(Blocker::waiting(Reason::InUse, format!("Subscriptions refer to this Topic: {}", names.join(", "))))
+    Err(Blocker::waiting(
+        AnyReason::InUse,
+        format!("Subscriptions refer to this Topic: {}", names.join(", ")),
+    ))
 }

@@ -70,6 +70,8 @@ pub(super) async fn run<K: Declarable>(
         let objects = watch::own_kind(&context.client, part, writer, move |event| {
             if let Event::Delete(object) = event {
                 K::tracked(&watching).failures.forget(&Key::of(object));
+                // Their deletion may have waited for this object.
+                object.queues().into_iter().for_each(|queue| watching.wake_queue(queue));
             }
         });
         Controller::for_stream(objects, store)

@@ -5,15 +5,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cmq_admin::Realm;
-use cmq_admin::topics::SubscriptionRow;
-use cmq_crds::subscription::Subscription;
+use cmq_admin::topics::SubscriptionStatus;
+use cmq_crds::current::Subscription;
 use futures_util::{StreamExt, stream};
 use tokio::time::{sleep, timeout};
 
+use super::blocker::Blocker;
 use super::status::{self, Report};
 use super::{Declarable, controller, references};
 use crate::admin::{CallError, PodAddress};
 use crate::context::Context;
+use crate::reason::AnyReason;
 use crate::wakes::Key;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -24,7 +26,7 @@ const POLL_TIME_MAX: Duration = Duration::from_secs(30);
 const CONCURRENT_BROKERS: usize = 16;
 
 type Subscriptions = HashMap<Key, Arc<Subscription>>;
-type Rows = HashMap<Key, Arc<SubscriptionRow>>;
+type Rows = HashMap<Key, Arc<SubscriptionStatus>>;
 
 /// The result of the last poll of each Broker. Bounded by the number of Subscription objects.
 #[derive(Debug, Default)]
@@ -63,7 +65,7 @@ pub(super) async fn run(context: &Context) {
 async fn update(context: &Context, broker: Key, subscriptions: Subscriptions, refresh_figures: bool) {
     let deliveries = &context.pubsub.deliveries;
     let rows = timeout(POLL_TIME_MAX, poll(context, &broker, &subscriptions)).await;
-    deliveries.lock().insert(broker, rows.ok().flatten().unwrap_or_default());
+    deliveries.lock().insert(broker, rows.ok().and_then(Result::ok).unwrap_or_default());
     for (key, subscription) in subscriptions {
         let Some(shown) = &subscription.status else { continue };
         let report = deliveries.last_report(&subscription);
@@ -76,31 +78,33 @@ async fn update(context: &Context, broker: Key, subscriptions: Subscriptions, re
 }
 
 /// The delivery state is replicated, so the first pod that responds will do.
-async fn poll(context: &Context, broker: &Key, known: &Subscriptions) -> Option<Rows> {
-    references::check_serving(&*context.brokers.get(broker)?).ok()?;
-    for pod in context.pods(broker).await.ok()? {
+pub(super) async fn poll(context: &Context, broker: &Key, known: &Subscriptions) -> Result<Rows, Blocker> {
+    let mut blocker = Blocker::waiting(AnyReason::BrokerNotFound, format!("Broker {broker} does not exist"));
+    let Some(found) = context.brokers.get(broker) else { return Err(blocker) };
+    references::check_serving(&found)?;
+    for pod in context.pods(broker).await? {
         match list(context, &pod, known).await {
-            Ok(rows) => return Some(rows),
+            Ok(rows) => return Ok(rows),
             Err(error) => {
                 context.call_failed(broker, &error);
                 tracing::debug!(%broker, %error, "cannot list subscriptions");
+                blocker = error.into();
             }
         }
     }
-    None
+    Err(blocker)
 }
 
 async fn list(context: &Context, pod: &PodAddress, known: &Subscriptions) -> Result<Rows, CallError> {
     let (mut rows, mut cursor) = (Rows::new(), None);
     loop {
-        let page = context.connector.subscriptions(pod, cursor.as_deref()).await?;
-        rows.extend(page.subscriptions.into_iter().filter_map(|row| {
-            let owner = row.declared_by.as_ref().filter(|owner| owner.realm == Realm::Cluster)?;
+        let page = context.connector.subscription_statuses(pod, cursor.as_deref()).await?;
+        rows.extend(page.subscriptions.into_iter().filter_map(|mut status| {
+            let owner = status.row.declared_by.as_ref().filter(|owner| owner.realm == Realm::Cluster)?;
             let key = Key::new(&*owner.namespace, &*owner.name);
             // Filters can be large, and the status does not show them.
-            known
-                .contains_key(&key)
-                .then(|| (key, Arc::new(SubscriptionRow { filter: Default::default(), ..row })))
+            status.row.filter = Default::default();
+            known.contains_key(&key).then(|| (key, Arc::new(status)))
         }));
         cursor = page.cursor;
         if cursor.is_none() {

@@ -68,7 +68,7 @@ async fn finalize<K: Declarable>(object: &mut K, context: &Context) -> Result<()
     let (reason, note) = match cleanup::withdraw(context, object).await {
         Ok(released) => released,
         Err(blocker) => {
-            // An object that is still in use follows its spec, so its owner can revoke access meanwhile.
+            // An object that is still in use follows its spec, so its owner can revoke access or correct the target meanwhile.
             if blocker.is_in_use() && !labels::is_paused(object) {
                 object.declare(context).await.ok();
             }
@@ -76,9 +76,10 @@ async fn finalize<K: Declarable>(object: &mut K, context: &Context) -> Result<()
         }
     };
     let key = Key::of(object);
-    finalizer::take(&context.api::<K>(&key.namespace), object).await?;
+    // The event comes first: after a failure below, the next withdrawal finds nothing, and cannot say what was dropped.
     tracing::info!(kind = K::LABEL, object = %key, %reason, "{note}");
-    context.events.normal(object, reason, "Delete", note).await;
+    context.events.report(object, reason, "Delete", note).await;
+    finalizer::take(&context.api::<K>(&key.namespace), object).await?;
     // The Broker's own deletion may have waited for this object.
     let broker = object.bound_broker().and_then(|broker| context.brokers.get(&broker));
     if let Some(broker) = broker.as_deref().filter(|broker| is_deleting(*broker)) {

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use cmq_crds::broker::Broker;
+use cmq_crds::current::{Subscription, Topic};
 use cmq_crds::queue::Queue;
 use cmq_crds::reference::{QueueRef, SecretKeyRef};
-use cmq_crds::subscription::Subscription;
-use cmq_crds::topic::Topic;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
@@ -17,7 +16,7 @@ use crate::finalizer;
 use crate::queue::declare::{is_stopped, serves};
 use crate::queue::dereference::consents;
 use crate::queue::neighbours::broker_of;
-use crate::reason::Reason;
+use crate::reason::AnyReason;
 use crate::wakes::Key;
 
 pub(super) fn broker_key(topic: &Topic) -> Key {
@@ -40,16 +39,16 @@ pub(super) async fn broker(
     object: &impl Declarable,
 ) -> Result<Arc<Broker>, Blocker> {
     let broker = context.brokers.get(key);
-    let broker =
-        broker.ok_or_else(|| Blocker::waiting(Reason::BrokerNotFound, not_found(context, "Broker", key)))?;
+    let broker = broker
+        .ok_or_else(|| Blocker::waiting(AnyReason::BrokerNotFound, not_found(context, "Broker", key)))?;
     let namespace = Key::of(object).namespace;
     if !consents(&context.client, &broker, &namespace).await? {
         let detail = format!("Broker {key} does not serve objects of namespace {namespace}");
-        return Err(Blocker::stalled(Reason::NamespaceNotAllowed, detail));
+        return Err(Blocker::stalled(AnyReason::NamespaceNotAllowed, detail));
     }
     // A Broker serves on while its deletion waits, but new objects must not prolong that.
     if is_deleting(&*broker) && !finalizer::is_set(object) {
-        return Err(Blocker::waiting(Reason::BrokerDeleting, format!("Broker {key} is being deleted")));
+        return Err(Blocker::waiting(AnyReason::BrokerDeleting, format!("Broker {key} is being deleted")));
     }
     check_serving(&broker)?;
     Ok(broker)
@@ -59,10 +58,10 @@ pub(super) async fn broker(
 pub(super) fn check_serving(broker: &Broker) -> Result<(), Blocker> {
     let key = Key::of(broker);
     if is_stopped(broker) {
-        return Err(Blocker::stalled(Reason::BrokerStopped, format!("Broker {key} is stopped")));
+        return Err(Blocker::stalled(AnyReason::BrokerStopped, format!("Broker {key} is stopped")));
     }
     if !serves(broker) {
-        return Err(Blocker::waiting(Reason::BrokerNotReady, format!("no pod of Broker {key} is ready")));
+        return Err(Blocker::waiting(AnyReason::BrokerNotReady, format!("no pod of Broker {key} is ready")));
     }
     Ok(())
 }
@@ -74,11 +73,11 @@ pub(super) fn address(broker: &Broker) -> Option<String> {
 /// The Topic of a Subscription, if that can subscribe to it now.
 pub(super) fn topic(context: &Context, subscription: &Subscription) -> Result<Arc<Topic>, Blocker> {
     let (key, namespace) = (topic_key(subscription), Key::of(subscription).namespace);
-    let missing = |detail| Err(Blocker::waiting(Reason::TopicMissing, detail));
+    let missing = |detail| Err(Blocker::waiting(AnyReason::TopicMissing, detail));
     match context.pubsub.topics.view().get(&key) {
         None => missing(not_found(context, "Topic", &key)),
         Some(topic) if !topic.admits_subscriber(&namespace) => Err(Blocker::stalled(
-            Reason::SubscriberNotAllowed,
+            AnyReason::SubscriberNotAllowed,
             format!("Topic {key} does not list namespace {namespace}"),
         )),
         Some(topic) if !topic.was_declared() => missing(format!("Topic {key} is not ready")),
@@ -97,12 +96,12 @@ pub(super) fn queue_name(
     broker: &Key,
 ) -> Result<String, Blocker> {
     let key = Key::new(namespace, &*reference.name);
-    let missing = |detail| Err(Blocker::waiting(Reason::QueueMissing, detail));
+    let missing = |detail| Err(Blocker::waiting(AnyReason::QueueMissing, detail));
     match context.queues.get(&key) {
         None => missing(not_found(context, "Queue", &key)),
         Some(queue) if broker_of(&queue) != *broker => {
             let detail = format!("Queue {key} is on Broker {}, and the Topic on {broker}", broker_of(&queue));
-            Err(Blocker::stalled(Reason::QueueOnOtherBroker, detail))
+            Err(Blocker::stalled(AnyReason::QueueOnOtherBroker, detail))
         }
         // Its wire name may belong to another Queue.
         Some(queue) if !queue_was_declared(&queue) => missing(format!("Queue {key} is not ready")),
@@ -124,14 +123,14 @@ pub(super) async fn secret(
     let secret = context.api::<Secret>(namespace).get_opt(name).await?;
     let Some(value) = secret.and_then(|secret| secret.data?.remove(key)) else {
         return Err(Blocker::waiting(
-            Reason::SecretMissing,
+            AnyReason::SecretMissing,
             format!("Secret {name} with the key {key} does not exist"),
         ));
     };
     match str::from_utf8(&value.0).map(str::trim) {
         Ok(text) if !text.is_empty() => Ok(Some(text.to_owned())),
         _ => Err(Blocker::stalled(
-            Reason::SecretInvalid,
+            AnyReason::SecretInvalid,
             format!("Secret {name}: {key} is empty, or is not UTF-8"),
         )),
     }

@@ -2,23 +2,25 @@
 
 use std::sync::Arc;
 
-use cmq_admin::topics::{FailureCause, SubscriptionRow, TopicRow};
+use cmq_admin::topics::{self as admin, FailureCause, SubscriptionRow, TopicRow};
 use cmq_crds::broker::Broker;
-use cmq_crds::subscription::{Subscription, SubscriptionStatus};
-use cmq_crds::topic::{Topic, TopicStatus};
+use cmq_crds::current::{Subscription, SubscriptionStatus, Topic};
+use cmq_crds::topic::TopicStatus;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::Resource;
 
 use super::blocker::{Blocker, Severity};
 use super::{is_deleting, references};
-use crate::condition::{self, ConditionType, Finding, State};
+use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::queue::coarse::two_digits;
 use crate::queue::is_open;
-use crate::reason::Reason;
+use crate::reason::AnyReason;
 
 /// Bytes of an error in a status. A condition has room for this and a remedy.
 const DETAIL_BYTES_MAX: usize = 600;
+/// What stands for the subscription in the commands of a remedy.
+const PLACEHOLDER: &str = "TOPIC/SUBSCRIPTION";
 const FORCE_DELETE_HINT: &str =
     " To delete only the object, set the annotation cmq.dev/force-delete to \"true\".";
 
@@ -29,7 +31,7 @@ pub(super) enum Report {
     Pending,
     /// The broker is unavailable, or does not have the subscription.
     Missing,
-    Row(Arc<SubscriptionRow>),
+    Row(Arc<admin::SubscriptionStatus>),
 }
 
 pub(super) fn of_topic(
@@ -49,23 +51,25 @@ pub(super) fn of_topic(
         Err(blocker) => blocked(topic, blocker),
     };
     let generation = topic.metadata.generation.unwrap_or_default();
-    let conditions = condition::merge(&status.conditions, &findings, generation, now);
+    let conditions = condition::merge_any(&status.conditions, findings, generation, now);
     TopicStatus { observed_generation: Some(generation), conditions, ..status }
 }
 
 /// `Ready` of a topic that the broker has accepted.
-fn declared(topic: &Topic, broker: Option<&Broker>) -> Finding {
+fn declared(topic: &Topic, broker: Option<&Broker>) -> AnyFinding {
     if !topic.spec.grants.is_empty()
         && broker.is_some_and(|broker| broker.spec.access.is_none() || is_open(broker))
     {
-        let reason = Reason::GrantsNotEnforced;
+        let reason = AnyReason::GrantsNotEnforced;
         return finding(ConditionType::Ready, State::False, reason, reason.meaning());
     }
-    finding(ConditionType::Ready, State::True, Reason::Declared, "The topic is on the broker as declared")
+    finding(ConditionType::Ready, State::True, AnyReason::Declared, "The topic is on the broker as declared")
 }
 
+/// `path` is what `cmq` calls the subscription.
 pub(super) fn of_subscription(
     subscription: &Subscription,
+    path: &str,
     blocker: Option<&Blocker>,
     report: &Report,
     now: Timestamp,
@@ -78,16 +82,21 @@ pub(super) fn of_subscription(
         Report::Missing => None,
     };
     if let Some(delivering) = delivering {
-        if blocker.is_none() {
-            findings.push(ready(&delivering));
+        if let (None, Report::Row(status)) = (blocker, report) {
+            findings.push(ready(&status.row, &delivering));
         }
         findings.push(delivering);
     } else if let Some(blocker) = blocker {
         findings.push(finding(ConditionType::Delivering, State::Unknown, blocker.reason(), blocker.detail()));
     }
+    for finding in &mut findings {
+        finding.message = finding.message.replace(PLACEHOLDER, path);
+    }
     let generation = subscription.metadata.generation.unwrap_or_default();
-    let conditions = condition::merge(&before.conditions, &findings, generation, now);
-    SubscriptionStatus { observed_generation: Some(generation), conditions, ..with_figures(before, report) }
+    let mut status = with_figures(before, report);
+    status.conditions = condition::merge_any(&status.conditions, findings, generation, now);
+    status.observed_generation = Some(generation);
+    status
 }
 
 /// Whether a status shows the delivery state of a report, apart from figures and error texts.
@@ -101,25 +110,30 @@ pub(super) fn shows_state(status: &SubscriptionStatus, report: &Report) -> bool 
 }
 
 /// A status with the figures and the last error of a report.
-pub(super) fn with_figures(status: SubscriptionStatus, report: &Report) -> SubscriptionStatus {
-    match report {
-        Report::Pending => status,
-        Report::Missing => {
-            SubscriptionStatus { backlog: None, failing_since: None, last_error: None, ..status }
-        }
-        Report::Row(row) => SubscriptionStatus {
-            arn: Some(row.arn.clone()),
-            backlog: Some(two_digits(row.backlog)),
-            failing_since: row.failure.as_ref().and_then(|failure| whole_seconds(failure.failing_since_ms)),
-            last_error: row.failure.as_ref().map(|failure| printable(&failure.last_error)),
-            dead_lettered: i64::try_from(row.dead_lettered).ok(),
-            dropped: i64::try_from(row.dropped).ok(),
-            ..status
-        },
+pub(super) fn with_figures(mut status: SubscriptionStatus, report: &Report) -> SubscriptionStatus {
+    let reported = match report {
+        Report::Pending => return status,
+        Report::Missing => None,
+        Report::Row(reported) => Some(reported),
+    };
+    let failure = reported.and_then(|it| it.row.failure.as_ref());
+    status.backlog = reported.map(|it| two_digits(it.row.backlog));
+    status.failing_since = failure.and_then(|failure| whole_seconds(failure.failing_since_ms));
+    status.last_error = failure.map(|failure| printable(&failure.last_error));
+    // The CRD of 0.2.0 refuses a status with the newer fields, so they are left out while all is well.
+    status.parked = reported.map(|it| two_digits(it.parked)).filter(|parked| *parked > 0);
+    status.suspended_since = reported.and_then(|it| whole_seconds(it.suspended_since_ms?));
+    status.abandoned = reported.and_then(|it| it.abandoned.then_some(true));
+    if let Some(reported) = reported {
+        status.arn = Some(reported.row.arn.clone());
+        status.dead_lettered = i64::try_from(reported.row.dead_lettered).ok();
+        status.dropped = i64::try_from(reported.row.dropped).ok();
+        status.missed = i64::try_from(reported.missed).ok().filter(|missed| *missed > 0);
     }
+    status
 }
 
-fn blocked(object: &impl Resource, blocker: &Blocker) -> Vec<Finding> {
+fn blocked(object: &impl Resource, blocker: &Blocker) -> Vec<AnyFinding> {
     let (ready, progress) = match blocker.severity() {
         Severity::Waiting => (State::False, ConditionType::Reconciling),
         Severity::Failing => (State::Unknown, ConditionType::Reconciling),
@@ -130,7 +144,7 @@ fn blocked(object: &impl Resource, blocker: &Blocker) -> Vec<Finding> {
     let mut findings = vec![of(ConditionType::Ready, ready), of(progress, State::True)];
     if is_deleting(object) {
         let mut deletion = of(ConditionType::DeletionBlocked, State::True);
-        // The remedy of `InUse` names the annotation already.
+        // The remedies of an object in use say how to end the wait.
         if !blocker.is_in_use() {
             deletion.message += FORCE_DELETE_HINT;
         }
@@ -139,8 +153,26 @@ fn blocked(object: &impl Resource, blocker: &Blocker) -> Vec<Finding> {
     findings
 }
 
-fn delivering(row: &SubscriptionRow) -> Finding {
-    let plain = |state, reason: Reason| finding(ConditionType::Delivering, state, reason, reason.meaning());
+/// `Delivering`, with the reason that is closest to a loss.
+fn delivering(status: &admin::SubscriptionStatus) -> AnyFinding {
+    let target = of_target(&status.row);
+    let (state, reason) = if status.suspended_since_ms.is_some() {
+        (State::False, AnyReason::Suspended)
+    } else if status.abandoned {
+        (State::False, AnyReason::Abandoned)
+    } else if status.parked > 0 && (target.state == State::True || status.row.backlog == 0) {
+        // Without a backlog nothing is retried, so a repair of the target is not enough.
+        (target.state, AnyReason::MessagesParked)
+    } else {
+        return target;
+    };
+    finding(ConditionType::Delivering, state, reason, reason.meaning())
+}
+
+/// Whether the target takes messages.
+fn of_target(row: &SubscriptionRow) -> AnyFinding {
+    let plain =
+        |state, reason: AnyReason| finding(ConditionType::Delivering, state, reason, reason.meaning());
     // A full backlog fails publishes, so a pause must not hide it.
     let failure =
         row.failure.as_ref().filter(|failure| !row.paused || failure.cause == FailureCause::BacklogFull);
@@ -148,46 +180,49 @@ fn delivering(row: &SubscriptionRow) -> Finding {
         Some(failure) => {
             finding(ConditionType::Delivering, State::False, reason(failure.cause), &failure.last_error)
         }
-        None if row.paused => plain(State::False, Reason::DeliveryPaused),
-        None => plain(State::True, Reason::Delivering),
+        None if row.paused => plain(State::False, AnyReason::DeliveryPaused),
+        None => plain(State::True, AnyReason::Delivering),
     }
 }
 
-fn reason(cause: FailureCause) -> Reason {
+fn reason(cause: FailureCause) -> AnyReason {
     match cause {
-        FailureCause::QueueMissing => Reason::QueueMissing,
-        FailureCause::QueueFull => Reason::QueueFull,
-        FailureCause::EndpointFailing | FailureCause::Other => Reason::EndpointFailing,
-        FailureCause::EndpointNotAllowed => Reason::EndpointNotAllowed,
-        FailureCause::BacklogFull => Reason::BacklogFull,
-        FailureCause::NamespaceNotAllowed => Reason::SubscriberNotAllowed,
+        FailureCause::QueueMissing => AnyReason::QueueMissing,
+        FailureCause::QueueFull => AnyReason::QueueFull,
+        FailureCause::EndpointFailing | FailureCause::Other => AnyReason::EndpointFailing,
+        FailureCause::EndpointNotAllowed => AnyReason::EndpointNotAllowed,
+        FailureCause::BacklogFull => AnyReason::BacklogFull,
+        FailureCause::NamespaceNotAllowed => AnyReason::SubscriberNotAllowed,
     }
 }
 
 /// `Ready` of a declared subscription. An outage of its target leaves it ready, so that the rollout which ends the outage does not wait for it.
-fn ready(delivering: &Finding) -> Finding {
-    let state = match delivering.reason {
-        Reason::QueueMissing | Reason::EndpointNotAllowed | Reason::SubscriberNotAllowed => State::False,
-        _ => State::True,
-    };
-    Finding { condition: ConditionType::Ready, state, ..delivering.clone() }
+fn ready(row: &SubscriptionRow, delivering: &AnyFinding) -> AnyFinding {
+    let (condition, target) = (ConditionType::Ready, of_target(row));
+    match target.reason {
+        AnyReason::QueueMissing | AnyReason::EndpointNotAllowed | AnyReason::SubscriberNotAllowed => {
+            AnyFinding { condition, ..target }
+        }
+        _ => AnyFinding { condition, state: State::True, ..delivering.clone() },
+    }
 }
 
 /// The `Delivering` condition of a status, unless it is unknown.
-fn last_delivering(status: &SubscriptionStatus) -> Option<Finding> {
+fn last_delivering(status: &SubscriptionStatus) -> Option<AnyFinding> {
     let last = condition::find(&status.conditions, ConditionType::Delivering)?;
     let state = [State::True, State::False].into_iter().find(|state| state.as_str() == last.status)?;
-    Some(Finding::new(ConditionType::Delivering, state, Reason::named(&last.reason)?, &last.message))
+    let (reason, message) = (AnyReason::named(&last.reason)?, last.message.clone());
+    Some(AnyFinding { condition: ConditionType::Delivering, state, reason, message })
 }
 
 /// A condition whose message ends with the remedy for its reason.
-fn finding(condition: ConditionType, state: State, reason: Reason, detail: &str) -> Finding {
+fn finding(condition: ConditionType, state: State, reason: AnyReason, detail: &str) -> AnyFinding {
     let detail = printable(detail.trim_end_matches('.'));
     let message = match reason.remedy() {
         "Nothing to do." | "Wait." => format!("{detail}."),
         remedy => format!("{detail}. {remedy}"),
     };
-    Finding::new(condition, state, reason, message)
+    AnyFinding { condition, state, reason, message }
 }
 
 /// Errors can quote an endpoint's response, and `kubectl` prints them to a terminal.

@@ -1,28 +1,31 @@
 //! How a Subscription is declared.
 
+use std::sync::Arc;
+
 use cmq_admin::topics::{
-    self as admin, DeclareRequest, DeclaredSubscription, HttpTarget, MessageFilter, Secret, SubscriptionRow,
-    Target,
+    self as admin, Declarations, DeclaredSubscription, HttpTarget, MessageFilter, Secret,
+    SubscriptionDeclaration, SubscriptionDeletion, Target, Withdrawal,
 };
 use cmq_crds::broker::Broker;
-use cmq_crds::subscription::{
-    FilterPolicyScope, Format, Http, Retry, Subscription, SubscriptionSpec, SubscriptionStatus,
-};
+use cmq_crds::current::{Subscription, SubscriptionSpec, SubscriptionStatus};
+use cmq_crds::subscription::{FilterPolicyScope, Format, Http, Retry};
+use futures_util::FutureExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::api::ListParams;
 use serde_json::Value;
 
 use super::blocker::Blocker;
 use super::controller::Tracked;
 use super::references::{self, broker_key, secret, topic_key};
-use super::{Declarable, calls, cleanup, object_name, status};
+use super::{Declarable, calls, cleanup, is_deleting, object_name, status};
 use crate::context::Context;
-use crate::reason::Reason;
+use crate::reason::AnyReason;
 use crate::wakes::Key;
 use crate::{apply, finalizer};
 
 impl Declarable for Subscription {
     const LABEL: &str = "subscription";
-    type Row = SubscriptionRow;
+    type Row = admin::SubscriptionStatus;
     type Status = SubscriptionStatus;
 
     fn tracked(context: &Context) -> &Tracked<Self> {
@@ -53,34 +56,72 @@ impl Declarable for Subscription {
             .any(Option::is_some)
     }
 
-    async fn declare(&mut self, context: &Context) -> Result<SubscriptionRow, Blocker> {
+    fn queues(&self) -> Vec<Key> {
+        let (namespace, spec) = (Key::of(self).namespace, &self.spec);
+        let references = spec.queue_ref.iter().chain(spec.dead_letter.as_ref().map(|rule| &rule.queue_ref));
+        references.map(|reference| Key::new(namespace.clone(), &*reference.name)).collect()
+    }
+
+    fn subscriptions(&self, _: &Context) -> Vec<Arc<Self>> {
+        vec![self.clone().into()]
+    }
+
+    fn deletion_policy(&self, _: bool) -> SubscriptionDeletion {
+        self.spec.deletion_policy
+    }
+
+    async fn declare(&mut self, context: &Context) -> Result<admin::SubscriptionStatus, Blocker> {
         let topic = references::topic(context, self)?;
         let key = broker_key(&topic);
         let broker = references::broker(context, &key, self).await?;
-        let subscriptions = vec![declaration(context, self, &broker).await?];
+        // The deletion policy is sent with the withdrawal, so that a broker of 0.2.0 accepts the declaration.
+        let mut wanted = SubscriptionDeclaration::from(declaration(context, self, &broker).await?);
+        wanted.draining = is_deleting(self);
         bind(context, self, &key).await?;
-        let request = DeclareRequest { subscriptions, ..DeclareRequest::default() };
+        let mut request = Declarations::default();
+        request.subscriptions.push(wanted);
         calls::declare(context, &key, &request, |response| response.subscriptions).await
     }
 
-    fn withdrawal(&self) -> DeclareRequest {
-        DeclareRequest {
-            withdraw_subscriptions: vec![object_name(&Key::of(self))],
-            ..DeclareRequest::default()
-        }
+    fn withdrawal(item: Withdrawal) -> Declarations {
+        let mut request = Declarations::default();
+        request.withdraw_subscriptions.push(item);
+        request
     }
 
     fn next_status(
         &self,
         context: &Context,
-        outcome: &Result<SubscriptionRow, Blocker>,
+        outcome: &Result<admin::SubscriptionStatus, Blocker>,
     ) -> SubscriptionStatus {
         let report = match outcome {
             Ok(row) => status::Report::Row(row.clone().into()),
             // An earlier declaration may still be delivering.
             Err(_) => context.pubsub.deliveries.last_report(self),
         };
-        status::of_subscription(self, outcome.as_ref().err(), &report, context.clock.now())
+        let (key, topic) = (Key::of(self), context.pubsub.topics.view().get(&topic_key(self)));
+        let topic = topic.as_deref().map_or(&*self.spec.topic_ref.name, |topic| topic.wire_name());
+        let path = format!("{topic}/{}.{}", key.namespace, key.name);
+        status::of_subscription(self, &path, outcome.as_ref().err(), &report, context.clock.now())
+    }
+}
+
+/// A Subscription that is being deleted, and needs this Queue to drain.
+pub(crate) async fn draining_into(context: &Context, queue: &Key) -> kube::Result<Option<Key>> {
+    let drains = |found: &Subscription| {
+        is_deleting(found)
+            && finalizer::is_set(found)
+            && found.spec.deletion_policy == SubscriptionDeletion::DeleteIfEmpty
+            && found.queues().contains(queue)
+    };
+    let view = context.pubsub.subscriptions.view();
+    if view.filled().now_or_never().is_some() {
+        return Ok(view.filter(drains).iter().map(|found| Key::of(&**found)).min());
+    }
+    match context.api::<Subscription>(&queue.namespace).list(&ListParams::default()).await {
+        // The CRD is not installed, or the operator's Role does not have it.
+        Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => Ok(None),
+        list => Ok(list?.iter().filter(|found| drains(found)).map(Key::of).min()),
     }
 }
 
@@ -89,9 +130,12 @@ async fn bind(context: &Context, subscription: &mut Subscription, broker: &Key) 
     finalizer::put(&context.api::<Subscription>(&Key::of(subscription).namespace), subscription).await?;
     if subscription.bound_broker().as_ref() != Some(broker) {
         // The Topic may have been on another Broker before it was recreated.
-        cleanup::withdraw(context, subscription).await?;
-        let before = subscription.status.clone().unwrap_or_default();
-        let status = SubscriptionStatus { broker: Some(broker.to_string()), ..before };
+        let (reason, note) = cleanup::withdraw(context, subscription).await?;
+        if subscription.was_declared() {
+            context.events.report(subscription, reason, "Reconcile", note).await;
+        }
+        let mut status = subscription.status.clone().unwrap_or_default();
+        status.broker = Some(broker.to_string());
         apply::status(&context.client, subscription, &status).await?;
         subscription.status = Some(status);
     }
@@ -110,7 +154,7 @@ async fn declaration(
         (None, Some(http)) => Target::Http(http_target(context, &key.namespace, http).await?),
         _ => {
             return Err(Blocker::stalled(
-                Reason::Invalid,
+                AnyReason::Invalid,
                 "spec needs exactly one of queueRef and http".into(),
             ));
         }

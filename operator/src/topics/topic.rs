@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
-use cmq_admin::topics::{self as admin, DeclareRequest, DeclaredTopic, TopicRow};
-use cmq_crds::subscription::Subscription;
-use cmq_crds::topic::{FilterType, Topic, TopicStatus};
+use cmq_admin::topics::{
+    self as admin, Declarations, DeclaredTopic, SubscriptionDeletion, TopicDeclaration, TopicRow, Withdrawal,
+};
+use cmq_crds::current::{Subscription, Topic};
+use cmq_crds::topic::{FilterType, TopicStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::api::ListParams;
@@ -15,7 +17,7 @@ use super::references::{self, broker_key, topic_key};
 use super::{Declarable, calls, object_name, status};
 use crate::context::Context;
 use crate::queue::declare::lacks_shards;
-use crate::reason::Reason;
+use crate::reason::AnyReason;
 use crate::wakes::Key;
 use crate::{finalizer, labels, watch};
 
@@ -45,13 +47,23 @@ impl Declarable for Topic {
     }
 
     fn dependents(&self, context: &Context) -> Vec<Key> {
+        let keys = self.subscriptions(context).into_iter().map(|found| Key::of(&*found));
+        keys.filter(|key| self.admits_subscriber(&key.namespace)).collect()
+    }
+
+    fn subscriptions(&self, context: &Context) -> Vec<Arc<Subscription>> {
         let key = Key::of(self);
-        let depends = |subscription: &Subscription| {
-            topic_key(subscription) == key
-                && subscription.bound_broker().is_some()
-                && self.admits_subscriber(&Key::of(subscription).namespace)
-        };
-        context.pubsub.subscriptions.view().filter(depends).iter().map(|found| Key::of(&**found)).collect()
+        context
+            .pubsub
+            .subscriptions
+            .view()
+            .filter(|found| topic_key(found) == key && found.bound_broker().is_some())
+    }
+
+    /// After its dependents, a Topic has only subscriptions that it has shut out, or whose objects are gone. It would wait for those
+    /// in vain. In a namespace that ends it has not waited for other teams, so their messages must stay.
+    fn deletion_policy(&self, namespace_ends: bool) -> SubscriptionDeletion {
+        if namespace_ends { SubscriptionDeletion::DeleteIfEmpty } else { SubscriptionDeletion::Delete }
     }
 
     async fn declare(&mut self, context: &Context) -> Result<TopicRow, Blocker> {
@@ -60,17 +72,20 @@ impl Declarable for Topic {
         // Message groups stay on the shards that exist when the topic is created.
         if self.spec.fifo.is_some() && lacks_shards(&broker) && !self.was_declared() {
             return Err(Blocker::waiting(
-                Reason::Scaling,
+                AnyReason::Scaling,
                 format!("Broker {key} does not have all its shards yet"),
             ));
         }
         finalizer::put(&context.api::<Self>(&Key::of(self).namespace), self).await?;
-        let request = DeclareRequest { topics: vec![declaration(self)], ..DeclareRequest::default() };
+        let mut request = Declarations::default();
+        request.topics.push(declaration(self));
         calls::declare(context, &key, &request, |response| response.topics).await
     }
 
-    fn withdrawal(&self) -> DeclareRequest {
-        DeclareRequest { withdraw_topics: vec![object_name(&Key::of(self))], ..DeclareRequest::default() }
+    fn withdrawal(item: Withdrawal) -> Declarations {
+        let mut request = Declarations::default();
+        request.withdraw_topics.push(item);
+        request
     }
 
     fn next_status(&self, context: &Context, outcome: &Result<TopicRow, Blocker>) -> TopicStatus {
@@ -79,9 +94,9 @@ impl Declarable for Topic {
     }
 }
 
-fn declaration(topic: &Topic) -> DeclaredTopic {
+fn declaration(topic: &Topic) -> TopicDeclaration {
     let (key, spec) = (Key::of(topic), &topic.spec);
-    DeclaredTopic {
+    let mut declaration = TopicDeclaration::from(DeclaredTopic {
         object: object_name(&key),
         topic_name: topic.wire_name().to_owned(),
         // A topic that a client created belongs to the Broker's owner, not to the teams that share the Broker.
@@ -96,7 +111,9 @@ fn declaration(topic: &Topic) -> DeclaredTopic {
         publishers: spec.publishers.clone(),
         subscribers: spec.subscribers.clone(),
         grants: spec.grants.clone(),
-    }
+    });
+    declaration.when_backlog_full = spec.when_backlog_full;
+    declaration
 }
 
 /// The Topics that are declared on a Broker, and so block its deletion. Read from the API server.

@@ -7,8 +7,7 @@ use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use cmq_crds::subscription::Subscription;
-use cmq_crds::topic::Topic;
+use cmq_crds::current::{Subscription, Topic};
 use kube::Resource;
 use tokio::time::sleep;
 
@@ -87,9 +86,8 @@ fn hash_topic(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
 }
 
 fn hash_queues(context: &Context, subscription: &Subscription, hasher: &mut DefaultHasher) {
-    let (namespace, spec) = (Key::of(subscription).namespace, &subscription.spec);
-    for reference in spec.queue_ref.iter().chain(spec.dead_letter.as_ref().map(|rule| &rule.queue_ref)) {
-        if let Some(queue) = context.queues.get(&Key::new(namespace.clone(), &*reference.name)) {
+    for key in subscription.queues() {
+        if let Some(queue) = context.queues.get(&key) {
             hash_metadata(&*queue, hasher);
             references::queue_was_declared(&queue).hash(hasher);
         }

@@ -327,22 +327,22 @@ impl BrokerConnector for Life {
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.queues(pod, cursor)).boxed()
     }
 
-    fn declare_topics<'a>(
+    fn declare_topic_objects<'a>(
         &'a self,
         pod: &'a PodAddress,
-        request: &'a topics::DeclareRequest,
-    ) -> BoxFuture<'a, Result<topics::DeclareResponse, CallError>> {
+        request: &'a topics::Declarations,
+    ) -> BoxFuture<'a, Result<topics::Outcomes, CallError>> {
         let write = format!("declare topics {}/{}", pod.namespace, pod.broker);
         self.clone()
             .broker_call(pod.clone(), Some(write), |brokers| brokers.declare_topics(pod, request))
             .boxed()
     }
 
-    fn subscriptions<'a>(
+    fn subscription_statuses<'a>(
         &'a self,
         pod: &'a PodAddress,
         cursor: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<topics::SubscriptionPage, CallError>> {
+    ) -> BoxFuture<'a, Result<topics::SubscriptionList, CallError>> {
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.subscriptions(pod, cursor)).boxed()
     }
 

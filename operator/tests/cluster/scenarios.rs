@@ -45,6 +45,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         backups::SCENARIOS,
         guards::SCENARIOS,
         topics::SCENARIOS,
+        topics::undelivered::SCENARIOS,
         trust::SCENARIOS,
         access::SCENARIOS,
         bindings::SCENARIOS,

@@ -16,6 +16,7 @@ fn facts() -> Facts {
         sources: Vec::new(),
         leaving_sources: Vec::new(),
         kept_in_use: false,
+        draining: None,
         guests: Vec::new(),
         leaving: Vec::new(),
         volumes_stay: true,

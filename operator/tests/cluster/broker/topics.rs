@@ -3,20 +3,26 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::topics::{
-    DeclareRequest, DeclareResponse, DeclaredSubscription, DeclaredTopic, Failure, ObjectName, Outcome,
-    Problem, ProblemCode, SubscriptionPage, SubscriptionRow, TopicRow,
+    Declarations, DeclareRequest, Failure, ObjectName, Outcome, Outcomes, Problem, ProblemCode,
+    SubscriptionDeclaration, SubscriptionDeletion, SubscriptionList, SubscriptionRow, SubscriptionStatus,
+    TopicDeclaration, TopicRow, Withdrawal,
 };
 use cmq_admin::{DeclaredBy, Realm};
 use cmq_operator::admin::{CallError, PodAddress};
+use serde_json::{from_value, json};
 
 use super::Brokers;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Topics {
-    pub(crate) topics: BTreeMap<ObjectName, DeclaredTopic>,
-    pub(crate) subscriptions: BTreeMap<ObjectName, DeclaredSubscription>,
+    pub(crate) topics: BTreeMap<ObjectName, TopicDeclaration>,
+    pub(crate) subscriptions: BTreeMap<ObjectName, SubscriptionDeclaration>,
     /// Backlog and failure of subscriptions, by the names of their objects.
     pub(crate) outages: BTreeMap<String, (u64, Failure)>,
+    /// What subscriptions report beside their rows, likewise.
+    pub(crate) statuses: BTreeMap<String, SubscriptionStatus>,
+    /// Whether the brokers run 0.2.0, which refuses newer fields and drops backlogs.
+    pub(crate) is_old: bool,
     /// Whether the upgrade to engine version 2 is unfinished.
     pub(crate) engine_waits: bool,
 }
@@ -25,10 +31,16 @@ impl Brokers {
     pub(crate) fn declare_topics(
         &mut self,
         address: &PodAddress,
-        request: &DeclareRequest,
-    ) -> Result<DeclareResponse, CallError> {
+        request: &Declarations,
+    ) -> Result<Outcomes, CallError> {
         self.serving(address)?;
         let topics = self.topics.entry(address.broker.clone()).or_default();
+        if topics.is_old
+            && let Err(error) = from_value::<DeclareRequest>(json!(request))
+        {
+            let (pod, code, message) = (address.broker.clone(), "invalid_body".into(), error.to_string());
+            return Err(CallError::Refused { pod, status: 400, code, message });
+        }
         let before = topics.clone();
         let response = topics.apply(request);
         self.revision += u64::from(*topics != before);
@@ -40,74 +52,106 @@ impl Brokers {
         &mut self,
         address: &PodAddress,
         cursor: Option<&str>,
-    ) -> Result<SubscriptionPage, CallError> {
+    ) -> Result<SubscriptionList, CallError> {
         self.serving(address)?;
         let topics = self.topics.entry(address.broker.clone()).or_default();
         let index = cursor.map_or(0, |cursor| cursor.parse().unwrap());
         let row = topics.subscriptions.values().nth(index).map(|subscription| topics.row(subscription));
         let cursor = row.as_ref().map(|_| (index + 1).to_string());
-        Ok(SubscriptionPage { subscriptions: Vec::from_iter(row), cursor })
+        Ok(SubscriptionList::new(Vec::from_iter(row), cursor))
     }
 }
 
 impl Topics {
-    pub(super) fn apply(&mut self, request: &DeclareRequest) -> DeclareResponse {
-        self.topics.retain(|object, _| !request.withdraw_topics.contains(object));
-        self.subscriptions.retain(|object, subscription| {
-            !request.withdraw_subscriptions.contains(object) && self.topics.contains_key(&subscription.topic)
-        });
-        DeclareResponse {
-            withdraw_subscriptions: vec![Outcome::Done(()); request.withdraw_subscriptions.len()],
-            withdraw_topics: vec![Outcome::Done(()); request.withdraw_topics.len()],
-            topics: request.topics.iter().map(|topic| self.put_topic(topic)).collect(),
-            subscriptions: request.subscriptions.iter().map(|wanted| self.put_subscription(wanted)).collect(),
+    pub(super) fn apply(&mut self, request: &Declarations) -> Outcomes {
+        let mut response = Outcomes::default();
+        for item in &request.withdraw_subscriptions {
+            let outcome = self.remove(item, |found| &found.base.object, &mut response);
+            self.subscriptions.entry(item.object.clone()).and_modify(|stays| stays.draining = true);
+            response.withdraw_subscriptions.push(outcome);
         }
+        for item in &request.withdraw_topics {
+            let outcome = self.remove(item, |found| &found.base.topic, &mut response);
+            if outcome == Outcome::Done(()) {
+                self.topics.remove(&item.object);
+            }
+            response.withdraw_topics.push(outcome);
+        }
+        response.topics = request.topics.iter().map(|topic| self.put_topic(topic)).collect();
+        response.subscriptions =
+            request.subscriptions.iter().map(|wanted| self.put_subscription(wanted)).collect();
+        response
     }
 
-    fn put_topic(&mut self, topic: &DeclaredTopic) -> Outcome<TopicRow> {
+    /// Removes the subscriptions whose `owner` is withdrawn, if the policy allows it.
+    fn remove(
+        &mut self,
+        item: &Withdrawal,
+        owner: fn(&SubscriptionDeclaration) -> &ObjectName,
+        response: &mut Outcomes,
+    ) -> Outcome<()> {
+        let drops = self.is_old || item.deletion_policy == Some(SubscriptionDeletion::Delete);
+        for status in self
+            .subscriptions
+            .values()
+            .filter(|found| *owner(found) == item.object)
+            .map(|found| self.row(found))
+        {
+            let copies = status.row.backlog + status.parked;
+            if copies > 0 && !drops {
+                response.not_empty.push(status);
+                return problem(ProblemCode::Busy);
+            }
+            response.dropped += if self.is_old { 0 } else { copies };
+        }
+        self.subscriptions.retain(|_, found| *owner(found) != item.object);
+        Outcome::Done(())
+    }
+
+    fn put_topic(&mut self, topic: &TopicDeclaration) -> Outcome<TopicRow> {
         if self.engine_waits {
             return problem(ProblemCode::EngineWaits);
         }
-        if self
-            .topics
-            .values()
-            .any(|other| other.topic_name == topic.topic_name && other.object != topic.object)
-        {
+        if self.topics.values().any(|other| {
+            other.base.topic_name == topic.base.topic_name && other.base.object != topic.base.object
+        }) {
             return problem(ProblemCode::NameTaken);
         }
-        self.topics.insert(topic.object.clone(), topic.clone());
+        self.topics.insert(topic.base.object.clone(), topic.clone());
         let subscriptions =
-            self.subscriptions.values().filter(|found| found.topic == topic.object).count() as u32;
+            self.subscriptions.values().filter(|found| found.base.topic == topic.base.object).count() as u32;
         Outcome::Done(TopicRow {
-            arn: format!("arn:{}", topic.topic_name),
+            arn: format!("arn:{}", topic.base.topic_name),
             subscriptions,
             ..TopicRow::default()
         })
     }
 
-    fn put_subscription(&mut self, subscription: &DeclaredSubscription) -> Outcome<SubscriptionRow> {
-        let Some(topic) = self.topics.get(&subscription.topic) else {
+    fn put_subscription(&mut self, subscription: &SubscriptionDeclaration) -> Outcome<SubscriptionStatus> {
+        let Some(topic) = self.topics.get(&subscription.base.topic) else {
             return problem(ProblemCode::TopicMissing);
         };
-        let namespace = &subscription.object.namespace;
-        if *namespace != topic.object.namespace && !topic.subscribers.contains(namespace) {
+        let namespace = &subscription.base.object.namespace;
+        if *namespace != topic.base.object.namespace && !topic.base.subscribers.contains(namespace) {
             return problem(ProblemCode::NamespaceNotAllowed);
         }
-        self.subscriptions.insert(subscription.object.clone(), subscription.clone());
+        self.subscriptions.insert(subscription.base.object.clone(), subscription.clone());
         Outcome::Done(self.row(subscription))
     }
 
-    fn row(&self, subscription: &DeclaredSubscription) -> SubscriptionRow {
-        let ObjectName { namespace, name } = subscription.object.clone();
+    fn row(&self, subscription: &SubscriptionDeclaration) -> SubscriptionStatus {
+        let ObjectName { namespace, name } = subscription.base.object.clone();
         let (backlog, failure) = self.outages.get(&name).cloned().unzip();
-        SubscriptionRow {
+        let mut status = self.statuses.get(&name).cloned().unwrap_or_default();
+        status.row = SubscriptionRow {
             arn: format!("arn:{name}"),
             declared_by: Some(DeclaredBy { realm: Realm::Cluster, namespace, name }),
-            paused: subscription.paused,
+            paused: subscription.base.paused,
             backlog: backlog.unwrap_or_default(),
             failure,
             ..SubscriptionRow::default()
-        }
+        };
+        status
     }
 }
 

@@ -12,6 +12,8 @@ use crate::broker::topics::Topics;
 use crate::scenario::{Act, Scenario};
 use crate::world::World;
 
+pub(super) mod undelivered;
+
 const SUBSCRIPTION: &str = "Subscription";
 /// The namespace of another team.
 const BANK: &str = "bank";
@@ -272,7 +274,9 @@ fn on_bus<T>(world: &World, access: impl FnOnce(&mut Topics) -> T) -> T {
 }
 
 fn declared(world: &World, name: &str) -> Option<DeclaredSubscription> {
-    on_bus(world, |bus| bus.subscriptions.values().find(|found| found.object.name == name).cloned())
+    on_bus(world, |bus| {
+        bus.subscriptions.values().map(|found| &found.base).find(|found| found.object.name == name).cloned()
+    })
 }
 
 fn figures(world: &World) -> Value {
