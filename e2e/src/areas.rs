@@ -142,7 +142,7 @@ pub(crate) const AREAS: &[Area] = &[
     area("move", "a Broker gets another name and namespace, and keeps its messages", false, moving::moved),
     area(
         "topics",
-        "an endpoint goes away and returns, and a pod is killed meanwhile: every message arrives",
+        "an endpoint goes away, a pod is killed, messages are parked and redriven: every message arrives",
         true,
         topics::run,
     )

@@ -11,6 +11,7 @@ mod flags;
 mod inventory;
 mod kubectl;
 mod load;
+mod plugin;
 mod release;
 mod scene;
 mod sdk;

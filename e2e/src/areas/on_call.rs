@@ -1,17 +1,15 @@
 //! `kubectl cmq`, for a user who has the chart's on-call role and nothing else.
 
 use std::io::{BufRead, BufReader};
-use std::path::{self, PathBuf};
-use std::process::{Command, Stdio};
-use std::{env, fs};
+use std::process::Stdio;
 
 use serde_json::json;
 
 use crate::failure::{Failure, Result};
+use crate::plugin::{AS_USER, Plugin};
 use crate::scene::{QUEUE, READY_MAX_SECONDS, Scene};
 use crate::{check, command, wait, wire};
 
-const AS_USER: &str = "--as=on-call";
 const DEAD_LETTERS: &str = "orders-dead";
 
 pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
@@ -34,8 +32,7 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     scene.settle("queue", QUEUE, READY_MAX_SECONDS)?;
 
     fails_with(plugin.run(&["peek", DEAD_LETTERS]), "cmq-on-call")?;
-    kubectl.run(&["create", "rolebinding", "on-call", "--clusterrole=cmq-on-call", "--user=on-call"])?;
-    wait::until("the role is in effect", 30, || plugin.run(&["status", "--broker", QUEUE]), |_| true)?;
+    plugin.authorize(scene, QUEUE)?;
     for secret in ["secrets", "secret/orders-cmq-ca", "secret/orders-cmq-tls"] {
         fails_with(kubectl.run(&[AS_USER, "get", secret]), "Forbidden")?;
     }
@@ -85,39 +82,4 @@ fn use_console(scene: &Scene<'_>, link: &str) -> Result<()> {
 fn fails_with(result: Result<String>, reason: &str) -> Result<()> {
     let is_expected = result.as_ref().is_err_and(|failure| failure.to_string().contains(reason));
     check::that(is_expected, format!("expected an error with `{reason}`, found {result:?}"))
-}
-
-/// `cmq`, installed as a plugin for kubectl.
-struct Plugin {
-    directory: PathBuf,
-    namespace: String,
-}
-
-impl Plugin {
-    fn install(scene: &Scene<'_>) -> Result<Self> {
-        let program = env::current_exe()?.with_file_name("cmq");
-        check::that(program.exists(), format!("{} is missing: cargo build -p cmq-cli", program.display()))?;
-        let directory = path::absolute(scene.flags.artefacts.join("plugins"))?;
-        let link = directory.join("kubectl-cmq");
-        fs::create_dir_all(&directory)?;
-        _ = fs::remove_file(&link);
-        std::os::unix::fs::symlink(program, link)?;
-        Ok(Self { directory, namespace: scene.kubectl.namespace().into() })
-    }
-
-    fn command(&self, arguments: &[&str]) -> Command {
-        let path = format!("{}:{}", self.directory.display(), env::var("PATH").unwrap_or_default());
-        let mut command = Command::new("kubectl");
-        command
-            .env("PATH", path)
-            .arg("cmq")
-            .args(arguments)
-            .args([AS_USER, "-n", &self.namespace])
-            .stdin(Stdio::null());
-        command
-    }
-
-    fn run(&self, arguments: &[&str]) -> Result<String> {
-        command::output_of(&mut self.command(arguments), None)
-    }
 }

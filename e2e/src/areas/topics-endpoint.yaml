@@ -1,11 +1,16 @@
-# An HTTP endpoint that appends the body of each POST to /tmp/received.
+# An HTTP endpoint that appends the body of each POST to /tmp/received. While /tmp/broken exists, it responds with 404.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: shipping}
 data:
   orders: |
     #!/bin/sh
-    echo "$(head -c "$CONTENT_LENGTH")" >>/tmp/received
+    body="$(head -c "$CONTENT_LENGTH")"
+    if [ -e /tmp/broken ]; then
+        printf 'Status: 404 Not Found\r\n'
+    else
+        echo "$body" >>/tmp/received
+    fi
     printf 'Content-Length: 0\r\nConnection: close\r\n\r\n'
 ---
 apiVersion: v1

@@ -1,10 +1,12 @@
-//! The example for topics on three pods. Its endpoint is scaled to zero and back, and a broker pod is killed meanwhile.
+//! The example for topics on three pods. Its endpoint is scaled to zero and back, and a broker pod is killed meanwhile. Then the
+//! endpoint refuses messages until they are parked, and everything is deleted: that waits until one command has delivered them.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
 use crate::failure::Result;
+use crate::plugin::Plugin;
 use crate::scene::Scene;
 use crate::{check, kubectl, wait, wire};
 
@@ -39,13 +41,23 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     scene.kubectl.run(&["scale", "deployment/shipping", "--replicas=1"])?;
     wait_for_endpoint(scene, &waiting)?;
     wait_for_delivering(scene)?;
-    delete_owners_first(scene)
+
+    let parked = park(&mut publisher)?;
+    wait_for_queue(scene, &(&(&before | &waiting) | &parked))?;
+    delete_owners_first(scene)?;
+    repair_and_redrive(scene)?;
+    wait_for_endpoint(scene, &(&waiting | &parked))?;
+    let left = || scene.kubectl.run(&["get", "cmq", "--output=name"]);
+    wait::until("all objects are gone", WAIT_SECONDS, left, String::is_empty).map(drop)
 }
 
 fn install(scene: &Scene<'_>) -> Result<()> {
     scene.kubectl.apply(&ENDPOINT.replace("IMAGE", &scene.flags.busybox_image))?;
     let endpoint = format!("{}.svc:8080/cgi-bin", scene.kubectl.namespace());
     let example = EXAMPLE.replace("default.svc:8080", &endpoint).replace("10Gi", "1Gi");
+    // The Subscriptions get the default policy.
+    let (owners, subscriptions) = example.split_at(example.find("kind: Subscription").unwrap_or_default());
+    let example = owners.to_owned() + &subscriptions.replace("  deletionPolicy: Delete\n", "");
     scene.kubectl.apply(&example.replace("  storage:", "  replicas: 3\n  storage:"))?;
     for (kind, name) in
         [("broker", BROKER), ("ctopic", "order-events"), ("csub", "billing"), ("csub", "shipping")]
@@ -127,11 +139,39 @@ fn wait_for_queue(scene: &Scene<'_>, expected: &Bodies) -> Result<()> {
     wait::until("the queue has every message", WAIT_SECONDS, receive, |seen| seen == expected).map(drop)
 }
 
+/// Publishes to an endpoint that refuses, and waits until the status shows all of it as parked.
+fn park(publisher: &mut Publisher<'_>) -> Result<Bodies> {
+    let scene = publisher.scene;
+    scene.kubectl.patch("csub", "shipping", &json!({ "spec": { "retry": "Backoff" } }))?;
+    scene.settle("csub", "shipping", WAIT_SECONDS)?;
+    scene.kubectl.run(&["exec", "deployment/shipping", "--", "touch", "/tmp/broken"])?;
+    let refused = publisher.publish("refused")?;
+    let is_parked =
+        |status: &Value| status["backlog"] == 0 && status["parked"].as_u64() >= Some(MESSAGES as u64);
+    wait::until("the status shows parked messages", WAIT_SECONDS, || shipping(scene), is_parked)?;
+    let table = scene.kubectl.run(&["get", "csub"])?;
+    table.lines().for_each(check::fact);
+    check::that(table.contains("PARKED") && table.contains("MessagesParked"), table)?;
+    Ok(refused)
+}
+
 fn delete_owners_first(scene: &Scene<'_>) -> Result<()> {
     scene.kubectl.run(&["delete", "broker,ctopic,queue", "--all", "--wait=false"])?;
     scene.wait_for_reason("ctopic", "order-events", "InUse", WAIT_SECONDS)?;
     scene.wait_for_reason("csub", "billing", "QueueMissing", WAIT_SECONDS)?;
-    scene.kubectl.run(&["delete", "csub", "--all", "--wait=false"])?;
-    let left = || scene.kubectl.run(&["get", "cmq", "--output=name"]);
-    wait::until("all objects are gone", WAIT_SECONDS, left, String::is_empty).map(drop)
+    scene.kubectl.run(&["delete", "csub", "--all", "--wait=false"]).map(drop)
+}
+
+/// Runs the command that the waiting Subscription names.
+fn repair_and_redrive(scene: &Scene<'_>) -> Result<()> {
+    let waiting = scene.wait_for_reason("csub", "shipping", "Draining", WAIT_SECONDS)?;
+    let message = kubectl::text(&waiting, "/status/conditions/0/message");
+    check::fact(message);
+    let path = format!("order-events/{}.shipping", scene.kubectl.namespace());
+    check::that(message.contains(&format!("`cmq redrive {path}`")), "the status names no remedy")?;
+    let plugin = Plugin::install(scene)?;
+    plugin.authorize(scene, BROKER)?;
+    scene.kubectl.run(&["exec", "deployment/shipping", "--", "rm", "/tmp/broken"])?;
+    check::fact(plugin.run(&["redrive", &path])?.trim());
+    Ok(())
 }
