@@ -128,7 +128,9 @@ impl Catalogue {
 
     /// Takes back what its founding had set, after that was lost. The key of receipt handles comes by [`Self::go_on_after_loss`].
     pub fn keep_founding(&mut self, cluster_id: u128, engine: EngineVersion) {
-        (self.cluster_id, self.engine) = (cluster_id, engine);
+        (self.cluster_id, self.engine) = (cluster_id, EngineVersion::default());
+        // A shard may have heard of a version whose conversions this catalogue has missed.
+        _ = self.raise(&engine);
         self.dirty.mark(RowKey::Machine);
     }
 

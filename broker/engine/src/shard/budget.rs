@@ -40,7 +40,7 @@ impl Shard {
         let Some(queue) = self.queues.get(&id).filter(|_| self.engine.has_memory_budget()) else {
             return Admission::Fits(0);
         };
-        let load = queue.load(messages, self.stamp_ms);
+        let load = queue.load(self.above_watermark(id, messages).unwrap_or_default(), self.stamp_ms);
         if load.memory_bytes == 0 {
             return Admission::Fits(0);
         }
@@ -48,7 +48,10 @@ impl Shard {
         let own = shards
             .flat_map(|shard| shard.sizes_with_dead_letters(id))
             .fold(Sizes::default(), |sum, one| sum.plus(&one));
-        let share = budget.saturating_sub(all.saturating_sub(own.sent_memory_bytes)) / 8 * 7;
+        let left = budget.saturating_sub(all.saturating_sub(own.sent_memory_bytes));
+        // A transfer can wait on disk, so it leaves most of the last quarter to clients, however many targets are unread.
+        let can_wait = messages.first().is_some_and(|message| message.transfer().is_some());
+        let share = if can_wait { left.saturating_sub(budget / 4).max(left / 16) } else { left / 8 * 7 };
         let needs_only_lanes = queue.may_share_lanes() && load.delayed == 0 && load.deduplication_ids == 0;
         if own.memory_bytes + pending + load.memory_bytes <= share {
             Admission::Fits(load.memory_bytes)

@@ -120,6 +120,11 @@ impl Shard {
         queues.filter_map(|(id, queue)| queue.ensure_default_lane().then_some(*id)).collect()
     }
 
+    /// Forgets how far transfers have come. After a loss their sources may use addresses again, and a duplicate is better than a drop.
+    pub fn forget_watermarks(&mut self) {
+        self.queues.values_mut().for_each(|queue| queue.watermarks = Default::default());
+    }
+
     /// Lets the shard ask for the whole catalogue at its next start.
     pub fn forget_catalogue(&mut self) {
         self.revision = 0;

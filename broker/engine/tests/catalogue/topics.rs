@@ -172,3 +172,10 @@ fn version_3_makes_relays_and_parked_copies_go_with_their_subscription() {
     );
     assert_eq!(catalogue.queues().count(), 0);
 }
+
+#[test]
+fn a_repair_that_raises_the_version_makes_relays_too() {
+    let mut catalogue = subscribed();
+    catalogue.keep_founding(1, EngineVersion { number: 3, program: "test".into() });
+    assert!(catalogue.queues().all(|entry| entry.attributes.is_relay()));
+}

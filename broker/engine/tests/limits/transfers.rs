@@ -1,7 +1,9 @@
 //! Watermarks, and the order of a relay.
 
 use cmq_engine::codec::{Reader, Writer};
+use cmq_engine::shard::Admission;
 use cmq_engine::transfer::{Sequence, Transfer};
+use cmq_engine::version::EngineVersion;
 
 use super::*;
 
@@ -58,6 +60,8 @@ fn a_watermark_outlives_time_purges_and_restarts_but_not_its_source() {
     assert_eq!(bench.transfer(1, &[0, 5, 6]), Ok(1), "a refusal does not raise it");
     assert_eq!(bench.transfer(2, &[0]), Ok(1));
     assert_eq!(bench.transfer(1, &[6]), Ok(0), "a repetition needs no room");
+    bench.shard.forget_watermarks();
+    assert_eq!(bench.transfer(1, &[6]), Err(Refusal::HeapFull), "after a repair it is new");
     bench.take_change(Change::Remove { queue: FIFO });
     assert_eq!(bench.transfer(1, &[6]), Err(Refusal::QueueMissing));
 }
@@ -89,4 +93,21 @@ fn a_relay_hands_out_its_former_groups_first_and_then_one_ordered_lane() {
         let deliveries = deliveries.iter().map(|delivery| delivery.id).collect();
         bench.apply(&Command::Delete { deliveries, stale: StaleHandle::Refuse });
     }
+}
+
+#[test]
+fn transfers_leave_a_quarter_of_the_memory_budget_to_clients() {
+    const BUDGET: usize = 100_000;
+    let mut bench = Bench::new();
+    bench.apply(&Command::Raise(EngineVersion { number: 3, program: "test".into() }));
+    for group in 0_u32.. {
+        let mut messages = vec![NewMessage { group: Some(group.to_string().into()), ..PLAIN }];
+        messages[0].set_transfer(Transfer::Move, None);
+        if bench.shard.admission(FIFO, &messages, [&bench.shard].into_iter(), 0, BUDGET) == Admission::Refused
+        {
+            break;
+        }
+        bench.apply(&Command::Send { queue: FIFO, messages });
+    }
+    assert!((74_000..76_000).contains(&bench.shard.sizes().memory_bytes));
 }

@@ -88,6 +88,7 @@ impl GroupImage {
         self.free_remains(image);
         if is_lossy && let Machine::Shard(shard) = &mut self.machine {
             shard.forget_catalogue();
+            shard.forget_watermarks();
         }
         for (key, row) in self.machine.capture() {
             put(Write::Put(Tree::State, prefix.row(&key), row.into()));

@@ -3,6 +3,8 @@
 //! The catalogue sets their attributes itself. So all change with the entry that raises the version, and a broker that has yet to hear
 //! of it cannot change one back.
 
+use std::sync::Arc;
+
 use crate::attributes::{
     DeduplicationScope, MAX_IN_FLIGHT, MAX_MESSAGES, QueueAttributes, QueueId, QueueKind,
 };
@@ -24,12 +26,14 @@ impl QueueEntry {
 
 impl Catalogue {
     pub(in crate::catalogue) fn raise(&mut self, version: &EngineVersion) -> Applied {
-        let had_relays = self.engine.has_relays();
         self.engine.raise(version);
-        if had_relays || !self.engine.has_relays() || self.topics.len() == 0 {
+        let is_outdated =
+            |entry: &&Arc<QueueEntry>| entry.role != Role::Queue && !entry.attributes.is_relay();
+        let outdated = Vec::from_iter(self.queues.values().filter(is_outdated).cloned());
+        if !self.engine.has_relays() || outdated.is_empty() {
             return Ok((None, None));
         }
-        for old in Vec::from_iter(self.queues.values().filter(|entry| entry.role != Role::Queue).cloned()) {
+        for old in outdated {
             let attributes = self.hidden_attributes(old.role.topic(), &old.attributes);
             self.store(QueueEntry { attributes, ..QueueEntry::clone(&old) })?;
         }
