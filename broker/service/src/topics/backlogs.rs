@@ -117,8 +117,12 @@ impl Service {
     pub(super) fn usage(&self, subscription: &Subscription, backlogs: &Backlogs) -> Usage {
         let since = |stamp_ms: u64| Duration::from_millis(self.clock().0.saturating_sub(stamp_ms));
         let (settings, backlog) = (&subscription.settings, backlogs.of(Some(subscription.id)));
+        let topic = self.index().topic_of(subscription);
+        let is_pushed = matches!(settings.target, Target::Http(_)) && !settings.is_paused;
+        let has_default_retry =
+            topic.as_ref().is_some_and(|topic| settings.effective_delivery(&topic.settings).retry.is_none());
         Usage {
-            policy: self.index().topic_of(subscription).and_then(|topic| topic.when_backlog_full()),
+            policy: topic.and_then(|topic| topic.when_backlog_full()),
             backlog,
             parked: backlogs.parked_by(subscription),
             age: backlog.oldest_ms.map(since).unwrap_or_default(),
@@ -127,7 +131,8 @@ impl Service {
                 .map(|failure| (failure.cause, since(failure.failing_since_ms))),
             is_of_sns_client: subscription.is_of_sns_client(),
             is_fifo: subscription.is_fifo(),
-            is_pushed: matches!(settings.target, Target::Http(_)) && !settings.is_paused,
+            is_pushed,
+            has_longer_retries: is_pushed && subscription.is_of_sns_client() && has_default_retry,
             has_dead_letter_queue: self.dead_letter_queue(subscription).is_some(),
         }
     }

@@ -36,18 +36,20 @@ impl Bounds {
 
     /// Divides what is shared among all subscriptions.
     pub(super) fn allowances(self, all: &[Usage]) -> impl Iterator<Item = Allowance> {
-        let abandoned: u64 = all.iter().filter(|one| one.is_abandoned()).map(|one| one.backlog.bytes).sum();
+        // A backlog can be large before it is abandoned, and must not take the pool from the others then.
+        let pooled = move |one: &Usage| one.backlog.bytes.min(self.pool_bytes / 2);
+        let backlogs = all.iter().filter(|one| one.is_pooled()).map(pooled);
+        let least =
+            self.pool_bytes / LEAST_PART.max(backlogs.clone().filter(|bytes| *bytes > 0).count() as u64);
+        let backlogs: u64 = backlogs.sum();
         let parked = all.iter().filter(|one| !one.is_strict()).map(|one| one.parked.bytes);
         let (parking, parked) =
             (parked.clone().filter(|bytes| *bytes > 0).count() as u64, parked.sum::<u64>());
         let retrying: u64 = all.iter().map(|one| one.backlog.in_flight).sum();
-        let least = if abandoned / 2 < self.pool_bytes { self.pool_bytes / LEAST_PART } else { 0 };
         let left_by_others = move |all: u64, own: u64| self.pool_bytes.saturating_sub(all - own);
         all.iter().map(move |one| Allowance {
             messages: self.messages,
-            backlog_bytes: one
-                .is_abandoned()
-                .then(|| (left_by_others(abandoned, one.backlog.bytes) / 2).max(least)),
+            backlog_bytes: one.is_pooled().then(|| (left_by_others(backlogs, pooled(one)) / 2).max(least)),
             // Nothing is dropped until the pool is full, and then only from those above an equal part.
             parked_bytes: (!one.is_strict())
                 .then(|| left_by_others(parked, one.parked.bytes).max(self.pool_bytes / parking.max(1))),
@@ -100,6 +102,8 @@ pub(super) struct Usage {
     pub(super) is_of_sns_client: bool,
     pub(super) is_fifo: bool,
     pub(super) is_pushed: bool,
+    /// Whether it is an SNS endpoint with default settings, which the hosted service retries for a minute only.
+    pub(super) has_longer_retries: bool,
     /// Whether it names a dead-letter queue that exists.
     pub(super) has_dead_letter_queue: bool,
 }
@@ -110,22 +114,38 @@ impl Usage {
         self.policy == Some(WhenBacklogFull::Refuse)
     }
 
-    /// Whether it holds copies that release 0.2.0 drops, which programs rely on.
+    /// Whether its target seems to be gone for good.
     pub(super) fn is_abandoned(&self) -> bool {
-        // An endpoint that is down has few copies in retry, because its circuit breaker is open.
-        let many = stored(&self.backlog).div_ceil(2).min(OUTBOX_IN_FLIGHT_MAX.into());
-        let refuses_many = self.age > SNS_RETRIES && self.backlog.in_flight >= many;
         match self.failure {
             _ if self.is_strict() || self.has_dead_letter_queue => false,
             Some((FailureCause::QueueMissing, _)) => {
                 self.is_of_sns_client || self.is_fifo || self.age > DELIVER_WITHIN
             }
-            _ if !self.is_pushed => false,
-            failure => {
-                self.is_of_sns_client && refuses_many
-                    || failure.is_some_and(|(_, lasts)| lasts.min(self.age) > DELIVER_WITHIN)
-            }
+            Some((_, lasts)) => self.is_pushed && lasts.min(self.age) > DELIVER_WITHIN,
+            None => false,
         }
+    }
+
+    /// Whether its backlog is mostly copies that the endpoint has refused for longer than the hosted service would try.
+    fn outlasts_sns_retries(&self) -> bool {
+        // An endpoint that is down has few copies in retry, because its circuit breaker is open.
+        let many = stored(&self.backlog).div_ceil(2).min(OUTBOX_IN_FLIGHT_MAX.into());
+        self.has_longer_retries
+            && !self.is_strict()
+            && self.age > SNS_RETRIES
+            && self.backlog.in_flight >= many
+    }
+
+    /// Whether it holds copies that release 0.2.0 drops. Programs rely on those costing them nothing.
+    fn is_pooled(&self) -> bool {
+        self.is_abandoned() || self.outlasts_sns_retries()
+    }
+
+    /// For how long a push is retried. Where refused copies pile up they are parked early, so that the others still get through.
+    pub(super) fn retry_time(&self, allowance: &Allowance) -> Duration {
+        let is_crowded = stored(&self.backlog) >= allowance.messages / 20
+            || allowance.backlog_bytes.is_some_and(|most| self.backlog.bytes >= most);
+        if is_crowded && self.outlasts_sns_retries() { SNS_RETRIES } else { DELIVER_WITHIN }
     }
 
     pub(super) fn backlog_percent(&self, allowance: &Allowance) -> u32 {
@@ -142,7 +162,7 @@ impl Usage {
     pub(super) fn intake(&self, allowance: &Allowance) -> Intake {
         if self.backlog_percent(allowance) < 100 {
             Intake::Open
-        } else if self.policy == Some(WhenBacklogFull::Suspend) || self.is_abandoned() {
+        } else if self.policy == Some(WhenBacklogFull::Suspend) || self.is_pooled() {
             Intake::Suspended
         } else {
             Intake::Refused
@@ -195,8 +215,8 @@ mod tests {
         use Intake::{Open, Suspended};
         assert_eq!(each(&[left_behind(12_799)], Usage::intake), [Open]);
         assert_eq!(each(&[12_800, 6_000].map(left_behind), Usage::intake), [Suspended, Open]);
-        assert_eq!(each(&[30_000, 99, 100].map(left_behind), Usage::intake), [Suspended, Open, Suspended]);
-        assert_eq!(each(&[60_000, 1].map(left_behind), Usage::intake), [Suspended, Suspended]);
+        assert_eq!(each(&[30_000, 30_000, 99, 100].map(left_behind), Usage::intake)[2..], [Open, Suspended]);
+        assert_eq!(each(&[60_000, 6_000].map(left_behind), Usage::intake), [Suspended, Open]);
         assert_eq!(
             each(&[Usage { policy: Some(WhenBacklogFull::Refuse), ..left_behind(60_000) }], Usage::intake),
             [Open]
@@ -204,17 +224,20 @@ mod tests {
     }
 
     #[test]
-    fn an_endpoint_is_abandoned_after_a_day_or_if_it_refuses_what_sns_would_drop() {
-        let hook = |hours: u64, in_flight, is_of_sns_client| Usage {
+    fn an_endpoint_is_abandoned_after_a_day_and_parks_early_if_it_refuses_too_much() {
+        let hook = |hours: u64, in_flight, has_longer_retries| Usage {
             backlog: Counts { in_flight, ..counts(5_000, 1) },
             age: 3 * DELIVER_WITHIN,
             failure: Some((FailureCause::EndpointFailing, Duration::from_secs(hours * 3_600))),
             is_pushed: true,
-            is_of_sns_client,
+            has_longer_retries,
             ..Usage::default()
         };
         let cases = [hook(1, 10, true), hook(1, 5_000, false), hook(1, 5_000, true), hook(25, 10, false)];
-        assert_eq!(cases.map(|one| one.is_abandoned()), [false, false, true, true]);
+        assert_eq!(cases.map(|one| one.is_abandoned()), [false, false, false, true]);
+        assert_eq!(each(&cases[..3], Usage::retry_time), [DELIVER_WITHIN, DELIVER_WITHIN, SNS_RETRIES]);
+        let refuses_one = Usage { backlog: Counts { in_flight: 1, ..counts(0, 60_000) }, ..hook(0, 0, true) };
+        assert_eq!(each(&[refuses_one], Usage::intake), [Intake::Open]);
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use cmq_base::answers::AnswerShare;
@@ -19,6 +21,8 @@ use crate::Service;
 
 /// How long a dispatcher has for a message before another one gets it.
 pub const LEASE: Duration = Duration::from_secs(20);
+/// The first lease on an ordered queue, all of whose messages wait for it when a broker dies. Watermarks make an early end harmless.
+const SHORT_LEASE: Duration = Duration::from_secs(4);
 /// Messages that move between queues at once.
 pub(crate) const TRANSFER_MESSAGES_MAX: usize = 256;
 /// A message ends a long poll at once, so its length only sets what an idle subscription costs.
@@ -35,6 +39,8 @@ pub(super) struct Consumer {
     queue: QueueId,
     open: watch::Receiver<()>,
     memory: Arc<Account>,
+    /// Whether its last work needed a renewal, which on a slow disk could come too late for a short lease.
+    is_slow: Arc<AtomicBool>,
 }
 
 /// Messages of one receive that are finished or handed back together.
@@ -58,7 +64,7 @@ impl Consumer {
             Job::FanOut | Job::Forward => (&service.inner.topics.queue_memory, 0),
         };
         let memory = Account::new(pool, namespace, topic_id, message_bytes_min);
-        Self { service, queue, open, memory }
+        Self { service, queue, open, memory, is_slow: Arc::default() }
     }
 
     /// None without a message.
@@ -91,9 +97,10 @@ impl Consumer {
     }
 
     /// Waits for at least one message; None: the consumer is closed.
-    pub(super) async fn receive(&self, max: usize) -> Option<Vec<Received>> {
+    pub(super) async fn receive(&self, max: usize, is_ordered: bool) -> Option<Vec<Received>> {
         self.open.has_changed().ok()?;
-        let mut poll = pin!(self.poll(max));
+        let mut poll =
+            pin!(self.poll(max, if is_ordered && !self.is_slow.load(Relaxed) { SHORT_LEASE } else { LEASE }));
         tokio::select! {
             biased;
             () = self.closed() => {}
@@ -104,12 +111,12 @@ impl Consumer {
         None
     }
 
-    async fn poll(&self, max: usize) -> Vec<Received> {
+    async fn poll(&self, max: usize, lease: Duration) -> Vec<Received> {
         let receive = Receive {
             queue: self.queue,
             max: max.clamp(1, TRANSFER_MESSAGES_MAX) as u16,
             wait_ms: LONG_POLL.as_millis() as u64,
-            visibility_ms: Some(LEASE.as_millis() as u64),
+            visibility_ms: Some(lease.as_millis() as u64),
             attempt: None,
         };
         loop {
@@ -125,10 +132,13 @@ impl Consumer {
 
     /// Renews a lease for as long as `work` takes. Otherwise work that outlasts it would be repeated for ever.
     pub(super) async fn renewing<T>(&self, lease: &Lease, work: impl Future<Output = T>) -> T {
+        self.is_slow.store(false, Relaxed);
         let renew = async {
+            sleep(SHORT_LEASE / 4).await;
             loop {
-                sleep(LEASE / 4).await;
+                self.is_slow.store(true, Relaxed);
                 self.hide(lease, LEASE).await;
+                sleep(LEASE / 4).await;
             }
         };
         tokio::select! {

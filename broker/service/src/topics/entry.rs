@@ -9,6 +9,7 @@ use cmq_engine::catalogue::{
     DeletionPolicy, Labels, ObjectRef, Owner, PARKED_PREFIX, QueueEntry, Settings, TopicPut,
 };
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use super::activity::Activity;
 use super::{DeduplicationScope, PublishId, SubscriptionSettings, TopicSettings, validate};
@@ -46,6 +47,8 @@ pub struct Topic {
     pub modified_ms: u64,
     pub(super) entry: Arc<QueueEntry>,
     pub(super) activity: Arc<Activity>,
+    /// When this broker learned of this revision.
+    pub(super) seen: Instant,
 }
 
 /// One revision of a subscription.
@@ -106,6 +109,7 @@ impl Topic {
             modified_ms: entry.modified_ms,
             entry: entry.clone(),
             activity,
+            seen: Instant::now(),
         })
     }
 

@@ -95,8 +95,11 @@ impl FifoTopic {
 
     /// Waits for messages; None: it is closed.
     pub(crate) async fn receive(&self) -> Option<Vec<FifoGroup>> {
-        let received =
-            self.0.receive(if self.is_relay() { TRANSFER_MESSAGES_MAX } else { BATCH_MESSAGES_MAX }).await?;
+        let is_relay = self.is_relay();
+        let received = self
+            .0
+            .receive(if is_relay { TRANSFER_MESSAGES_MAX } else { BATCH_MESSAGES_MAX }, is_relay)
+            .await?;
         let groups = received.chunk_by(|one, next| one.delivery.id.lane == next.delivery.id.lane);
         Some(groups.filter_map(|group| self.read(group)).collect())
     }

@@ -19,8 +19,9 @@ use crate::types::BATCH_MESSAGES_MAX;
 pub const DELIVER_WITHIN: Duration = Duration::from_secs(86_400);
 /// How long a dispatcher that cannot go on waits before it looks again.
 const RECHECK: Duration = Duration::from_secs(1);
-/// The delay of a push that could not be given up.
-const GIVE_UP_AGAIN: Duration = Duration::from_secs(60);
+/// The delay of a push that could not be given up. It doubles from the least to the longest.
+const GIVE_UP_DELAY_MIN: Duration = Duration::from_secs(60);
+const GIVE_UP_DELAY_MAX: Duration = Duration::from_secs(900);
 
 /// A dispatcher's handle of an outbox; cheap to clone. If one of its writes fails, the lease runs out and the message comes again.
 #[derive(Clone, Debug)]
@@ -39,14 +40,15 @@ pub struct Leased {
     /// How often it was received, this time included.
     pub receive_count: u32,
     since_first_attempt: Duration,
+    retry_time: Duration,
     copy: MessageCopy,
     lease: Lease,
 }
 
 impl Leased {
-    /// Whether its first attempt was longer ago than [`DELIVER_WITHIN`].
+    /// Whether its time for retries is over: at the latest [`DELIVER_WITHIN`] after its first attempt.
     pub fn is_expired(&self) -> bool {
-        self.since_first_attempt > DELIVER_WITHIN
+        self.since_first_attempt > self.retry_time
     }
 }
 
@@ -60,8 +62,11 @@ impl Outbox {
     /// come again after their lease.
     pub async fn receive(&self, max: usize) -> Option<Vec<Leased>> {
         loop {
-            let (_, received) = self.receive_current(max.min(BATCH_MESSAGES_MAX)).await?;
-            let leased = Vec::from_iter(received.iter().filter_map(|message| self.leased(message)));
+            let (subscription, received) = self.receive_current(max.min(BATCH_MESSAGES_MAX)).await?;
+            let (usage, allowance) = subscription.activity.measurement();
+            let leased = Vec::from_iter(
+                received.iter().filter_map(|message| self.leased(message, usage.retry_time(&allowance))),
+            );
             if !leased.is_empty() {
                 return Some(leased);
             }
@@ -71,8 +76,10 @@ impl Outbox {
     /// Receives for a subscription that still has this job.
     async fn receive_current(&self, max: usize) -> Option<(Arc<Subscription>, Vec<Received>)> {
         loop {
-            if self.subscription().is_none_or(|one| one.activity.measurement().1.may_lease) {
-                let received = self.consumer.receive(max).await?;
+            let subscription = self.subscription();
+            if subscription.as_ref().is_none_or(|one| one.activity.measurement().1.may_lease) {
+                let received =
+                    self.consumer.receive(max, subscription.is_some_and(|one| one.is_fifo())).await?;
                 if let Some(current) =
                     self.subscription().filter(|one| self.service().job_of(one).as_ref() == Some(&self.job))
                 {
@@ -116,7 +123,7 @@ impl Outbox {
 
     /// Moves a message to the dead-letter queue, or parks it if there is none. It stays while that queue is missing or has no room.
     pub async fn give_up_after(&self, leased: Leased, reason: GiveUpReason, error: &str) {
-        let Leased { copy, lease, .. } = leased;
+        let Leased { copy, lease, since_first_attempt, .. } = leased;
         if copy.message.kind == MessageKind::SubscriptionConfirmation {
             // Nobody published it, and its token is for the endpoint alone.
             return self.consumer.delete(&lease).await;
@@ -128,7 +135,7 @@ impl Outbox {
         {
             self.consumer.delete(&lease).await;
         } else {
-            self.consumer.hide(&lease, GIVE_UP_AGAIN).await;
+            self.consumer.hide(&lease, since_first_attempt.clamp(GIVE_UP_DELAY_MIN, GIVE_UP_DELAY_MAX)).await;
         }
     }
 
@@ -152,7 +159,7 @@ impl Outbox {
         Some(MessageCopy { attempts: received.delivery.receive_count, ..copy })
     }
 
-    fn leased(&self, received: &Received) -> Option<Leased> {
+    fn leased(&self, received: &Received, retry_time: Duration) -> Option<Leased> {
         let since = |stamp_ms: u64| Duration::from_millis(self.service().clock().0.saturating_sub(stamp_ms));
         let copy = self.read(received)?;
         Some(Leased {
@@ -160,6 +167,7 @@ impl Outbox {
             age: since(received.delivery.sent_ms),
             receive_count: copy.attempts,
             since_first_attempt: since(received.delivery.first_received_ms),
+            retry_time,
             copy,
             lease: self.consumer.lease(std::slice::from_ref(received))?,
         })

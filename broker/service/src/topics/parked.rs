@@ -131,17 +131,29 @@ impl Service {
             let found = self.index().topic(&topic).and_then(|topic| {
                 self.visible_subscriptions(&topic).into_iter().find(|one| one.name == name)
             });
-            // An unconfirmed endpoint gets nothing, and under engine version 2 nobody reads the outboxes of a FIFO topic.
-            let Some(subscription) =
-                found.filter(|one| !one.settings.is_pending && (one.has_relays() || !one.is_fifo()))
-            else {
+            let Some(subscription) = found.filter(|one| takes_redrive(one, queue)) else {
                 progress.kept += copies.len() as u64;
                 continue;
             };
+            let (usage, allowance) = subscription.activity.measurement();
+            if usage.backlog_excess(&allowance) > 0 {
+                return Err(ServiceError::Busy(
+                    "the backlog of the subscription is nearly full, and must shrink first",
+                )
+                .into());
+            }
             let form = |copy: &MessageCopy| copy.for_outbox(subscription.is_fifo());
             self.send_copies(&subscription, &subscription.entry, &copies, form).await.map_err(retryable)?;
             progress.done += self.remove_all(&messages).await? as u64;
         }
         Ok(progress)
     }
+}
+
+fn takes_redrive(subscription: &Subscription, from: &QueueEntry) -> bool {
+    // Under engine version 2 nobody reads the outboxes of a FIFO topic.
+    let is_read = subscription.has_relays() || !subscription.is_fifo();
+    // Only its own parked copies keep a draining subscription from being deleted while they move.
+    let stays = !subscription.is_draining() || from.parks_for().is_some();
+    is_read && stays && !subscription.settings.is_pending
 }

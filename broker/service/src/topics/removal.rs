@@ -16,6 +16,8 @@ use crate::types::ServiceError;
 
 /// How long the deletion of a topic waits for its copies to arrive, before its caller is told to ask again.
 const FLUSH_WITHIN: Duration = Duration::from_secs(10);
+/// Time for a dispatcher to probe a queue that was full, and to report that it no longer is.
+const FAILURE_CONFIRMED_AFTER: Duration = Duration::from_secs(6);
 const FLUSH_PAUSE: Duration = Duration::from_millis(20);
 pub(super) const FLUSHING: ServiceError =
     ServiceError::Busy("the topic is being deleted, and first delivers its last messages");
@@ -140,7 +142,9 @@ impl Service {
         let subscriptions = self.index().subscriptions_of(topic);
         let cause = |one: &Subscription| service.target_failure(one).map(|failure| failure.cause);
         let is_forwarding = |one: &Arc<Subscription>| {
-            backlogs.messages(one.id) > 0 && service.target_queue(one).is_some() && cause(one).is_none()
+            backlogs.messages(one.id) > 0
+                && service.target_queue(one).is_some()
+                && (cause(one).is_none() || topic.seen.elapsed() < FAILURE_CONFIRMED_AFTER)
         };
         let blocks_fan_out =
             |one: &Arc<Subscription>| !one.has_relays() && cause(one) == Some(FailureCause::QueueFull);

@@ -135,6 +135,12 @@ async fn the_deletion_of_a_topic_waits_only_for_queues_that_can_take_their_copie
         subscribe(&service, "t.fifo", name, |_| ()).await;
     }
     let published = publish_numbers(&service, "t.fifo", 20).await;
+    service.report_unfit(&*subscription(&service, "t.fifo", "q.fifo").await);
+    assert_eq!(
+        cause(&service, "t.fifo", "q.fifo").await,
+        Some(FailureCause::QueueFull),
+        "an outdated failure"
+    );
     let _dispatchers = dispatch::testing::start(&service);
     service.delete_topic("t.fifo", IfSubscribed::Unsubscribe).await.unwrap();
     assert_eq!(bodies(&service, "q.fifo", 0).await, published);
