@@ -2,6 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+// Here, because only the tests of the operator see all crates, and a test binary of its own would be one more to link.
+#[path = "releases/written_for_0_2_0.rs"]
+mod written_for_0_2_0;
+
 use std::fmt::Debug;
 
 use cmq_broker::manifests::definition::Kind;
