@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Has the broker of a release write the archive that broker/tests/releases opens.
 
+    make_fixture.py target/releases/8560191c/cmq-broker broker/tests/releases/0.2.0.tar.gz
     make_fixture.py target/releases/1c0bbb34/cmq-broker broker/tests/releases/0.1.0.tar.gz
     make_fixture.py target/releases/4e862080/cmq-broker broker/tests/releases/format-1.tar.gz --format-1
 
@@ -18,6 +19,7 @@ import time
 from pathlib import Path
 
 import scenario
+import topics
 from process import Broker
 
 
@@ -34,6 +36,10 @@ def write_current(program, work, out):
             broker.stop()
             broker.start(program)
         scenario.fill_states(broker)
+        has_topics = broker.admin("GET", "/broker")["engine"]["version"] >= 2
+        if has_topics:
+            topics.fill_outboxes(broker)
+            topics.fill_fan_out(broker)
         # A checkpoint follows a second after a change. What comes after it is only in the log.
         time.sleep(2)
         handle = scenario.fill_sqs(broker)
@@ -47,7 +53,15 @@ def write_current(program, work, out):
         status, backup = broker.request("admin", "POST", "/api/v1/backup")
         assert status == 200
         (out / "backup").write_bytes(backup)
-        return expectation(broker) | {"receiptHandle": handle}
+        expected = expectation(broker) | {"receiptHandle": handle}
+        if has_topics:
+            topics.assert_half_done(broker)
+            expected |= topics.describe(broker)
+            # A later release may resume the fan-out at once. The tests receive these messages instead.
+            for queue in topics.FIFO_TARGETS:
+                for field in ("messages", "counts", "shards"):
+                    del expected["queues"][queue][field]
+        return expected
 
 
 def write_format_1(program, work, out):

@@ -4,11 +4,20 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
 import time
 import urllib.parse
+from pathlib import Path
+
+
+def newest_engine_version() -> int:
+    """That of this checkout."""
+    source = (Path(__file__).parents[2] / "broker/engine/src/version.rs").read_text()
+    (newest,) = re.findall(r"const ENGINE_VERSIONS: .*\.\.=(\d+);", source)
+    return int(newest)
 
 
 def until(what, condition, seconds=90):
@@ -47,6 +56,8 @@ class Broker:
     def spawn(self, program, stdout=None, **environment):
         addresses = [f"--{port}-addr={self.address(port)}" for port in self.reserved]
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("CMQ_")}
+        # As a flag, releases without topics would refuse it.
+        inherited["CMQ_PUSH_LOOPBACK_ONLY"] = "true"
         with self.log.open("a") as log:
             command = [program, "--data-dir", self.data_dir, *addresses, *self.flags]
             self.process = subprocess.Popen(command, stdout=stdout, stderr=log, env=inherited | environment)

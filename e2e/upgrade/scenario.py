@@ -123,6 +123,8 @@ def describe(broker):
     queues = {}
     for name in [queue["name"] for queue in broker.admin("GET", "/queues?limit=100")["queues"]]:
         queue = queues[name] = broker.admin("GET", f"/queues/{name}")
+        for field in ("counters", "atMs"):
+            queue.pop(field, None)
         for part in (queue, *queue["shards"]):
             part["counts"] = {state: part["counts"][state] for state in ("ready", "inFlight", "delayed", "rewindable")}
         if isinstance(queue["declaredBy"], str):

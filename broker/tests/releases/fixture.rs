@@ -26,12 +26,28 @@ impl Fixture {
         Self { dir, expected: expected.unwrap() }
     }
 
+    /// A restore gives messages new SQS ids (docs/backup.md).
+    pub(crate) fn without_sqs_ids(mut self) -> Self {
+        let queues = self.expected["queues"].as_object_mut().unwrap().values_mut();
+        for message in queues.filter_map(|queue| queue.get_mut("messages")?.as_array_mut()).flatten() {
+            message.as_object_mut().unwrap().remove("sqsId");
+        }
+        self
+    }
+
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
     pub(crate) fn expected(&self, field: &str) -> &str {
         self.expected[field].as_str().unwrap()
+    }
+
+    /// Compares the settings of every topic and subscription with what the release showed.
+    pub(crate) fn assert_topics_of(&self, broker: &Broker) {
+        for kind in ["topics", "subscriptions"] {
+            assert_contains(&get(broker, &format!("/{kind}"))[kind], &self.expected[kind], kind);
+        }
     }
 
     /// Compares every queue and message with what the release showed, and then consumes them.
@@ -90,7 +106,7 @@ fn assert_contains(found: &Value, expected: &Value, path: &str) {
 }
 
 pub(crate) fn start(dir: &Path, flags: &[&str]) -> Broker {
-    Broker::start(&Program::new(PROGRAM).with(&["--shards=2"]).with(flags), dir)
+    Broker::start(&Program::new(PROGRAM).with(&["--shards=2", "--push-loopback-only"]).with(flags), dir)
 }
 
 /// Runs a command on a data directory. Returns its output, as an error if it fails.

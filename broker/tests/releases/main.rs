@@ -5,7 +5,13 @@
 mod fixture;
 mod format1;
 mod paths;
+mod topics;
 
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use cmq_base::testing::SOON;
+use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_harness::blocking::Broker;
 use cmq_harness::{cmq, sqs};
 use fixture::{Fixture, drain, get, run, start};
@@ -72,4 +78,58 @@ fn a_backup_of_0_1_0_restores_whole() {
     let broker = start(&dir, &["--clock=manual"]);
     fixture.assert_served_by(&broker);
     assert_sqs_state(&broker);
+}
+
+/// Checks all of the archive of 0.2.0 at an engine version: 2, or the newest.
+fn assert_whole_0_2_0(fixture: &Fixture, dir: &Path, engine: u32) {
+    let broker = start(dir, &["--clock=manual"]);
+    let version = || get(&broker, "/broker")["engine"]["version"].take();
+    assert_eq!(version(), 2, "a rollback is still possible");
+    let deadline = Instant::now() + SOON;
+    while version() != engine {
+        let (_, response) = broker.order("/api/v1/upgrade/finish");
+        assert!(Instant::now() < deadline, "the upgrade does not finish: {response}");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    fixture.assert_served_by(&broker);
+    fixture.assert_topics_of(&broker);
+    topics::assert_backlogs_arrive(&broker);
+    assert_sqs_state(&broker);
+    assert_eq!(version(), engine);
+    drop(broker);
+    topics::assert_grants_apply(dir);
+}
+
+fn open_killed_0_2_0(engine: u32) {
+    let fixture = Fixture::unpack("0.2.0");
+    let dir = fixture.path("killed");
+    assert!(run(&dir, &["repair"]).unwrap().contains("nothing is wrong"));
+    assert_whole_0_2_0(&fixture, &dir, engine);
+}
+
+fn restore_0_2_0(engine: u32) {
+    let fixture = Fixture::unpack("0.2.0").without_sqs_ids();
+    let dir = fixture.path("restored");
+    run(&dir, &["restore", "--from", fixture.path("backup").to_str().unwrap()]).unwrap();
+    assert_whole_0_2_0(&fixture, &dir, engine);
+}
+
+#[test]
+fn a_killed_volume_of_0_2_0_opens_whole() {
+    open_killed_0_2_0(2);
+}
+
+#[test]
+fn a_killed_volume_of_0_2_0_is_whole_after_the_upgrade() {
+    open_killed_0_2_0(*ENGINE_VERSIONS.end());
+}
+
+#[test]
+fn a_backup_of_0_2_0_restores_whole() {
+    restore_0_2_0(2);
+}
+
+#[test]
+fn a_backup_of_0_2_0_is_whole_after_the_upgrade() {
+    restore_0_2_0(*ENGINE_VERSIONS.end());
 }
