@@ -14,7 +14,10 @@ core_areas() {
 }
 
 step_helm_upgrade() {
-    with_cluster upgrade_on_cluster
+    local release
+    for release in "${RELEASES[@]}"; do
+        with_cluster upgrade_on_cluster "$release"
+    done
 }
 
 # with_cluster FUNCTION ARGUMENTS...: calls FUNCTION CLUSTER ARGUMENTS... on a new cluster.

@@ -1,22 +1,33 @@
 # shellcheck shell=bash
 # The programs of earlier releases, built from this repository's history.
 
+LAST_RELEASE=8560191c
+# Those that can be rolled from, newest first: 0.2.0 and 0.1.0.
+RELEASES=("$LAST_RELEASE" 1c0bbb34)
+FORMAT_1_RELEASE=4e862080
+
+# extract_release COMMIT FOLDER
+extract_release() {
+    git cat-file -e "$1^{commit}" || fail "commit $1 is not in this clone; run: git fetch --unshallow"
+    mkdir -p "$2"
+    # Cargo tells two commits with one version apart only by modification times.
+    git archive "$1" | tar --extract --touch --directory "$2"
+}
+
 # need_release COMMIT: leaves the sources in target/releases/COMMIT/source, and debug programs beside them.
 need_release() (
     local folder="$PWD/target/releases/$1" programs=(cmq-broker cmq-operator)
     # With the features of a test build, the dependencies are compiled already. The simulator would add its planted faults.
     local selection=(--workspace --exclude cmq-sim --exclude cmq-fuzz --examples)
-    if [[ $1 == 4e862080 ]]; then
+    if [[ $1 == "$FORMAT_1_RELEASE" ]]; then
         programs=(cmq-broker)
         selection=(-p cmq-broker --config profile.dev.opt-level=0 --config 'profile.dev.package."*".opt-level=0')
     fi
-    mkdir -p "$folder/source"
+    mkdir -p "$folder"
     exec 9>target/releases/lock
     flock 9
     [[ ! -e $folder/built ]] || return 0
-    git cat-file -e "$1^{commit}" || fail "commit $1 is not in this clone; run: git fetch --unshallow"
-    # Cargo tells two commits with one version apart only by modification times.
-    git archive "$1" | tar --extract --touch --directory "$folder/source"
+    extract_release "$1" "$folder/source"
     CARGO_BUILD_BUILD_DIR="$PWD/target" cargo build --locked --quiet --manifest-path "$folder/source/Cargo.toml" \
         --target-dir "$folder/target" "${selection[@]}" "${programs[@]/#/--bin=}"
     cp "${programs[@]/#/$folder/target/debug/}" "$folder"
@@ -24,6 +35,8 @@ need_release() (
 )
 
 build_releases() {
-    need_release 1c0bbb34
-    need_release 4e862080
+    local release
+    for release in "${RELEASES[@]}" "$FORMAT_1_RELEASE"; do
+        need_release "$release"
+    done
 }

@@ -1,31 +1,30 @@
 # shellcheck shell=bash
 # The promises of docs/upgrade.md, against earlier releases. broker/tests/releases opens what they stored.
 
-LAST_RELEASE=1c0bbb34
-FORMAT_1_RELEASE=4e862080
-
 step_surface() {
     build_tests
     need_broker
     need_venv
     .venv/bin/pip install --quiet "PyYAML==$PYYAML_VERSION"
-    .venv/bin/python e2e/upgrade/surface.py . "$BROKER_PROGRAM" "$OPERATOR_PROGRAM" --check e2e/upgrade/surface-0.1.0.txt
+    .venv/bin/python e2e/upgrade/surface.py . "$BROKER_PROGRAM" "$OPERATOR_PROGRAM" target/debug/cmq --check e2e/upgrade/surface-*.txt
 }
 
 step_upgrade() {
+    local release
     need_broker
     need_ledger
-    need_release "$LAST_RELEASE"
-    need_release "$FORMAT_1_RELEASE"
-    .venv/bin/python e2e/upgrade/roll.py "target/releases/$LAST_RELEASE/cmq-broker" "$BROKER_PROGRAM"
+    build_releases
+    for release in "${RELEASES[@]}"; do
+        .venv/bin/python e2e/upgrade/roll.py "target/releases/$release/cmq-broker" "$BROKER_PROGRAM"
+    done
     .venv/bin/python e2e/upgrade/migrate.py "target/releases/$FORMAT_1_RELEASE/cmq-broker" "$BROKER_PROGRAM"
 }
 
-# upgrade_on_cluster CLUSTER: `helm upgrade` from the last release under load, on a cluster that is up and empty.
+# upgrade_on_cluster CLUSTER COMMIT: `helm upgrade` from that release under load, on a cluster that is up and empty.
 upgrade_on_cluster() {
-    local cluster="$1" old="target/releases/$LAST_RELEASE"
+    local cluster="$1" old="target/releases/$2"
     need_ledger
-    need_release "$LAST_RELEASE"
+    need_release "$2"
     use_cluster "$cluster"
     load_chart_images "$cluster" "$old/source/charts/cmq" "$old/cmq-broker" "$old/cmq-operator"
     load_chart_images "$cluster" charts/cmq "$BROKER_PROGRAM" "$OPERATOR_PROGRAM"

@@ -13,9 +13,10 @@ import time
 from pathlib import Path
 
 from ledger import Ledger, verify, wait_for_traffic
-from process import until
+from process import newest_engine_version, until
 
 QUEUES = {"orders": {"broker": {"replicas": 3, "storage": {"size": "2Gi"}}}, "held": {"brokerRef": {"name": "orders"}}}
+ENGINE_VERSIONS = {"0.1.0": 1, "0.2.0": 2}
 ENDPOINT = "http://orders-cmq.default.svc:9324"
 
 
@@ -56,15 +57,15 @@ def main(old_chart, new_chart, *runner):
         Ledger(ENDPOINT, "held", "--hold", "--rate=10", runner=runner) as held,
     ):
         wait_for_traffic([flowing, held])
-        version = app_version(new_chart)
+        version, newest = app_version(new_chart), newest_engine_version()
         helm("upgrade", new_chart, "--reset-then-reuse-values")
         until(f"three pods serve with {version}", lambda: serves_with(version), 400)
-        wait_for_broker("upgrade.engineVersion", 2)
-        wait_for_broker("engineVersion", 1)
+        wait_for_broker("upgrade.engineVersion", newest)
+        wait_for_broker("engineVersion", ENGINE_VERSIONS[app_version(old_chart)])
         print(kubectl("get", "broker/orders", "--output=jsonpath={.status.upgrade}"))
 
         kubectl("annotate", "broker/orders", f"cmq.dev/finish-upgrade={version}")
-        wait_for_broker("engineVersion", 2)
+        wait_for_broker("engineVersion", newest)
         kubectl("wait", "queues,brokers", "--all", "--for=condition=Ready", "--timeout=180s")
         wait_for_traffic([flowing, held])
         verify([flowing, held])

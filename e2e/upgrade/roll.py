@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""roll.py OLD NEW: three brokers under load roll from 0.1.0 to the new program, back, forward, and finish the upgrade."""
+"""roll.py OLD NEW: three brokers under load roll from a release to NEW, back, forward, and finish the upgrade."""
 
 import contextlib
 import sys
@@ -7,8 +7,9 @@ import tempfile
 from pathlib import Path
 
 import scenario
+import topics
 from ledger import Ledger, verify, wait_for_traffic
-from process import Broker, until
+from process import Broker, newest_engine_version, until
 
 
 def engine_version(broker):
@@ -17,6 +18,7 @@ def engine_version(broker):
 
 def roll(brokers, program, ledgers):
     """Restarts one broker after the other. The first is killed, so that each program replays a log of the other."""
+    before = engine_version(brokers[0])
     for at, broker in enumerate(brokers):
         if at == 0:
             broker.kill()
@@ -24,7 +26,7 @@ def roll(brokers, program, ledgers):
             broker.stop()
         broker.start(program)
         wait_for_traffic(ledgers)
-        assert engine_version(broker) == 1
+        assert engine_version(broker) == before
         print(broker.data_dir.name, "runs", broker.admin("GET", "/broker")["version"], flush=True)
 
 
@@ -59,6 +61,12 @@ def main(old, new, stack):
     scenario.fill_states(first)
     scenario.fill_sqs(first)
     at_rest = scenario.describe(first)
+    has_topics, newest = engine_version(first) >= 2, newest_engine_version()
+    if has_topics:
+        topics.fill_outboxes(first)
+        topics.fill_fan_out(first)
+        topics.assert_half_done(first)
+        subscribed = topics.describe(first)
     volumes = [broker.admin("GET", "/members")["volume"] for broker in brokers]
 
     ledgers = []
@@ -75,26 +83,29 @@ def main(old, new, stack):
 
     roll(brokers[:-1], new, ledgers)
     assert first.admin("POST", "/upgrade/finish", status=409)["error"]["code"] == "members_not_ready"
-    assert declare_grants(first) == ["engine_waits"]
+    assert declare_grants(first) == ([] if has_topics else ["engine_waits"])
     roll([last], new, ledgers)
     until("the upgrade finishes", lambda: first.request("admin", "POST", "/api/v1/upgrade/finish")[0] == 200)
-    until("all brokers follow", lambda: all(engine_version(broker) == 2 for broker in brokers))
+    until("all brokers follow", lambda: all(engine_version(broker) == newest for broker in brokers))
     wait_for_traffic(ledgers)
     verify(ledgers)
 
     last.stop()
     last.spawn(old)
     assert last.process.wait(60) == 1
-    assert "engine version 2" in last.log.read_text().splitlines()[-1]
+    assert f"engine version {newest}" in last.log.read_text().splitlines()[-1]
     last.start(new)
 
     for broker in brokers:
         scenario.assert_contains(scenario.describe(broker), at_rest)
     # A broker that cannot read its data, or diverges, would hide it by fetching a copy under a new volume id.
     assert [broker.admin("GET", "/members")["volume"] for broker in brokers] == volumes
+    if has_topics:
+        scenario.assert_contains(topics.describe(first), subscribed)
+        topics.assert_backlogs_arrive(first)
     publish_into_old_queue(brokers)
     assert declare_grants(first) == []
-    print("the upgrade is finished, and a topic delivers into a queue of 0.1.0")
+    print("the upgrade is finished, and a topic delivers into a queue of the old release")
 
 
 if __name__ == "__main__":

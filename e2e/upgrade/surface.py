@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Prints the public surface of a version, one item a line, or checks that it has every item of a release's list.
 
-    surface.py SOURCE BROKER OPERATOR > surface-0.1.0.txt
-    surface.py SOURCE BROKER OPERATOR --check surface-0.1.0.txt
+    surface.py SOURCE BROKER OPERATOR CMQ > surface-0.2.0.txt
+    surface.py SOURCE BROKER OPERATOR CMQ --check surface-0.1.0.txt surface-0.2.0.txt
 
 Flags and variables come from the programs' help. Routes, response fields and metrics come from a running broker.
 Resource fields and chart values come from their schemas. Annotations, and metrics that need peers or an operator, come
-from tables in the docs, which other tests compare with the code.
+from tables in the docs, which other tests compare with the code. So does the OpenAPI description. The JSON of `cmq` comes
+from running each command, and log targets come from the sources.
 """
 
 import argparse
@@ -15,9 +16,12 @@ import re
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import scenario
+import topics
 import yaml
 from process import Broker, until
 
@@ -29,6 +33,8 @@ def command_line(program, name, *command):
     label = " ".join([name, *command])
     for flag in re.findall(r"^ {2,6}(?:-\w, )?(--[\w-]+)", text, re.MULTILINE):
         yield f"flag {label} {flag}"
+    for short, flag in re.findall(r"^  (-\w), (--[\w-]+)", text, re.MULTILINE):
+        yield f"flag {label} {short} for {flag}"
     for variable in re.findall(r"\[env:\s+(\w+)", text):
         yield f"variable {label} {variable}"
     commands = text.partition("Commands:\n")[2].partition("\n\n")[0]
@@ -78,6 +84,51 @@ def declared(source):
     for name, kind, labels in re.findall(r"^\| `(cmq_\w+)` \| (\w+) \|(.*?)\|", table, re.MULTILINE):
         yield f"documented metric {name}: {kind}"
         yield from (f"documented metric {name}{{{label}}}" for label in re.findall(r"\w+", labels))
+
+
+def openapi_fields(schema: Any, path: str, schemas: dict[str, Any]) -> Iterator[str]:
+    """Leaves out how schemas are named and composed, which a client does not see."""
+    if not isinstance(schema, dict):
+        return
+    parts = [schemas[schema["$ref"].rpartition("/")[2]]] if "$ref" in schema else []
+    for part in parts + [part for keyword in ("allOf", "anyOf", "oneOf") for part in schema.get(keyword, [])]:
+        yield from openapi_fields(part, path, schemas)
+    types = schema.get("type", [])
+    yield from (f"{path.rstrip()}: {kind}" for kind in ([types] if isinstance(types, str) else types) if kind != "null")
+    for value in [schema["const"]] if "const" in schema else schema.get("enum", []):
+        yield f"{path} = {json.dumps(value)}"
+    for name, field in schema.get("properties", {}).items():
+        yield from openapi_fields(field, f"{path}.{name}", schemas)
+    yield from openapi_fields(schema.get("items"), f"{path}[]", schemas)
+
+
+def openapi(source: Path) -> Iterator[str]:
+    document = json.loads((source / "docs/openapi.json").read_text())
+    schemas = document["components"]["schemas"]
+    for route, methods in document["paths"].items():
+        for method, call in methods.items():
+            label = f"openapi {method.upper()} {route}"
+            for parameter in call.get("parameters", []):
+                if parameter.get("in") == "query":
+                    yield from openapi_fields(parameter["schema"], f"{label} ?{parameter['name']}", schemas)
+            for name, body in {"request": call.get("requestBody", {}), "200": call["responses"]["200"]}.items():
+                for content in body.get("content", {}).values():
+                    yield from openapi_fields(content.get("schema"), f"{label} {name} ", schemas)
+
+
+def log_targets(source: Path) -> Iterator[str]:
+    """The target of an event is the path of its module, unless it names one by a literal or a constant of its file."""
+    event = r'\b(?:error|warn|info|debug|trace|event)!\(\s*(?:target: (?:"([^"]+)"|(\w+)))?'
+    for manifest in [source / "operator/Cargo.toml", source / "broker/Cargo.toml", *source.glob("broker/*/Cargo.toml")]:
+        crate = re.findall(r'^name = "(.*)"', manifest.read_text(), re.MULTILINE)[0].replace("-", "_")
+        for file in manifest.parent.glob("src/**/*.rs"):
+            modules = file.relative_to(manifest.parent / "src").with_suffix("").parts
+            if {"tests", "testing", "fuzzing"}.isdisjoint(modules):
+                text = file.read_text().partition("\nmod tests {")[0]
+                constants = dict(re.findall(r'const (\w+): &str = "(.*)";', text))
+                module = "::".join([crate, *(name for name in modules if name not in ("lib", "main"))])
+                for literal, constant in re.findall(event, text):
+                    yield f"log target {literal or (constants.get(constant, constant) if constant else module)}"
 
 
 class Recorder(Broker):
@@ -153,6 +204,69 @@ def served(program, work):
         yield from json_fields(json.loads(output), "output cmq-broker inspect ")
 
 
+def call_topic_routes(broker: Recorder) -> None:
+    """The routes that came with 0.2.0, except those that `cmq` shows."""
+    topics.fill_outboxes(broker)
+    topics.describe(broker)
+    for path in ("/topics/news", "/topics/news/subscriptions", "/access", "/quotas"):
+        broker.admin("GET", path)
+    broker.cmq("CreateTopic", topicName="plain")
+    subscription = {"topicName": "plain", "subscriptionName": "one"}
+    broker.cmq("Subscribe", **subscription, protocol="queue", endpoint="purged", notifyContentFormat="SIMPLIFIED")
+    broker.cmq("GetSubscriptionAttributes", **subscription)
+    broker.cmq("PublishMessage", topicName="plain", msgBody="one")
+    for action in ("GetTopicAttributes", "ListSubscriptionByTopic"):
+        broker.cmq(action, topicName="plain")
+    broker.cmq("ListTopic")
+
+
+def cli_output(program: Path, cli: Path, source: Path, work: Path) -> set[str]:
+    with Recorder(work / "cli", "--clock=manual") as broker, Broker(work / "foreign") as foreign:
+        broker.start(program)
+        scenario.fill_states(broker)
+        scenario.fill_sqs(broker)
+        call_topic_routes(broker)
+        foreign.start(program)
+        foreign_queue = foreign.sqs("CreateQueue", QueueName="moved")["QueueUrl"]
+        foreign.send("moved", ["one"])
+        environment = {
+            "CMQ_URL": f"http://{broker.address('admin')}",
+            "AWS_ACCESS_KEY_ID": "any",
+            "AWS_SECRET_ACCESS_KEY": "any",
+            "AWS_REGION": "us-east-1",
+            "AWS_EC2_METADATA_DISABLED": "true",
+        }
+        commands = {
+            "status": ["status"],
+            "console": ["console"],
+            "apply": ["apply", "-f", source / "examples/quickstart.yaml"],
+            "queues": ["queues"],
+            "queues NAME": ["queues", "failing"],
+            "topics": ["topics"],
+            "send": ["send", "dead", "one", "-a", "table:Number=7"],
+            "publish": ["publish", "plain", "two"],
+            "peek": ["peek", "dead"],
+            "receive": ["receive", "tagged"],
+            "redrive --id": ["redrive", "dead", "--id", broker.messages("dead")[0]["id"]],
+            "redrive": ["redrive", "dead", "--to", "purged"],
+            "delete": ["delete", "states", broker.messages("states")[0]["id"]],
+            "rewind": ["rewind", "rewound", "--since", "10m"],
+            "purge": ["purge", "purged"],
+            "can-i": ["can-i", "send", "topic/news", "-i", "shop/web"],
+            "backup": ["backup", "--to", work / "backup"],
+            "upgrade finish": ["upgrade", "finish"],
+            "import": ["import", "--from", f"http://{broker.address('client')}"],
+            "move": ["move", "--from", foreign_queue, "purged"],
+        }
+        for label, arguments in commands.items():
+            command = [cli, *arguments, "-o", "json", "--yes"]
+            done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120, check=False)
+            assert done.returncode == 0 and done.stdout, done
+            for line in done.stdout.splitlines():
+                broker.note(f"output cmq {label}", json.loads(line))
+        return broker.items
+
+
 def members(program, work):
     with Recorder(work / "member") as broker:
         broker.start(program)
@@ -168,24 +282,28 @@ def members(program, work):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    for name in ("source", "broker", "operator", "--check"):
+    for name in ("source", "broker", "operator", "cmq"):
         parser.add_argument(name, type=Path)
+    parser.add_argument("--check", type=Path, nargs="+")
     flags = parser.parse_args()
     with tempfile.TemporaryDirectory() as work:
         items = {*served(flags.broker, Path(work)), *members(flags.broker, Path(work)), *declared(flags.source)}
+        items |= cli_output(flags.broker, flags.cmq, flags.source, Path(work))
+    items |= {*command_line(flags.cmq, "cmq"), *openapi(flags.source), *log_targets(flags.source)}
     items |= {*command_line(flags.broker, "cmq-broker"), *command_line(flags.operator, "cmq-operator")}
     # A field that was only seen as null has no type in the list, and may have any.
     typed = {item.partition(": ")[0] for item in items if ": " in item}
     if not flags.check:
         print(*sorted(items - typed), sep="\n")
         return
-    promised = set(flags.check.read_text().splitlines())
     # An enumeration may grow into a free string.
     enumerations = {item.partition(" = ")[0] for item in items if " = " in item}
     free = {item.removesuffix(": string") for item in items if item.endswith(": string")} - enumerations
-    if missing := {item for item in promised - items - typed if item.partition(' = "')[0] not in free}:
-        sys.exit("\n".join([f"These items of {flags.check} are gone. Keep and deprecate them:", *sorted(missing)]))
-    print(f"all {len(promised)} items of {flags.check} are still served")
+    for file in flags.check:
+        promised = set(file.read_text().splitlines())
+        if missing := {item for item in promised - items - typed if item.partition(' = "')[0] not in free}:
+            sys.exit("\n".join([f"These items of {file} are gone. Keep and deprecate them:", *sorted(missing)]))
+        print(f"all {len(promised)} items of {file} are still served")
 
 
 if __name__ == "__main__":
