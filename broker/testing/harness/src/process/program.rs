@@ -51,6 +51,8 @@ impl Program {
                 command.env_remove(variable);
             }
         }
+        // A variable, because releases without pushes would refuse the flag.
+        command.env("CMQ_PUSH_LOOPBACK_ONLY", "true");
         command.arg("--data-dir").arg(data_dir).args(["--log-format", "json"]);
         let ports =
             [("--client-addr", ports.client), ("--peer-addr", ports.peer), ("--admin-addr", ports.admin)];
