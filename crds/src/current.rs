@@ -54,9 +54,13 @@ pub struct TopicSpec {
     // With the schema of an `Option`, the description of the enum would replace this one.
     #[schemars(with = "WhenBacklogFull")]
     pub when_backlog_full: Option<WhenBacklogFull>,
+    /// What deleting this object does with the messages of subscriptions whose object is gone, or whose namespace is no longer
+    /// listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped.
+    #[serde(default)]
+    pub deletion_policy: SubscriptionDeletion,
 }
 
-extends!(TopicSpec, topic::TopicSpec, [when_backlog_full]);
+extends!(TopicSpec, topic::TopicSpec, [when_backlog_full, deletion_policy]);
 
 impl Topic {
     /// The name by which clients call this topic.

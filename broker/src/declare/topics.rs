@@ -134,6 +134,12 @@ impl TopicDeclarer {
                     if copies > at_risk {
                         in_use.insert(topic);
                     }
+                    // A move that had to wait for the drain would leave the subscriber with neither topic.
+                    let is_stuck = status.parked > 0 || status.row.failure.is_some();
+                    if copies > at_risk && is_stuck && !status.draining && wanted.contains_key(&object) {
+                        problems.insert(cannot_move(&status.row));
+                        continue;
+                    }
                     let withdrawal = Withdrawal::new(object, Some(policy));
                     // A draining subscription has had its grace period, perhaps before a restart.
                     if status.draining && at_risk == 0 {
@@ -184,6 +190,13 @@ fn declared_by(owner: Option<&ObjectRef>) -> Option<ObjectName> {
 fn kept(kind: &str, ObjectName { namespace, name }: &ObjectName) -> String {
     format!(
         "{kind} {namespace}/{name} stays while a file or the directory is empty; a file with only a comment declares nothing"
+    )
+}
+
+fn cannot_move(SubscriptionRow { topic, name, .. }: &SubscriptionRow) -> String {
+    format!(
+        "subscription {name} stays on topic {topic}, and is not on its new one, while it has undelivered messages; give it a new name, \
+         repair its target, or run `cmq redrive {topic}/{name}`"
     )
 }
 

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use super::blocker::{Blocker, Severity};
 use super::{Declarable, cleanup, is_deleting};
 use crate::context::Context;
+use crate::reason::AnyReason;
 use crate::wakes::Key;
 use crate::{apply, finalizer, labels, retry, watch};
 
@@ -69,8 +70,15 @@ async fn finalize<K: Declarable>(object: &mut K, context: &Context) -> Result<()
         Ok(released) => released,
         Err(blocker) => {
             // An object that is still in use follows its spec, so its owner can revoke access or correct the target meanwhile.
-            if blocker.is_in_use() && !labels::is_paused(object) {
-                object.declare(context).await.ok();
+            if blocker.is_in_use()
+                && !labels::is_paused(object)
+                && let Err(refused) = object.declare(context).await
+                && blocker.reason() == AnyReason::Draining
+                && refused.severity() != Severity::Failing
+            {
+                let detail =
+                    format!("{}; an earlier spec is in force: {}", blocker.detail(), refused.detail());
+                return Err(Blocker::waiting(AnyReason::Draining, detail));
             }
             return Err(blocker);
         }

@@ -1,6 +1,7 @@
 //! How a Subscription is declared.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cmq_admin::topics::{
     self as admin, Declarations, DeclaredSubscription, HttpTarget, MessageFilter, Secret,
@@ -13,6 +14,7 @@ use futures_util::FutureExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::api::ListParams;
 use serde_json::Value;
+use tokio::time::sleep;
 
 use super::blocker::Blocker;
 use super::controller::Tracked;
@@ -22,6 +24,9 @@ use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::wakes::Key;
 use crate::{apply, finalizer};
+
+/// How long a deleted Queue waits to see whether its Subscriptions follow: `kubectl delete -f` goes in the order of the file.
+const DELETED_TOGETHER: Duration = Duration::from_secs(5);
 
 impl Declarable for Subscription {
     const LABEL: &str = "subscription";
@@ -108,13 +113,19 @@ impl Declarable for Subscription {
 
 /// A Subscription that is being deleted, and needs this Queue to drain.
 pub(crate) async fn draining_into(context: &Context, queue: &Key) -> kube::Result<Option<Key>> {
-    let drains = |found: &Subscription| {
-        is_deleting(found)
-            && finalizer::is_set(found)
+    let needs = |found: &Subscription| {
+        finalizer::is_set(found)
             && found.spec.deletion_policy == SubscriptionDeletion::DeleteIfEmpty
             && found.queues().contains(queue)
     };
+    let drains = |found: &Subscription| is_deleting(found) && needs(found);
     let view = context.pubsub.subscriptions.view();
+    if !view.filter(|found| needs(found) && !is_deleting(found)).is_empty() {
+        let deleted_at =
+            context.queues.get(queue).and_then(|queue| queue.metadata.deletion_timestamp.clone());
+        let age = deleted_at.map(|time| context.clock.now().duration_since(time.0).unsigned_abs());
+        sleep(DELETED_TOGETHER.saturating_sub(age.unwrap_or_default())).await;
+    }
     if view.filled().now_or_never().is_some() {
         return Ok(view.filter(drains).iter().map(|found| Key::of(&**found)).min());
     }

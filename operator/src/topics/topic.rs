@@ -60,10 +60,10 @@ impl Declarable for Topic {
             .filter(|found| topic_key(found) == key && found.bound_broker().is_some())
     }
 
-    /// After its dependents, a Topic has only subscriptions that it has shut out, or whose objects are gone. It would wait for those
-    /// in vain. In a namespace that ends it has not waited for other teams, so their messages must stay.
+    /// After its dependents, a Topic has only subscriptions that it has shut out, or whose objects are gone. In a
+    /// namespace that ends it has not waited for other teams, so their messages must stay.
     fn deletion_policy(&self, namespace_ends: bool) -> SubscriptionDeletion {
-        if namespace_ends { SubscriptionDeletion::DeleteIfEmpty } else { SubscriptionDeletion::Delete }
+        if namespace_ends { SubscriptionDeletion::DeleteIfEmpty } else { self.spec.deletion_policy }
     }
 
     async fn declare(&mut self, context: &Context) -> Result<TopicRow, Blocker> {

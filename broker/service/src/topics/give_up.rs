@@ -21,7 +21,10 @@ impl Service {
         error: &str,
     ) -> Result<(), TopicError> {
         let dead_letters = self.dead_letter_queue(subscription);
-        if let (Some(name), None) = (&subscription.settings.dead_letter_queue, &dead_letters) {
+        // The dead-letter queue of a draining subscription was probably deleted with it, and will not come back.
+        if !subscription.is_draining()
+            && let (Some(name), None) = (&subscription.settings.dead_letter_queue, &dead_letters)
+        {
             return Err(ServiceError::QueueMissing(name.clone()).into());
         }
         let taker = |copy: &MessageCopy| dead_letters.clone().filter(|queue| copy.fits(queue));

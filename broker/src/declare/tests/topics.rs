@@ -1,6 +1,6 @@
 //! Topics and subscriptions follow the files. No dispatcher runs, so nothing is pushed and backlogs stay.
 
-use cmq_service::topics::Publication;
+use cmq_service::topics::{GiveUpReason, Outbox, Publication};
 
 use super::*;
 
@@ -83,5 +83,26 @@ async fn a_removed_subscription_drains_and_does_not_hold_up_a_start() {
     place.write("topic.yaml", &manifest());
     broker.until("the removal is cancelled", |it| it.metrics.pending.get() == 0).await;
     assert_eq!((backlogs(&broker).await, is_draining().await), (vec![0, 1], false));
+    broker.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_subscription_that_cannot_drain_stays_on_its_topic_instead_of_moving() {
+    let place = Place::new();
+    let broker = published(&place).await;
+    let (stop, stopped) = tokio::sync::watch::channel(false);
+    let park = |outbox: Outbox, _| {
+        let stop = stop.clone();
+        async move {
+            let leased = outbox.receive(1).await.unwrap().remove(0);
+            outbox.give_up(leased, GiveUpReason::RetriesExhausted).await;
+            stop.send_replace(true);
+        }
+    };
+    cmq_service::dispatch::run(broker.service.clone(), park, stopped).await;
+    broker.end().await;
+    place.write("topic.yaml", &manifest().replace("events", "other"));
+    let broker = place.start().await;
+    assert!(broker.service.publisher("events").await.unwrap().has_subscriptions());
     broker.end().await;
 }

@@ -88,6 +88,13 @@ spec:
                 required:
                 - name
                 type: object
+              deletionPolicy:
+                default: DeleteIfEmpty
+                description: "What deleting this object does with the messages of subscriptions whose object is gone, or whose namespace is no longer listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped."
+                enum:
+                - DeleteIfEmpty
+                - Delete
+                type: string
               fifo:
                 description: "Makes this a FIFO topic, which deduplicates, keeps the order within a message group, and delivers to queues only. `{}` uses all defaults. The `deduplicationScope` `Queue` means the whole topic. Cannot be added or removed later. SNS: `FifoTopic`."
                 properties:

@@ -69,6 +69,27 @@ async fn a_copy_waits_for_its_dead_letter_queue_and_can_come_back_from_it() {
 }
 
 #[tokio::test]
+async fn a_draining_subscription_parks_if_its_dead_letter_queue_is_gone() {
+    let (service, node) = start(1, "t").await;
+    let (mut outboxes, _dispatchers) = intercept(&service);
+    subscribe(&service, "t", "hook", |it| {
+        (it.target, it.dead_letter_queue) = (endpoint(""), Some("gone".into()))
+    })
+    .await;
+    publish(&service, "t", message("m")).await.unwrap();
+    _ = service
+        .remove_subscription(&*subscription(&service, "t", "hook").await, Default::default())
+        .await
+        .unwrap();
+    let (outbox, _) = outboxes.recv().await.unwrap();
+    outbox.give_up(next(&outbox).await, GiveUpReason::RetriesExhausted).await;
+    service.finish_removals().await.unwrap();
+    let shown = whole_status(&service, "t", "hook").await;
+    assert_eq!((shown.draining, shown.parked), (true, 1));
+    node.end().await;
+}
+
+#[tokio::test]
 async fn the_day_of_retries_counts_from_the_first_attempt() {
     let (service, _node) = start_with_clock("t").await;
     let (mut outboxes, _dispatchers) = intercept(&service);

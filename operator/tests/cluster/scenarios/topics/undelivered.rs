@@ -25,6 +25,10 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         assert!(is_draining(world));
     })
     .after(&[|world| two_teams(world, BANK)]),
+    Scenario::new("topics: a Topic drops a backlog that was left only by consent", LEFT_BEHIND, |world| {
+        assert!(on_bus(world, |bus| bus.topics.is_empty() && bus.subscriptions.is_empty()));
+    })
+    .after(EVERYTHING),
     Scenario::new("topics: a namespace leaves another team's backlog", &[delete_bank], |world| {
         assert!(world.server.read().get(named("Namespace"), "", BANK).is_none());
         expect(world, "shipping", "False TopicMissing", "False EndpointFailing");
@@ -67,6 +71,25 @@ const DRAINING: &[Act] = &[
         assert_eq!(condition(world, "Queue", "billing", "DeletionBlocked"), "True Deleting");
         assert_eq!(condition(world, "Topic", "events", "DeletionBlocked"), "True InUse");
         on_bus(world, |bus| bus.statuses.clear());
+    },
+];
+
+const LEFT_BEHIND: &[Act] = &[
+    delete_with_backlog,
+    |world| {
+        set(
+            world,
+            SUBSCRIPTION,
+            "shipping",
+            "/metadata/annotations",
+            json!({ "cmq.dev/force-delete": "true" }),
+        );
+        delete(world, SUBSCRIPTION, "billing");
+        delete(world, "Topic", "events");
+    },
+    |world| {
+        assert_eq!(condition(world, "Topic", "events", "DeletionBlocked"), "True Draining");
+        set(world, "Topic", "events", "/spec/deletionPolicy", json!("Delete"));
     },
 ];
 
