@@ -7,6 +7,7 @@
 mod aws;
 mod client;
 mod commands;
+mod input;
 mod kubernetes;
 mod subscription;
 mod target;
