@@ -145,7 +145,22 @@ impl Console {
     }
 
     pub(super) fn opened(&self) -> Result<&Opened, ApiError> {
-        self.opened.get().ok_or_else(ApiError::starting)
+        self.opened.get().ok_or_else(|| self.not_open())
+    }
+
+    /// A member opens only when it has caught up with a quorum, which no retry brings back.
+    fn not_open(&self) -> ApiError {
+        let message = match self.members() {
+            None => return ApiError::starting(),
+            Some(own) if own.members.is_lost() || own.members.joined().borrow().is_some() => {
+                "this broker has not reached a quorum since its start. Unless its log shows that it still recovers or \
+                 copies data, start the other members, or repair the network. If their volumes are lost, see docs/quorum.md"
+            }
+            Some(_) => {
+                "this broker is in no cluster yet: start all brokers of --peers, or add it as a member (--join)"
+            }
+        };
+        ApiError { message: message.into(), ..ApiError::starting() }
     }
 
     pub(super) fn members(&self) -> Option<&members::Own> {
