@@ -1,6 +1,7 @@
 """Real brokers, and moto as a foreign SQS and SNS server, all on loopback."""
 
 import contextlib
+import json
 import os
 import threading
 
@@ -15,6 +16,7 @@ def environment(monkeypatch, tmp_path):
         if name.startswith(("AWS_", "CMQ_", "KUBE")) or name.lower().endswith("_proxy"):
             monkeypatch.delenv(name)
     monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "AKIDtest")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "not#a;secret")
     monkeypatch.setenv("AWS_DEFAULT_REGION", "us-east-1")
@@ -59,9 +61,10 @@ class Moto:
 
     def serve(self, environ, start_response):
         action = environ.get("HTTP_X_AMZ_TARGET", "").removeprefix("AmazonSQS.")
-        if self.intercept(f"before {action}"):
-            start_response("503 Service Unavailable", [])
-            return []
+        if planted := self.intercept(f"before {action}"):
+            status, body = (503, {}) if planted is True else planted
+            start_response(f"{status} Planted", [])
+            return [json.dumps(body).encode()]
         response = self.application(environ, start_response)
         self.intercept(f"after {action}")
         return response

@@ -1,10 +1,13 @@
 """Runs `cmq` against a broker process."""
 
+import contextlib
 import json
 import os
 import socket
 import subprocess
+import threading
 import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import boto3
@@ -41,14 +44,38 @@ def manifest(kind, name, namespace="shop", **spec):
     return json.dumps({"apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec})
 
 
+@contextlib.contextmanager
+def serve(respond):
+    """Yields the URL of a server. `respond` takes a request and its body, and returns a status, and text or JSON."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self):
+            status, body = respond(self, self.rfile.read(int(self.headers.get("Content-Length", 0))))
+            self.send_response_only(status)
+            self.end_headers()
+            self.wfile.write((body if isinstance(body, str) else json.dumps(body)).encode())
+
+        def do_GET(self):
+            self.do_POST()
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()
+
+
 class Broker:
     def __init__(self, *flags):
         admin, client = free_address(), free_address()
         self.url, self.client_url = f"http://{admin}", f"http://{client}"
-        environment = {**os.environ, "CMQ_DATA_DIR": f"data-{admin}", "CMQ_NAME": "test-broker"}
-        self.process = subprocess.Popen(
-            [BROKER, "--admin-addr", admin, "--client-addr", client, *flags], env=environment
-        )
+        self.environment = {**os.environ, "CMQ_DATA_DIR": f"data-{admin}", "CMQ_NAME": "test-broker"}
+        self.arguments = [BROKER, "--push-loopback-only", "--admin-addr", admin, "--client-addr", client, *flags]
+        self.start()
+
+    def start(self):
+        self.process = subprocess.Popen(self.arguments, env=self.environment)
 
     def ready(self, *flags):
         until(lambda: self.process.poll() is not None or self.cmq("status", *flags, code=None).returncode == 0)

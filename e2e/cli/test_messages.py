@@ -3,10 +3,11 @@
 import os
 import pty
 import re
+import shlex
 import subprocess
 
 import pytest
-from support import CMQ, NEGATIVE, ROOT, until
+from support import CMQ, NEGATIVE, ROOT, manifest, until
 
 
 def test_the_manual_works_as_printed(broker, tmp_path):
@@ -98,3 +99,53 @@ def test_peek_works_without_bodies(start):
     sent = broker.cmq("send", "work", "confidential").stdout.strip()
     output = broker.cmq("peek", "work").stdout
     assert sent in output and "confidential" not in output
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_files_from_windows_are_read(broker, encoding):
+    broker.declare("work")
+    # In UTF-16, 上 has the byte of a line feed.
+    lines = [f"line {number} 上🚚" * 20 for number in range(40)]
+    text = "\r\n".join(lines) + "\r\n"
+    for mark in ["", "\ufeff"]:
+        broker.cmq("send", "work", "--lines", stdin=((mark + text) * 2).encode(encoding))
+        broker.cmq("send", "work", "--text", stdin=(mark + text).encode(encoding))
+    warning = broker.cmq("send", "work", stdin=("\ufeff" + text).encode(encoding)).stderr
+    assert ("pass --text" in warning) == (encoding == "utf-8")
+    assert broker.bodies("work") == [*lines, *lines, text] * 2 + ["\ufeff" + text if warning else text]
+    assert "line 2" in broker.error("send", "work", "--lines", stdin="\ufeffa\n🚚".encode(encoding)[:-2])
+    assert "at most" in broker.error("send", "work", "--lines", stdin=("a" * (3 << 20)).encode(encoding))
+
+
+def at_terminal(command, answer):
+    """The exit code of a command, and what it showed."""
+    keyboard, terminal = pty.openpty()
+    with open(keyboard, "r+b", buffering=0) as user, open(terminal, "wb", buffering=0) as screen:
+        user.write(answer)
+        code = subprocess.call(command, stdin=screen, stderr=screen, env={**os.environ, "TERM": "dumb"}, timeout=120)
+        screen.write(b"END\n")
+        return code, b"".join(iter(user.readline, b"END\r\n")).decode()
+
+
+@pytest.mark.parametrize("is_script", [False, True])
+def test_a_redrive_with_swapped_names_is_undone(start, is_script):
+    broker = start("--shards=3").ready()
+    policy = {"queueRef": {"name": "dead"}, "maxReceiveCount": 1}
+    broker.cmq(
+        "apply", "-f", "-", stdin=manifest("Queue", "dead") + "\n" + manifest("Queue", "work", deadLetter=policy)
+    )
+    broker.cmq("send", "work", "poison")
+    until(lambda: broker.cmq("receive", "work", "--visibility-timeout=0", code=None) and broker.backlog("dead"))
+    live = sorted(map(str, range(250)))
+    first = broker.json("send", "work", "--lines", stdin="\n".join(live))[0]["id"]
+    for selection, moved in [([], 250), (["--id", first], 1)]:
+        slip = ["redrive", "work", "--to", "dead", *selection]
+        code, question = at_terminal(broker.command(*slip), b"n\n")
+        assert (code, broker.backlog("work")) == (1, 250) and "the names may be swapped" in question
+        notes = broker.cmq(*slip).stderr if is_script else at_terminal(broker.command(*slip), b"y\n")[1]
+        assert broker.backlog("work") == 250 - moved
+        broker.cmq("send", "dead", "later")
+        subprocess.check_call([CMQ, *shlex.split(re.search("To undo: cmq (.*)", notes)[1])])
+        assert (sorted(broker.bodies("work")), set(broker.bodies("dead"))) == (live, {"poison", "later"})
+    assert "Did not find 1 message" in broker.cmq("redrive", "dead", "--ids=-", stdin=first, code=NEGATIVE).stdout
+    assert at_terminal(broker.command("redrive", "dead", "--to", "work"), b"") == (0, "")

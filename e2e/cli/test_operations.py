@@ -1,10 +1,11 @@
 """Connecting, declaring, and looking after a cluster."""
 
+import json
 import re
 import subprocess
 from pathlib import Path
 
-from support import BROKER, CMQ, NEGATIVE, ROOT, free_address, manifest, until
+from support import BROKER, CMQ, NEGATIVE, ROOT, free_address, manifest, serve, until
 
 
 def test_apply_asks_before_it_drops_messages(broker):
@@ -39,6 +40,50 @@ def test_status_names_the_member_that_is_down(start):
     second.close()
     until(lambda: "without a leader" in first.cmq("status", code=NEGATIVE).stdout)
     assert "Connection refused" in third.error("status")
+    until(lambda: f"cannot reach {peers[1]}, {peers[2]}. Start them" in first.cmq("status", code=NEGATIVE).stdout)
+    queues = first.cmq("queues")
+    assert "stale" in queues.stdout and "No quorum" in queues.stderr
+    assert first.json("queues")[0]["stale"]
+    assert "No quorum" in first.error("topics")
+    first.close()
+    first.start()
+    until(lambda: "has not reached a quorum" in first.error("status"))
+    second.start()
+    until(lambda: ["stale" in queue for queue in first.json("queues", code=None)] == [False])
+
+
+def test_without_a_pod_the_objects_tell_why():
+    def item(name, status, reason):
+        condition = {"type": "Ready", "status": status, "reason": reason, "message": "the remedy"}
+        return {"metadata": {"name": name}, "status": {"conditions": [condition]}}
+
+    main = item("main", "False", "QuorumLost")
+    queues = [item("good", "True", "Serving"), item("typo", "False", "BrokerNotFound")]
+    lists = {"brokers": [main], "queues": queues, "subscriptions": [{"metadata": {"name": "new"}}], "pods": []}
+
+    def respond(request, _):
+        name = request.path.split("?")[0].split("/")[-1]
+        if name == "topics":
+            return 403, {"status": "Failure", "code": 403, "reason": "Forbidden", "message": "forbidden"}
+        return 200, main if name == "main" else {"metadata": {}, "items": lists[name]}
+
+    with serve(respond) as url:
+        config = {
+            "clusters": [{"name": "mock", "cluster": {"server": url}}],
+            "contexts": [{"name": "mock", "context": {"cluster": "mock", "namespace": "shop"}}],
+            "current-context": "mock",
+        }
+        Path("config").write_text(json.dumps(config), encoding="utf-16")
+        command = [CMQ, "status", "--kubeconfig=config", "--broker=main"]
+        result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert result.returncode == 1 and "good" not in result.stderr
+    for expected in [
+        "It is not Ready: QuorumLost: the remedy",
+        "Queue shop/typo is not Ready: BrokerNotFound",
+        "Subscription shop/new is not Ready: it has no status",
+        "Topics are not checked",
+    ]:
+        assert expected in result.stderr
 
 
 def test_a_backup_is_restored_and_never_overwritten(broker, start):
@@ -54,6 +99,7 @@ def test_the_key_comes_from_a_file_or_the_link(start):
     Path("key").write_text("0123456789abcdef\r\n")
     broker = start("--console-key", "key").ready("--key-file", "key")
     assert "--key-file" in broker.error("queues")
+    broker.cmq("queues", "--key-file", "-", stdin="0123456789abcdef\r\n".encode("utf-16"))
     broker.url = broker.cmq("console", "--key-file", "key").stdout.strip()
     broker.cmq("queues")
     broker.url = broker.client_url

@@ -64,12 +64,16 @@ def test_one_command_delivers_what_a_webhook_refused(broker, webhook):
     until(lambda: counts(broker) == [(0, 3)])
     until(lambda: re.search(r"PARKED .* LAST ERROR\n.* 3 +failing since .* 404", broker.cmq("topics", "news").stdout))
     assert "3 parked messages" in broker.cmq("topics").stdout
+    status = broker.cmq("status").stdout
+    assert "with 2 problems" in status and f"{name} is failing" in status and f"`cmq redrive {name}`" in status
+    assert broker.json("status", "--strict", code=NEGATIVE)[0]["healthy"]
     assert re.search(f"by {name} after 1 attempt.*\n  last error: .*404", broker.cmq("peek", name).stdout)
     assert {message["origin"]["publishId"] for message in broker.json("peek", name)} == ids
     webhook.status = 200
     assert "Sent 3 parked messages back" in broker.cmq("redrive", name).stdout
     until(lambda: counts(broker) == [(0, 0)])
     assert sorted(webhook.bodies) == ["a", "b", "c"]
+    until(lambda: broker.cmq("status", "--strict", code=None).returncode == 0)
 
 
 def test_redrive_and_purge_touch_only_what_is_selected(broker):
@@ -131,6 +135,14 @@ def test_a_short_name_must_be_unique(broker):
     assert "news/billing.mail, news/shop.mail" in broker.error("purge", "news/mail", "--yes")
     assert "`cmq topics news` lists them" in broker.error("peek", "news/ail")
     assert "lacks a name" in broker.error("peek", "news/")
+
+
+def test_a_topic_needs_its_subscription_unless_a_queue_has_its_name(broker):
+    subscribe(broker, "mail")
+    for command in ["peek", "redrive", "purge"]:
+        assert "write news/SUBSCRIPTION" in broker.error(command, "news")
+    broker.declare("news")
+    broker.cmq("peek", "news", code=NEGATIVE)
 
 
 def test_the_audit_log_names_the_subscription(start, capfd):

@@ -14,9 +14,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 pub(crate) use credentials::{HELP, Options};
+pub(crate) use service::Refusal;
 
 /// Attributes of a queue, topic, subscription or message. An empty value counts as absent.
-#[derive(Default, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 pub(crate) struct Attributes(BTreeMap<String, Option<String>>);
 
 impl Attributes {

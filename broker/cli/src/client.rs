@@ -1,11 +1,10 @@
 //! A client of the admin API.
 
 use std::fmt::{self, Display};
-use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use bytes::Bytes;
-use cmq_admin::{BrokerStatus, ErrorAnswer, ErrorDetail};
+use cmq_admin::{BrokerStatus, Cluster, ErrorAnswer, ErrorDetail};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request, Uri};
 use hyper::body::Incoming;
@@ -13,12 +12,12 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::quorum;
+use crate::retry::{self, Failure, Retry};
 use crate::transport::{Tls, Transport, read_to_end};
 
 /// Codes with which a broker says that it did nothing, and that the call may be repeated.
 const RETRYABLE: [&str; 3] = ["busy", "starting", "stopping"];
-const RETRIES_MAX: u32 = 5;
-const RETRY_DELAY: Duration = Duration::from_secs(1);
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 /// Where a broker is, and how to authenticate.
@@ -35,11 +34,16 @@ pub(crate) struct Endpoint {
 pub(crate) struct Client {
     endpoint: Endpoint,
     transport: Transport,
+    retry: Retry,
 }
 
 impl Client {
     pub(crate) fn new(endpoint: Endpoint) -> Result<Self> {
-        Ok(Self { transport: Transport::new(&endpoint.url, &endpoint.tls)?, endpoint })
+        Ok(Self {
+            transport: Transport::new(&endpoint.url, &endpoint.tls)?,
+            endpoint,
+            retry: Retry::new(retry::BRIEF),
+        })
     }
 
     /// The link that opens the console and logs in.
@@ -52,12 +56,25 @@ impl Client {
         self.get(&Path::new(["broker"])).await
     }
 
+    pub(crate) async fn cluster(&self) -> Result<Cluster> {
+        self.get(&Path::new(["cluster"])).await
+    }
+
     pub(crate) async fn get<T: DeserializeOwned>(&self, path: &Path) -> Result<T> {
         self.call(Method::GET, path).await
     }
 
     pub(crate) async fn post<T: DeserializeOwned>(&self, path: &Path, request: &impl Serialize) -> Result<T> {
         self.decode(self.stream(Method::POST, path, serde_json::to_vec(request)?.into()).await?).await
+    }
+
+    /// As [`Self::post`], for a caller that decides by itself what to retry.
+    pub(crate) async fn post_once<T: DeserializeOwned>(
+        &self,
+        path: &Path,
+        request: &impl Serialize,
+    ) -> Result<T> {
+        self.decode(self.attempt(&Method::POST, path, serde_json::to_vec(request)?.into()).await?).await
     }
 
     /// A call without a request body.
@@ -83,28 +100,50 @@ impl Client {
 
     /// The body of a successful response. A call without a response is never repeated, because it may have taken effect.
     pub(crate) async fn stream(&self, method: Method, path: &Path, body: Bytes) -> Result<Incoming> {
-        let Endpoint { name, remedy, .. } = &self.endpoint;
-        let mut retries = 0..RETRIES_MAX;
-        loop {
-            let response = self.transport.send(self.request(&method, path, body.clone())?).await;
-            let response = response.map_err(|cause| anyhow!("no response from {name}: {cause}\n{remedy}"))?;
-            let status = response.status();
-            if status.is_success() {
-                return Ok(response.into_body());
-            }
-            let refusal: ErrorAnswer = self.decode(response.into_body()).await.context(status)?;
-            let error = ApiError(refusal.error);
-            match error.0.code.as_str() {
-                code if RETRYABLE.contains(&code) && retries.next().is_some() => {
-                    tokio::time::sleep(RETRY_DELAY).await
-                }
-                "key_missing" | "key_wrong" | "key_unavailable" | "certificate_not_allowed" => {
-                    return Err(anyhow!("{}\n{remedy}", error.0.message));
-                }
-                "unknown_call" => return Err(UnknownCall.into()),
-                _ => return Err(error.into()),
-            }
+        let classify = |error| {
+            Failure::transient_if(
+                ApiError::code_of(&error).is_some_and(|code| RETRYABLE.contains(&code)),
+                error,
+            )
+        };
+        let result =
+            self.retry.run(async || self.attempt(&method, path, body.clone()).await.map_err(classify)).await;
+        if let Err(error) = &result
+            && matches!(ApiError::code_of(error), Some("busy" | "unknown"))
+            && let Some(problem) = self.quorum_problem().await
+        {
+            return Err(anyhow!("{error}\n{problem}"));
         }
+        result
+    }
+
+    async fn attempt(&self, method: &Method, path: &Path, body: Bytes) -> Result<Incoming> {
+        let Endpoint { name, remedy, .. } = &self.endpoint;
+        let response = self.transport.send(self.request(method, path, body)?).await;
+        let response = response.map_err(|cause| anyhow!("no response from {name}: {cause}\n{remedy}"))?;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response.into_body());
+        }
+        let ErrorAnswer { error } = self.decode(response.into_body()).await.context(status)?;
+        Err(match error.code.as_str() {
+            "key_missing" | "key_wrong" | "key_unavailable" | "certificate_not_allowed" => {
+                ApiError(ErrorDetail {
+                    message: format!("{}\n{remedy}", error.message),
+                    allowed: None,
+                    ..error
+                })
+                .into()
+            }
+            "unknown_call" => UnknownCall.into(),
+            _ => ApiError(error).into(),
+        })
+    }
+
+    /// A broker without a quorum only says that it is busy.
+    async fn quorum_problem(&self) -> Option<String> {
+        let response = self.attempt(&Method::GET, &Path::new(["cluster"]), Bytes::new()).await.ok()?;
+        quorum::problem(&self.decode(response).await.ok()?)
     }
 
     fn request(&self, method: &Method, path: &Path, body: Bytes) -> Result<Request<Bytes>> {
@@ -165,6 +204,13 @@ pub(crate) struct UnknownCall;
 /// A broker's refusal of a call, or of one message in it.
 #[derive(Debug, thiserror::Error)]
 pub(crate) struct ApiError(pub(crate) ErrorDetail);
+
+impl ApiError {
+    /// The broker's code, if `error` is a refusal.
+    pub(crate) fn code_of(error: &anyhow::Error) -> Option<&str> {
+        error.downcast_ref::<Self>().map(|refusal| refusal.0.code.as_str())
+    }
+}
 
 impl Display for ApiError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

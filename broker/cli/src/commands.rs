@@ -26,8 +26,8 @@ use crate::terminal::{self, Terminal};
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Show the health of the cluster and its members
-    Status,
+    /// Show the health of the cluster and its members, and what needs attention
+    Status(status::Status),
     /// List queues with their backlog, or show the settings of one
     Queues(queues::Queues),
     /// List topics with the state of each subscription
@@ -83,7 +83,7 @@ impl Outcome {
 impl Command {
     pub(crate) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         match self {
-            Self::Status => status::run(target, terminal).await,
+            Self::Status(command) => command.run(target, terminal).await,
             Self::Queues(command) => command.run(target, terminal).await,
             Self::Topics(command) => command.run(target, terminal).await,
             Self::Send(command) => command.run(target, terminal).await,

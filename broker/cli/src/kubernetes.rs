@@ -1,9 +1,10 @@
 //! The way to a Broker in Kubernetes: its console key, and a port forward to its console listener. No certificate is needed.
 
+mod conditions;
 mod discovery;
 mod tunnel;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
@@ -45,6 +46,17 @@ impl Options {
         kubeconfig.is_some() || [namespace, broker, context, impersonate].into_iter().any(Option::is_some)
     }
 
+    /// Each option with its value.
+    pub(crate) fn flags(&self) -> [(&'static str, Option<&str>); 5] {
+        [
+            ("--namespace", self.namespace.as_deref()),
+            ("--broker", self.broker.as_deref()),
+            ("--context", self.context.as_deref()),
+            ("--kubeconfig", self.kubeconfig.as_deref().and_then(Path::to_str)),
+            ("--as", self.impersonate.as_deref()),
+        ]
+    }
+
     async fn client(&self) -> Result<kube::Client> {
         let options = KubeConfigOptions { context: self.context.clone(), ..KubeConfigOptions::default() };
         let mut config = match (&self.kubeconfig, &self.context) {
@@ -60,7 +72,7 @@ impl Options {
 
 /// Finds the Broker, and forwards a loopback port to it until the process ends.
 pub(crate) async fn forward(options: &Options, subject: Subject<'_>, port: u16) -> Result<Endpoint> {
-    let client = options.client().await.map_err(|error| anyhow!("cannot use the kubeconfig: {error}"))?;
+    let client = connect(options).await?;
     let broker = match &options.broker {
         Some(name) => BrokerId::parse(name, client.default_namespace()),
         None => discovery::find_broker(&client, subject).await?,
@@ -75,12 +87,22 @@ pub(crate) async fn forward(options: &Options, subject: Subject<'_>, port: u16) 
     })
 }
 
+/// A line for each Broker, Queue, Topic and Subscription of the namespace that is not Ready.
+pub(crate) async fn objects_not_ready(options: &Options) -> Result<Vec<String>> {
+    Ok(conditions::not_ready(&connect(options).await?).await)
+}
+
+async fn connect(options: &Options) -> Result<kube::Client> {
+    options.client().await.map_err(|error| anyhow!("cannot use the kubeconfig: {error}"))
+}
+
 async fn console_key(client: kube::Client, namespace: &str) -> Result<String> {
     let secret = Api::<Secret>::namespaced(client, namespace).get_opt(SECRET).await.map_err(explain)?;
     let key = secret.and_then(|secret| secret.data?.remove(KEY)).with_context(|| {
         format!("there is no Secret {namespace}/{SECRET} with the entry `{KEY}`; the operator creates it from version 0.2")
     })?;
-    Ok(String::from_utf8_lossy(&key.0).trim().to_owned())
+    let key = cmq_base::text::decode(&key.0).with_context(|| format!("Secret {namespace}/{SECRET}"))?;
+    Ok(key.trim().to_owned())
 }
 
 /// An error of the API server, with its remedy.

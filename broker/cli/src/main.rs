@@ -9,6 +9,8 @@ mod client;
 mod commands;
 mod input;
 mod kubernetes;
+mod quorum;
+mod retry;
 mod subscription;
 mod target;
 mod terminal;

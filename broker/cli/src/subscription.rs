@@ -4,10 +4,11 @@ use std::fmt::{self, Display};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use cmq_admin::topics::{CopiesDone, SubscriptionList, SubscriptionStatus};
+use cmq_admin::QueueDetails;
+use cmq_admin::topics::{CopiesDone, SubscriptionList, SubscriptionStatus, TopicPage};
 use http::Method;
 
-use crate::client::{Client, Path};
+use crate::client::{ApiError, Client, Path};
 use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::progress;
@@ -18,7 +19,9 @@ pub(crate) struct Subscription(SubscriptionStatus);
 /// A client of the broker that has `QUEUE` or `TOPIC/SUBSCRIPTION`, and in the second case the subscription.
 pub(crate) async fn connect(target: &Target, argument: &str) -> Result<(Client, Option<Subscription>)> {
     let Some((topic, name)) = argument.split_once('/') else {
-        return Ok((target.connect(Subject::Queue(argument)).await?, None));
+        let client = target.connect(Subject::Queue(argument)).await?;
+        refuse_topic(&client, argument).await?;
+        return Ok((client, None));
     };
     if topic.is_empty() || name.is_empty() {
         bail!("{argument} lacks a name; write QUEUE or TOPIC/SUBSCRIPTION");
@@ -27,6 +30,19 @@ pub(crate) async fn connect(target: &Target, argument: &str) -> Result<(Client, 
     let path = Path::new(["topics", topic, "subscriptions"]).with("search", name);
     let status = choose(list(&client, path).await?, topic, name)?;
     Ok((client, Some(Subscription(status))))
+}
+
+/// Fails if `name` is a topic and no queue.
+async fn refuse_topic(client: &Client, name: &str) -> Result<()> {
+    let path = Path::new(["topics"]).with("search", name);
+    let topics = client.list(path, |page: TopicPage| (page.topics, page.cursor)).await?;
+    if topics.iter().any(|topic| topic.name == name)
+        && let Err(error) = client.get::<QueueDetails>(&Path::new(["queues", name])).await
+        && ApiError::code_of(&error) == Some("queue_not_found")
+    {
+        bail!("{name} is a topic: write {name}/SUBSCRIPTION; `cmq topics {name}` lists them");
+    }
+    Ok(())
 }
 
 /// All subscriptions of a list.

@@ -1,18 +1,17 @@
 //! Which broker a command talks to.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 
 use crate::client::{Client, Endpoint};
+use crate::input;
 use crate::kubernetes::{self, Subject};
 use crate::transport::{Tls, parse_url};
 
 const LOCAL_URL: &str = "http://127.0.0.1:9326";
 const PLUGIN_NAME: &str = "kubectl-cmq";
-const KEY_FILE_BYTES_MAX: u64 = 4 << 10;
 
 #[derive(Args)]
 #[command(next_help_heading = "Connection")]
@@ -34,9 +33,22 @@ pub(crate) struct Target {
 impl Target {
     /// `CMQ_URL` does not count here: a forgotten variable must not redirect `kubectl cmq purge`.
     pub(crate) fn is_kubernetes(&self) -> bool {
-        let program = PathBuf::from(std::env::args_os().next().unwrap_or_default());
-        let is_plugin = program.file_stem().is_some_and(|name| name == PLUGIN_NAME);
-        self.kubernetes.is_any_set() || (is_plugin && self.url.is_none())
+        self.kubernetes.is_any_set() || (is_plugin() && self.url.is_none())
+    }
+
+    /// A command for the user's shell that reaches the same broker. It leaves out the key of a console link.
+    pub(crate) fn command_line(&self, arguments: &[&str]) -> String {
+        let direct = [
+            ("--url", self.url.as_deref().and_then(|link| link.split('#').next())),
+            ("--key-file", self.key_file.as_deref().and_then(Path::to_str)),
+            ("--tls", self.tls.as_deref().and_then(Path::to_str)),
+        ];
+        let flags = direct
+            .into_iter()
+            .chain(self.kubernetes.flags())
+            .filter_map(|(flag, value)| Some([flag, value?]));
+        let words = Vec::from_iter(arguments.iter().copied().chain(flags.flatten()).map(shell_word));
+        format!("{} {}", if is_plugin() { "kubectl cmq" } else { "cmq" }, words.join(" "))
     }
 
     /// A client of the broker that has `subject`.
@@ -56,9 +68,10 @@ impl Target {
     fn direct(&self) -> Result<Endpoint> {
         let link =
             self.url.clone().or_else(|| std::env::var("CMQ_URL").ok()).unwrap_or_else(|| LOCAL_URL.into());
+        let link = input::trim(&link);
         let (url, key) = match link.split_once("#key=") {
             Some((url, key)) => (url, Some(key.to_owned())),
-            None => (link.as_str(), self.key_file.as_deref().map(read_key).transpose()?),
+            None => (link, self.key_file.as_deref().map(read_key).transpose()?),
         };
         Ok(Endpoint {
             url: parse_url(url).context("invalid --url or CMQ_URL")?,
@@ -71,6 +84,15 @@ impl Target {
 }
 
 fn read_key(path: &Path) -> Result<String> {
-    let text = File::open(path).and_then(|file| cmq_base::text::read(file, KEY_FILE_BYTES_MAX));
-    Ok(text.with_context(|| format!("cannot read the key file {}", path.display()))?.trim().to_owned())
+    Ok(input::text(path).context("invalid --key-file or CMQ_CONSOLE_KEY")?.trim().to_owned())
+}
+
+fn is_plugin() -> bool {
+    let program = PathBuf::from(std::env::args_os().next().unwrap_or_default());
+    program.file_stem().is_some_and(|name| name == PLUGIN_NAME)
+}
+
+fn shell_word(word: &str) -> String {
+    let is_plain = word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./:@".contains(&byte));
+    if is_plain { word.into() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }

@@ -5,14 +5,18 @@ pub(crate) mod message;
 
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal, Write, stderr, stdin, stdout};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
 use cmq_base::text::escape;
-use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle, WeakProgressBar};
 use serde::Serialize;
 use tabwriter::TabWriter;
+
+/// The latest status line, which makes way for notes.
+static PROGRESS: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
 
 /// How the user wants to be told and asked.
 #[derive(Args)]
@@ -56,6 +60,20 @@ impl Terminal {
         write(text.as_bytes())
     }
 
+    /// Whether a question reaches a person.
+    pub(crate) fn asks(&self) -> bool {
+        !self.yes && stdin().is_terminal() && stderr().is_terminal()
+    }
+
+    /// As [`Self::confirm`], for what scripts may do without `--yes`.
+    pub(crate) fn confirm_or_warn(&self, consequence: impl Display) -> Result<()> {
+        if self.asks() {
+            return self.confirm(consequence);
+        }
+        note(format_args!("warning: {consequence}"));
+        Ok(())
+    }
+
     /// Fails unless the user agrees to `consequence`, now or by `--yes`.
     pub(crate) fn confirm(&self, consequence: impl Display) -> Result<()> {
         if self.yes {
@@ -66,7 +84,7 @@ impl Terminal {
         let mut answer = String::new();
         stdin().read_line(&mut answer)?;
         ensure!(
-            matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"),
+            matches!(crate::input::trim(&answer).to_lowercase().as_str(), "y" | "yes"),
             "cancelled; nothing was changed"
         );
         Ok(())
@@ -83,7 +101,8 @@ pub(crate) fn write(bytes: &[u8]) -> Result<()> {
 
 /// Prints a line that is not part of the result.
 pub(crate) fn note(line: impl Display) {
-    _ = writeln!(stderr(), "{}", escape(line));
+    let bar = PROGRESS.lock().ok().and_then(|bar| bar.as_ref()?.upgrade());
+    bar.unwrap_or_else(ProgressBar::hidden).suspend(|| _ = writeln!(stderr(), "{}", escape(line)));
 }
 
 /// Prints an error with its causes.
@@ -111,6 +130,9 @@ pub(crate) fn progress(template: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(&format!("{{spinner}} {template}, {{elapsed}}"));
     let bar = ProgressBar::new(0).with_style(style.expect("the templates are constants"));
     bar.enable_steady_tick(Duration::from_millis(200));
+    if let Ok(mut latest) = PROGRESS.lock() {
+        *latest = Some(bar.downgrade());
+    }
     bar.with_finish(ProgressFinish::AndClear)
 }
 

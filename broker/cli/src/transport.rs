@@ -90,7 +90,7 @@ impl Tls {
     fn config(&self) -> Result<ClientConfig> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(match self {
-            Self::System => rustls_native_certs::load_native_certs().certs,
+            Self::System => system_certificates(),
             Self::CaFile(file) => read_pem::<CertificateDer<'static>>(file)?,
             Self::Mutual(directory) => read_pem(&directory.join("ca.crt"))?,
         });
@@ -101,6 +101,15 @@ impl Tls {
             .with_client_auth_cert(read_pem(&directory.join("tls.crt"))?, key)
             .with_context(|| format!("cannot use tls.crt and tls.key of {}", directory.display()))
     }
+}
+
+fn system_certificates() -> Vec<CertificateDer<'static>> {
+    let mut certificates = rustls_native_certs::load_native_certs().certs;
+    // The library reads this file too, but only as plain ASCII.
+    if let Some(file) = crate::input::variable("SSL_CERT_FILE") {
+        certificates.extend(read_pem::<CertificateDer<'static>>(file.as_ref()).unwrap_or_default());
+    }
+    certificates
 }
 
 /// At least one section of a PEM file.

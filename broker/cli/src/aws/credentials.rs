@@ -1,18 +1,20 @@
 //! The access key and region for the source, from the environment or the shared credentials file.
 
-use std::fs::File;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use cmq_base::sigv4::Signer;
 use configparser::ini::Ini;
 
+use crate::input::{self, variable};
+use crate::retry::Retry;
+
 pub(crate) const HELP: &str = "\
 The key for the source comes from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or from ~/.aws/credentials.
 For SSO and roles, first run: eval \"$(aws configure export-credentials --format env)\"
 A source without authentication takes any key.";
-const FILE_BYTES_MAX: u64 = 16 << 20;
 
 #[derive(Args)]
 #[group(id = "aws")]
@@ -23,9 +25,16 @@ pub(crate) struct Options {
     /// Profile in the shared credentials file; overrides the key in the environment
     #[arg(long)]
     profile: Option<String>,
+    /// How long to repeat a call that meets throttling, a quota, a full queue or an outage
+    #[arg(long, value_name = "SECONDS", default_value_t = 300)]
+    retry_for: u32,
 }
 
 impl Options {
+    pub(crate) fn retry(&self) -> Retry {
+        Retry::new(Duration::from_secs(self.retry_for.into()))
+    }
+
     pub(super) fn signer(&self, host: &str, service: &'static str) -> Result<Signer> {
         let region = self.region.clone().or_else(|| region_in(host).map(String::from));
         let region = region.or_else(|| variable("AWS_REGION")).or_else(|| variable("AWS_DEFAULT_REGION"));
@@ -47,18 +56,12 @@ impl Options {
     }
 }
 
-pub(super) fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().filter(|value| !value.is_empty())
-}
-
 fn read_file() -> Result<Ini> {
     let path = variable("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from);
     let path =
         path.or_else(|| Some(std::env::home_dir()?.join(".aws/credentials"))).context("HOME is not set")?;
     let unreadable = || format!("cannot read {}", path.display());
-    let text = File::open(&path)
-        .and_then(|file| cmq_base::text::read(file, FILE_BYTES_MAX))
-        .with_context(unreadable)?;
+    let text = input::text(&path)?;
     let mut file = Ini::new_cs();
     // A secret may contain `#` and `;`.
     file.set_inline_comment_symbols(Some(&[]));

@@ -1,30 +1,44 @@
 //! Signed requests to one endpoint. Every call that is made through it can safely be repeated.
 
-use std::time::Duration;
+use std::cell::Cell;
+use std::time::Instant;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use bytes::Bytes;
 use cmq_base::sigv4::Signer;
 use http::{Request, StatusCode, Uri};
 use serde_json::Value;
 use time::OffsetDateTime;
 
-use super::credentials::{Options, variable};
+use super::credentials::Options;
+use crate::input::variable;
+use crate::retry::{self, Failure, Retry};
 use crate::transport::{Tls, Transport, read_to_end};
-
-const RETRY_DELAYS_MS: [u64; 5] = [100, 300, 1_000, 2_000, 4_000];
 
 pub(super) struct Service {
     url: Uri,
     signer: Signer,
     transport: Transport,
+    retry: Retry,
+    /// Until a call has succeeded, an outage is more likely a wrong URL.
+    has_served: Cell<bool>,
 }
 
 impl Service {
     pub(super) fn new(name: &'static str, url: Uri, options: &Options) -> Result<Self> {
         let tls = variable("AWS_CA_BUNDLE").map_or(Tls::System, |file| Tls::CaFile(file.into()));
         let signer = options.signer(url.host().unwrap_or_default(), name)?;
-        Ok(Self { transport: Transport::new(&url, &tls)?, signer, url })
+        Ok(Self {
+            transport: Transport::new(&url, &tls)?,
+            signer,
+            url,
+            retry: options.retry(),
+            has_served: false.into(),
+        })
+    }
+
+    pub(super) fn retry(&self) -> &Retry {
+        &self.retry
     }
 
     /// Posts `body` and decodes the response. Retries after network errors, server errors and throttling.
@@ -35,24 +49,22 @@ impl Service {
         body: Bytes,
         decode: impl FnOnce(&str) -> Result<T>,
     ) -> Result<T> {
-        let mut delays = RETRY_DELAYS_MS.into_iter();
-        let result = loop {
-            let (error, is_transient) = match self.send(self.request(headers, body.clone())?).await {
-                Ok((status, text)) if status.is_success() => {
-                    break decode(&text).context("unexpected response");
-                }
-                Ok((status, text)) => {
-                    let reason = error_in(&text).unwrap_or_else(|| status.to_string());
-                    let is_throttled = status == StatusCode::TOO_MANY_REQUESTS || reason.contains("Throttl");
-                    (anyhow!(reason), is_throttled || status.is_server_error())
-                }
-                Err(error) => (error, true),
-            };
-            match delays.next() {
-                Some(delay) if is_transient => tokio::time::sleep(Duration::from_millis(delay)).await,
-                _ => break Err(error),
+        let start = Instant::now();
+        let outlasts_outage = || self.has_served.get() || start.elapsed() < retry::BRIEF;
+        let attempt = async || {
+            let response = self.send(self.request(headers, body.clone())?).await;
+            let (status, text) = response.map_err(|error| Failure::transient_if(outlasts_outage(), error))?;
+            if status.is_success() {
+                self.has_served.set(true);
+                return Ok(text);
             }
+            let refusal = Refusal::parse(&text).unwrap_or_else(|| Refusal::new("HTTP", &status.to_string()));
+            let is_throttled = status == StatusCode::TOO_MANY_REQUESTS || refusal.is_throttling();
+            let is_outage = status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED;
+            Err(Failure::transient_if(is_throttled || (is_outage && outlasts_outage()), refusal))
         };
+        let result =
+            self.retry.run(attempt).await.and_then(|text| decode(&text).context("unexpected response"));
         result.with_context(|| format!("{action} at {}", self.url))
     }
 
@@ -75,16 +87,48 @@ impl Service {
     }
 }
 
-/// Code and message of an error response in JSON or XML.
-fn error_in(text: &str) -> Option<String> {
-    if let Ok(error) = serde_json::from_str::<Value>(text) {
-        let code = error["__type"].as_str()?.rsplit('#').next()?;
-        return Some(format!(
-            "{code}: {}",
-            error["message"].as_str().or(error["Message"].as_str()).unwrap_or_default()
-        ));
+/// The source's refusal of a call, or of one entry in it.
+#[derive(Debug, thiserror::Error)]
+#[error("{code}: {message}")]
+pub(crate) struct Refusal {
+    code: String,
+    message: String,
+}
+
+impl Refusal {
+    pub(super) fn new(code: &str, message: &str) -> Self {
+        Self { code: code.into(), message: message.into() }
     }
-    let document = roxmltree::Document::parse(text).ok()?;
-    let field = |name| document.descendants().find(|node| node.has_tag_name(name))?.text();
-    Some(format!("{}: {}", field("Code")?, field("Message").unwrap_or_default()))
+
+    /// Reads an error response in JSON or XML.
+    fn parse(text: &str) -> Option<Self> {
+        if let Ok(error) = serde_json::from_str::<Value>(text) {
+            let message = error["message"].as_str().or(error["Message"].as_str());
+            return Some(Self::new(
+                error["__type"].as_str()?.rsplit('#').next()?,
+                message.unwrap_or_default(),
+            ));
+        }
+        let document = roxmltree::Document::parse(text).ok()?;
+        let field = |name| document.descendants().find(|node| node.has_tag_name(name))?.text();
+        Some(Self::new(field("Code")?, field("Message").unwrap_or_default()))
+    }
+
+    pub(super) fn is_throttling(&self) -> bool {
+        self.is_any(&["Throttl", "OverLimit", "RequestLimitExceeded", "TooManyRequests"])
+    }
+
+    pub(crate) fn is_not_found(&self) -> bool {
+        self.is_any(&["NotFound", "QueueDoesNotExist", "NonExistentQueue"])
+    }
+
+    /// Whether the key is valid, but lacks the right.
+    pub(crate) fn is_denial(&self) -> bool {
+        self.is_any(&["AccessDenied", "AuthorizationError"])
+    }
+
+    /// Servers and protocols add their own prefixes and suffixes to a code.
+    fn is_any(&self, codes: &[&str]) -> bool {
+        codes.iter().any(|code| self.code.contains(code))
+    }
 }

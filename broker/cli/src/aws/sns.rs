@@ -9,17 +9,14 @@ use super::{Attributes, Options};
 
 pub(crate) struct Sns(Service);
 
-pub(crate) struct Topic {
-    pub(crate) attributes: Attributes,
-    /// In the order of their endpoints.
-    pub(crate) subscriptions: Vec<Subscription>,
-}
-
+/// A subscription as its topic lists it.
 pub(crate) struct Subscription {
+    /// Unconfirmed and deleted subscriptions have a word in its place.
+    pub(crate) arn: String,
     pub(crate) protocol: String,
     pub(crate) endpoint: String,
-    pub(crate) is_confirmed: bool,
-    pub(crate) attributes: Attributes,
+    /// Whether it belongs to another account than its topic.
+    pub(crate) is_foreign: bool,
 }
 
 impl Sns {
@@ -31,25 +28,28 @@ impl Sns {
         Ok(self.list("ListTopics", None, ["TopicArn"]).await?.into_flattened())
     }
 
-    pub(crate) async fn topic(&self, arn: &str) -> Result<Topic> {
-        let topic = ("TopicArn", arn);
-        let mut listed = self
-            .list("ListSubscriptionsByTopic", Some(topic), ["Endpoint", "Protocol", "SubscriptionArn"])
-            .await?;
+    pub(crate) async fn topic_attributes(&self, arn: &str) -> Result<Attributes> {
+        self.attributes("GetTopicAttributes", ("TopicArn", arn)).await
+    }
+
+    /// In the order of their endpoints.
+    pub(crate) async fn subscriptions(&self, topic_arn: &str) -> Result<Vec<Subscription>> {
+        let fields = ["Endpoint", "Protocol", "SubscriptionArn", "Owner"];
+        let mut listed = self.list("ListSubscriptionsByTopic", Some(("TopicArn", topic_arn)), fields).await?;
         listed.sort();
-        let mut subscriptions = Vec::new();
-        for [endpoint, protocol, arn] in listed {
-            // Unconfirmed and deleted subscriptions are listed with a word in place of the ARN.
-            let has_arn = arn.starts_with("arn:");
-            let attributes = if has_arn {
-                self.attributes("GetSubscriptionAttributes", ("SubscriptionArn", &arn)).await?
-            } else {
-                Attributes::default()
-            };
-            let is_confirmed = has_arn && !attributes.is_true("PendingConfirmation");
-            subscriptions.push(Subscription { protocol, endpoint, is_confirmed, attributes });
-        }
-        Ok(Topic { attributes: self.attributes("GetTopicAttributes", topic).await?, subscriptions })
+        listed.dedup();
+        let account = topic_arn.rsplit(':').nth(1).unwrap_or_default();
+        let subscription = |[endpoint, protocol, arn, owner]: [String; 4]| Subscription {
+            arn,
+            protocol,
+            endpoint,
+            is_foreign: !owner.is_empty() && owner != account,
+        };
+        Ok(listed.into_iter().map(subscription).collect())
+    }
+
+    pub(crate) async fn subscription_attributes(&self, arn: &str) -> Result<Attributes> {
+        self.attributes("GetSubscriptionAttributes", ("SubscriptionArn", arn)).await
     }
 
     async fn attributes(&self, action: &str, resource: (&str, &str)) -> Result<Attributes> {

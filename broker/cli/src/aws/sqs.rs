@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use http::Uri;
 use http::uri::PathAndQuery;
 use serde::de::DeserializeOwned;
@@ -10,11 +10,12 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 
 use super::service::Service;
-use super::{Attributes, Options};
+use super::{Attributes, Options, Refusal};
+use crate::retry::{Failure, Retry};
 
 pub(crate) struct Sqs(Service);
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct Message {
     pub(crate) message_id: String,
@@ -26,7 +27,7 @@ pub(crate) struct Message {
     receipt_handle: String,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct MessageAttribute {
     pub(crate) data_type: String,
@@ -80,16 +81,46 @@ impl Sqs {
     }
 
     pub(crate) async fn delete(&self, url: &str, messages: &[&Message]) -> Result<()> {
-        let entries = messages.iter().enumerate().map(
-            |(index, message)| json!({ "Id": index.to_string(), "ReceiptHandle": message.receipt_handle }),
-        );
-        let request = json!({ "QueueUrl": url, "Entries": Vec::from_iter(entries) });
-        match self.call("DeleteMessageBatch", &request).await?["Failed"].get(0) {
-            Some(failed) => {
-                bail!("{}: {}", field::<String>(failed, "Code")?, field::<String>(failed, "Message")?)
-            }
-            None => Ok(()),
-        }
+        self.call_batch("DeleteMessageBatch", url, messages, json!({})).await
+    }
+
+    /// Hides messages for so many seconds from now; 0 releases them.
+    pub(crate) async fn change_visibility(
+        &self,
+        url: &str,
+        messages: &[&Message],
+        seconds: u32,
+    ) -> Result<()> {
+        self.call_batch(
+            "ChangeMessageVisibilityBatch",
+            url,
+            messages,
+            json!({ "VisibilityTimeout": seconds }),
+        )
+        .await
+    }
+
+    pub(crate) fn retry(&self) -> &Retry {
+        self.0.retry()
+    }
+
+    /// Sends an entry with `fields` for each message, and repeats those that fail through no fault of the caller.
+    async fn call_batch(&self, action: &str, url: &str, messages: &[&Message], fields: Value) -> Result<()> {
+        let mut entries = Vec::from_iter(messages.iter().enumerate().map(|(index, message)| {
+            let mut entry = fields.clone();
+            entry["Id"] = json!(index.to_string());
+            entry["ReceiptHandle"] = json!(message.receipt_handle);
+            entry
+        }));
+        let attempt = async || {
+            let response = self.call(action, &json!({ "QueueUrl": url, "Entries": entries })).await?;
+            let failed: Vec<Value> = field(&response, "Failed")?;
+            entries.retain(|entry| failed.iter().any(|failure| failure["Id"] == entry["Id"]));
+            let Some(first) = failed.first() else { return Ok(()) };
+            let refusal = Refusal::new(&field::<String>(first, "Code")?, &field::<String>(first, "Message")?);
+            Err(Failure::transient_if(first["SenderFault"] == false || refusal.is_throttling(), refusal))
+        };
+        if messages.is_empty() { Ok(()) } else { self.retry().run(attempt).await }
     }
 
     async fn call(&self, action: &str, request: &Value) -> Result<Value> {

@@ -1,26 +1,31 @@
 //! `cmq import`. It only reads the source, and prints nothing until it has read everything.
 
+mod earlier;
 mod manifests;
 mod names;
+mod source;
+
+use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use clap::Args;
 use cmq_base::text::escape;
-use futures_util::{StreamExt, TryStreamExt, stream};
 use http::Uri;
 use serde_json::Value;
 
 use super::Outcome;
 use crate::aws::sns::Sns;
 use crate::aws::sqs::Sqs;
-use crate::aws::{self, resource_name};
 use crate::target::Target;
 use crate::terminal::format::count;
-use crate::terminal::{Terminal, json_line, note, progress};
+use crate::terminal::{Terminal, json_line, note};
 use crate::transport::parse_url;
+use crate::{aws, input};
 use manifests::Manifests;
+use names::Names;
+use source::Source;
 
-const CONCURRENCY: usize = 4;
+const RENAMED: &str = "cmq 0.2 gave other names to the objects with `--`. If you applied such an import, pass it with --keep-names.";
 const DEFAULT_BROKER: &str = "main";
 
 #[derive(Args)]
@@ -38,6 +43,9 @@ pub(crate) struct Import {
     /// Only queues and topics whose names begin with this text
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     prefix: String,
+    /// Manifests that are already applied, such as an import by cmq 0.2; their objects keep their names
+    #[arg(long, value_name = "FILE")]
+    keep_names: Option<PathBuf>,
     #[command(flatten)]
     aws: aws::Options,
 }
@@ -45,60 +53,48 @@ pub(crate) struct Import {
 impl Import {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         let place = &target.kubernetes;
-        let mut manifests =
-            Manifests::new(place.namespace.clone(), place.broker.as_deref().unwrap_or(DEFAULT_BROKER));
-        let sqs = Sqs::new(self.from.clone(), &self.aws)?;
-        let queues =
-            self.describe("queues", sqs.queue_urls().await?, async |url| sqs.attributes(url).await).await?;
-        manifests.add_queues(&queues)?;
+        let names = match &self.keep_names {
+            Some(file) => earlier::names(&input::text(file)?, place.namespace.as_deref())
+                .with_context(|| format!("cannot keep the names of {}", input::name(file)))?,
+            None => Names::default(),
+        };
+        let broker = place.broker.as_deref().unwrap_or(DEFAULT_BROKER);
+        let (source, mut manifests) =
+            (Source::new(&self.prefix), Manifests::new(place.namespace.clone(), broker, names));
+        manifests.add_queues(source.queues(&Sqs::new(self.from.clone(), &self.aws)?).await?)?;
         if !self.no_topics {
-            let added = self.add_topics(&mut manifests).await;
+            let added = self.add_topics(&source, &mut manifests).await;
             added
                 .context("cannot import topics (--sns names another endpoint, and --no-topics skips them)")?;
         }
         let (objects, warnings) = manifests.finish();
-        let mut lines = Vec::from_iter(warnings.iter().map(|warning| format!("# warning: {warning}")));
+        let warnings = source.take_warnings().into_iter().chain(warnings);
+        let mut remarks = Vec::from_iter(warnings.map(|warning| format!("warning: {warning}")));
+        let is_renamed = |object: &Value| object["metadata"]["name"].as_str().is_some_and(names::is_hashed);
+        if self.keep_names.is_none() && objects.iter().any(is_renamed) {
+            remarks.push(format!("note: {RENAMED}"));
+        }
+        let mut lines = Vec::from_iter(remarks.iter().map(|remark| format!("# {remark}")));
         for object in &objects {
             lines.push("---".into());
             lines.extend(document(object)?.lines().map(String::from));
         }
         terminal.show_all(&objects, lines)?;
-        warnings.iter().for_each(|warning| note(format_args!("warning: {warning}")));
+        remarks.iter().for_each(note);
         note(format_args!("Imported {}.", count(objects.len() as u64, "object")));
-        Ok(Outcome::success_if(!objects.is_empty()))
+        Ok(Outcome::success_if(!objects.is_empty() && !source.lacks_rights()))
     }
 
-    async fn add_topics(&self, manifests: &mut Manifests) -> Result<()> {
+    async fn add_topics(&self, source: &Source<'_>, manifests: &mut Manifests) -> Result<()> {
         let url = match &self.sns {
             Some(url) => url.clone(),
             None => self.from.to_string().replacen("://sqs.", "://sns.", 1).parse()?,
         };
         let sns = Sns::new(url, &self.aws)?;
-        for (name, topic) in
-            self.describe("topics", sns.topic_arns().await?, async |arn| sns.topic(arn).await).await?
-        {
+        for (name, topic) in source.topics(&sns).await? {
             manifests.add_topic(&name, &topic).with_context(|| format!("topic {name}"))?;
         }
         Ok(())
-    }
-
-    /// The name and the description of each resource that has the prefix, in the order of names.
-    async fn describe<T>(
-        &self,
-        kind: &'static str,
-        mut ids: Vec<String>,
-        fetch: impl AsyncFn(&str) -> Result<T>,
-    ) -> Result<Vec<(String, T)>> {
-        ids.retain(|id| resource_name(id).starts_with(&self.prefix));
-        ids.sort();
-        let progress = progress("{bar:30} {human_pos} of {human_len} {msg}").with_message(kind);
-        progress.set_length(ids.len() as u64);
-        let fetch = &fetch;
-        let calls = ids.iter().map(|id| async move {
-            let description = fetch(id).await.with_context(|| id.clone())?;
-            Ok((resource_name(id).to_owned(), description))
-        });
-        stream::iter(calls).buffered(CONCURRENCY).inspect(|_| progress.inc(1)).try_collect().await
     }
 }
 

@@ -9,6 +9,7 @@ use cmq_admin::{QueueDetails, QueueList, QueueSummary};
 use super::Outcome;
 use crate::client::Path;
 use crate::kubernetes::Subject;
+use crate::quorum::Freshness;
 use crate::target::Target;
 use crate::terminal::format::{age, cell, labels};
 use crate::terminal::{Terminal, table};
@@ -53,14 +54,17 @@ impl Queues {
             })
         });
         let header = ["QUEUE", "READY", "IN FLIGHT", "DELAYED", "OLDEST", "DEAD-LETTER QUEUE", "NOTES"];
-        terminal.show_all(&queues, table(header, queues.iter().map(queue_row)))?;
+        let freshness = Freshness::check(&client).await?;
+        let rows = queues.iter().map(|queue| queue_row(queue, freshness));
+        terminal.show_all(&freshness.mark(&queues), table(header, rows))?;
         Ok(Outcome::Success)
     }
 }
 
-fn queue_row(queue: &QueueSummary) -> [String; 7] {
+fn queue_row(queue: &QueueSummary, freshness: Freshness) -> [String; 7] {
     let counts = &queue.row.counts;
     let notes = labels([
+        freshness.label(),
         (queue.paused, "paused"),
         (queue.is_dead_letter_queue && counts.ready > 0, "holds dead letters"),
         (counts.late_work_seconds.is_some(), "consumers exceed the visibility timeout"),

@@ -1,10 +1,14 @@
 //! `cmq redrive`. The broker moves the dead letters of queues by itself, and the copies of subscriptions step by step as this program asks.
 
+mod ids;
+mod live;
+
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use cmq_admin::{MessageDone, Redrive as Task, RedriveRequest, RedriveState};
+use cmq_admin::{Redrive as Task, RedriveRequest, RedriveState};
 use http::Method;
 use serde_json::json;
 
@@ -15,6 +19,8 @@ use crate::subscription::{self, Selection, Subscription};
 use crate::target::Target;
 use crate::terminal::format::count;
 use crate::terminal::{Terminal, progress};
+use ids::{Ids, redrive_one};
+use live::LiveRedrive;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -27,6 +33,9 @@ pub(crate) struct Redrive {
     to: Option<String>,
     #[command(flatten)]
     selection: Selection,
+    /// Only the messages whose ids are in this file, one per line; - for standard input
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["id", "contains", "stop"])]
+    ids: Option<PathBuf>,
     /// Stop the running redrive, which Ctrl-C does not
     #[arg(long, conflicts_with_all = ["to", "id", "contains"])]
     stop: bool,
@@ -36,7 +45,7 @@ impl Redrive {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         match subscription::connect(target, &self.queue).await? {
             (client, Some(subscription)) => self.redrive_subscription(&client, &subscription, terminal).await,
-            (client, None) => self.redrive_queue(&client, terminal).await,
+            (client, None) => self.redrive_queue(&client, target, terminal).await,
         }
     }
 
@@ -47,8 +56,8 @@ impl Redrive {
         terminal: &Terminal,
     ) -> Result<Outcome> {
         ensure!(
-            self.to.is_none() && !self.stop,
-            "--to and --stop need a queue; leave them out for a subscription"
+            self.to.is_none() && self.ids.is_none() && !self.stop,
+            "--to, --ids and --stop need a queue; leave them out for a subscription"
         );
         let row = &subscription.status().row;
         // Dead letters go first. Otherwise a parked copy that fails again could be found among them.
@@ -73,20 +82,44 @@ impl Redrive {
         Ok(Outcome::success_if(kept == 0 && (moved > 0 || self.selection.is_all())))
     }
 
-    async fn redrive_queue(self, client: &Client, terminal: &Terminal) -> Result<Outcome> {
+    async fn redrive_queue(self, client: &Client, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         ensure!(
             self.selection.contains.is_none(),
             "--contains needs TOPIC/SUBSCRIPTION; use --id for a queue"
         );
         let request = RedriveRequest { to: self.to };
+        let (queue, path) = (&self.queue, Path::new(["queues", &self.queue, "redrive"]));
+        if let Some(file) = &self.ids {
+            // The broker's redrive may still be bringing the messages that an undo is to take back.
+            if let Some(to) = &request.to {
+                let inbound: Task = client.get(&Path::new(["queues", to, "redrive"])).await?;
+                ensure!(
+                    inbound.state != RedriveState::Running || inbound.to.as_ref() != Some(queue),
+                    "a redrive from {to} to {queue} is running; first run `{}`",
+                    target.command_line(&["redrive", to, "--stop"])
+                );
+            }
+            return show_listed(&Ids::read(file)?.redrive(client, queue, &request).await?, terminal);
+        }
+        let live = if self.stop {
+            None
+        } else {
+            LiveRedrive::detect(client, target, queue, request.to.as_deref()).await?
+        };
         if let Some(id) = &self.selection.id {
-            let reference = find_reference(client, &self.queue, id).await?;
-            let path = Path::new(["queues", &self.queue, "messages", &reference, "redrive"]);
-            let done: MessageDone = client.post(&path, &request).await?;
+            if let Some(live) = &live {
+                live.prepare_one(terminal, id).await?;
+            }
+            let done =
+                redrive_one(client, queue, &find_reference(client, queue, id).await?, &request).await?;
             terminal.show(&done, [format!("Moved message {id} out of {}.", self.queue)])?;
             return Ok(Outcome::Success);
         }
-        let path = Path::new(["queues", &self.queue, "redrive"]);
+        if let Some(live) = &live
+            && let Some(ids) = live.prepare_all(terminal).await?
+        {
+            return show_listed(&ids.redrive(client, queue, &request).await?, terminal);
+        }
         let mut task = if self.stop {
             client.call(Method::DELETE, &path).await?
         } else {
@@ -124,6 +157,23 @@ async fn follow(client: &Client, path: &Path, request: &RedriveRequest) -> Resul
         task = client.get(path).await?;
     }
     Ok(task)
+}
+
+fn show_listed(task: &Task, terminal: &Terminal) -> Result<Outcome> {
+    let mut lines = vec![format!("Moved {} out of {}.", count(task.moved, "message"), task.queue)];
+    if task.kept > 0 {
+        let kept = count(task.kept, "message");
+        lines.push(format!("Kept {kept}: in flight, delayed, or without a destination that has room."));
+    }
+    let missing = task.total - task.moved - task.kept;
+    if missing > 0 {
+        lines.push(format!(
+            "Did not find {}: consumed, expired or in another queue.",
+            count(missing, "message")
+        ));
+    }
+    terminal.show(task, lines)?;
+    Ok(Outcome::success_if(task.moved == task.total))
 }
 
 fn summary(task: &Task) -> Vec<String> {

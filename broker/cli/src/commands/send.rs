@@ -1,6 +1,6 @@
 //! `cmq send` and `cmq publish`.
 
-use std::io::{BufRead, BufReader, IsTerminal, Read, Stdin, stdin};
+use std::io::{IsTerminal, Stdin, stdin};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
@@ -10,21 +10,23 @@ use cmq_admin::{
 
 use super::Outcome;
 use crate::client::{ApiError, Client, Path};
+use crate::input::{self, Lines};
 use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::format::count;
 use crate::terminal::{Terminal, note};
 
 const BODY_BYTES_MAX: usize = cmq_crds::bounds::MAX_MESSAGE_BYTES.max as usize;
-/// Enough to read the largest body with a line break, and to notice a larger one.
-const READ_BYTES_MAX: u64 = BODY_BYTES_MAX as u64 + 2;
 const BATCH_MAX: usize = 16;
 
 /// What messages for queues and for topics have in common.
 #[derive(Args)]
 struct Content {
-    /// The body [default: standard input, byte for byte]
+    /// The body [default: standard input, byte for byte if it is UTF-8]
     body: Option<String>,
+    /// Read standard input as a text file: drop its byte order mark
+    #[arg(long)]
+    text: bool,
     /// A message attribute; the type is String (default), Number, or Binary in base64
     #[arg(short, long = "attribute", value_name = "NAME[:TYPE]=VALUE", value_parser = parse_attribute)]
     attributes: Vec<Attribute>,
@@ -57,10 +59,11 @@ impl SendMessages {
             self.send(&client, terminal, vec![self.content.read_body()?]).await?;
             return Ok(Outcome::Success);
         }
-        let (mut reader, mut sent) = (BufReader::new(input()), 0);
+        let (mut lines, mut sent) = (Lines::new(announced_stdin(), BODY_BYTES_MAX)?, 0);
         loop {
             let stopped = move || format!("stopped after {}", count(sent, "message"));
-            let bodies = read_lines(&mut reader).with_context(stopped)?;
+            let batch = lines.next_batch(BATCH_MAX).with_context(stopped)?;
+            let bodies = batch.into_iter().map(to_body).collect::<Result<Vec<_>>>().with_context(stopped)?;
             if bodies.is_empty() {
                 return Ok(Outcome::Success);
             }
@@ -133,40 +136,29 @@ impl Content {
         if let Some(text) = self.body.as_ref().filter(|text| *text != "-") {
             return Ok(Body::Text(text.clone()));
         }
-        let mut bytes = Vec::new();
-        input().take(READ_BYTES_MAX).read_to_end(&mut bytes).context("cannot read standard input")?;
-        to_body(&bytes)
+        if self.text {
+            return to_body(input::text("-".as_ref())?);
+        }
+        let body = input::body(announced_stdin(), BODY_BYTES_MAX)?;
+        if body.starts_with('\u{feff}') || body.contains('\0') {
+            note(
+                "warning: the body is sent with its byte order mark or NUL bytes; for a text file from Windows, pass --text",
+            );
+        }
+        to_body(body)
     }
 }
 
-fn input() -> Stdin {
+fn announced_stdin() -> Stdin {
     if stdin().is_terminal() {
         note("Reading from standard input; end with Ctrl-D.");
     }
     stdin()
 }
 
-/// Waits for one line, and adds those that have already arrived, so that a slow pipe is not held back. Empty at the end.
-fn read_lines(reader: &mut BufReader<impl Read>) -> Result<Vec<Body>> {
-    let mut bodies = Vec::new();
-    while bodies.is_empty() || (bodies.len() < BATCH_MAX && reader.buffer().contains(&b'\n')) {
-        let mut line = Vec::new();
-        if reader.take(READ_BYTES_MAX).read_until(b'\n', &mut line)? == 0 {
-            break;
-        }
-        let line = line.strip_suffix(b"\r\n").or(line.strip_suffix(b"\n")).unwrap_or(&line);
-        if !line.is_empty() {
-            bodies.push(to_body(line)?);
-        }
-    }
-    Ok(bodies)
-}
-
-fn to_body(bytes: &[u8]) -> Result<Body> {
-    ensure!(bytes.len() <= BODY_BYTES_MAX, "a message has at most {BODY_BYTES_MAX} bytes");
-    let text =
-        str::from_utf8(bytes).context("a body must be UTF-8 text; pipe binary data through `base64`")?;
-    Ok(Body::Text(text.into()))
+fn to_body(text: String) -> Result<Body> {
+    ensure!(text.len() <= BODY_BYTES_MAX, "a message has at most {BODY_BYTES_MAX} bytes");
+    Ok(Body::Text(text))
 }
 
 fn parse_attribute(text: &str) -> Result<Attribute> {

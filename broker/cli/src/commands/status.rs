@@ -1,48 +1,143 @@
 //! `cmq status`.
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
+use clap::Args;
+use cmq_admin::topics::SubscriptionStatus;
 use cmq_admin::{BrokerStatus, Cluster, ClusterMember, Totals};
 use indicatif::HumanBytes;
-use serde_json::json;
+use serde::Serialize;
 
 use super::Outcome;
 use crate::client::Path;
-use crate::kubernetes::Subject;
+use crate::kubernetes::{self, Subject};
 use crate::target::Target;
 use crate::terminal::format::{age, cell, count, labels};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, note, table};
+use crate::{quorum, subscription};
 
-pub(super) async fn run(target: &Target, terminal: &Terminal) -> Result<Outcome> {
-    let client = target.connect(Subject::Broker).await?;
-    let broker = client.broker().await?;
-    let cluster: Cluster = client.get(&Path::new(["cluster"])).await?;
-    let totals: Totals = client.get(&Path::new(["totals"])).await?;
-    let (problems, counts) = (problems(&broker, &cluster), &totals.counts);
-    let mut lines = vec![
-        format!("Broker:    {}, version {}", broker.name, broker.info.version),
-        format!("Health:    {}", problems.as_deref().unwrap_or("ok")),
-        format!("Clients:   {}", broker.client_url),
-        format!("Queues:    {}", totals.queues),
-        format!(
-            "Messages:  {} ready, {} in flight, {} delayed",
-            counts.ready, counts.in_flight, counts.delayed
-        ),
-    ];
-    lines.extend(broker.info.engine.waits_for.as_ref().map(|wait| match wait.nodes.len() {
-        0 => format!("Upgrade:   finishes in {}, or with `cmq upgrade finish`", age(wait.left_ms)),
-        members => format!("Upgrade:   waits for {}", count(members as u64, "member")),
-    }));
-    lines.push(String::new());
-    lines.extend(table(["MEMBER", "ZONE", "LEADS", "DISK FREE", "STATE"], cluster.members.iter().map(row)));
-    let healthy = problems.is_none();
-    terminal.show(
-        &json!({ "healthy": healthy, "broker": broker, "cluster": cluster, "totals": totals }),
-        lines,
-    )?;
-    Ok(Outcome::success_if(healthy))
+/// JSON has all problems.
+const PROBLEMS_SHOWN_MAX: usize = 20;
+
+#[derive(Args)]
+pub(crate) struct Status {
+    /// Also exit with 3 if the brokers are healthy, but a subscription or a Kubernetes object needs attention
+    #[arg(long)]
+    strict: bool,
 }
 
-fn problems(broker: &BrokerStatus, cluster: &Cluster) -> Option<String> {
+impl Status {
+    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let objects = if target.is_kubernetes() {
+            kubernetes::objects_not_ready(&target.kubernetes).await?
+        } else {
+            Vec::new()
+        };
+        // When no broker responds, the objects are all that can tell why.
+        let mut report =
+            Report::fetch(target).await.inspect_err(|_| problem_lines(&objects).for_each(note))?;
+        report.problems.extend(objects);
+        terminal.show(&report, report.lines())?;
+        Ok(Outcome::success_if(report.healthy && (!self.strict || report.problems.is_empty())))
+    }
+}
+
+#[derive(Serialize)]
+struct Report {
+    /// Of the brokers alone: scripts wait for it between restarts, which one team's endpoint must not hold up.
+    healthy: bool,
+    stale: bool,
+    /// Each with its remedy.
+    problems: Vec<String>,
+    broker: BrokerStatus,
+    cluster: Cluster,
+    totals: Totals,
+}
+
+impl Report {
+    async fn fetch(target: &Target) -> Result<Self> {
+        let client = target.connect(Subject::Broker).await?;
+        // This list needs a quorum, and may wait for one. The cluster is read after it, in case the quorum was lost just now.
+        let subscriptions = match quorum::problem(&client.cluster().await?) {
+            None => subscription::list(&client, Path::new(["subscriptions"])).await,
+            Some(_) => Err(anyhow!("the cluster has only just recovered; run the command again")),
+        };
+        let (broker, cluster) = (client.broker().await?, client.cluster().await?);
+        let totals = client.get(&Path::new(["totals"])).await?;
+        let mut problems = Vec::from_iter(quorum::problem(&cluster));
+        let (healthy, stale) = (cluster_problems(&broker, &cluster).is_none(), !problems.is_empty());
+        if !stale {
+            problems.extend(cluster.members.iter().filter_map(member_remedy));
+            match subscriptions {
+                Ok(all) => problems.extend(all.iter().flat_map(subscription_problems)),
+                Err(error) => problems.push(format!("Subscriptions are not checked: {error:#}")),
+            }
+        }
+        Ok(Self { healthy, stale, problems, broker, cluster, totals })
+    }
+
+    fn lines(&self) -> Vec<String> {
+        let Self { broker, cluster, totals, problems, .. } = self;
+        let health = cluster_problems(broker, cluster).unwrap_or_else(|| match problems.len() {
+            0 => "ok".into(),
+            number => format!("serving, with {}", count(number as u64, "problem")),
+        });
+        let (counts, stale) = (&totals.counts, if self.stale { " (stale)" } else { "" });
+        let mut lines = vec![
+            format!("Broker:    {}, version {}", broker.name, broker.info.version),
+            format!("Health:    {health}"),
+            format!("Clients:   {}", broker.client_url),
+            format!("Queues:    {}", totals.queues),
+            format!(
+                "Messages:  {} ready, {} in flight, {} delayed{stale}",
+                counts.ready, counts.in_flight, counts.delayed
+            ),
+        ];
+        lines.extend(broker.info.engine.waits_for.as_ref().map(|wait| match wait.nodes.len() {
+            0 => format!("Upgrade:   finishes in {}, or with `cmq upgrade finish`", age(wait.left_ms)),
+            members => format!("Upgrade:   waits for {}", count(members as u64, "member")),
+        }));
+        lines.extend(problem_lines(problems));
+        lines.push(String::new());
+        lines.extend(table(
+            ["MEMBER", "ZONE", "LEADS", "DISK FREE", "STATE"],
+            cluster.members.iter().map(row),
+        ));
+        lines
+    }
+}
+
+fn problem_lines(problems: &[String]) -> impl Iterator<Item = String> {
+    let hidden = problems.len().saturating_sub(PROBLEMS_SHOWN_MAX);
+    let shown = problems.iter().take(PROBLEMS_SHOWN_MAX).map(|problem| format!("Problem:   {problem}"));
+    shown.chain((hidden > 0).then(|| format!("           and {hidden} more")))
+}
+
+fn subscription_problems(status: &SubscriptionStatus) -> impl Iterator<Item = String> {
+    let (topic, name) = (&status.row.topic, format!("{}/{}", status.row.topic, status.row.name));
+    let failing = status.row.failure.as_ref().map(|failure| {
+        format!("{name} is failing: {}. Fix its target; see `cmq topics {topic}`.", failure.last_error)
+    });
+    let suspended = status.suspended_since_ms.map(|_| {
+        format!("{name} is suspended, and misses new messages. Let its target take the backlog, or delete the subscription.")
+    });
+    let parked = (status.parked > 0).then(|| {
+        let messages = count(status.parked, "parked message");
+        format!("{name} has {messages}. See why with `cmq peek {name}`, then run `cmq redrive {name}`.")
+    });
+    [failing, suspended, parked].into_iter().flatten()
+}
+
+fn member_remedy(member: &ClusterMember) -> Option<String> {
+    let remedy = match member.health {
+        None => "Start it, or repair the network",
+        Some(health) if health.damaged => "See docs/corruption.md",
+        Some(health) if !health.takes_sends => "Consume or purge messages, or grow its volume",
+        Some(_) => "If that lasts, check its disk and network",
+    };
+    Some(format!("{}: {}. {remedy}.", member.name, member_problems(member)?))
+}
+
+fn cluster_problems(broker: &BrokerStatus, cluster: &Cluster) -> Option<String> {
     let leaderless = cluster.leaderless_shards.len() as u64;
     let unhealthy = cluster.members.iter().filter_map(member_problems).count() as u64;
     labels([
@@ -74,4 +169,18 @@ fn row(member: &ClusterMember) -> [String; 5] {
         cell(disk.map(|(free, size)| format!("{} of {}", HumanBytes(free), HumanBytes(size)))),
         member_problems(member).unwrap_or_else(|| if member.fills > 0 { "backfilling" } else { "ok" }.into()),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_suspension_is_a_problem_and_a_pause_is_none() {
+        let mut status = SubscriptionStatus::default();
+        status.row.paused = true;
+        assert_eq!(subscription_problems(&status).count(), 0);
+        status.suspended_since_ms = Some(0);
+        assert!(String::from_iter(subscription_problems(&status)).contains("misses new messages"));
+    }
 }

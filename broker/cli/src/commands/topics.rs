@@ -10,6 +10,7 @@ use serde::Serialize;
 use super::Outcome;
 use crate::client::Path;
 use crate::kubernetes::Subject;
+use crate::quorum::Freshness;
 use crate::subscription;
 use crate::target::Target;
 use crate::terminal::format::{cell, count, labels, time};
@@ -48,7 +49,9 @@ async fn show_one(target: &Target, terminal: &Terminal, name: &str) -> Result<()
         subscriptions: subscription::list(&client, Path::new(["topics", name, "subscriptions"])).await?,
     };
     let header = ["SUBSCRIPTION", "TARGET", "BACKLOG", "PARKED", "STATE", "LAST ERROR"];
-    terminal.show(&entry, table(header, entry.subscriptions.iter().map(detailed_row)))
+    let freshness = Freshness::check(&client).await?;
+    let lines = table(header, entry.subscriptions.iter().map(|status| detailed_row(status, freshness)));
+    terminal.show_all(&freshness.mark(&[entry]), lines)
 }
 
 async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) -> Result<()> {
@@ -65,46 +68,57 @@ async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) 
     };
     let entries = Vec::from_iter(topics.into_iter().map(entry));
     let header = ["TOPIC", "SUBSCRIPTION", "TARGET", "BACKLOG", "STATE"];
-    terminal.show_all(&entries, table(header, entries.iter().flat_map(topic_rows)))
+    let freshness = Freshness::check(&client).await?;
+    let rows = entries.iter().flat_map(|entry| topic_rows(entry, freshness));
+    terminal.show_all(&freshness.mark(&entries), table(header, rows))
 }
 
-fn topic_rows(entry: &TopicEntry) -> Vec<[String; 5]> {
+fn topic_rows(entry: &TopicEntry, freshness: Freshness) -> Vec<[String; 5]> {
     if entry.subscriptions.is_empty() {
         return vec![[entry.topic.name.as_str(), "-", "-", "-", "no subscriptions"].map(String::from)];
     }
-    entry.subscriptions.iter().map(brief_row).collect()
+    entry.subscriptions.iter().map(|status| brief_row(status, freshness)).collect()
 }
 
-fn brief_row(status: &SubscriptionStatus) -> [String; 5] {
+fn brief_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 5] {
     let row = &status.row;
-    let mut state = state(status);
+    let mut state = state(status, freshness);
     state.extend(row.failure.as_ref().map(|failure| format!(": {}", failure.last_error)));
     state.extend((status.parked > 0).then(|| format!("; {}", count(status.parked, "parked message"))));
     [row.topic.clone(), row.name.clone(), row.endpoint.clone(), row.backlog.to_string(), state]
 }
 
-fn detailed_row(status: &SubscriptionStatus) -> [String; 6] {
+fn detailed_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 6] {
     let row = &status.row;
     [
         row.name.clone(),
         row.endpoint.clone(),
         row.backlog.to_string(),
         status.parked.to_string(),
-        state(status),
+        state(status, freshness),
         cell(row.failure.as_ref().map(|failure| &failure.last_error)),
     ]
 }
 
-fn state(status: &SubscriptionStatus) -> String {
+fn state(status: &SubscriptionStatus, freshness: Freshness) -> String {
     let row = &status.row;
     let parts = [
-        labels([(row.pending, "unconfirmed"), (row.paused, "paused"), (status.draining, "draining")]),
+        labels([
+            freshness.label(),
+            (row.pending, "unconfirmed"),
+            (row.paused, "paused"),
+            (status.draining, "draining"),
+        ]),
         status.suspended_since_ms.map(|since| format!("suspended since {}", time(since))),
         (status.missed > 0).then(|| format!("missed {}", count(status.missed, "message"))),
         row.failure.as_ref().map(|failure| format!("failing since {}", time(failure.failing_since_ms))),
     ];
     let parts = Vec::from_iter(parts.into_iter().flatten());
-    if parts.is_empty() { "ok".into() } else { parts.join(", ") }
+    match parts[..] {
+        [] if status.parked > 0 => "needs a redrive".into(),
+        [] => "ok".into(),
+        _ => parts.join(", "),
+    }
 }
 
 #[cfg(test)]
@@ -114,8 +128,13 @@ mod tests {
     #[test]
     fn no_state_hides_another() {
         let mut status = SubscriptionStatus::default();
-        assert_eq!(state(&status), "ok");
+        assert_eq!(state(&status, Freshness::default()), "ok");
+        status.parked = 1;
+        assert_eq!(state(&status, Freshness::default()), "needs a redrive");
         (status.row.paused, status.suspended_since_ms, status.missed) = (true, Some(0), 3);
-        assert_eq!(state(&status), "paused, suspended since 1970-01-01T00:00:00Z, missed 3 messages");
+        assert_eq!(
+            state(&status, Freshness::default()),
+            "paused, suspended since 1970-01-01T00:00:00Z, missed 3 messages"
+        );
     }
 }

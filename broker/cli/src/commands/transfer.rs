@@ -2,32 +2,34 @@
 //!
 //! The source keeps all state. After a kill, it redelivers the batches that were in flight, so a second run loses nothing.
 
-use std::cell::Cell;
+mod destination;
+
+use std::cell::{Cell, RefCell};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, value_parser};
-use cmq_admin::{
-    Attribute, Body, MessagePage, NewMessage, QueueDetails, QueueKind, SendRequest, SendResponse, SendResult,
-};
+use cmq_admin::{QueueDetails, QueueKind};
 use futures_util::future::join_all;
 use http::Uri;
 use indicatif::ProgressBar;
 use serde_json::json;
 use tokio::signal::ctrl_c;
+use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use super::Outcome;
 use crate::aws::sqs::{self, Sqs};
 use crate::aws::{self, Attributes};
-use crate::client::{ApiError, Client, Path};
+use crate::client::Path;
 use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::format::count;
 use crate::terminal::{Terminal, note, progress};
 use crate::transport::parse_url;
+use destination::Destination;
 
 const STANDARD_CONCURRENCY: u8 = 8;
-/// Bytes of messages in one send. JSON escapes can double them, and a request has at most 16 MiB.
-const SEND_BYTES_MAX: usize = 6 << 20;
 
 #[derive(Args)]
 #[command(after_help = aws::HELP)]
@@ -74,9 +76,8 @@ impl Move {
             source,
             source_url,
             visibility_timeout: self.visibility_timeout,
-            client,
-            queue,
-            is_fifo,
+            destination: Destination::new(client, queue, is_fifo, self.aws.retry()),
+            unstored: RefCell::default(),
             progress: progress("{bar:30} {human_pos} of about {human_len} messages"),
             stopping: Cell::new(false),
             told_of_wait: Cell::new(false),
@@ -99,9 +100,9 @@ struct Transfer<'a> {
     source: Sqs,
     source_url: String,
     visibility_timeout: u32,
-    client: Client,
-    queue: &'a str,
-    is_fifo: bool,
+    destination: Destination<'a>,
+    /// What each worker had in hand when it stopped.
+    unstored: RefCell<Vec<Vec<sqs::Message>>>,
     progress: ProgressBar,
     /// Set by an error or by Ctrl-C. Workers finish their batch first, because a cancelled one would be moved twice.
     stopping: Cell<bool>,
@@ -110,35 +111,37 @@ struct Transfer<'a> {
 
 impl Transfer<'_> {
     async fn run(&self, concurrency: u8) -> Result<()> {
-        let workers =
-            (0..concurrency).map(|_| async { self.drain().await.inspect_err(|_| self.stopping.set(true)) });
+        let workers = (0..concurrency).map(|_| async { self.drain().await.inspect_err(|_| self.stop()) });
         let interrupts = async {
             ctrl_c().await?;
-            self.stopping.set(true);
-            self.progress.suspend(|| note("Finishing the current batches. Press Ctrl-C again to abort."));
+            self.stop();
+            note("Finishing the current batches. Press Ctrl-C again to abort.");
             ctrl_c().await
+        };
+        let work = async {
+            let results = join_all(workers).await;
+            self.release().await;
+            results
         };
         tokio::select! {
             biased;
             aborted = interrupts => Ok(aborted?),
-            results = join_all(workers) => results.into_iter().collect(),
+            results = work => results.into_iter().collect(),
         }
+    }
+
+    fn stop(&self) {
+        self.stopping.set(true);
+        self.source.retry().shorten();
     }
 
     async fn drain(&self) -> Result<()> {
         while !self.stopping.get() {
             let batch = self.source.receive(&self.source_url, self.visibility_timeout).await?;
-            let Some(largest) = batch.iter().map(sqs::Message::bytes).max() else {
-                if self.is_source_empty().await? {
-                    break;
-                }
-                continue;
-            };
-            if self.progress.position() == 0 {
-                self.refuse_loop(&batch[0]).await?;
-            }
-            for part in batch.chunks((SEND_BYTES_MAX / largest.max(1)).max(1)) {
-                self.move_batch(part).await?;
+            if !batch.is_empty() {
+                self.move_batch(&Vec::from_iter(&batch)).await?;
+            } else if self.is_source_empty().await? {
+                break;
             }
         }
         Ok(())
@@ -149,60 +152,67 @@ impl Transfer<'_> {
         let hidden = backlog(&self.source.attributes(&self.source_url).await?)?;
         if hidden > 0 && !self.told_of_wait.replace(true) {
             let messages = count(hidden, "message");
-            self.progress
-                .suspend(|| note(format_args!("Waiting for {messages} delayed or in flight at the source.")));
+            note(format_args!("Waiting for {messages} delayed or in flight at the source."));
         }
         Ok(hidden == 0)
     }
 
-    /// URLs cannot tell whether both ends are one queue, but the id of a received message can.
-    async fn refuse_loop(&self, message: &sqs::Message) -> Result<()> {
-        let path = Path::new(["queues", self.queue, "messages"])
-            .with("state", "in_flight")
-            .with("id", &message.message_id);
-        // The broker may refuse the id of a foreign server as malformed. Other errors recur at the send.
-        let Ok(page) = self.client.get::<MessagePage>(&path).await else { return Ok(()) };
-        let is_here = page.messages.iter().any(|found| found.sqs_id == message.message_id);
-        ensure!(!is_here, "source and destination are the same queue");
-        Ok(())
-    }
-
-    async fn move_batch(&self, batch: &[sqs::Message]) -> Result<()> {
-        let request = SendRequest { messages: batch.iter().map(|message| self.convert(message)).collect() };
-        let not_stored = || format!("cannot store messages in {}; they stay at the source", self.queue);
-        let path = Path::new(["queues", self.queue, "messages"]);
-        let response: SendResponse = self.client.post(&path, &request).await.with_context(not_stored)?;
-        let (mut stored, mut refusal) = (Vec::new(), None);
-        for (message, result) in batch.iter().zip(response.results) {
-            match result {
-                SendResult::Sent(_) => stored.push(message),
-                SendResult::Error(error) => refusal = refusal.or(Some(ApiError(error))),
+    /// Keeps the batch hidden at the source for as long as its move takes. Otherwise another worker would move it too.
+    async fn move_batch(&self, batch: &[&sqs::Message]) -> Result<()> {
+        let (finished, is_hidden) = (Notify::new(), Cell::new(true));
+        let heartbeat = async {
+            let interval = Duration::from_secs(self.visibility_timeout.into()) / 3;
+            while timeout(interval, finished.notified()).await.is_err() {
+                let extended =
+                    self.source.change_visibility(&self.source_url, batch, self.visibility_timeout).await;
+                extended.inspect_err(|_| is_hidden.set(false))?;
             }
+            anyhow::Ok(())
+        };
+        let mut pending = batch.to_vec();
+        let work = async {
+            let moved = self.store_and_delete(&mut pending, || is_hidden.get() && !self.stopping.get()).await;
+            finished.notify_one();
+            moved
+        };
+        let (moved, extended) = tokio::join!(work, heartbeat);
+        if pending.is_empty() {
+            return moved;
         }
-        if !stored.is_empty() {
-            let deleted = self.source.delete(&self.source_url, &stored).await;
-            deleted.context("messages were stored here, but cannot be deleted at the source")?;
-            self.progress.inc(stored.len() as u64);
-        }
-        refusal.map_or(Ok(()), Err).with_context(not_stored)
+        self.unstored.borrow_mut().push(pending.into_iter().cloned().collect());
+        moved?;
+        extended.context("cannot keep messages hidden at the source until the destination takes them; allow sqs:ChangeMessageVisibility, or raise --visibility-timeout")
     }
 
-    fn convert(&self, message: &sqs::Message) -> NewMessage {
-        let attributes = message.message_attributes.iter().map(|(name, attribute)| Attribute {
-            name: name.clone(),
-            data_type: attribute.data_type.clone(),
-            value: attribute.value().to_owned(),
-        });
-        NewMessage {
-            body: Body::Text(message.body.clone()),
-            attributes: attributes.collect(),
-            group: message.attributes.get("MessageGroupId").map(String::from),
-            // Producers may reuse a deduplication id after five minutes. A move brings such messages close together, and
-            // the later one would be dropped. The message id is unique, and stays the same when a batch is redelivered.
-            deduplication_id: self.is_fifo.then(|| message.message_id.clone()),
-            // The message has already waited at the source. FIFO messages cannot override the delay of their queue.
-            delay_seconds: (!self.is_fifo).then_some(0),
-            trace_header: message.attributes.get("AWSTraceHeader").map(String::from),
+    /// Leaves in `pending` what is not stored.
+    async fn store_and_delete(
+        &self,
+        pending: &mut Vec<&sqs::Message>,
+        may_wait: impl Fn() -> bool,
+    ) -> Result<()> {
+        if self.progress.position() == 0 {
+            self.destination.refuse_loop(pending[0]).await?;
+        }
+        let mut stored = pending.clone();
+        let result = self.destination.store(pending, may_wait).await;
+        stored.retain(|message| pending.iter().all(|left| left.message_id != message.message_id));
+        let deleted = self.source.delete(&self.source_url, &stored).await;
+        deleted.context("messages were stored here, but cannot be deleted at the source")?;
+        self.progress.inc(stored.len() as u64);
+        result
+    }
+
+    /// Makes unstored messages visible again. No worker may poll any more: each receive brings them closer to a dead-letter queue.
+    async fn release(&self) {
+        for batch in self.unstored.take() {
+            if let Err(error) =
+                self.source.change_visibility(&self.source_url, &Vec::from_iter(&batch), 0).await
+            {
+                let (messages, seconds) = (count(batch.len() as u64, "message"), self.visibility_timeout);
+                note(format_args!(
+                    "warning: the source hides {messages} for up to {seconds}s more: {error:#}"
+                ));
+            }
         }
     }
 }

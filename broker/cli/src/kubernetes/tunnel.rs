@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use cmq_crds::console::PORT;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
@@ -11,7 +11,7 @@ use kube::{Api, Client, ResourceExt};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 
-use super::{BrokerId, explain};
+use super::{BrokerId, conditions, explain};
 use crate::terminal;
 
 /// Wait after a failed accept, which usually means that file descriptors have run out.
@@ -66,9 +66,14 @@ impl Tunnel {
         let selector = format!("app.kubernetes.io/name=cmq-broker,app.kubernetes.io/instance={name}");
         let pods = self.pods.list(&ListParams::default().labels(&selector)).await.map_err(explain)?;
         let best = pods.iter().filter_map(|pod| Some((rank(pod)?, pod.name_any()))).min();
-        best.map(|(_, pod)| pod).with_context(|| {
-            format!("Broker {namespace}/{name} has no running pod; see `kubectl -n {namespace} describe broker {name}`")
-        })
+        if let Some((_, pod)) = best {
+            return Ok(pod);
+        }
+        let condition = conditions::of_broker(self.pods.clone().into_client(), &self.broker).await;
+        bail!(
+            "Broker {namespace}/{name} has no running pod; see `kubectl -n {namespace} describe broker {name}`\n{}",
+            condition.unwrap_or_default()
+        )
     }
 }
 

@@ -1,23 +1,29 @@
 //! Turns SQS and SNS attributes into manifests. Behaviour that a manifest cannot express becomes a warning.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
+use std::iter::successors;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
+use cmq_crds::bounds::{self, Bounds};
 use cmq_crds::{GROUP, VERSION};
 use http::Uri;
 use serde_json::{Value, json};
 
-use super::names::Names;
+use super::names::{Identity, Names};
+use super::source::{self, Topic};
 use crate::aws::Attributes;
-use crate::aws::sns::{Subscription, Topic};
+use crate::aws::sns::Subscription;
 
-/// Numeric attributes of a queue, and their fields.
-const QUEUE_FIELDS: [(&str, &str); 5] = [
-    ("DelaySeconds", "delaySeconds"),
-    ("MaximumMessageSize", "maxMessageBytes"),
-    ("MessageRetentionPeriod", "retentionSeconds"),
-    ("ReceiveMessageWaitTimeSeconds", "pollingWaitSeconds"),
-    ("VisibilityTimeout", "visibilityTimeoutSeconds"),
+/// A numeric attribute, its field, and what the field allows.
+type Number = (&'static str, &'static str, Bounds<i32>);
+
+const MESSAGE_SIZE: Number = ("MaximumMessageSize", "maxMessageBytes", bounds::MAX_MESSAGE_BYTES);
+const QUEUE_NUMBERS: [Number; 5] = [
+    ("DelaySeconds", "delaySeconds", bounds::DELAY_SECONDS),
+    MESSAGE_SIZE,
+    ("MessageRetentionPeriod", "retentionSeconds", bounds::RETENTION_SECONDS),
+    ("ReceiveMessageWaitTimeSeconds", "pollingWaitSeconds", bounds::POLLING_WAIT_SECONDS),
+    ("VisibilityTimeout", "visibilityTimeoutSeconds", bounds::VISIBILITY_TIMEOUT_SECONDS),
 ];
 /// Attributes without a field, and what to do about them.
 const UNSUPPORTED: [(&str, &str); 5] = [
@@ -34,58 +40,64 @@ const DEFAULT_MAX_RECEIVE_COUNT: u64 = 10;
 pub(super) struct Manifests {
     namespace: Option<String>,
     broker_ref: Value,
-    /// The object name of each imported queue, by ARN.
+    /// The name of each imported queue, by ARN.
     queues: HashMap<String, String>,
-    topic_names: Names,
-    subscription_names: Names,
+    /// The dead-letter queue of each queue so far. It has no cycle.
+    dead_letter_queues: HashMap<String, String>,
+    names: Names,
     objects: Vec<Value>,
     warnings: Vec<String>,
 }
 
 impl Manifests {
     /// `broker` is `NAME` or `NAMESPACE/NAME`.
-    pub(super) fn new(namespace: Option<String>, broker: &str) -> Self {
+    pub(super) fn new(namespace: Option<String>, broker: &str, names: Names) -> Self {
         let broker_ref = match broker.split_once('/') {
             Some((namespace, name)) => json!({ "namespace": namespace, "name": name }),
             None => json!({ "name": broker }),
         };
-        Self { namespace, broker_ref, ..Self::default() }
+        Self { namespace, broker_ref, names, ..Self::default() }
     }
 
     /// Takes all queues at once, because they refer to each other.
-    pub(super) fn add_queues(&mut self, queues: &[(String, Attributes)]) -> Result<()> {
-        let (mut names, mut lowercase, mut accepted) = (Names::default(), HashSet::new(), Vec::new());
-        for (name, attributes) in queues {
-            if !lowercase.insert(name.to_lowercase()) {
-                self.warnings
-                    .push(format!("queue {name} is skipped: another name differs from it only in case"));
-                continue;
-            }
-            let object = names.take(name);
-            self.queues.extend(attributes.get("QueueArn").map(|arn| (arn.to_owned(), object.clone())));
-            accepted.push((name, object, attributes));
+    pub(super) fn add_queues(&mut self, mut queues: Vec<(String, Attributes)>) -> Result<()> {
+        queues.retain(|(name, _)| self.accepts_name("queue", name, bounds::WIRE_NAME_LENGTH_MAX));
+        for (name, attributes) in &queues {
+            self.queues.extend(attributes.get("QueueArn").map(|arn| (arn.to_owned(), name.clone())));
         }
-        for (name, object, attributes) in accepted {
-            self.add_queue(name, &object, attributes).with_context(|| format!("queue {name}"))?;
+        for (name, attributes) in &queues {
+            self.add_queue(name, attributes).with_context(|| format!("queue {name}"))?;
         }
         Ok(())
     }
 
     /// Adds a topic with its subscriptions. The queues must have been added.
     pub(super) fn add_topic(&mut self, name: &str, topic: &Topic) -> Result<()> {
-        let object = self.topic_names.take(name);
-        let spec = json!({
+        if !self.accepts_name("topic", name, bounds::TOPIC_NAME_LENGTH_MAX) {
+            return Ok(());
+        }
+        let (identity, label) = (Identity::Topic(name.into()), format!("topic {name}"));
+        let mut spec = json!({
             "brokerRef": self.broker_ref,
-            "topicName": (name != object).then_some(name),
+            "topicName": (name != self.names.of(&identity)).then_some(name),
             "fifo": fifo(name, &topic.attributes, "FifoThroughputScope"),
+            "whenBacklogFull": topic.attributes.get("WhenBacklogFull"),
         });
-        self.warn_of_unsupported(&format!("topic {name}"), &topic.attributes);
-        self.push("Topic", &object, spec);
-        for subscription in &topic.subscriptions {
-            let label = format!("{} subscription of topic {name}", subscription.protocol);
-            match self.target(subscription) {
-                Ok(target) => self.add_subscription(&label, &object, target, &subscription.attributes)?,
-                Err(reason) => self.warnings.push(format!("{label} is skipped: {reason}")),
+        self.set_numbers(&label, &mut spec, &topic.attributes, &[MESSAGE_SIZE])?;
+        self.warn_of_unsupported(&label, &topic.attributes);
+        self.push(&identity, spec);
+        for same_endpoint in topic.subscriptions.chunk_by(|(one, _), (next, _)| one.endpoint == next.endpoint)
+        {
+            for (subscription, attributes) in same_endpoint {
+                let label = source::label(name, subscription);
+                match self.subscription(&label, name, subscription, attributes) {
+                    Ok((target, spec)) => {
+                        let arn =
+                            if same_endpoint.len() > 1 { subscription.arn.clone() } else { String::new() };
+                        self.push(&Identity::Subscription { topic: name.into(), target, arn }, spec);
+                    }
+                    Err(reason) => self.warnings.push(format!("{label} is skipped: {reason:#}")),
+                }
             }
         }
         Ok(())
@@ -96,85 +108,136 @@ impl Manifests {
         (self.objects, self.warnings)
     }
 
-    fn add_queue(&mut self, name: &str, object: &str, attributes: &Attributes) -> Result<()> {
-        let label = format!("queue {name}");
+    fn add_queue(&mut self, name: &str, attributes: &Attributes) -> Result<()> {
+        let (identity, label) = (Identity::Queue(name.into()), format!("queue {name}"));
         let mut spec = json!({
             "brokerRef": self.broker_ref,
-            "queueName": (name != object).then_some(name),
+            "queueName": (name != self.names.of(&identity)).then_some(name),
             "fifo": fifo(name, attributes, "DeduplicationScope"),
         });
-        for (attribute, field) in QUEUE_FIELDS {
-            spec[field] = json!(attributes.number(attribute)?);
+        self.set_numbers(&label, &mut spec, attributes, &QUEUE_NUMBERS)?;
+        if let Some((delay, retention)) = spec["delaySeconds"].as_u64().zip(spec["retentionSeconds"].as_u64())
+            && delay >= retention
+        {
+            spec["retentionSeconds"] = json!(delay + retention);
+            self.warnings
+                .push(format!("{label}: retentionSeconds is raised, because it must exceed the delay"));
         }
         let policy = attributes.json("RedrivePolicy")?;
-        if let Some(mut dead_letter) = self.dead_letter(&label, &policy) {
-            dead_letter["maxReceiveCount"] = match &policy["maxReceiveCount"] {
-                Value::Null => json!(DEFAULT_MAX_RECEIVE_COUNT),
-                Value::String(text) => json!(text.parse::<u64>().context("invalid maxReceiveCount")?),
-                number => number.clone(),
+        let dead_letter_queue = self.dead_letter_queue(&label, &policy, |manifests, queue| {
+            ensure!(is_fifo(queue) == is_fifo(name), "only one of the two is FIFO");
+            let mut chain =
+                successors(Some(queue), |queue| manifests.dead_letter_queues.get(*queue).map(String::as_str));
+            ensure!(chain.all(|queue| queue != name), "{queue} would close a cycle");
+            Ok(())
+        });
+        if let Some(queue) = dead_letter_queue {
+            let receives = match &policy["maxReceiveCount"] {
+                Value::Null => Some(DEFAULT_MAX_RECEIVE_COUNT),
+                Value::String(text) => text.parse().ok(),
+                number => number.as_u64(),
             };
-            spec["deadLetter"] = dead_letter;
+            let receives = receives.context("invalid maxReceiveCount")?;
+            spec["deadLetter"] = self.queue_ref(&queue);
+            spec["deadLetter"]["maxReceiveCount"] =
+                self.clamp(&label, "maxReceiveCount", receives, bounds::MAX_RECEIVE_COUNT);
+            self.dead_letter_queues.insert(name.into(), queue);
         }
         self.warn_of_unsupported(&label, attributes);
-        self.push("Queue", object, spec);
+        self.push(&identity, spec);
         Ok(())
     }
 
-    fn add_subscription(
+    /// The target and the spec of a subscription, or why it cannot be imported.
+    fn subscription(
         &mut self,
         label: &str,
         topic: &str,
-        target: Target,
+        subscription: &Subscription,
         attributes: &Attributes,
-    ) -> Result<()> {
-        let Target { name, mut spec } = target;
-        let label = format!("{label} to {name}");
-        spec["topicRef"] = json!({ "name": topic });
+    ) -> Result<(String, Value)> {
+        let check_kind = |queue: &str| {
+            ensure!(is_fifo(topic) || !is_fifo(queue), "FIFO queue {queue} needs a FIFO topic");
+            Ok(())
+        };
+        let (target, mut spec) = if subscription.protocol == "sqs" {
+            let queue = self.queues.get(&subscription.endpoint).context("its queue is not imported")?;
+            check_kind(queue)?;
+            (queue.clone(), self.queue_ref(queue))
+        } else {
+            ensure!(!is_fifo(topic), "a FIFO topic delivers only to queues");
+            check_url(&subscription.endpoint)?;
+            (subscription.endpoint.clone(), json!({ "http": { "url": subscription.endpoint } }))
+        };
+        spec["topicRef"] = json!({ "name": self.names.of(&Identity::Topic(topic.into())) });
         spec["format"] = json!(if attributes.is_true("RawMessageDelivery") { "Raw" } else { "Sns" });
-        spec["deadLetter"] = json!(self.dead_letter(&label, &attributes.json("RedrivePolicy")?));
         let filter = attributes.json("FilterPolicy")?;
         if filter.as_object().is_some_and(|filter| !filter.is_empty()) {
             spec["filterPolicy"] = filter;
             spec["filterPolicyScope"] = json!(attributes.get("FilterPolicyScope"));
         }
-        self.warn_of_unsupported(&label, attributes);
-        let object = self.subscription_names.take(&format!("{topic}-to-{name}").replace(".fifo", ""));
-        self.push("Subscription", &object, spec);
+        let dead_letter_queue =
+            self.dead_letter_queue(label, &attributes.json("RedrivePolicy")?, |_, queue| {
+                ensure!(queue != target, "{queue} is also its target");
+                check_kind(queue)
+            });
+        spec["deadLetter"] = json!(dead_letter_queue.map(|queue| self.queue_ref(&queue)));
+        self.warn_of_unsupported(label, attributes);
+        Ok((target, spec))
+    }
+
+    /// The queue that a `RedrivePolicy` names, if it is imported and passes `check`.
+    fn dead_letter_queue(
+        &mut self,
+        label: &str,
+        policy: &Value,
+        check: impl Fn(&Self, &str) -> Result<()>,
+    ) -> Option<String> {
+        let arn = policy["deadLetterTargetArn"].as_str()?;
+        let queue = self.queues.get(arn).with_context(|| format!("{arn} is not imported"));
+        let queue = queue.and_then(|queue| check(self, queue).map(|()| queue.clone()));
+        queue
+            .inspect_err(|reason| self.warnings.push(format!("{label} gets no dead-letter queue: {reason}")))
+            .ok()
+    }
+
+    fn queue_ref(&self, queue: &str) -> Value {
+        json!({ "queueRef": { "name": self.names.of(&Identity::Queue(queue.into())) } })
+    }
+
+    fn accepts_name(&mut self, kind: &str, name: &str, length_max: u32) -> bool {
+        let stem = name.strip_suffix(".fifo").unwrap_or(name);
+        let is_plain = stem.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        let is_valid = is_plain && !stem.is_empty() && name.len() <= length_max as usize;
+        if !is_valid {
+            self.warnings.push(format!(
+                "{kind} {name} is skipped: a name has 1 to {length_max} letters, digits, - and _"
+            ));
+        }
+        is_valid
+    }
+
+    fn set_numbers(
+        &mut self,
+        label: &str,
+        spec: &mut Value,
+        attributes: &Attributes,
+        numbers: &[Number],
+    ) -> Result<()> {
+        for &(attribute, field, bounds) in numbers {
+            if let Some(value) = attributes.number(attribute)? {
+                spec[field] = self.clamp(label, field, value, bounds);
+            }
+        }
         Ok(())
     }
 
-    /// Where a subscription delivers, or why it cannot be imported.
-    fn target(&self, subscription: &Subscription) -> Result<Target, String> {
-        let endpoint = &subscription.endpoint;
-        match subscription.protocol.as_str() {
-            // A declared Subscription delivers without asking the endpoint for its consent.
-            _ if !subscription.is_confirmed => Err("it is not confirmed".into()),
-            "sqs" => {
-                let name = self.queues.get(endpoint).ok_or_else(|| format!("{endpoint} is not imported"))?;
-                Ok(Target { name: name.clone(), spec: json!({ "queueRef": { "name": name } }) })
-            }
-            "http" | "https" => {
-                let authority = endpoint.parse::<Uri>().ok().and_then(|url| url.into_parts().authority);
-                let authority = authority.ok_or("its URL is invalid")?;
-                let name = authority.host().to_owned();
-                if authority.as_str().contains('@') {
-                    return Err(format!(
-                        "its URL at {name} has a password; declare it with authorizationSecretRef"
-                    ));
-                }
-                Ok(Target { name, spec: json!({ "http": { "url": endpoint } }) })
-            }
-            _ => Err(format!("{endpoint} is neither a queue nor an HTTP endpoint")),
+    fn clamp(&mut self, label: &str, field: &str, value: u64, bounds: Bounds<i32>) -> Value {
+        let allowed = value.clamp(bounds.min as u64, bounds.max as u64);
+        if allowed != value {
+            self.warnings.push(format!("{label}: {field} is {allowed}, because {value} is out of range"));
         }
-    }
-
-    fn dead_letter(&mut self, label: &str, policy: &Value) -> Option<Value> {
-        let arn = policy["deadLetterTargetArn"].as_str()?;
-        let name = self.queues.get(arn);
-        if name.is_none() {
-            self.warnings.push(format!("{label} gets no dead-letter queue: {arn} is not imported"));
-        }
-        name.map(|name| json!({ "queueRef": { "name": name } }))
+        allowed.into()
     }
 
     fn warn_of_unsupported(&mut self, label: &str, attributes: &Attributes) {
@@ -185,25 +248,45 @@ impl Manifests {
         }
     }
 
-    fn push(&mut self, kind: &str, name: &str, spec: Value) {
+    fn push(&mut self, identity: &Identity, spec: Value) {
+        let name = self.names.of(identity);
         self.objects.push(json!({
             "apiVersion": format!("{GROUP}/{VERSION}"),
-            "kind": kind,
+            "kind": identity.kind(),
             "metadata": without_nulls(json!({ "name": name, "namespace": self.namespace })),
             "spec": without_nulls(spec),
         }));
     }
 }
 
-/// The target of a subscription: a short name, and its part of the spec.
-struct Target {
-    name: String,
-    spec: Value,
+fn check_url(url: &str) -> Result<()> {
+    let authority =
+        url.parse::<Uri>().ok().and_then(|url| url.into_parts().authority).context("its URL is invalid")?;
+    ensure!(
+        !authority.as_str().contains('@'),
+        "its URL has a password; declare it with authorizationSecretRef"
+    );
+    let rest =
+        ["http", "https"].iter().find_map(|scheme| url.strip_prefix(&format!("{scheme}://{authority}")));
+    ensure!(
+        rest.is_some_and(|rest| !rest.starts_with('#') && !rest.contains(char::is_whitespace)),
+        "its URL is invalid"
+    );
+    ensure!(
+        url.len() <= bounds::ENDPOINT_LENGTH_MAX as usize,
+        "its URL has more than {} characters",
+        bounds::ENDPOINT_LENGTH_MAX
+    );
+    Ok(())
+}
+
+fn is_fifo(name: &str) -> bool {
+    name.ends_with(".fifo")
 }
 
 fn fifo(name: &str, attributes: &Attributes, scope: &str) -> Option<Value> {
     let is_per_group = attributes.get(scope).is_some_and(|scope| scope.eq_ignore_ascii_case("messageGroup"));
-    name.ends_with(".fifo").then(|| {
+    is_fifo(name).then(|| {
         json!({
             "contentBasedDeduplication": attributes.is_true("ContentBasedDeduplication"),
             "deduplicationScope": if is_per_group { "MessageGroup" } else { "Queue" },

@@ -1,0 +1,113 @@
+//! The question and the undo for a redrive of a live queue, which is most often two swapped names.
+
+use anyhow::Result;
+use cmq_admin::{QueueKind, QueueList, QueueSummary};
+
+use super::ids::{IDS_MAX, Ids};
+use crate::client::{Client, Path};
+use crate::target::Target;
+use crate::terminal::format::count;
+use crate::terminal::{Terminal, note};
+
+/// A redrive from a queue that is no dead-letter queue, or into the queue's own dead-letter queue.
+pub(super) struct LiveRedrive<'a> {
+    client: &'a Client,
+    target: &'a Target,
+    source: QueueSummary,
+    to: Option<&'a str>,
+}
+
+impl<'a> LiveRedrive<'a> {
+    /// Nothing for an ordinary redrive, and for one that moves nothing or that the broker refuses.
+    pub(super) async fn detect(
+        client: &'a Client,
+        target: &'a Target,
+        queue: &str,
+        to: Option<&'a str>,
+    ) -> Result<Option<Self>> {
+        let Some(source) = summary(client, queue).await? else { return Ok(None) };
+        let redrive = Self { client, target, source, to };
+        let source = &redrive.source;
+        if source.row.counts.ready == 0 || (source.is_dead_letter_queue && !redrive.is_reversed()) {
+            return Ok(None);
+        }
+        let is_standard = |queue: &QueueSummary| queue.row.kind == QueueKind::Standard;
+        let is_possible = match to {
+            Some(to) => {
+                to != queue
+                    && is_standard(source)
+                    && summary(client, to).await?.as_ref().is_some_and(is_standard)
+            }
+            None => source.dead_letter_queue.is_none(),
+        };
+        Ok(is_possible.then_some(redrive))
+    }
+
+    /// Asks about one message, and prints its undo.
+    pub(super) async fn prepare_one(&self, terminal: &Terminal, id: &str) -> Result<()> {
+        terminal.confirm_or_warn(self.consequence(1).await?)?;
+        self.print_undo("--id", id);
+        Ok(())
+    }
+
+    /// Asks about all messages, and prints their undo before any moves, because Ctrl-C may follow. A user who was asked gets the
+    /// messages that the undo covers: only these may move. Scripts rely on the broker's redrive, which runs in the background.
+    pub(super) async fn prepare_all(&self, terminal: &Terminal) -> Result<Option<Ids>> {
+        let ready = self.source.row.counts.ready;
+        let consequence = self.consequence(ready).await?;
+        if self.to.is_none() || ready > IDS_MAX as u64 {
+            terminal.confirm_or_warn(format!("{consequence} It cannot be undone."))?;
+            return Ok(None);
+        }
+        terminal.confirm_or_warn(consequence)?;
+        if terminal.asks() {
+            return self.save_undo("ready").await.map(Some);
+        }
+        // The broker's redrive also takes messages that become ready while it runs.
+        if let Err(error) = self.save_undo("any").await {
+            note(format_args!("warning: this cannot be undone: {error:#}"));
+        }
+        Ok(None)
+    }
+
+    fn is_reversed(&self) -> bool {
+        self.to.is_some() && self.to == self.source.dead_letter_queue.as_deref()
+    }
+
+    async fn consequence(&self, messages: u64) -> Result<String> {
+        let (queue, messages) = (&self.source.row.name, count(messages, "message"));
+        let broker = self.client.broker().await?.name;
+        Ok(match self.to {
+            Some(to) if self.is_reversed() => format!(
+                "{to} is the dead-letter queue of {queue}: the names may be swapped. This moves {messages} from {queue} to {to} on {broker}."
+            ),
+            Some(to) => format!(
+                "{queue} is not a dead-letter queue. This moves {messages} from it to {to} on {broker}."
+            ),
+            None => format!(
+                "{queue} is not a dead-letter queue. This sends back the dead letters among {messages} on {broker}, and may reorder the others."
+            ),
+        })
+    }
+
+    async fn save_undo(&self, state: &str) -> Result<Ids> {
+        let ids = Ids::list(self.client, &self.source.row.name, state).await?;
+        self.print_undo("--ids", &ids.save()?.to_string_lossy());
+        Ok(ids)
+    }
+
+    fn print_undo(&self, flag: &str, value: &str) {
+        if let Some(to) = self.to {
+            let command =
+                self.target.command_line(&["redrive", to, "--to", &self.source.row.name, flag, value]);
+            note(format_args!("To undo: {command}"));
+        }
+    }
+}
+
+/// Only the list of queues knows the dead-letter queues of subscriptions.
+async fn summary(client: &Client, name: &str) -> Result<Option<QueueSummary>> {
+    let path = Path::new(["queues"]).with("search", name);
+    let queues = client.list(path, |page: QueueList| (page.queues, page.cursor)).await?;
+    Ok(queues.into_iter().find(|queue| queue.row.name == name))
+}

@@ -1,0 +1,101 @@
+//! Stores the messages of a move, and waits while the queue cannot take them.
+
+use anyhow::{Context, Result, ensure};
+use cmq_admin::{Attribute, Body, MessagePage, NewMessage, SendRequest, SendResponse, SendResult};
+use tokio::sync::Mutex;
+
+use crate::aws::sqs;
+use crate::client::{ApiError, Client, Path};
+use crate::retry::{Failure, Retry};
+
+/// Bytes of messages in one send. JSON escapes can double them, and a request has at most 16 MiB.
+const SEND_BYTES_MAX: usize = 6 << 20;
+/// `refused` is a quota or a full queue. After `unknown` the messages may be stored, but a second run would send them again too.
+const TRANSIENT: [&str; 5] = ["busy", "refused", "starting", "stopping", "unknown"];
+
+pub(super) struct Destination<'a> {
+    client: Client,
+    queue: &'a str,
+    is_fifo: bool,
+    retry: Retry,
+    /// Refused batches retry one at a time, in their order, so that none starves under a low quota.
+    turn: Mutex<()>,
+}
+
+impl<'a> Destination<'a> {
+    pub(super) fn new(client: Client, queue: &'a str, is_fifo: bool, retry: Retry) -> Self {
+        Self { client, queue, is_fifo, retry, turn: Mutex::new(()) }
+    }
+
+    /// URLs cannot tell whether both ends are one queue, but the id of a received message can.
+    pub(super) async fn refuse_loop(&self, message: &sqs::Message) -> Result<()> {
+        let path = Path::new(["queues", self.queue, "messages"])
+            .with("state", "in_flight")
+            .with("id", &message.message_id);
+        // The broker may refuse the id of a foreign server as malformed. Other errors recur at the send.
+        let Ok(page) = self.client.get::<MessagePage>(&path).await else { return Ok(()) };
+        let is_here = page.messages.iter().any(|found| found.sqs_id == message.message_id);
+        ensure!(!is_here, "source and destination are the same queue");
+        Ok(())
+    }
+
+    /// Stores the messages in order, and takes them out of `pending`. After a refusal, it goes on only while `may_wait` holds.
+    pub(super) async fn store(
+        &self,
+        pending: &mut Vec<&sqs::Message>,
+        may_wait: impl Fn() -> bool,
+    ) -> Result<()> {
+        let result = match self.send(pending).await {
+            Ok(()) => Ok(()),
+            Err(Failure::Permanent(error)) => Err(error),
+            Err(Failure::Transient(_)) => {
+                let _turn = self.turn.lock().await;
+                self.retry.run(async || if may_wait() { self.send(pending).await } else { Ok(()) }).await
+            }
+        };
+        result.with_context(|| format!("cannot store messages in {}; they stay at the source", self.queue))
+    }
+
+    /// The broker stores no message of a FIFO group behind one that it refuses, so sending the rest again keeps the order.
+    async fn send(&self, pending: &mut Vec<&sqs::Message>) -> Result<(), Failure> {
+        let classify = |error| {
+            Failure::transient_if(
+                ApiError::code_of(&error).is_none_or(|code| TRANSIENT.contains(&code)),
+                error,
+            )
+        };
+        let path = Path::new(["queues", self.queue, "messages"]);
+        while let Some(largest) = pending.iter().map(|message| message.bytes()).max() {
+            let part = pending.iter().take((SEND_BYTES_MAX / largest.max(1)).max(1));
+            let request = SendRequest { messages: part.map(|message| self.convert(message)).collect() };
+            let SendResponse { results } = self.client.post_once(&path, &request).await.map_err(classify)?;
+            let mut outcomes = results.iter();
+            pending.retain(|_| !matches!(outcomes.next(), Some(SendResult::Sent(_))));
+            for result in results {
+                if let SendResult::Error(error) = result {
+                    return Err(classify(ApiError(error).into()));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn convert(&self, message: &sqs::Message) -> NewMessage {
+        let attributes = message.message_attributes.iter().map(|(name, attribute)| Attribute {
+            name: name.clone(),
+            data_type: attribute.data_type.clone(),
+            value: attribute.value().to_owned(),
+        });
+        NewMessage {
+            body: Body::Text(message.body.clone()),
+            attributes: attributes.collect(),
+            group: message.attributes.get("MessageGroupId").map(String::from),
+            // Producers may reuse a deduplication id after five minutes. A move brings such messages close together, and
+            // the later one would be dropped. The message id is unique, and stays the same when a batch is redelivered.
+            deduplication_id: self.is_fifo.then(|| message.message_id.clone()),
+            // The message has already waited at the source. FIFO messages cannot override the delay of their queue.
+            delay_seconds: (!self.is_fifo).then_some(0),
+            trace_header: message.attributes.get("AWSTraceHeader").map(String::from),
+        }
+    }
+}
