@@ -82,6 +82,8 @@ spec:
           cmq.dev/finish-upgrade (the version of the broker, such as "0.2.0"): finishes the upgrade as soon as all pods run this version: its new features work, and it cannot be rolled back.
 
           cmq.dev/force-new-cluster (a volume id from the message of QuorumLost): founds a new cluster on that volume, once, after most volumes were lost; what only the lost ones had is gone.
+
+          cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force.
         properties:
           metadata:
             properties:
@@ -2172,6 +2174,24 @@ spec:
               observedGeneration: -1
             description: The state of the Broker.
             properties:
+              accepted:
+                description: >-
+                  The last spec that the operator accepted. It stays in force while a newer one
+                  waits for the annotation `cmq.dev/allow-removal`. Left out if the spec has no
+                  field that needs it.
+                properties:
+                  spec:
+                    description: The spec, as JSON.
+                    maxLength: 2097152
+                    type: string
+                  usedConsents:
+                    description: Fields in the annotation that were removed. Each consent counts once.
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
               address:
                 description: Where clients in the cluster connect, as a URL.
                 maxLength: 512

@@ -54,6 +54,8 @@ spec:
           cmq.dev/force-delete ("true"): deletes the object at once, even if a queue is not empty, a Broker has queues, or pods do not answer; what cannot be deleted stays.
 
           cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created.
+
+          cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force.
         properties:
           metadata:
             properties:
@@ -66,8 +68,8 @@ spec:
             properties:
               brokerRef:
                 description: >-
-                  The Broker that serves this topic and the queues that subscribe to it. Cannot
-                  be changed. A broker that runs alone ignores it.
+                  The Broker that serves this topic and the queues that subscribe to it. Fixed
+                  once the topic exists. A broker that runs alone ignores it.
                 properties:
                   name:
                     description: >-
@@ -113,7 +115,7 @@ spec:
                 x-kubernetes-map-type: atomic
               filter:
                 default: Tags
-                description: "Whether Subscriptions select CMQ messages by `filterTags` or by `bindingKeys`. Cannot be changed. CMQ: `filterType`."
+                description: "Whether Subscriptions select CMQ messages by `filterTags` or by `bindingKeys`. Fixed once the topic exists. CMQ: `filterType`."
                 enum:
                 - Tags
                 - RoutingKey
@@ -188,7 +190,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               topicName:
-                description: "Name by which clients call the topic. Default: `metadata.name`. CMQ allows 64 letters, digits, `-` and `_`, and SNS 256. The name of a FIFO topic ends in `.fifo`. Cannot be changed. CMQ: `topicName`. SNS: `Name`."
+                description: "Name by which clients call the topic. Default: `metadata.name`. CMQ allows 64 letters, digits, `-` and `_`, and SNS 256. The name of a FIFO topic ends in `.fifo`. Fixed once the topic exists. CMQ: `topicName`. SNS: `Name`."
                 maxLength: 256
                 minLength: 1
                 pattern: ^[A-Za-z0-9_-]+(\.fifo)?$
@@ -207,31 +209,29 @@ spec:
               message: topicName ends in '.fifo' if and only if fifo is set
               reason: FieldValueInvalid
               rule: "!has(self.topicName) || self.topicName.endsWith('.fifo') == has(self.fifo)"
-            - fieldPath: .brokerRef
-              message: brokerRef cannot be changed
-              reason: FieldValueInvalid
-              rule: self.brokerRef == oldSelf.brokerRef
-            - fieldPath: .topicName
-              message: topicName cannot be changed
-              reason: FieldValueInvalid
-              rule: >-
-                has(self.topicName) == has(oldSelf.topicName) && (!has(self.topicName) ||
-                self.topicName == oldSelf.topicName)
-            - fieldPath: .fifo
-              message: whether a topic is FIFO, and its deduplicationScope, cannot be changed
-              reason: FieldValueInvalid
-              rule: >-
-                has(self.fifo) == has(oldSelf.fifo) && (!has(self.fifo) ||
-                self.fifo.deduplicationScope == oldSelf.fifo.deduplicationScope)
-            - fieldPath: .filter
-              message: filter cannot be changed
-              reason: FieldValueInvalid
-              rule: self.filter == oldSelf.filter
           status:
             default:
               observedGeneration: -1
             description: The state of the topic.
             properties:
+              accepted:
+                description: >-
+                  The last spec that the operator accepted. It stays in force while a newer one
+                  waits for the annotation `cmq.dev/allow-removal`. Left out if the spec has no
+                  field that needs it.
+                properties:
+                  spec:
+                    description: The spec, as JSON.
+                    maxLength: 2097152
+                    type: string
+                  usedConsents:
+                    description: Fields in the annotation that were removed. Each consent counts once.
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
               address:
                 description: Where clients in the cluster connect, as a URL.
                 maxLength: 512
@@ -327,6 +327,22 @@ spec:
           rule: >-
             has(self.spec.topicName) || self.metadata.name.endsWith('.fifo') ==
             has(self.spec.fifo)
+        - fieldPath: .spec.brokerRef
+          message: brokerRef cannot be changed
+          reason: FieldValueInvalid
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.arn) || (has(self.spec.brokerRef) == has(oldSelf.spec.brokerRef) && (!has(self.spec.brokerRef) || self.spec.brokerRef == oldSelf.spec.brokerRef))"
+        - fieldPath: .spec.topicName
+          message: topicName cannot be changed
+          reason: FieldValueInvalid
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.arn) || (has(self.spec.topicName) == has(oldSelf.spec.topicName) && (!has(self.spec.topicName) || self.spec.topicName == oldSelf.spec.topicName))"
+        - fieldPath: .spec.fifo
+          message: whether a topic is FIFO, and its deduplicationScope, cannot be changed
+          reason: FieldValueInvalid
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.arn) || (has(self.spec.fifo) == has(oldSelf.spec.fifo) && (!has(self.spec.fifo) || self.spec.fifo.deduplicationScope == oldSelf.spec.fifo.deduplicationScope))"
+        - fieldPath: .spec.filter
+          message: filter cannot be changed
+          reason: FieldValueInvalid
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.arn) || (has(self.spec.filter) == has(oldSelf.spec.filter) && (!has(self.spec.filter) || self.spec.filter == oldSelf.spec.filter))"
     selectableFields:
     - jsonPath: .spec.brokerRef.name
     served: true

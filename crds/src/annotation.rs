@@ -20,6 +20,8 @@ pub const REPLACE_VOLUME: &str = "cmq.dev/replace-volume";
 pub const FINISH_UPGRADE: &str = "cmq.dev/finish-upgrade";
 /// Founds a new cluster on one surviving volume.
 pub const FORCE_NEW_CLUSTER: &str = "cmq.dev/force-new-cluster";
+/// Consents to the removal of fields that protect access or messages.
+pub const ALLOW_REMOVAL: &str = "cmq.dev/allow-removal";
 
 /// One annotation, as users are told of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +37,16 @@ pub struct Annotation {
 }
 
 /// Every annotation that users set.
+pub fn all() -> impl Iterator<Item = Annotation> {
+    ALL.into_iter().chain([Annotation {
+        name: ALLOW_REMOVAL,
+        kinds: &["Broker", "Queue", "Topic", "Subscription"],
+        value: "fields from the message of ConsentRequired, such as \"access,tls.client\"",
+        effect: "lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force",
+    }])
+}
+
+/// The annotations of 0.2.0. [`all`] also has the newer ones.
 pub const ALL: [Annotation; 10] = [
     Annotation {
         name: PAUSED,
@@ -101,7 +113,7 @@ pub const ALL: [Annotation; 10] = [
 
 /// The annotations of a kind as running text, for `kubectl explain`.
 pub(crate) fn text(kind: &str) -> String {
-    let of_kind = ALL.iter().filter(|annotation| annotation.kinds.contains(&kind));
+    let of_kind = all().filter(|annotation| annotation.kinds.contains(&kind));
     let lines = of_kind.map(|Annotation { name, value, effect, .. }| format!("{name} ({value}): {effect}."));
     let own = match kind {
         "Queue" => "; those about pods and volumes are for a Queue with a Broker of its own",

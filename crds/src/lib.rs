@@ -3,6 +3,7 @@
 //! The types are the only source: `manifests/*.yaml` is generated from them (`cargo run -p cmq-crds --bin crdgen`). By those
 //! files an object is judged everywhere: in a cluster, in `cmq-broker check` and at a broker that runs alone. No client, no I/O.
 
+pub mod accepted;
 pub mod annotation;
 pub mod bounds;
 pub mod broker;

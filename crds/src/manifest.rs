@@ -2,6 +2,7 @@
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
+use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
 use crate::bounds::{LIST_ITEMS_MAX, MAP_ENTRIES_MAX, OBJECT_NAME_LENGTH_MAX, STRING_LENGTH_MAX};
@@ -9,7 +10,7 @@ use crate::broker::Broker;
 use crate::queue::Queue;
 use crate::subscription::Subscription;
 use crate::topic::Topic;
-use crate::{annotation, current};
+use crate::{accepted, annotation, current};
 
 /// Formats that the API server knows among those that the types produce.
 const KNOWN_FORMATS: [&str; 3] = ["int32", "int64", "date-time"];
@@ -59,6 +60,7 @@ fn tidied(definition: CustomResourceDefinition) -> CustomResourceDefinition {
     let mut definition = serde_json::to_value(definition).expect("a definition is plain data");
     for version in definition["spec"]["versions"].as_array_mut().into_iter().flatten() {
         let root = &mut version["schema"]["openAPIV3Schema"];
+        root["properties"]["status"]["properties"][accepted::FIELD] = accepted_schema();
         tidy_root(root);
         describe(root, &kind);
         if kind == "Queue" {
@@ -66,6 +68,11 @@ fn tidied(definition: CustomResourceDefinition) -> CustomResourceDefinition {
         }
     }
     serde_json::from_value(definition).expect("tidying keeps the form of a definition")
+}
+
+/// The schema of the one status field that all kinds share, and that their Rust types lack.
+fn accepted_schema() -> Value {
+    accepted::Accepted::json_schema(&mut SchemaGenerator::default()).into()
 }
 
 /// Every definition with the name of its file under `crds/manifests`, ready to write.

@@ -97,16 +97,17 @@ pub use status::QueueStatus;
     ),
     validation = rules::object_name(),
     validation = rules::fifo_object_name(),
-    validation = rules::dead_letter_elsewhere()
+    validation = rules::dead_letter_elsewhere(),
+    validation = rules::broker_kept(),
+    validation = rules::queue_name_kept(),
+    validation = rules::fifo_kept()
 )]
 #[schemars(extend("x-kubernetes-validations" = [
     rules::one_broker(),
-    rules::broker_kept(),
+    rules::own_broker_kept(),
     rules::broker_settings_kept(),
     rules::binding_has_name(),
-    rules::queue_name_kept(),
     rules::fifo_queue_name(),
-    rules::fifo_kept(),
     rules::delay_within_retention(),
     rules::delay_within_time_to_live(),
     rules::rewind_within_retention(),
@@ -118,7 +119,7 @@ pub use status::QueueStatus;
 ]))]
 #[serde(rename_all = "camelCase", default)]
 pub struct QueueSpec {
-    /// The Broker that serves this queue together with others. Default: a Broker of its own. Cannot be changed. A
+    /// The Broker that serves this queue together with others. Default: a Broker of its own. Fixed once the queue exists. A
     /// broker that runs alone ignores it. No counterpart in CMQ and SQS.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub broker_ref: Option<BrokerRef>,
@@ -128,7 +129,7 @@ pub struct QueueSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub broker: Option<BrokerSpec>,
     /// Name by which clients call the queue. Default: `metadata.name`. CMQ allows 64 letters, digits, `-` and `_`,
-    /// and SQS 80. The name of a FIFO queue ends in `.fifo`. Cannot be changed. CMQ: `queueName`. SQS: `QueueName`.
+    /// and SQS 80. The name of a FIFO queue ends in `.fifo`. Fixed once the queue exists. CMQ: `queueName`. SQS: `QueueName`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = WIRE_NAME_LENGTH_MAX), regex(pattern = WIRE_NAME_PATTERN))]
     pub queue_name: Option<String>,

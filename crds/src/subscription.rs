@@ -16,7 +16,7 @@ use crate::bounds::{
     MAX_CONCURRENCY,
 };
 use crate::reference::{QueueRef, SecretKeyRef, TopicRef};
-use crate::rule::rule;
+use crate::rule::{once_declared, rule, unchanged};
 
 mod status;
 
@@ -58,14 +58,15 @@ pub use status::SubscriptionStatus;
         type_ = "string",
         json_path = ".status.conditions[?(@.type==\"Ready\")].message",
         priority = 1
-    )
+    ),
+    validation = immutable_topic()
 )]
 #[schemars(extend("x-kubernetes-validations" = [
-    one_target(), one_filter(), retry_needs_http(), pause_needs_http(), dead_letter_elsewhere(), immutable_topic()
+    one_target(), one_filter(), retry_needs_http(), pause_needs_http(), dead_letter_elsewhere()
 ]))]
 #[serde(rename_all = "camelCase")]
 pub struct SubscriptionSpec {
-    /// The Topic whose messages are delivered. Cannot be changed.
+    /// The Topic whose messages are delivered. Once the subscription exists, this can only follow a rename of that Topic.
     pub topic_ref: TopicRef,
     /// Delivers to a Queue of this namespace that is on the Topic's Broker. Set either this or `http`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -203,6 +204,13 @@ fn dead_letter_elsewhere() -> Rule {
     .field_path(".deadLetter.queueRef.name")
 }
 
+/// Only the operator can tell a renamed Topic from another one, so it checks the name.
 fn immutable_topic() -> Rule {
-    rule("self.topicRef == oldSelf.topicRef", "topicRef cannot be changed").field_path(".topicRef")
+    // CEL reserves the word `namespace`.
+    once_declared(
+        "arn",
+        &unchanged("topicRef.__namespace__", ""),
+        "the namespace of topicRef cannot be changed",
+    )
+    .field_path(".spec.topicRef")
 }

@@ -13,7 +13,10 @@ use crate::bounds::{
 use crate::grant::{self, GRANTS_MAX, Grant};
 use crate::queue::Fifo;
 use crate::reference::BrokerRef;
-use crate::rule::rule;
+use crate::rule::{once_declared, rule, unchanged};
+
+/// The field of the status that shows that a broker has accepted the topic.
+const PROOF: &str = "arn";
 
 /// The attributes of a topic, and the Broker that it is on.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -37,18 +40,20 @@ use crate::rule::rule;
     printcolumn(name = "Address", type_ = "string", json_path = ".status.address", priority = 1),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].message", priority = 1),
     validation = object_name(),
-    validation = fifo_object_name()
+    validation = fifo_object_name(),
+    validation = immutable_broker(),
+    validation = immutable_topic_name(),
+    validation = immutable_fifo(),
+    validation = immutable_filter()
 )]
-#[schemars(extend("x-kubernetes-validations" = [
-    fifo_topic_name(), immutable_broker(), immutable_topic_name(), immutable_fifo(), immutable_filter()
-]))]
+#[schemars(extend("x-kubernetes-validations" = [fifo_topic_name()]))]
 #[serde(rename_all = "camelCase")]
 pub struct TopicSpec {
-    /// The Broker that serves this topic and the queues that subscribe to it. Cannot be changed. A broker that runs
+    /// The Broker that serves this topic and the queues that subscribe to it. Fixed once the topic exists. A broker that runs
     /// alone ignores it.
     pub broker_ref: BrokerRef,
     /// Name by which clients call the topic. Default: `metadata.name`. CMQ allows 64 letters, digits, `-` and `_`, and
-    /// SNS 256. The name of a FIFO topic ends in `.fifo`. Cannot be changed. CMQ: `topicName`. SNS: `Name`.
+    /// SNS 256. The name of a FIFO topic ends in `.fifo`. Fixed once the topic exists. CMQ: `topicName`. SNS: `Name`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = TOPIC_NAME_LENGTH_MAX), regex(pattern = WIRE_NAME_PATTERN))]
     pub topic_name: Option<String>,
@@ -57,7 +62,7 @@ pub struct TopicSpec {
     /// removed later. SNS: `FifoTopic`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fifo: Option<Fifo>,
-    /// Whether Subscriptions select CMQ messages by `filterTags` or by `bindingKeys`. Cannot be changed. CMQ: `filterType`.
+    /// Whether Subscriptions select CMQ messages by `filterTags` or by `bindingKeys`. Fixed once the topic exists. CMQ: `filterType`.
     #[serde(default)]
     pub filter: FilterType,
     /// Largest size of a message in bytes. CMQ: `maxMsgSize`.
@@ -174,26 +179,24 @@ fn fifo_topic_name() -> Rule {
 }
 
 fn immutable_broker() -> Rule {
-    rule("self.brokerRef == oldSelf.brokerRef", "brokerRef cannot be changed").field_path(".brokerRef")
+    once_declared(PROOF, &unchanged("brokerRef", ""), "brokerRef cannot be changed")
+        .field_path(".spec.brokerRef")
 }
 
 fn immutable_topic_name() -> Rule {
-    rule(
-        "has(self.topicName) == has(oldSelf.topicName) && (!has(self.topicName) || self.topicName == oldSelf.topicName)",
-        "topicName cannot be changed",
-    )
-    .field_path(".topicName")
+    once_declared(PROOF, &unchanged("topicName", ""), "topicName cannot be changed")
+        .field_path(".spec.topicName")
 }
 
 fn immutable_fifo() -> Rule {
-    rule(
-        "has(self.fifo) == has(oldSelf.fifo) && \
-         (!has(self.fifo) || self.fifo.deduplicationScope == oldSelf.fifo.deduplicationScope)",
+    once_declared(
+        PROOF,
+        &unchanged("fifo", ".deduplicationScope"),
         "whether a topic is FIFO, and its deduplicationScope, cannot be changed",
     )
-    .field_path(".fifo")
+    .field_path(".spec.fifo")
 }
 
 fn immutable_filter() -> Rule {
-    rule("self.filter == oldSelf.filter", "filter cannot be changed").field_path(".filter")
+    once_declared(PROOF, &unchanged("filter", ""), "filter cannot be changed").field_path(".spec.filter")
 }

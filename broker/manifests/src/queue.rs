@@ -216,7 +216,8 @@ fn fixed(queue_name: Option<&str>, kind: QueueKind) -> Value {
         }
         .into();
     }
-    json!({ "spec": spec })
+    // The rules hold only for a queue that exists.
+    json!({ "spec": spec, "status": { "attributes": {} } })
 }
 
 #[cfg(test)]

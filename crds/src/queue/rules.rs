@@ -3,7 +3,10 @@
 use kube::core::Rule;
 
 use crate::bounds::{WIRE_NAME_LENGTH_MAX, WIRE_NAME_PATTERN};
-use crate::rule::rule;
+use crate::rule::{once_declared, rule, unchanged};
+
+/// The field of the status that shows that a broker has accepted the queue.
+const PROOF: &str = "attributes";
 
 /// Where `metadata.name` is the name on the wire, it must be able to be one; the schema has the same of `queueName`.
 ///
@@ -52,10 +55,19 @@ pub(super) fn one_broker() -> Rule {
 }
 
 pub(super) fn broker_kept() -> Rule {
-    rule(
-        "has(self.brokerRef) == has(oldSelf.brokerRef) && \
-         (!has(self.brokerRef) || !has(oldSelf.brokerRef) || self.brokerRef == oldSelf.brokerRef)",
+    once_declared(
+        PROOF,
+        &unchanged("brokerRef", ""),
         "a queue cannot move to another Broker: brokerRef cannot be added, changed or removed",
+    )
+    .field_path(".spec")
+}
+
+/// A Queue's own Broker may have volumes with messages before the queue is declared.
+pub(super) fn own_broker_kept() -> Rule {
+    rule(
+        "has(oldSelf.brokerRef) || !has(self.brokerRef)",
+        "brokerRef cannot be added: this Queue has a Broker of its own",
     )
 }
 
@@ -63,7 +75,7 @@ pub(super) fn broker_kept() -> Rule {
 pub(super) fn broker_settings_kept() -> Rule {
     rule(
         "has(self.broker) || !has(oldSelf.broker)",
-        "broker cannot be removed; 'broker: {}' resets it to the defaults: one replica, no TLS and no access keys",
+        "broker cannot be removed; write 'broker: {}' for the defaults",
     )
     .field_path(".broker")
 }
@@ -77,20 +89,17 @@ pub(super) fn binding_has_name() -> Rule {
 }
 
 pub(super) fn queue_name_kept() -> Rule {
-    rule(
-        "has(self.queueName) == has(oldSelf.queueName) && (!has(self.queueName) || self.queueName == oldSelf.queueName)",
-        "queueName cannot be changed",
-    )
-    .field_path(".queueName")
+    once_declared(PROOF, &unchanged("queueName", ""), "queueName cannot be changed")
+        .field_path(".spec.queueName")
 }
 
 pub(super) fn fifo_kept() -> Rule {
-    rule(
-        "has(self.fifo) == has(oldSelf.fifo) && \
-         (!has(self.fifo) || self.fifo.deduplicationScope == oldSelf.fifo.deduplicationScope)",
+    once_declared(
+        PROOF,
+        &unchanged("fifo", ".deduplicationScope"),
         "whether a queue is FIFO, and its deduplicationScope, cannot be changed",
     )
-    .field_path(".fifo")
+    .field_path(".spec.fifo")
 }
 
 /// Else every send without a delay of its own would be refused.

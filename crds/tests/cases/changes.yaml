@@ -38,33 +38,39 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: shared-to-own}
 spec: {brokerRef: {name: other}}
+status: {attributes: {paused: false}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: shared-to-own}
 spec: {broker: {}}
+status: {attributes: {paused: false}}
 ---
 # spec: as before
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: other-broker}
 spec: {brokerRef: {name: other}}
+status: {attributes: {paused: false}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: other-broker}
 spec: {brokerRef: {name: third}}
+status: {attributes: {paused: false}}
 ---
 # spec: as before
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: other-namespace}
 spec: {brokerRef: {name: other, namespace: a}}
+status: {attributes: {paused: false}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: other-namespace}
 spec: {brokerRef: {name: other}}
+status: {attributes: {paused: false}}
 ---
 # taken
 apiVersion: cmq.dev/v1alpha1
@@ -126,33 +132,39 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: renamed}
 spec: {broker: {}, queueName: a}
+status: {attributes: {paused: false}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: renamed}
 spec: {broker: {}, queueName: b}
+status: {attributes: {paused: false}}
 ---
 # spec.queueName: "a", as before
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: name-left-out}
 spec: {broker: {}, queueName: a}
+status: {attributes: {paused: false}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: name-left-out}
 spec: {broker: {}}
+status: {attributes: {paused: false}}
 ---
 # spec.queueName: none, as before
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: name-later}
 spec: {broker: {}}
+status: {attributes: {paused: false}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: name-later}
 spec: {broker: {}, queueName: a}
+status: {attributes: {paused: false}}
 ---
 # taken
 apiVersion: cmq.dev/v1alpha1
@@ -170,22 +182,26 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: no-longer-fifo.fifo}
 spec: {brokerRef: {name: other}, fifo: {}, queueName: a.fifo}
+status: {attributes: {paused: false}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: no-longer-fifo.fifo}
 spec: {brokerRef: {name: other}, queueName: a}
+status: {attributes: {paused: false}}
 ---
 # spec.fifo: none, as before
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: fifo-later}
 spec: {brokerRef: {name: other}, queueName: a}
+status: {attributes: {paused: false}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: fifo-later}
 spec: {brokerRef: {name: other}, queueName: a.fifo, fifo: {}}
+status: {attributes: {paused: false}}
 ---
 # taken
 apiVersion: cmq.dev/v1alpha1
@@ -203,11 +219,13 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: other-scope.fifo}
 spec: {brokerRef: {name: other}, fifo: {}}
+status: {attributes: {paused: false}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: other-scope.fifo}
 spec: {brokerRef: {name: other}, fifo: {deduplicationScope: MessageGroup}}
+status: {attributes: {paused: false}}
 ---
 # taken
 apiVersion: cmq.dev/v1alpha1
@@ -449,55 +467,65 @@ apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: moved}
 spec: {brokerRef: {name: other}}
+status: {arn: a}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: moved}
 spec: {brokerRef: {name: third}}
+status: {arn: a}
 ---
 # spec.topicName: as before
 apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: renamed}
 spec: {brokerRef: {name: other}}
+status: {arn: a}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: renamed}
 spec: {brokerRef: {name: other}, topicName: b}
+status: {arn: a}
 ---
 # spec.fifo: as before
 apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: scope.fifo}
 spec: {brokerRef: {name: other}, fifo: {}}
+status: {arn: a}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: scope.fifo}
 spec: {brokerRef: {name: other}, fifo: {deduplicationScope: MessageGroup}}
+status: {arn: a}
 ---
 # spec.filter: as before
 apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: refiltered}
 spec: {brokerRef: {name: other}}
+status: {arn: a}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: refiltered}
 spec: {brokerRef: {name: other}, filter: RoutingKey}
+status: {arn: a}
 ---
 # spec.topicRef: as before
 apiVersion: cmq.dev/v1alpha1
 kind: Subscription
 metadata: {name: moved}
 spec: {topicRef: {name: letters}, queueRef: {name: letters}}
+status: {arn: a}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Subscription
 metadata: {name: moved}
 spec: {topicRef: {name: letters, namespace: bank}, queueRef: {name: letters}}
+status: {arn: a}
 ---
 # taken
 apiVersion: cmq.dev/v1alpha1
@@ -531,3 +559,36 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: settings-reset}
 spec: {broker: {}}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: typos-corrected}
+spec: {brokerRef: {name: ohter}, queueName: a}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: typos-corrected}
+spec: {brokerRef: {name: other}, queueName: b.fifo, fifo: {}}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: typos-corrected}
+spec: {brokerRef: {name: ohter}, topicName: a}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: typos-corrected}
+spec: {brokerRef: {name: other}, topicName: b, filter: RoutingKey}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Subscription
+metadata: {name: typo-corrected}
+spec: {topicRef: {name: letters, namespace: bnak}, queueRef: {name: letters}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Subscription
+metadata: {name: typo-corrected}
+spec: {topicRef: {name: letters}, queueRef: {name: letters}}

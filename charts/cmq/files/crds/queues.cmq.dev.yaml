@@ -94,6 +94,8 @@ spec:
           cmq.dev/finish-upgrade (the version of the broker, such as "0.2.0"): finishes the upgrade as soon as all pods run this version: its new features work, and it cannot be rolled back.
 
           cmq.dev/force-new-cluster (a volume id from the message of QuorumLost): founds a new cluster on that volume, once, after most volumes were lost; what only the lost ones had is gone.
+
+          cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force.
         properties:
           metadata:
             properties:
@@ -2210,7 +2212,7 @@ spec:
                   reason: FieldValueInvalid
                   rule: "!has(self.access) || !has(self.access.serviceAccounts) || has(self.tls.client) || (has(self.access.serviceAccounts.allowPlainHttp) && self.access.serviceAccounts.allowPlainHttp)"
               brokerRef:
-                description: "The Broker that serves this queue together with others. Default: a Broker of its own. Cannot be changed. A broker that runs alone ignores it. No counterpart in CMQ and SQS."
+                description: "The Broker that serves this queue together with others. Default: a Broker of its own. Fixed once the queue exists. A broker that runs alone ignores it. No counterpart in CMQ and SQS."
                 properties:
                   name:
                     description: >-
@@ -2395,7 +2397,7 @@ spec:
                 minimum: 0
                 type: integer
               queueName:
-                description: "Name by which clients call the queue. Default: `metadata.name`. CMQ allows 64 letters, digits, `-` and `_`, and SQS 80. The name of a FIFO queue ends in `.fifo`. Cannot be changed. CMQ: `queueName`. SQS: `QueueName`."
+                description: "Name by which clients call the queue. Default: `metadata.name`. CMQ allows 64 letters, digits, `-` and `_`, and SQS 80. The name of a FIFO queue ends in `.fifo`. Fixed once the queue exists. CMQ: `queueName`. SQS: `QueueName`."
                 maxLength: 80
                 minLength: 1
                 pattern: ^[A-Za-z0-9_-]+(\.fifo)?$
@@ -2451,13 +2453,11 @@ spec:
             - message: at most one of brokerRef and broker
               reason: FieldValueInvalid
               rule: "!(has(self.brokerRef) && has(self.broker))"
-            - message: "a queue cannot move to another Broker: brokerRef cannot be added, changed or removed"
+            - message: "brokerRef cannot be added: this Queue has a Broker of its own"
               reason: FieldValueInvalid
-              rule: >-
-                has(self.brokerRef) == has(oldSelf.brokerRef) && (!has(self.brokerRef) ||
-                !has(oldSelf.brokerRef) || self.brokerRef == oldSelf.brokerRef)
+              rule: has(oldSelf.brokerRef) || !has(self.brokerRef)
             - fieldPath: .broker
-              message: "broker cannot be removed; 'broker: {}' resets it to the defaults: one replica, no TLS and no access keys"
+              message: "broker cannot be removed; write 'broker: {}' for the defaults"
               reason: FieldValueInvalid
               rule: has(self.broker) || !has(oldSelf.broker)
             - fieldPath: .bindingCredentials
@@ -2465,21 +2465,9 @@ spec:
               reason: FieldValueInvalid
               rule: "!has(self.bindingCredentials) || has(self.bindingSecretName)"
             - fieldPath: .queueName
-              message: queueName cannot be changed
-              reason: FieldValueInvalid
-              rule: >-
-                has(self.queueName) == has(oldSelf.queueName) && (!has(self.queueName) ||
-                self.queueName == oldSelf.queueName)
-            - fieldPath: .queueName
               message: queueName ends in '.fifo' for a queue with fifo, and only for such a queue
               reason: FieldValueInvalid
               rule: "!has(self.queueName) || self.queueName.endsWith('.fifo') == has(self.fifo)"
-            - fieldPath: .fifo
-              message: whether a queue is FIFO, and its deduplicationScope, cannot be changed
-              reason: FieldValueInvalid
-              rule: >-
-                has(self.fifo) == has(oldSelf.fifo) && (!has(self.fifo) ||
-                self.fifo.deduplicationScope == oldSelf.fifo.deduplicationScope)
             - fieldPath: .delaySeconds
               message: delaySeconds is less than retentionSeconds
               reason: FieldValueInvalid
@@ -2517,6 +2505,24 @@ spec:
               observedGeneration: -1
             description: The state of the queue.
             properties:
+              accepted:
+                description: >-
+                  The last spec that the operator accepted. It stays in force while a newer one
+                  waits for the annotation `cmq.dev/allow-removal`. Left out if the spec has no
+                  field that needs it.
+                properties:
+                  spec:
+                    description: The spec, as JSON.
+                    maxLength: 2097152
+                    type: string
+                  usedConsents:
+                    description: Fields in the annotation that were removed. Each consent counts once.
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
               address:
                 description: Where clients in the cluster connect, as a URL.
                 maxLength: 512
@@ -2693,6 +2699,18 @@ spec:
           message: spec.deadLetter.queueRef.name names another queue than this one
           reason: FieldValueInvalid
           rule: "!has(self.spec.deadLetter) || self.spec.deadLetter.queueRef.name != self.metadata.name"
+        - fieldPath: .spec
+          message: "a queue cannot move to another Broker: brokerRef cannot be added, changed or removed"
+          reason: FieldValueInvalid
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.attributes) || (has(self.spec.brokerRef) == has(oldSelf.spec.brokerRef) && (!has(self.spec.brokerRef) || self.spec.brokerRef == oldSelf.spec.brokerRef))"
+        - fieldPath: .spec.queueName
+          message: queueName cannot be changed
+          reason: FieldValueInvalid
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.attributes) || (has(self.spec.queueName) == has(oldSelf.spec.queueName) && (!has(self.spec.queueName) || self.spec.queueName == oldSelf.spec.queueName))"
+        - fieldPath: .spec.fifo
+          message: whether a queue is FIFO, and its deduplicationScope, cannot be changed
+          reason: FieldValueInvalid
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.attributes) || (has(self.spec.fifo) == has(oldSelf.spec.fifo) && (!has(self.spec.fifo) || self.spec.fifo.deduplicationScope == oldSelf.spec.fifo.deduplicationScope))"
     selectableFields:
     - jsonPath: .spec.brokerRef.name
     served: true

@@ -65,6 +65,8 @@ spec:
           cmq.dev/reconcile-at (any new text): the operator looks at this object at once.
 
           cmq.dev/force-delete ("true"): deletes the object at once, even if a queue is not empty, a Broker has queues, or pods do not answer; what cannot be deleted stays.
+
+          cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force.
         properties:
           metadata:
             properties:
@@ -248,7 +250,9 @@ spec:
                 - Backoff
                 type: string
               topicRef:
-                description: The Topic whose messages are delivered. Cannot be changed.
+                description: >-
+                  The Topic whose messages are delivered. Once the subscription exists, this can
+                  only follow a rename of that Topic.
                 properties:
                   name:
                     description: "`metadata.name` of the Topic, not its `topicName`."
@@ -289,10 +293,6 @@ spec:
               message: deadLetter.queueRef names another queue than queueRef
               reason: FieldValueInvalid
               rule: "!has(self.deadLetter) || !has(self.queueRef) || self.deadLetter.queueRef.name != self.queueRef.name"
-            - fieldPath: .topicRef
-              message: topicRef cannot be changed
-              reason: FieldValueInvalid
-              rule: self.topicRef == oldSelf.topicRef
           status:
             default:
               observedGeneration: -1
@@ -303,6 +303,24 @@ spec:
                   True if the target has been missing or failing for a day. A full backlog then
                   suspends the subscription.
                 type: boolean
+              accepted:
+                description: >-
+                  The last spec that the operator accepted. It stays in force while a newer one
+                  waits for the annotation `cmq.dev/allow-removal`. Left out if the spec has no
+                  field that needs it.
+                properties:
+                  spec:
+                    description: The spec, as JSON.
+                    maxLength: 2097152
+                    type: string
+                  usedConsents:
+                    description: Fields in the annotation that were removed. Each consent counts once.
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
               arn:
                 description: >-
                   The `SubscriptionArn` for SNS clients. Set once the broker has accepted the
@@ -421,6 +439,11 @@ spec:
         - spec
         title: Subscription
         type: object
+        x-kubernetes-validations:
+        - fieldPath: .spec.topicRef
+          message: the namespace of topicRef cannot be changed
+          reason: FieldValueInvalid
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.arn) || (has(self.spec.topicRef.__namespace__) == has(oldSelf.spec.topicRef.__namespace__) && (!has(self.spec.topicRef.__namespace__) || self.spec.topicRef.__namespace__ == oldSelf.spec.topicRef.__namespace__))"
     selectableFields:
     - jsonPath: .spec.topicRef.name
     served: true
