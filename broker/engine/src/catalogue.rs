@@ -325,7 +325,11 @@ impl Catalogue {
                 }
             }
             (None, _) => {
-                let is_case_sensitive = self.engine.has_sqs_rules() && owner.is_none();
+                let is_case_sensitive = if owner.is_some() {
+                    self.engine.has_exact_declared_names()
+                } else {
+                    self.engine.has_sqs_rules()
+                };
                 if !is_case_sensitive && self.folded.contains_key(name.to_lowercase().as_str()) {
                     return Err(CatalogueRefusal::NameTaken);
                 }

@@ -28,6 +28,8 @@ pub const GRANTS_SINCE: u32 = 2;
 /// The first version with [transfers](crate::transfer) and parked copies.
 pub const RELAYS_SINCE: u32 = 3;
 
+const EXACT_DECLARED_NAMES_SINCE: u32 = 3;
+
 /// The version that rules a state machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EngineVersion {
@@ -67,6 +69,11 @@ impl EngineVersion {
     /// of ids, tombstones of delays, shared lanes, redrives in batches, and the count of stored bytes.
     pub(crate) fn has_memory_budget(&self) -> bool {
         self.number >= MEMORY_BUDGET_SINCE
+    }
+
+    /// Whether the names of declared queues may differ only in case, as those of a migration from SQS do.
+    pub(crate) fn has_exact_declared_names(&self) -> bool {
+        self.number >= EXACT_DECLARED_NAMES_SINCE
     }
 
     pub(crate) fn has_relays(&self) -> bool {

@@ -83,6 +83,12 @@ fn only_undeclared_names_may_differ_in_case() {
 }
 
 #[test]
+fn from_version_3_on_declared_names_may_differ_in_case_too() {
+    let catalogue = catalogue(3, [create("Jobs"), Put { owner: Some("jobs"), ..create("jobs") }]);
+    assert_ne!(entry(&catalogue, "Jobs").id, entry(&catalogue, "jobs").id);
+}
+
+#[test]
 fn only_the_targets_of_recent_redrives_are_kept() {
     for (version, kept) in [(1, 0), (2, REDRIVES_MAX)] {
         let mut catalogue = catalogue(version, [create("dead"), create("jobs")]);
