@@ -150,7 +150,7 @@ pub struct Config {
     /// without a restart.
     #[arg(long, env = "CMQ_MANIFESTS", value_name = "PATH")]
     pub manifests: Option<PathBuf>,
-    /// Seconds for which a change of the manifests waits if it would drop messages. Restoring the files cancels it. 0: no wait.
+    /// Seconds for which a change of the manifests waits if it would drop messages or a protection. Restoring the files cancels it. 0: no wait.
     #[arg(long, env = "CMQ_MANIFESTS_GRACE", value_name = "SECONDS", default_value_t = GRACE_DEFAULT.as_secs(),
           value_parser = whole(0..=365 * 86_400_u64))]
     pub manifests_grace: u64,

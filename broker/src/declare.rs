@@ -1,27 +1,27 @@
 //! Manifests come true: at the start, and whenever the files change.
 
 mod grace;
-mod guard;
-mod topics;
+mod report;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cmq_admin::ApplyAction;
 use cmq_base::follow::{self, Follower};
 use cmq_engine::catalogue::Realm;
 use cmq_manifests::{self as manifests, ManifestError, Manifests, Texts};
 use cmq_metrics::ManifestMetrics;
 use cmq_service::Service;
-use cmq_service::declare::{Leaving, Problem, WantedQueue};
+use cmq_service::apply::{self, Executed, Plan, Prune, Wanted};
 use cmq_service::types::ServiceError;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use guard::{Guard, Verdict};
-use topics::TopicDeclarer;
+use grace::Grace;
+use report::Report;
 
-/// How long a change that would drop messages waits, unless a flag says otherwise.
+/// How long a change that would drop messages or a protection waits, unless a flag says otherwise.
 pub const GRACE_DEFAULT: Duration = Duration::from_secs(600);
 /// Whose queues these are.
 const REALM: Realm = Realm::Manifests;
@@ -33,8 +33,6 @@ const START_PAUSE: Duration = Duration::from_millis(20);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// The longest such pause.
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
-/// Problems that are logged at once; the metric counts all.
-const LOGGED_MAX: usize = 20;
 
 /// The manifests of a broker and the queues that it made of them.
 #[derive(Debug)]
@@ -43,16 +41,14 @@ pub struct Declarer {
     metrics: ManifestMetrics,
     /// What was read last and taken.
     fingerprint: u128,
-    wanted: Vec<WantedQueue>,
-    guard: Guard,
-    /// The part of `wanted` that the guard allowed at its last review.
-    allowed: Verdict,
-    /// Queues that are not as the files say.
-    pending_queues: usize,
-    topics: TopicDeclarer,
-    /// What was logged of each problem.
-    reported: HashMap<Box<str>, ServiceError>,
-    /// When to try again, and how long to wait after that.
+    wanted: Wanted,
+    grace: Grace,
+    report: Report,
+    /// Whether all is as the files say. Clients cannot change what is declared, so there is nothing to plan then.
+    is_settled: bool,
+    /// The actions of the last plan, and how many losses waited. A plan that differs does not wait for `retry`.
+    outline: (Vec<ApplyAction>, usize),
+    /// When to repeat a plan that failed, and how long to wait after that.
     retry: Option<(Instant, Duration)>,
     /// Whether the files are other than `wanted`, and wrong. No queue leaves meanwhile: they may have been meant to keep it.
     is_refused: bool,
@@ -94,27 +90,22 @@ impl Loaded {
             path,
             metrics,
             fingerprint: texts.fingerprint(),
-            wanted: Vec::new(),
-            guard: Guard::new(grace),
-            allowed: Verdict::default(),
-            pending_queues: 0,
-            topics: TopicDeclarer::new(grace),
-            reported: HashMap::new(),
+            wanted: Wanted::default(),
+            grace: Grace::new(grace),
+            report: Report::default(),
+            is_settled: false,
+            outline: Default::default(),
             retry: None,
             is_refused: false,
         };
         declarer.check(service, &texts, &manifests)?;
         declarer.take(manifests, &texts);
         let started = Instant::now();
-        loop {
-            let failure = declarer.reconcile(service).await.err();
-            let mut errors = failure.iter().chain(declarer.reported.values());
-            let is_busy =
-                errors.any(|error| matches!(error, ServiceError::Busy(_))) || declarer.topics.is_busy();
-            if !is_busy || started.elapsed() > START_WITHIN {
-                break;
-            }
-            declarer.retry_now();
+        // Otherwise early publishes would miss subscriptions.
+        while matches!(declarer.reconcile(service).await, Ok(Executed::Busy) | Err(ServiceError::Busy(_)))
+            && started.elapsed() <= START_WITHIN
+        {
+            declarer.retry = None;
             tokio::time::sleep(START_PAUSE).await;
         }
         Ok(declarer)
@@ -160,63 +151,62 @@ impl Declarer {
                 self.take(manifests, &texts);
             }
             // Files that are changing may be about to cancel what is due.
-            if !follower.is_settled() {
+            if !follower.is_settled() || self.is_settled {
                 continue;
             }
             match self.reconcile(&service).await {
-                Ok(()) => {}
+                Ok(_) => {}
                 Err(ServiceError::Stopping) => return,
                 Err(error) => tracing::debug!(%error, "the queues were not reconciled"),
             }
         }
     }
 
-    /// Does what is due and what the guard allows.
-    async fn reconcile(&mut self, service: &Service) -> Result<(), ServiceError> {
+    /// Plans, and does what need not wait.
+    async fn reconcile(&mut self, service: &Service) -> Result<Executed, ServiceError> {
+        let mut plan = self.plan(service).await?;
+        let outline = (plan.steps().map(|(step, _)| step.base.action).collect(), self.grace.waiting());
+        if outline != self.outline {
+            (self.outline, self.retry) = (outline, None);
+        }
+        if self.retry.is_some_and(|(due, _)| Instant::now() < due) {
+            return Ok(Executed::Failed);
+        }
+        self.report.announce(&plan);
+        let executed = service.execute(&mut plan).await?;
+        let pause = self.retry.map_or(RETRY_PAUSE, |(_, pause)| pause);
+        self.retry =
+            (executed != Executed::Done).then(|| (Instant::now() + pause, (2 * pause).min(RETRY_PAUSE_MAX)));
+
+        let (pending, held) = (self.report.pending(&plan), self.grace.waiting());
+        let closed = || plan.steps().filter(|(step, _)| step.base.action == ApplyAction::Close);
+        self.is_settled = pending + held + closed().count() == 0;
+        // While the files are refused, the plan lacks the removals that are still to come.
         if !self.is_refused {
-            self.review(service).await?;
+            self.metrics.pending.set(pending as i64);
+            self.metrics.held.set(held as i64);
+            self.metrics.closing.set(closed().filter(|(_, queue)| queue.is_some()).count() as i64);
         }
-        if self.retry.is_some_and(|(due, _)| due <= Instant::now()) {
-            self.declare(service).await;
-        }
-        if !self.is_refused {
-            self.topics.reconcile(service).await;
-            self.metrics.held.set((self.guard.waiting() + self.topics.held()) as i64);
-        }
-        self.metrics.pending.set((self.pending_queues + self.topics.pending()) as i64);
-        if !self.is_refused {
-            let closing = service.delete_closed_except(REALM, &self.allowed.keep).await?;
-            self.metrics.closing.set(closing.waiting as i64);
-            // A dead-letter queue may have waited for one of these.
-            if closing.deleted > 0 && self.retry.is_some() {
-                self.retry_now();
-            }
-        }
-        Ok(())
+        Ok(executed)
     }
 
-    /// Asks the guard. Afterwards each removed queue with the policy `Delete` is closed, so [`Leaving::Others`] passes it over.
-    async fn review(&mut self, service: &Service) -> Result<(), ServiceError> {
-        let mut verdict = self.guard.review(service, &self.wanted).await?;
-        while !verdict.close.is_empty() {
-            service.close_declared(&verdict.close).await?;
-            verdict = self.guard.review(service, &self.wanted).await?;
+    /// The plan without the losses that are in their grace period.
+    async fn plan(&mut self, service: &Service) -> Result<Plan, ServiceError> {
+        let present = service.survey(&self.wanted).await?;
+        let whole = apply::plan(&self.wanted, &present, &|_| true);
+        if !self.is_refused {
+            self.grace.review(whole.grave_losses(), Instant::now());
         }
-        if verdict != self.allowed {
-            self.allowed = verdict;
-            self.retry_now();
+        if whole.grave_losses().is_empty() {
+            return Ok(whole);
         }
-        Ok(())
-    }
-
-    fn retry_now(&mut self) {
-        self.retry = Some((Instant::now(), RETRY_PAUSE));
+        Ok(apply::plan(&self.wanted, &present, &|loss| self.grace.is_over(loss)))
     }
 
     fn refuse(&mut self, error: &ManifestError) {
         self.is_refused = true;
-        self.guard.reset();
-        self.topics.reset_grace();
+        self.wanted.keep_only_queues();
+        self.grace.reset();
         self.metrics.files.reloads.refused();
         for problem in error.to_string().lines() {
             tracing::error!("the changed manifests are wrong, and the queues stay as they are: {problem}");
@@ -237,7 +227,6 @@ impl Declarer {
 
     /// Takes manifests for what is wanted from now on.
     fn take(&mut self, manifests: Manifests, texts: &Texts) {
-        self.topics.set_wanted(manifests.topic_objects().clone(), texts.empty_error(&self.path).is_some());
         let brokers = manifests.brokers();
         if brokers > 0 {
             tracing::info!(brokers, "manifests hold Brokers; a broker that runs alone ignores them");
@@ -245,56 +234,15 @@ impl Declarer {
         for warning in manifests.warnings() {
             tracing::warn!("{warning}");
         }
-        let queues = manifests.into_queues();
+        let (topics, queues) = (manifests.topic_objects().clone(), manifests.into_queues());
         if queues.iter().any(|queue| queue.has_placement) {
             tracing::info!("manifests say where queues run; a broker that runs alone ignores that");
         }
-        (self.wanted, self.is_refused) = (manifests::wanted(queues), false);
-        self.retry_now();
-        self.reported.clear();
-        self.metrics.files.took(self.wanted.len());
-        tracing::info!(path = %self.path.display(), queues = self.wanted.len(), "manifests taken");
-    }
-
-    /// Makes the queues what is wanted, or plans the next try.
-    async fn declare(&mut self, service: &Service) {
-        let leaving = if self.is_refused { Leaving::Named(&[]) } else { Leaving::Others };
-        let mut declared = service.declare(REALM, &self.allowed.wanted, leaving).await;
-        if !self.is_refused {
-            declared.problems.extend(service.withdraw_declared(&self.allowed.delete).await);
-        }
-        // Queues that wait to leave were not looked at then.
-        let at_least = if self.is_refused { self.pending_queues } else { 0 };
-        self.pending_queues = at_least.max(declared.problems.len());
-        self.report(&declared.problems);
-        self.retry = match self.retry {
-            _ if declared.problems.is_empty() => None,
-            Some((_, pause)) => Some((Instant::now() + pause, (2 * pause).min(RETRY_PAUSE_MAX))),
-            None => Some((Instant::now() + RETRY_PAUSE, 2 * RETRY_PAUSE)),
-        };
-    }
-
-    /// Logs each problem once, not at every try.
-    fn report(&mut self, problems: &[Problem]) {
-        let mut unsaid = 0;
-        let mut said = 0;
-        for Problem { queue, owner, error } in problems {
-            if self.reported.get(queue) == Some(error) {
-                continue;
-            }
-            self.reported.insert(queue.clone(), error.clone());
-            if said < LOGGED_MAX {
-                said += 1;
-                tracing::warn!(queue = &**queue, %owner, %error, "not as declared; tried again later");
-            } else {
-                unsaid += 1;
-            }
-        }
-        if unsaid > 0 {
-            tracing::warn!(queues = unsaid, "more queues are not as declared");
-        }
-        let present: HashSet<&str> = problems.iter().map(|problem| &*problem.queue).collect();
-        self.reported.retain(|queue, _| present.contains(&**queue));
+        self.metrics.files.took(queues.len());
+        tracing::info!(path = %self.path.display(), queues = queues.len(), "manifests taken");
+        let prune = if texts.empty_error(&self.path).is_some() { Prune::Queues } else { Prune::All };
+        self.wanted = Wanted::new(manifests::wanted(queues), topics, prune);
+        (self.is_refused, self.is_settled, self.retry, self.report) = (false, false, None, Report::default());
     }
 }
 

@@ -1,7 +1,11 @@
 //! `POST /api/v1/apply`.
 
+mod plan;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+pub use plan::{ApplyCall, ApplyReport, Loss, PlannedObject};
 
 /// Manifests to apply.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -76,8 +80,8 @@ pub enum ApplyAction {
     Unchanged,
     /// It is deleted.
     Delete,
-    /// It stays while it has messages. A queue refuses sends, and a subscription takes no new copies. The broker deletes the
-    /// subscription once it is empty; a queue or a topic takes a later prune.
+    /// It stays while it has messages, and takes no new ones. The broker deletes a subscription or a topic once it is empty; a
+    /// queue takes a later prune.
     Close,
     /// The queue stays, and clients may change it.
     Release,

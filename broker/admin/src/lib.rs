@@ -11,6 +11,7 @@ mod broker;
 mod cluster;
 mod declare;
 mod force;
+mod handover;
 mod keys;
 mod members;
 mod messages;
@@ -23,7 +24,10 @@ mod stats;
 pub mod topics;
 mod traffic;
 
-pub use apply::{AppliedObject, ApplyAction, ApplyRequest, ApplyResponse, FieldChange, ManifestFile};
+pub use apply::{
+    AppliedObject, ApplyAction, ApplyCall, ApplyReport, ApplyRequest, ApplyResponse, FieldChange, Loss,
+    ManifestFile, PlannedObject,
+};
 pub use broker::{
     BrokerInfo, BrokerStatus, BrokerTls, Clock, EngineInfo, EngineWait, LastBackup, LoadedCertificate,
 };
@@ -33,6 +37,7 @@ pub use declare::{
     Problem, ProblemCode, WaitReason, Withdrawal, Withdrawn, WithdrawnState,
 };
 pub use force::ForceNewCluster;
+pub use handover::{HandoverKind, HandoverRequest, HandoverResponse};
 pub use keys::{ACCESS_KEYS_MAX, AccessKey, KEY_NAMESPACES_MAX, check_access_keys};
 pub use members::{Member, MemberStatus, MembersAnswer, MembersRequest};
 pub use messages::{Attribute, Body, GivenUp, Message, MessagePage, MessageState, Metadata};

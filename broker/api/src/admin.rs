@@ -21,6 +21,7 @@ mod error;
 #[cfg(feature = "fuzzing")]
 pub(super) mod fuzzing;
 mod guard;
+mod handover;
 mod key;
 mod members;
 mod messages;

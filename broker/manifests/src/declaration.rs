@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
+use cmq_service::apply::{Prune, Wanted};
 use cmq_service::declare::{Takeover, WantedQueue};
 
 use super::{DeclaredQueue, Existing, ManifestError, Manifests};
@@ -11,6 +12,12 @@ use super::{DeclaredQueue, Existing, ManifestError, Manifests};
 const REALM: Realm = Realm::Manifests;
 
 impl Manifests {
+    /// All that the manifests declare, for a plan.
+    pub fn into_wanted(mut self, prune: Prune) -> Wanted {
+        let topics = std::mem::take(&mut self.topic_objects);
+        Wanted::new(wanted(self.into_queues()), topics, prune)
+    }
+
     /// [`Manifests::check_changes`] for the queues of a broker.
     ///
     /// # Errors

@@ -1,5 +1,7 @@
 //! YAML documents whose every field knows its line.
 
+mod doubts;
+
 use std::fmt;
 use std::path::Path;
 
@@ -11,12 +13,33 @@ use serde_saphyr::Spanned;
 use super::Problem;
 use super::field::{FieldPath, Step};
 
+pub(super) use doubts::doubts;
+
 /// One document, or one value inside it.
 #[derive(Debug)]
 pub(super) struct Node {
     /// The line, from 1, on which the value begins.
     line: u64,
+    span: Span,
     content: Content,
+}
+
+/// The bytes with which a name or a scalar is written, with its quotes. 32 bits suffice for [`crate::FILE_BYTES_MAX`].
+#[derive(Clone, Copy, Debug)]
+struct Span {
+    start: u32,
+    len: u32,
+}
+
+impl Span {
+    fn new<T>(value: &Spanned<T>) -> Self {
+        let span = value.defined.span();
+        Self { start: span.byte_offset().unwrap_or(0) as u32, len: span.byte_len().unwrap_or(0) as u32 }
+    }
+
+    fn of(self, text: &str) -> &str {
+        text.get(self.start as usize..).and_then(|rest| rest.get(..self.len as usize)).unwrap_or_default()
+    }
 }
 
 /// Boxed slices, because a whole file is held in this form: a `BTreeMap` takes a kilobyte for its first entry.
@@ -35,6 +58,7 @@ enum Content {
 struct Field {
     name: Box<str>,
     line: u64,
+    span: Span,
     value: Node,
 }
 
@@ -161,7 +185,7 @@ impl Node {
 impl<'de> Deserialize<'de> for Node {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let spanned = Spanned::<Content>::deserialize(deserializer)?;
-        Ok(Self { line: spanned.referenced.line(), content: spanned.value })
+        Ok(Self { line: spanned.referenced.line(), span: Span::new(&spanned), content: spanned.value })
     }
 }
 
@@ -221,7 +245,12 @@ impl<'de> Visitor<'de> for ContentVisitor {
     fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<Content, A::Error> {
         let mut fields = Vec::new();
         while let Some((key, value)) = access.next_entry::<Spanned<String>, Node>()? {
-            fields.push(Field { name: key.value.into(), line: key.referenced.line(), value });
+            fields.push(Field {
+                span: Span::new(&key),
+                name: key.value.into(),
+                line: key.referenced.line(),
+                value,
+            });
         }
         fields.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(Content::Fields(fields.into()))

@@ -143,6 +143,7 @@ impl Manifests {
         };
         self.secrets.extract(&mut documents);
         self.warnings.extend(foreign::skip(file, &mut documents));
+        self.warnings.extend(document::doubts(file, text, &documents));
         let kinds = documents.iter().filter_map(|document| Kind::named(document.text("kind")?));
         self.kinds.insert(file.to_owned(), kinds.collect());
         let mut problems = Vec::new();
@@ -162,7 +163,7 @@ impl Manifests {
         problems
     }
 
-    /// What was skipped, and what a cluster would report although a broker that runs alone accepts it.
+    /// What was skipped, what was probably meant otherwise, and what a cluster would report although a broker that runs alone accepts it.
     pub fn warnings(&self) -> &[Warning] {
         &self.warnings
     }

@@ -107,7 +107,7 @@ fn broker_taken(object: &Object<Queue>, brokers: &Index<'_, Broker>) -> Option<S
     ))
 }
 
-/// Queue objects of one name, and queues of one name, also when their names differ only in case.
+/// Queue objects of one name, and queues of one name.
 fn clashes(objects: &[Object<Queue>]) -> Vec<Problem> {
     let mut problems = Vec::new();
     let mut by_name = HashMap::new();
@@ -118,7 +118,7 @@ fn clashes(objects: &[Object<Queue>]) -> Vec<Problem> {
             continue;
         }
         let name = object.content.wire_name();
-        match by_wire_name.entry(name.to_ascii_lowercase()) {
+        match by_wire_name.entry(name) {
             Entry::Vacant(free) => {
                 free.insert(object);
             }
@@ -128,13 +128,8 @@ fn clashes(objects: &[Object<Queue>]) -> Vec<Problem> {
                 } else {
                     &["metadata", "name"]
                 };
-                let first = taken.get();
-                let problem = format!(
-                    "{name:?} is declared by {} already, as {:?}",
-                    first.source(),
-                    first.content.wire_name()
-                );
-                let allowed = "names on the wire that differ in more than case";
+                let problem = format!("{name:?} is declared by {} already", taken.get().source());
+                let allowed = "a name on the wire that no other Queue has";
                 problems.push(object.problem(field, problem, allowed));
             }
         }

@@ -1,36 +1,50 @@
-//! Applies a set of manifests once, on request: first a plan, then the changes if the plan is safe.
+//! Makes a set of manifests come true: [`Service::survey`] reads what exists, [`plan`] decides, and [`Service::execute`] acts.
 //!
+//! `cmq apply` and `--manifests` differ only in how a loss is accepted: by the caller, or by the end of a grace period.
 //! What is applied belongs to [`Realm::Manifests`], so it can never change or remove an object of the operator.
 
+mod compat;
 mod diff;
+mod execute;
+mod plan;
+mod survey;
 
-use std::time::Duration;
+use std::collections::HashMap;
 
-use cmq_admin::topics::{Declarations, DeclareRequest};
-use cmq_admin::{AppliedObject, ApplyAction, ApplyResponse};
+use cmq_admin::topics::Declarations;
+use cmq_admin::{ApplyReport, Loss};
 use cmq_engine::catalogue::Realm;
-use tokio::time::sleep;
 
 use crate::Service;
-use crate::declare::{Leaving, WantedQueue};
-use crate::topics::TopicError;
+use crate::declare::WantedQueue;
+use crate::types::ServiceError;
 
-pub(crate) use diff::changes;
+pub use compat::Desired;
+pub use execute::Executed;
+pub use plan::{Plan, plan};
+pub use survey::Present;
 
 pub(crate) const REALM: Realm = Realm::Manifests;
-/// How often a prune checks whether all shards have learned that an empty queue is closed.
-const CLOSING_CHECKS: usize = 100;
-const CLOSING_PAUSE: Duration = Duration::from_millis(20);
 
 /// What a set of manifests declares.
-#[derive(Debug)]
-pub struct Desired {
-    /// The queues.
-    pub queues: Vec<WantedQueue>,
-    /// The topics and subscriptions.
-    pub topics: DeclareRequest,
-    /// Whether all else that manifests have declared is removed.
-    pub prunes: bool,
+#[derive(Debug, Default)]
+pub struct Wanted {
+    queues: Vec<WantedQueue>,
+    topics: Declarations,
+    prune: Prune,
+}
+
+/// What is removed of the objects that manifests declared before, and lack now.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Prune {
+    /// They all stay.
+    #[default]
+    Nothing,
+    /// Topics and subscriptions stay, because a file is empty: the program that writes it may have failed.
+    Queues,
+    /// Each follows its deletion policy.
+    All,
 }
 
 /// Which plans are carried out. One with a problem never is.
@@ -44,104 +58,46 @@ pub enum ApplyMode {
     AcceptLoss,
 }
 
-impl Service {
-    /// [`apply_manifests`](Self::apply_manifests) with the types of 0.2.0.
-    ///
-    /// # Errors
-    /// The broker cannot take the call now.
-    pub async fn apply(&self, desired: Desired, mode: ApplyMode) -> Result<ApplyResponse, TopicError> {
-        self.apply_manifests(&desired.queues, desired.topics.into(), desired.prunes, mode).await
+impl Wanted {
+    /// The objects must be valid as a set.
+    pub fn new(queues: Vec<WantedQueue>, topics: Declarations, prune: Prune) -> Self {
+        Self { queues, topics, prune }
     }
 
-    /// Plans the way to what is desired, and takes it if `mode` allows. It must not be cancelled, nor may two run at once.
-    /// With `prunes`, all else that manifests have declared is removed.
+    /// Gives up all but the declarations of queues, so that a plan removes no object.
+    pub fn keep_only_queues(&mut self) {
+        (self.topics, self.prune) = Default::default();
+    }
+}
+
+impl Service {
+    /// Makes a plan, and executes it if `mode` allows, and if it has no loss beyond those that were `shown`. It must not be
+    /// cancelled, nor may two run at once.
     ///
     /// # Errors
     /// The broker cannot take the call now. A part may be done; repeating the call does the rest.
-    pub async fn apply_manifests(
+    pub async fn apply_wanted(
         &self,
-        queues: &[WantedQueue],
-        mut topics: Declarations,
-        prunes: bool,
+        wanted: &Wanted,
         mode: ApplyMode,
-    ) -> Result<ApplyResponse, TopicError> {
-        let mut objects = self.preview_queues(queues, prunes).await?;
-        objects.extend(self.preview_topics(&topics).await?);
-        if prunes {
-            objects.extend(self.add_pruned_topics(&mut topics).await?);
-        }
-        let is_safe = |object: &AppliedObject| {
-            object.problem.is_none() && (object.drops == 0 || mode == ApplyMode::AcceptLoss)
+        shown: Option<&[Loss]>,
+    ) -> Result<ApplyReport, ServiceError> {
+        let mut plan = plan(wanted, &self.survey(wanted).await?, &|_| true);
+        let shown: Option<HashMap<_, _>> =
+            shown.map(|losses| losses.iter().map(|loss| (loss.to_string(), loss.messages)).collect());
+        let is_accepted = |loss: &Loss| match &shown {
+            Some(shown) => shown.get(&loss.to_string()).is_some_and(|most| loss.messages <= *most),
+            None => loss.messages == 0 || mode == ApplyMode::AcceptLoss,
         };
-        if mode == ApplyMode::DryRun || !objects.iter().all(is_safe) {
-            return Ok(ApplyResponse { applied: false, objects, warnings: Vec::new() });
+        let losses = [plan.grave_losses(), plan.minor_losses()].concat();
+        let mut report = ApplyReport::default();
+        report.applied = mode != ApplyMode::DryRun
+            && plan.steps.iter().all(|step| step.base.problem.is_none())
+            && losses.iter().all(is_accepted);
+        if report.applied {
+            self.execute(&mut plan).await?;
         }
-
-        let leaving = if prunes { Leaving::Others } else { Leaving::Named(&[]) };
-        for problem in self.declare(REALM, queues, leaving).await.problems {
-            fail(
-                &mut objects,
-                ["Queue", &problem.owner.namespace, &problem.owner.name],
-                problem.error.to_string(),
-            );
-        }
-        let outcomes = self.declare_topic_objects(REALM, &topics).await?;
-        for (kind, object, problem) in outcomes.problems(&topics) {
-            let Some(entry) = find(&mut objects, [kind, &object.namespace, &object.name]) else { continue };
-            if kind == "Subscription" && outcomes.waiting_for(object).is_some() {
-                entry.action = ApplyAction::Close;
-            } else {
-                entry.problem = Some(problem.message.clone());
-            }
-        }
-        if prunes {
-            self.delete_pruned(&mut objects).await?;
-        }
-        Ok(ApplyResponse { applied: true, objects, warnings: Vec::new() })
-    }
-
-    /// Deletes the queues that are closed and empty. One that got a message since the plan was made stays closed.
-    async fn delete_pruned(&self, objects: &mut [AppliedObject]) -> Result<(), TopicError> {
-        let staying =
-            objects.iter().filter(|it| it.kind == "Queue" && it.action == ApplyAction::Close).count();
-        for _ in 0..CLOSING_CHECKS {
-            if self.delete_closed(REALM).await?.waiting <= staying {
-                return Ok(());
-            }
-            sleep(CLOSING_PAUSE).await;
-        }
-        for queue in self.queues().iter().filter(|queue| queue.attributes.closed) {
-            if let Some(owner) = queue.owner.as_ref().filter(|owner| owner.object.realm == REALM)
-                && let Some(object) = find(objects, ["Queue", &owner.object.namespace, &owner.object.name])
-                && object.action == ApplyAction::Delete
-            {
-                object.action = ApplyAction::Close;
-            }
-        }
-        Ok(())
-    }
-}
-
-/// An entry of a plan, without changes, losses or a problem.
-pub(crate) fn planned([kind, namespace, name]: [&str; 3], action: ApplyAction) -> AppliedObject {
-    AppliedObject {
-        kind: kind.into(),
-        namespace: namespace.into(),
-        name: name.into(),
-        action,
-        changes: Vec::new(),
-        drops: 0,
-        problem: None,
-    }
-}
-
-/// The entry of a kind, a namespace and a name.
-fn find<'a>(objects: &'a mut [AppliedObject], key: [&str; 3]) -> Option<&'a mut AppliedObject> {
-    objects.iter_mut().find(|object| [&*object.kind, &*object.namespace, &*object.name] == key)
-}
-
-fn fail(objects: &mut [AppliedObject], key: [&str; 3], problem: String) {
-    if let Some(object) = find(objects, key) {
-        object.problem = Some(problem);
+        (report.objects, report.warnings, report.losses) = (plan.steps, plan.warnings, Some(losses));
+        Ok(report)
     }
 }

@@ -8,7 +8,6 @@ mod closing;
 #[doc(hidden)]
 pub mod in_memory;
 mod plan;
-mod preview;
 mod quota;
 mod removal;
 
@@ -16,14 +15,15 @@ use std::collections::{HashMap, HashSet};
 use std::future::Future;
 use std::sync::Arc;
 
+use cmq_admin::DeadLetterPolicy;
 use cmq_admin::access::Grant;
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use tokio::task::JoinSet;
 
-use super::Service;
 use super::trail::Object;
 use super::types::ServiceError;
+use super::{Service, view};
 use closing::Asked;
 use plan::Step;
 
@@ -219,6 +219,20 @@ impl Service {
         self.report_grants(Object::Queue(name), before.as_deref(), self.directory.find(name).as_deref());
         Ok(())
     }
+}
+
+/// The objects whose queues are not as wanted, each with the dead-letter policy that it gets, or with why it is refused.
+pub(crate) fn differences(
+    realm: Realm,
+    present: &[Arc<QueueEntry>],
+    wanted: &[WantedQueue],
+) -> HashMap<ObjectRef, Result<Option<DeadLetterPolicy>, ServiceError>> {
+    let steps = plan::steps(realm, present, wanted, Leaving::Named(&[]));
+    let puts = steps.stages.into_iter().flatten().filter_map(|step| {
+        let Step::Put { owner, bound, .. } = step else { return None };
+        Some((owner.object, Ok(bound.map(|(target, rule)| view::dead_letter(rule, Some(target.into()))))))
+    });
+    puts.chain(steps.refused.into_iter().map(|problem| (problem.owner, Err(problem.error)))).collect()
 }
 
 /// Works on many at once, so that their commands share entries of the log; in any order.

@@ -65,6 +65,16 @@ pub(crate) fn change(old: Option<&str>, new: Option<&str>) -> Option<FieldChange
     (old != new).then(|| FieldChange { field: "grants".into(), from: show(old), to: show(new) })
 }
 
+/// The subjects that have a right in the old label, and not in the new one.
+pub(crate) fn revoked<'a>(old: Option<&'a str>, new: Option<&str>) -> Vec<&'a str> {
+    let new = BTreeMap::from_iter(lines(new));
+    let is_kept = |subject: &str, rights: &str| {
+        new.get(subject)
+            .is_some_and(|kept| rights.split(',').flat_map(str::parse).all(|it| includes(kept, it)))
+    };
+    lines(old).filter(|(subject, rights)| !is_kept(subject, rights)).map(|(subject, _)| subject).collect()
+}
+
 /// Each subject with its rights. Every call of an identity reads them several times, and `memchr` is faster than the searches of `str`.
 fn lines(label: Option<&str>) -> impl Iterator<Item = (&str, &str)> {
     let (label, mut start) = (label.unwrap_or_default(), 0);

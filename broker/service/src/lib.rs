@@ -22,6 +22,7 @@ pub mod follow;
 pub mod fuzzing;
 pub mod grants;
 mod handle;
+pub mod handover;
 pub mod members;
 mod messages;
 pub mod node;

@@ -29,7 +29,7 @@ mod bounds;
 mod confirm;
 mod consumer;
 mod copy;
-mod declare;
+pub(crate) mod declare;
 mod deliver;
 mod entry;
 mod error;
@@ -42,6 +42,7 @@ mod figures;
 #[doc(hidden)]
 pub mod fuzzing;
 mod give_up;
+pub(crate) mod handover;
 mod index;
 mod job;
 mod manage;

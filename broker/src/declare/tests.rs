@@ -13,7 +13,10 @@ use tokio::time::{sleep, timeout};
 
 use super::*;
 
+mod cases;
 mod held;
+mod omissions;
+mod stage;
 mod topics;
 
 const SHARDS: u16 = 2;

@@ -39,6 +39,9 @@ pub struct TopicDeclaration {
     /// What a publish does when the backlog of a subscription is full.
     #[serde(default, skip_serializing_if = "is_default")]
     pub when_backlog_full: Option<WhenBacklogFull>,
+    /// The policy of a withdrawal that names none.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub deletion_policy: SubscriptionDeletion,
 }
 
 /// One Subscription object. All but its topic can change, and the backlog stays.
@@ -67,7 +70,7 @@ pub struct Withdrawal {
     /// The owner.
     #[serde(flatten)]
     pub object: ObjectName,
-    /// What becomes of undelivered copies. None: as a subscription was declared, and `DeleteIfEmpty` for a topic.
+    /// What becomes of undelivered copies. None: as the object was declared.
     #[serde(default, skip_serializing_if = "is_default")]
     pub deletion_policy: Option<SubscriptionDeletion>,
 }
@@ -138,7 +141,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 impl From<DeclaredTopic> for TopicDeclaration {
     fn from(base: DeclaredTopic) -> Self {
-        Self { base, when_backlog_full: None }
+        Self { base, when_backlog_full: None, deletion_policy: SubscriptionDeletion::default() }
     }
 }
 

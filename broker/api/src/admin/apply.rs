@@ -2,19 +2,20 @@
 
 use std::path::Path;
 
-use cmq_admin::{ApplyRequest, ApplyResponse, ManifestFile};
+use cmq_admin::{ApplyCall, ApplyReport, ApplyRequest, ManifestFile};
 use cmq_manifests::{FILES_MAX, ManifestError, Manifests, Texts};
 use cmq_service::Service;
-use cmq_service::apply::ApplyMode;
+use cmq_service::apply::{ApplyMode, Prune};
 use hyper::StatusCode;
 
 use super::call::Call;
 use super::error::ApiError;
 
-const FORM: &str = r#"{"files": [{"name", "text"}], "dryRun", "prune", "acceptLoss"}"#;
+const FORM: &str = r#"{"files": [{"name", "text"}], "dryRun", "prune", "acceptLoss", "acceptOnly"}"#;
 
-pub(super) async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
-    let (service, request) = (call.service()?.clone(), call.json::<ApplyRequest>(FORM)?);
+pub(super) async fn apply(call: Call) -> Result<ApplyReport, ApiError> {
+    let service = call.service()?.clone();
+    let ApplyCall { base: request, accept_only, .. } = call.json(FORM)?;
     if !(1..=FILES_MAX).contains(&request.files.len()) {
         return Err(ApiError::body(
             format!("there are {} files", request.files.len()),
@@ -35,16 +36,17 @@ pub(super) async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
     service.catch_up().await?;
     // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
     let work = tokio::spawn(async move {
-        let (_lock, reader, prunes) = (lock, service.clone(), request.prune);
-        let (queues, topics, warnings) = tokio::task::spawn_blocking(move || {
+        let (_lock, reader) = (lock, service.clone());
+        let (warnings, wanted) = tokio::task::spawn_blocking(move || {
             read(&request, &reader).map(|manifests| {
-                let warnings = manifests.warnings().iter().map(ToString::to_string).collect();
-                let topics = manifests.topic_objects().clone();
-                (cmq_manifests::wanted(manifests.into_queues()), topics, warnings)
+                let warnings = Vec::from_iter(manifests.warnings().iter().map(ToString::to_string));
+                (warnings, manifests.into_wanted(if request.prune { Prune::All } else { Prune::Nothing }))
             })
         })
         .await??;
-        Ok(ApplyResponse { warnings, ..service.apply_manifests(&queues, topics, prunes, mode).await? })
+        let mut report = service.apply_wanted(&wanted, mode, accept_only.as_deref()).await?;
+        report.warnings.extend(warnings);
+        Ok(report)
     });
     work.await?
 }

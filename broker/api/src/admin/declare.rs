@@ -27,7 +27,7 @@ pub const SPEC_BYTES_MAX: usize = 2 << 20;
 /// Characters of a namespace's name at most.
 const NAMESPACE_LENGTH_MAX: usize = 63;
 /// Characters of an object's name at most.
-const NAME_LENGTH_MAX: usize = 253;
+pub(super) const NAME_LENGTH_MAX: usize = 253;
 
 const REALM: Realm = Realm::Cluster;
 
@@ -218,7 +218,7 @@ fn deletion(policy: cmq_admin::DeletionPolicy) -> DeletionPolicy {
 }
 
 /// Names are shown in logs and errors, and are those of a cluster.
-fn check_name(list: &str, field: &str, name: &str, max: usize) -> Result<(), ApiError> {
+pub(super) fn check_name(list: &str, field: &str, name: &str, max: usize) -> Result<(), ApiError> {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte);
     if (1..=max).contains(&name.len()) && name.bytes().all(is_plain) {
         return Ok(());

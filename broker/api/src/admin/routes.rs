@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use cmq_admin::{
-    AcknowledgeRequest, ApplyRequest, DeclareRequest, MembersRequest, PublishRequest, ReceiveRequest,
+    AcknowledgeRequest, ApplyCall, DeclareRequest, MembersRequest, PublishRequest, ReceiveRequest,
     RedriveRequest, RewindRequest, SendRequest,
 };
 
@@ -11,8 +11,8 @@ use super::queues::Spec;
 use super::route::Need::{Backup, Change, Operate, Read};
 use super::route::Route;
 use super::{
-    access, apply, backup, broker, clock, copies, declare, declare_topics, members, messages, openapi,
-    operations, queues, quotas, topics, traffic, upgrade,
+    access, apply, backup, broker, clock, copies, declare, declare_topics, handover, members, messages,
+    openapi, operations, queues, quotas, topics, traffic, upgrade,
 };
 
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -156,7 +156,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .query(access::CAN_I)
             .about("Explain whether a ServiceAccount has a right on a queue or topic."),
         // Declarations
-        Route::new("POST /apply", "applyManifests", Change, apply::apply).large_body::<ApplyRequest>().about(
+        Route::new("POST /apply", "applyManifests", Change, apply::apply).large_body::<ApplyCall>().about(
             "Apply manifests to the whole cluster. It never changes what the operator declares. A \
                  broker with `--manifests` takes only dry runs.",
         ),
@@ -172,6 +172,9 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                 "Declare and withdraw Topic and Subscription objects. Each list may have 10,000. \
                  Withdrawals come first.",
             ),
+        Route::new("POST /handover", "handOver", Operate, handover::hand_over)
+            .body::<cmq_admin::HandoverRequest>()
+            .about("Make a renamed object the owner of what its predecessor declared. Nothing else changes."),
         // The broker and its cluster
         Route::new("GET /broker", "getBroker", Read, broker::status).about("Describe this broker."),
         Route::new("GET /cluster", "getCluster", Read, broker::cluster)

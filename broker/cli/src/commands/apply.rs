@@ -1,23 +1,21 @@
 //! `cmq apply`. The broker parses the manifests and plans the changes, so they mean what its version says.
 
-use std::fs::{self, File};
-use std::io;
+use std::collections::{BTreeMap, HashMap};
+use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use cmq_admin::{AppliedObject, ApplyRequest, ApplyResponse, ManifestFile};
-use cmq_base::text;
+use cmq_admin::{ApplyAction, ApplyCall, ApplyReport, ApplyRequest, ManifestFile, PlannedObject};
 
 use super::Outcome;
 use crate::client::Path;
+use crate::input;
 use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::format::{count, word};
 use crate::terminal::{Terminal, note, progress, table};
 
-/// The limit of the request that carries the files.
-const FILE_BYTES_MAX: u64 = 16 << 20;
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 
 #[derive(Args)]
@@ -31,6 +29,9 @@ pub(crate) struct Apply {
     /// Also remove what an earlier apply created and these files lack, by its deletionPolicy
     #[arg(long)]
     prune: bool,
+    /// Without a terminal, need --yes to remove an object, a protection or a right, and not only to drop messages
+    #[arg(long)]
+    strict: bool,
 }
 
 impl Apply {
@@ -38,22 +39,43 @@ impl Apply {
         ensure!(!target.is_kubernetes(), "in Kubernetes the operator declares queues: use `kubectl apply`");
         let files = read_files(self.files)?;
         let client = target.connect(Subject::Broker).await?;
-        let submit = async |request: &ApplyRequest| {
+        let submit = async |call: &ApplyCall| {
             let _progress = progress("applying");
-            client.post::<ApplyResponse>(&Path::new(["apply"]), request).await
+            client.post::<ApplyReport>(&Path::new(["apply"]), call).await
         };
-        // Without `accept_loss`, the broker applies nothing of a plan that drops messages.
-        let request = ApplyRequest { files, dry_run: self.dry_run, prune: self.prune, accept_loss: false };
-        let mut response = submit(&request).await?;
-        ensure!(!response.objects.is_empty(), "the files declare no Queue, Topic or Subscription");
-        if !response.applied && !self.dry_run && problems(&response) == 0 {
-            plan(response.objects.iter().filter(|object| object.drops > 0)).iter().for_each(note);
-            let drops = count(response.objects.iter().map(|object| object.drops).sum(), "message");
-            terminal.confirm(format!("This drops up to {drops} on {}.", client.broker().await?.name))?;
-            response = submit(&ApplyRequest { accept_loss: true, ..request }).await?;
-        }
-        terminal.show(&response, plan(response.objects.iter()))?;
+        // A script needs no dry run first: without `accept_loss`, the broker applies nothing of a plan that drops messages.
+        let dry_run = self.dry_run || self.strict || terminal.asks();
+        let mut call =
+            ApplyCall::from(ApplyRequest { files, dry_run, prune: self.prune, accept_loss: false });
+        let mut response = submit(&call).await?;
         response.warnings.iter().for_each(|warning| note(format_args!("warning: {warning}")));
+        ensure!(!response.objects.is_empty(), "the files declare no Queue, Topic or Subscription");
+        if response.applied {
+            response.losses.iter().flatten().for_each(|loss| note(format_args!("warning: {loss}")));
+        }
+        while !response.applied && !self.dry_run && problems(&response) == 0 {
+            if call.accept_only.is_some() {
+                note(
+                    "The plan now removes more, so nothing was changed. If messages keep coming, pass --yes.",
+                );
+            }
+            let removes = drops(&response) > 0 || response.losses.as_ref().is_some_and(|it| !it.is_empty());
+            if removes {
+                plan(&response, |it| it.base.action != ApplyAction::Unchanged || it.waits.is_some())
+                    .iter()
+                    .for_each(note);
+                terminal.confirm(format!(
+                    "This {} on {}.",
+                    summary(&response),
+                    client.broker().await?.name
+                ))?;
+            }
+            (call.base.dry_run, call.base.accept_loss) = (false, removes);
+            // A person agrees to the plan that was shown, and `--yes` to any.
+            call.accept_only = response.losses.filter(|_| terminal.asks() || !removes);
+            response = submit(&call).await?;
+        }
+        terminal.show(&response, plan(&response, |_| true))?;
         let failed = problems(&response);
         let effect = if response.applied { "the others were applied" } else { "nothing was changed" };
         ensure!(failed == 0, "{} cannot be applied; {effect}", count(failed, "object"));
@@ -64,20 +86,45 @@ impl Apply {
     }
 }
 
-fn problems(response: &ApplyResponse) -> u64 {
-    response.objects.iter().filter(|object| object.problem.is_some()).count() as u64
+fn problems(response: &ApplyReport) -> u64 {
+    response.objects.iter().filter(|object| object.base.problem.is_some()).count() as u64
 }
 
-fn plan<'a>(objects: impl Iterator<Item = &'a AppliedObject>) -> Vec<String> {
-    let row = |object: &AppliedObject| {
-        let changes =
-            object.changes.iter().map(|change| format!("{}: {} -> {}", change.field, change.from, change.to));
-        let drops = (object.drops > 0).then(|| format!("drops up to {}", count(object.drops, "message")));
-        let details = Vec::from_iter(changes.chain(drops).chain(object.problem.clone()));
+fn drops(response: &ApplyReport) -> u64 {
+    response.objects.iter().map(|object| object.base.drops).sum()
+}
+
+/// All that a plan does, such as `closes 1 queue, deletes 2 topics, drops up to 3 messages`. Its table may have scrolled away.
+fn summary(response: &ApplyReport) -> String {
+    let mut totals = BTreeMap::new();
+    for object in response.objects.iter().map(|it| &it.base).filter(|it| it.action != ApplyAction::Unchanged)
+    {
+        *totals.entry((word(&object.action), object.kind.to_lowercase())).or_default() += 1;
+    }
+    let actions = totals.iter().map(|((verb, kind), number)| format!("{verb}s {}", count(*number, kind)));
+    Vec::from_iter(actions.chain(messages("drops up to", drops(response)))).join(", ")
+}
+
+fn messages(verb: &str, number: u64) -> Option<String> {
+    (number > 0).then(|| format!("{verb} {}", count(number, "message")))
+}
+
+fn plan(response: &ApplyReport, shows: fn(&&PlannedObject) -> bool) -> Vec<String> {
+    let mut effects: HashMap<_, Vec<_>> = HashMap::new();
+    for loss in response.losses.iter().flatten() {
+        effects.entry(loss.object.clone()).or_default().push(loss.effect.clone());
+    }
+    let row = |step: &PlannedObject| {
+        let (object, mut details) = (&step.base, effects.remove(&step.title()).unwrap_or_default());
+        details.extend(
+            [messages("drops up to", object.drops), messages("keeps", step.keeps)].into_iter().flatten(),
+        );
+        details.extend(object.changes.iter().map(|it| format!("{}: {} -> {}", it.field, it.from, it.to)));
+        details.extend(step.waits.iter().chain(&object.problem).cloned());
         let action = if object.problem.is_some() { "error".into() } else { word(&object.action) };
         [object.kind.clone(), format!("{}/{}", object.namespace, object.name), action, details.join("; ")]
     };
-    table(["KIND", "NAME", "ACTION", "DETAILS"], objects.map(row))
+    table(["KIND", "NAME", "ACTION", "DETAILS"], response.objects.iter().filter(shows).map(row))
 }
 
 fn read_files(arguments: Vec<PathBuf>) -> Result<Vec<ManifestFile>> {
@@ -89,7 +136,7 @@ fn read_files(arguments: Vec<PathBuf>) -> Result<Vec<ManifestFile>> {
             paths.push(path);
         }
     }
-    paths.into_iter().map(read_file).collect()
+    paths.iter().map(|path| Ok(ManifestFile { name: input::name(path), text: input::text(path)? })).collect()
 }
 
 fn manifests_in(directory: &std::path::Path) -> Result<Vec<PathBuf>> {
@@ -105,13 +152,4 @@ fn manifests_in(directory: &std::path::Path) -> Result<Vec<PathBuf>> {
     ensure!(!paths.is_empty(), "it has no .yaml, .yml or .json file; subdirectories are not searched");
     paths.sort();
     Ok(paths)
-}
-
-fn read_file(path: PathBuf) -> Result<ManifestFile> {
-    let (name, text) = if path.as_os_str() == "-" {
-        ("standard input".into(), text::read(io::stdin(), FILE_BYTES_MAX))
-    } else {
-        (path.display().to_string(), File::open(&path).and_then(|file| text::read(file, FILE_BYTES_MAX)))
-    };
-    Ok(ManifestFile { text: text.with_context(|| format!("cannot read {name}"))?, name })
 }

@@ -129,6 +129,10 @@ impl Walk<'_> {
             (None, Value::Number(number)) if int_or_string && number.is_i64() => {
                 self.integer(schema, number.as_i64(), path)
             }
+            (Some("string"), value @ (Value::Bool(_) | Value::Number(_))) => {
+                let problem = format!("is {value}, because it has no quotes");
+                self.refuse(path, problem, words::allowed(schema));
+            }
             // A type that says nothing of its content, such as the managed fields in `metadata`.
             (None, _) if !int_or_string => {}
             (_, value) => self.refuse(path, format!("is {}", words::found(value)), words::allowed(schema)),

@@ -36,6 +36,7 @@ pub(crate) struct Topic {
     #[serde(default)]
     grants: Vec<Grant>,
     pub(super) when_backlog_full: Option<WhenBacklogFull>,
+    pub(super) deletion_policy: SubscriptionDeletion,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]

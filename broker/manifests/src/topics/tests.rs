@@ -91,3 +91,37 @@ fn an_endpoint_is_paused_until_its_secret_is_in_the_files() {
         assert_eq!(declared.retry, Some(Retry::Backoff));
     }
 }
+
+#[test]
+fn filters_that_yaml_reads_otherwise_get_a_warning() {
+    let warnings = |filter: &str| {
+        let text = "# 订单\r\n".to_owned() + &subscription(&format!("{TO_BILLING}, {filter}"));
+        Vec::from_iter(parse(&text).unwrap().warnings().iter().map(ToString::to_string))
+    };
+    let line = EXAMPLE.lines().count() + 3;
+    for (policy, expected) in [
+        ("{country: [NO, SE]}", ".country[0]: NO is read as false; write \"NO\" for the text, or else false"),
+        ("{a: [x, on]}", ".a[1]: on is read as true"),
+        ("{a: [{anything-but: [1.10]}]}", ".a[0].anything-but[0]: 1.10 is read as 1.1"),
+        ("{a: [~]}", ".a[0]: ~ is read as null"),
+        ("{a: [+47]}", ".a[0]: +47 is read as 47"),
+        ("{a: [0x1F]}", ".a[0]: 0x1F is read as 31"),
+        ("{a: [12e3]}", ".a[0]: 12e3 is read as 12000"),
+        ("{a: [010]}", ".a[0]: 010 is text here, but a number to kubectl"),
+        ("{a: [1_000]}", ".a[0]: 1_000 is text here"),
+        ("{on: [x]}", ".on: kubectl reads the name on as true or false"),
+        ("~", ": is empty, and filters nothing"),
+    ] {
+        let found = warnings(&format!("filterPolicy: {policy}"));
+        let expected = format!("a.yaml:{line}: spec.filterPolicy{expected}");
+        assert!(found.len() == 1 && found[0].starts_with(&expected), "{policy}: {found:?}");
+    }
+    for policy in [
+        r#"{"on": ["NO", '010', "1.10", 1.2.3, false , null, -7, 1.5, &one 1, *one]}"#,
+        "{a: [{numeric: ['<', 9.90]}, {exists: yes}]}",
+    ] {
+        assert_eq!(warnings(&format!("filterPolicy: {policy}")), [""; 0]);
+    }
+    let error = parse(&subscription(&format!("{TO_BILLING}, filterTags: [NO]"))).unwrap_err();
+    assert!(error.contains("spec.filterTags[0]: is false, because it has no quotes"), "{error}");
+}

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 /// The fields whose JSON differs, in the order of their paths.
-pub(crate) fn changes<T: Serialize>(old: &T, new: &T) -> Vec<FieldChange> {
+pub(super) fn changes<T: Serialize>(old: &T, new: &T) -> Vec<FieldChange> {
     let [old, new] = [old, new].map(|settings| {
         let mut leaves = BTreeMap::new();
         flatten(String::new(), json!(settings), &mut leaves);

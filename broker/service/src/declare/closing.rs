@@ -186,7 +186,7 @@ impl Service {
         (settled, behind)
     }
 
-    fn has_sources(&self, queue: &QueueEntry) -> bool {
+    pub(crate) fn has_sources(&self, queue: &QueueEntry) -> bool {
         self.directory.list_sources(queue.id, "", 0, 1).total > 0
     }
 

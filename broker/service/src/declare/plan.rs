@@ -70,9 +70,10 @@ impl<'a> Present<'a> {
         };
         let exists = |entry: &QueueEntry| Some(ServiceError::QueueExists(entry.name.to_string()));
         let Some(entry) = self.by_name.get(&*queue.name) else {
-            // A name that differs in case only: nothing can take it over, but a file may let go of it in this very call.
+            // On a shared broker, a name that differs from somebody else's only in case is more likely a typo than another queue.
             let variant = self.folded.get(&queue.name.to_lowercase());
-            let variant = variant.filter(|_| queue.takeover != Takeover::Realm)?;
+            let is_foreign = |entry: &QueueEntry| entry.namespace() != Some(&queue.owner.object.namespace);
+            let variant = variant.filter(|entry| queue.takeover != Takeover::Realm && is_foreign(entry))?;
             return variant.owner.as_ref().map_or_else(|| exists(variant), |by| declared(variant, by));
         };
         match &entry.owner {
@@ -125,19 +126,19 @@ pub(super) fn steps(
     // Of two that want one name, the one that has it keeps it; else the first one gets it.
     let mut in_turn: Vec<&WantedQueue> = wanted.iter().collect();
     in_turn.sort_by_key(|queue| !has_its_queue(queue));
-    let mut taken: HashMap<String, &WantedQueue> = HashMap::new();
+    let mut taken: HashMap<&str, &WantedQueue> = HashMap::new();
     let mut by_owner: HashMap<&ObjectRef, &WantedQueue> = HashMap::new();
     let mut refuse = |queue: &WantedQueue, error| {
         let (name, owner) = (queue.name.clone(), queue.owner.object.clone());
         steps.refused.push(Problem { queue: name, owner, error });
     };
     for queue in &in_turn {
-        let first = taken.get(&queue.name.to_lowercase());
+        let first = taken.get(&*queue.name);
         let first = first.map(|it| ServiceError::Declared(it.name.to_string(), it.owner.object.to_string()));
         if let Some(error) = first.or_else(|| present.refusal(realm, queue)) {
             refuse(queue, error);
         } else {
-            taken.insert(queue.name.to_lowercase(), queue);
+            taken.insert(&queue.name, queue);
             by_owner.insert(&queue.owner.object, queue);
         }
     }
@@ -180,7 +181,7 @@ pub(super) fn steps(
         // Otherwise it keeps the old one until it has the new one, which may be refused.
         let is_in_the_way = |had: &str| {
             let is_full = present.sources[&present.by_name[had].id] >= DEAD_LETTER_SOURCES_MAX;
-            is_full || taken.get(&had.to_lowercase()).is_some_and(|old| old.dead_letter.is_some())
+            is_full || taken.get(had).is_some_and(|old| old.dead_letter.is_some())
         };
         if target.is_none() || had.as_ref().is_some_and(|(had, _)| target != Some(had) && is_in_the_way(had))
         {

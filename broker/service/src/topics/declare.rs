@@ -1,6 +1,6 @@
 //! Declared topics and subscriptions: an owner says what they are to be, many in one call.
 
-mod preview;
+mod adopt;
 mod spec;
 mod withdraw;
 
@@ -21,10 +21,13 @@ use crate::trail::Object;
 use crate::types::ServiceError;
 use crate::{Service, grants};
 
+pub(crate) use adopt::declared_settings;
+pub(crate) use spec::topic_settings;
 pub use spec::{check_declared_subscription, check_declared_topic};
+pub(crate) use withdraw::Withdrawn;
 
 /// Items that are worked on at once, so that their commands share log entries.
-const ITEMS_AT_ONCE: usize = 256;
+pub(crate) const ITEMS_AT_ONCE: usize = 256;
 
 impl Service {
     /// Makes topics and subscriptions of a realm what is requested. An item that fails stops no other, and repeating the call does only
@@ -38,7 +41,7 @@ impl Service {
         request: &Declarations,
     ) -> Result<Outcomes, ServiceError> {
         self.refresh().await?;
-        let call = Declaration { service: self, realm, has_topics: self.has_topics().await? };
+        let call = Declaration::begin(self, realm).await?;
         let unsubscribed = each(
             &request.withdraw_subscriptions,
             |item| &item.object,
@@ -77,35 +80,39 @@ impl Service {
 }
 
 /// What the items of one call have in common.
-struct Declaration<'a> {
+pub(crate) struct Declaration<'a> {
     service: &'a Service,
     realm: Realm,
     has_topics: bool,
 }
 
-impl Declaration<'_> {
-    /// Checks a declaration, and returns the topic that has its name.
-    fn topic_to_replace(&self, wanted: &DeclaredTopic) -> Result<Option<Arc<Topic>>, Problem> {
-        check_declared_topic(wanted)?;
-        self.check_engine()?;
-        let (owner, name) = (self.owner(&wanted.object), &wanted.topic_name);
-        if self.service.index().topic_declared_by(&owner).is_some_and(|owned| owned.name != *name) {
-            return Err(TopicError::Immutable("the name of a topic").into());
-        }
-        let old = self.service.index().topic(name);
-        if let Some(foreign) = old.as_ref().filter(|old| old.owner.as_ref() != Some(&owner)) {
-            self.check_takeover(foreign, wanted)?;
-        }
-        Ok(old)
+impl<'a> Declaration<'a> {
+    pub(crate) async fn begin(service: &'a Service, realm: Realm) -> Result<Self, ServiceError> {
+        Ok(Self { service, realm, has_topics: service.has_topics().await? })
     }
 
     async fn declare_topic(&self, item: &TopicDeclaration) -> Result<Arc<Topic>, Problem> {
+        let (wanted, owner, index) = (&item.base, self.owner(&item.base.object), self.service.index());
+        check_topic(wanted, index.topic_declared_by(&owner).as_deref(), self.has_topics)?;
+        let old = index.topic(&wanted.topic_name);
+        if let Some(foreign) = old.as_ref().filter(|old| old.owner.as_ref() != Some(&owner)) {
+            check_takeover(foreign.owner.as_ref().filter(|other| self.is_alive(other)), wanted)?;
+        }
+        self.put_topic(item, old).await
+    }
+
+    /// Creates the topic of an object, or makes it of `old`, whoever owns that.
+    pub(crate) async fn put_topic(
+        &self,
+        item: &TopicDeclaration,
+        old: Option<Arc<Topic>>,
+    ) -> Result<Arc<Topic>, Problem> {
         let wanted = &item.base;
-        let old = self.topic_to_replace(wanted)?;
         let (owner, name) = (self.owner(&wanted.object), &wanted.topic_name);
-        let labels = old.as_ref().map(|old| old.labels.clone()).unwrap_or_default();
+        let labels = old.as_ref().map(|old| policy::not_draining(&old.labels)).unwrap_or_default();
         let labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
         let labels = policy::with_backlog_policy(&labels, item.when_backlog_full);
+        let labels = policy::with_deletion_policy(&labels, item.deletion_policy);
         let draft = Draft { settings: spec::topic_settings(wanted), labels, owner: Some(owner) };
         committed(self.service.put_topic(name, old.as_deref(), draft).await?)?;
         let topic = self.service.index().topic(name).ok_or(CONTENDED)?;
@@ -117,48 +124,33 @@ impl Declaration<'_> {
         Ok(topic)
     }
 
-    fn check_takeover(&self, topic: &Topic, wanted: &DeclaredTopic) -> Result<(), Problem> {
-        // Files that the broker no longer reads own nothing, or nobody could ever change their topics.
-        let is_alive = |owner: &&ObjectRef| {
-            owner.realm == self.realm
-                || owner.realm != Realm::Manifests
-                || self.service.inner.rules.has_manifests
-        };
-        match topic.owner.as_ref().filter(is_alive) {
-            None if wanted.adopt => Ok(()),
-            None => Err(Problem {
-                code: ProblemCode::Exists,
-                message: format!(
-                    "topic {} exists, and no object declares it; adopt it, or choose another name",
-                    topic.name
-                ),
-            }),
-            Some(other) => Err(Problem {
-                code: ProblemCode::NameTaken,
-                message: format!(
-                    "topic {} is declared by Topic {}/{}; choose another name",
-                    topic.name, other.namespace, other.name
-                ),
-            }),
-        }
+    /// Files that the broker no longer reads own nothing, or nobody could ever change their topics.
+    fn is_alive(&self, owner: &ObjectRef) -> bool {
+        owner.realm == self.realm || owner.realm != Realm::Manifests || self.service.inner.rules.has_manifests
     }
 
     async fn declare_subscription(
         &self,
         item: &SubscriptionDeclaration,
     ) -> Result<Arc<Subscription>, Problem> {
+        let owned = self.service.index().subscription_declared_by(&self.owner(&item.base.object));
+        self.put_subscription(item, owned.or_else(|| self.subscription_to_adopt(&item.base))).await
+    }
+
+    /// Creates the subscription of an object, or makes it of `old`, whoever owns that.
+    pub(crate) async fn put_subscription(
+        &self,
+        item: &SubscriptionDeclaration,
+        old: Option<Arc<Subscription>>,
+    ) -> Result<Arc<Subscription>, Problem> {
         let wanted = &item.base;
         spec::check_object(&wanted.object)?;
         spec::check_object(&wanted.topic)?;
-        self.check_engine()?;
+        check_engine(self.has_topics)?;
         let (owner, index) = (self.owner(&wanted.object), self.service.index());
-        let topic = index.topic_declared_by(&self.owner(&wanted.topic)).ok_or_else(|| Problem {
-            code: ProblemCode::TopicMissing,
-            message: format!(
-                "Topic {}/{} has no topic on this broker",
-                wanted.topic.namespace, wanted.topic.name
-            ),
-        })?;
+        let topic = index
+            .topic_declared_by(&self.owner(&wanted.topic))
+            .ok_or_else(|| topic_missing(&wanted.topic))?;
         if !topic.admits(Some(&owner.namespace)) {
             let message = format!(
                 "topic {} does not list namespace {} among its subscribers",
@@ -169,10 +161,12 @@ impl Declaration<'_> {
         if index.subscription_declared_by(&owner).is_some_and(|owned| owned.topic_name != topic.name) {
             return Err(TopicError::Immutable("the topic of a subscription").into());
         }
-        let name = format!("{}.{}", owner.namespace, owner.name);
-        let old = index.subscription_named(&topic, &name);
-        let mut settings = spec::subscription_settings(wanted, self.service.account());
+        let name = old.as_ref().map_or_else(|| self.free_name(&topic, &owner), |old| old.name.clone());
+        let mut settings = declared_settings(wanted, old.as_deref(), self.service.account());
         let mut labels = policy::with_deletion_policy(&Labels::default(), item.deletion_policy);
+        if old.as_ref().is_some_and(|old| old.was_made_by_client()) {
+            labels = policy::adopted(&labels);
+        }
         if item.draining {
             let is_draining = old.as_ref().is_some_and(|old| old.is_draining());
             validate::require(
@@ -186,13 +180,61 @@ impl Declaration<'_> {
         Ok(index.subscription_named(&topic, &name).ok_or(CONTENDED)?)
     }
 
-    fn check_engine(&self) -> Result<(), TopicError> {
-        if self.has_topics { Ok(()) } else { Err(TopicError::EngineWaits) }
+    /// `NAMESPACE.NAME`, unless a renamed object has kept that. The suffix has an underscore, which no name of an object has.
+    /// Concurrent calls for one object choose the same name, so the catalogue refuses all but one.
+    fn free_name(&self, topic: &Topic, owner: &ObjectRef) -> String {
+        let (stem, index) = (format!("{}.{}", owner.namespace, owner.name), self.service.index());
+        let mut names = [stem.clone()].into_iter().chain((2..).map(|number| format!("{stem}_{number}")));
+        let is_free = |name: &String| {
+            index.subscription_named(topic, name).is_none_or(|it| it.owner.as_ref() == Some(owner))
+        };
+        names.find(is_free).expect("a topic has a limited number of subscriptions")
     }
 
     fn owner(&self, object: &ObjectName) -> ObjectRef {
         self.realm.object(&object.namespace, &object.name)
     }
+}
+
+fn check_engine(has_topics: bool) -> Result<(), TopicError> {
+    if has_topics { Ok(()) } else { Err(TopicError::EngineWaits) }
+}
+
+/// Checks the declaration of an object that has the topic `owned`.
+pub(crate) fn check_topic(
+    wanted: &DeclaredTopic,
+    owned: Option<&Topic>,
+    has_topics: bool,
+) -> Result<(), Problem> {
+    check_declared_topic(wanted)?;
+    check_engine(has_topics)?;
+    if owned.is_some_and(|owned| owned.name != wanted.topic_name) {
+        return Err(TopicError::Immutable("the name of a topic").into());
+    }
+    Ok(())
+}
+
+/// Checks that an object may take the topic of its name from another `owner`, or from the clients.
+pub(crate) fn check_takeover(owner: Option<&ObjectRef>, wanted: &DeclaredTopic) -> Result<(), Problem> {
+    let topic = &wanted.topic_name;
+    match owner {
+        None if wanted.adopt => Ok(()),
+        None => Err(Problem {
+            code: ProblemCode::Exists,
+            message: format!(
+                "topic {topic} exists, and no object declares it; adopt it, or choose another name"
+            ),
+        }),
+        Some(ObjectRef { namespace, name, .. }) => Err(Problem {
+            code: ProblemCode::NameTaken,
+            message: format!("topic {topic} is declared by Topic {namespace}/{name}; choose another name"),
+        }),
+    }
+}
+
+pub(crate) fn topic_missing(ObjectName { namespace, name }: &ObjectName) -> Problem {
+    let message = format!("Topic {namespace}/{name} has no topic on this broker");
+    Problem { code: ProblemCode::TopicMissing, message }
 }
 
 /// Works on each item of a list, and refuses those whose object came before. The results are in the order of the items.

@@ -182,6 +182,11 @@ impl Subscription {
         self.entry.namespace()
     }
 
+    /// Its endpoint, and the name of its dead-letter queue. No URL is the name of a queue.
+    pub(crate) fn destinations(&self) -> impl Iterator<Item = &str> {
+        [self.settings.target.endpoint()].into_iter().chain(self.settings.dead_letter_queue.as_deref())
+    }
+
     /// Whether its topic is FIFO.
     pub(super) fn is_fifo(&self) -> bool {
         validate::is_fifo_name(&self.topic_name)

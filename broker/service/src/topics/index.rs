@@ -139,7 +139,7 @@ impl Index {
     }
 
     /// In the order of names.
-    pub(super) fn topics(&self) -> Vec<Arc<Topic>> {
+    pub(crate) fn topics(&self) -> Vec<Arc<Topic>> {
         let tables = self.read();
         tables.topic_ids.values().filter_map(|id| tables.topics.get(id)).cloned().collect()
     }
@@ -149,7 +149,7 @@ impl Index {
         tables.topics.get(tables.topic_owners.get(owner)?).cloned()
     }
 
-    pub(super) fn subscription_declared_by(&self, owner: &ObjectRef) -> Option<Arc<Subscription>> {
+    pub(crate) fn subscription_declared_by(&self, owner: &ObjectRef) -> Option<Arc<Subscription>> {
         let tables = self.read();
         tables.subscriptions.get(tables.subscription_owners.get(owner)?).cloned()
     }
@@ -176,7 +176,7 @@ impl Index {
     }
 
     /// Those of all topics, in the order of ids.
-    pub(super) fn subscriptions(&self) -> Vec<Arc<Subscription>> {
+    pub(crate) fn subscriptions(&self) -> Vec<Arc<Subscription>> {
         self.read().subscriptions.values().cloned().collect()
     }
 

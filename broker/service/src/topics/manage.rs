@@ -83,7 +83,7 @@ impl Service {
     ) -> Result<Arc<Topic>, TopicError> {
         self.refresh().await?;
         if let Ok(topic) = self.known_topic(name) {
-            return Err(if topic.is_closed() {
+            return Err(if topic.is_leaving() {
                 FLUSHING.into()
             } else {
                 TopicError::TopicExists(name.into())
@@ -138,7 +138,7 @@ impl Service {
     }
 
     /// Whether the engine version that rules has topics. Until then a member may run a release that cannot decode their commands.
-    pub(super) async fn has_topics(&self) -> Result<bool, ServiceError> {
+    pub(crate) async fn has_topics(&self) -> Result<bool, ServiceError> {
         Ok(self.engine().await?.0 >= TOPICS_ENGINE_VERSION || Fault::CommandUnderOldEngine.is_active())
     }
 
@@ -223,7 +223,7 @@ impl Service {
 
 impl TopicSettings {
     /// Refuses a change of what is fixed when a topic is created.
-    pub(super) fn check_change(&self, new: &Self) -> Result<(), TopicError> {
+    pub(crate) fn check_change(&self, new: &Self) -> Result<(), TopicError> {
         if self.fifo.is_some() != new.fifo.is_some() {
             return Err(TopicError::Immutable("the FIFO mode of a topic"));
         }

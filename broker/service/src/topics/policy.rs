@@ -4,11 +4,12 @@
 use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
 use cmq_engine::catalogue::Labels;
 
-use super::{Dialect, Subscription, Topic};
+use super::{Dialect, Subscription, Topic, TopicError, validate};
 
 const WHEN_BACKLOG_FULL: &str = "engine:when-backlog-full";
 const DROPS_BACKLOG: &str = "engine:deletion-drops-backlog";
 const DRAINING: &str = "engine:draining";
+const ADOPTED: &str = "engine:adopted";
 
 /// The labels of a topic, with another policy for full backlogs.
 pub fn with_backlog_policy(labels: &Labels, policy: Option<WhenBacklogFull>) -> Labels {
@@ -24,6 +25,18 @@ pub(super) fn draining(labels: &Labels) -> Labels {
     labels.with(&[(DRAINING.into(), Some(Box::default()))])
 }
 
+pub(super) fn not_draining(labels: &Labels) -> Labels {
+    labels.with(&[(DRAINING.into(), None)])
+}
+
+pub(super) fn adopted(labels: &Labels) -> Labels {
+    labels.with(&[(ADOPTED.into(), Some(Box::default()))])
+}
+
+fn deletion_policy(labels: &Labels) -> SubscriptionDeletion {
+    labels.get(DROPS_BACKLOG).map_or(SubscriptionDeletion::DeleteIfEmpty, |_| SubscriptionDeletion::Delete)
+}
+
 impl Topic {
     /// None: its owner has not chosen.
     pub fn when_backlog_full(&self) -> Option<WhenBacklogFull> {
@@ -35,14 +48,38 @@ impl Topic {
     pub(super) fn is_closed(&self) -> bool {
         self.entry.attributes.closed
     }
+
+    /// What becomes of the copies of its subscriptions when its object is deleted.
+    pub(crate) fn deletion_policy(&self) -> SubscriptionDeletion {
+        deletion_policy(&self.labels)
+    }
+
+    /// Whether it takes no publishes, and goes with its last subscription. Unlike a closed topic, it waits for endpoints too.
+    pub(super) fn is_draining(&self) -> bool {
+        self.labels.get(DRAINING).is_some()
+    }
+
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.is_closed() || self.is_draining()
+    }
+
+    pub(super) fn check_not_draining(&self) -> Result<(), TopicError> {
+        validate::require(
+            !self.is_draining(),
+            "no manifest declares the topic any more, and it only delivers its last messages; declare it again",
+        )
+    }
 }
 
 impl Subscription {
     /// What becomes of its copies when its object is deleted.
     pub fn deletion_policy(&self) -> SubscriptionDeletion {
-        self.labels
-            .get(DROPS_BACKLOG)
-            .map_or(SubscriptionDeletion::DeleteIfEmpty, |_| SubscriptionDeletion::Delete)
+        deletion_policy(&self.labels)
+    }
+
+    /// Whether a client created it, even if an object has adopted it since.
+    pub(super) fn was_made_by_client(&self) -> bool {
+        self.owner.is_none() || self.labels.get(ADOPTED).is_some()
     }
 
     /// Whether its object is deleted, so that it only delivers what it has.

@@ -64,6 +64,7 @@ impl Service {
         if topic.is_closed() {
             return Err(TopicError::TopicMissing(topic.name.clone()));
         }
+        topic.check_not_draining()?;
         if !self.may_publish(&topic) {
             return Err(TopicError::Forbidden(
                 "this access key may not publish to the topic; add its namespace to the Topic's publishers",

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::topics::SubscriptionDeletion;
+use cmq_engine::attributes::QueueId;
 use cmq_replication::leadership::pulse::CLOCK_ERROR_MS_MAX;
 use tokio::time::{Instant, sleep};
 
@@ -12,6 +13,7 @@ use super::bounds::stored;
 use super::manage::Commit;
 use super::{FailureCause, IfSubscribed, Subscription, Topic, TopicError, policy};
 use crate::Service;
+use crate::trail::Object;
 use crate::types::ServiceError;
 
 /// How long the deletion of a topic waits for its copies to arrive, before its caller is told to ask again.
@@ -159,7 +161,18 @@ impl Service {
         Ok(true)
     }
 
-    /// Deletes the draining subscriptions and the closed topics that have nothing left to wait for.
+    /// Deletes a draining topic that has no subscriptions, and says whether it is gone.
+    pub(crate) async fn delete_drained_topic(&self, id: QueueId) -> Result<bool, TopicError> {
+        if let Some(topic) = self.index().topic_by_id(id).filter(|topic| topic.is_draining())
+            && self.index().subscriptions_of(&topic).is_empty()
+            && self.delete_entry(&topic.entry, IfSubscribed::Refuse).await? == Commit::Done
+        {
+            self.report_grants(Object::Topic(&topic.name), Some(&topic.entry), None);
+        }
+        Ok(!self.index().has(id))
+    }
+
+    /// Deletes the draining subscriptions and the closed or draining topics that have nothing left to wait for.
     pub(crate) async fn finish_removals(&self) -> Result<(), TopicError> {
         for subscription in self.index().subscriptions() {
             let (usage, _) = subscription.activity.measurement();
@@ -170,6 +183,8 @@ impl Service {
         for topic in self.index().topics() {
             if topic.is_closed() {
                 self.delete_if_flushed(&topic).await?;
+            } else if topic.is_draining() {
+                self.delete_drained_topic(topic.id).await?;
             }
         }
         Ok(())

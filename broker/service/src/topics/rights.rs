@@ -71,10 +71,15 @@ impl Service {
 impl Subscription {
     /// Whether a queue belongs to the namespace that agreed to this subscription. Its name may have passed to another team since.
     pub(super) fn may_send_to(&self, queue: &QueueEntry) -> bool {
-        let authorized = || {
-            let mut lines = self.labels.get(AUTHORIZED_QUEUES)?.lines();
-            lines.find_map(|line| line.strip_prefix(&*queue.name)?.strip_prefix(' '))
-        };
-        self.namespace().or_else(authorized).is_none_or(|namespace| queue.namespace() == Some(namespace))
+        let agreed = self.namespace().or_else(|| self.authorized_namespace(&queue.name));
+        agreed.is_none_or(|namespace| queue.namespace() == Some(namespace))
+    }
+
+    /// The namespace that a queue had when an identity subscribed it.
+    pub(super) fn authorized_namespace(&self, queue: &str) -> Option<&str> {
+        self.labels
+            .get(AUTHORIZED_QUEUES)?
+            .lines()
+            .find_map(|line| line.strip_prefix(queue)?.strip_prefix(' '))
     }
 }

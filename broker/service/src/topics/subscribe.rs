@@ -68,8 +68,10 @@ impl Service {
         labels: Labels,
     ) -> Result<Subscribed, TopicError> {
         let is_wanted = |subscription: &Arc<Subscription>| match name {
-            Some(name) if subscription.owner.is_none() => subscription.name == name,
-            // The names of declared subscriptions are none that a client could choose.
+            Some(name) if subscription.owner.is_none() || subscription.name == name => {
+                subscription.name == name
+            }
+            // Unless it was adopted, a declared subscription has no name that a client could choose.
             _ => {
                 !subscription.is_draining()
                     && subscription.settings.target.endpoint() == settings.target.endpoint()
@@ -80,6 +82,7 @@ impl Service {
         let mut is_new = false;
         for _ in 0..TRIES_MAX {
             let topic = self.topic(topic).await?;
+            topic.check_not_draining()?;
             let found = self.visible_subscriptions(&topic).into_iter().find(is_wanted);
             if let Some(subscription) = found {
                 if subscription.settings.is_pending {
@@ -167,7 +170,7 @@ impl Service {
     }
 
     /// Refuses an endpoint that the subscriptions of a namespace may not push to.
-    pub(super) fn check_target(&self, target: &Target, namespace: Option<&str>) -> Result<(), TopicError> {
+    pub(crate) fn check_target(&self, target: &Target, namespace: Option<&str>) -> Result<(), TopicError> {
         match (target, self.inner.topics.endpoints.get()) {
             (Target::Http(http), Some(endpoints)) => {
                 endpoints.check(http, namespace).map_err(TopicError::Endpoint)

@@ -163,7 +163,7 @@ async fn each_problem_is_told_and_stops_nothing_else() {
             queue("long", Value::Object(long)),
             json!({ "namespace": "shop", "name": "none", "spec": null }),
             queue("thief", json!({ "queueName": "taken" })),
-            queue("case", json!({ "queueName": "Taken" })),
+            json!({ "namespace": "bank", "name": "case", "spec": { "queueName": "Taken" } }),
             queue("by-call", json!({})),
             queue("case-of-call", json!({ "queueName": "By-Call" })),
             queue("fixed", json!({ "queueName": "fixed.fifo", "fifo": {} })),

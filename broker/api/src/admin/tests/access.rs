@@ -54,7 +54,7 @@ async fn routes_with(code: &str, address: SocketAddr, headers: &str) -> Vec<&'st
 }
 
 #[tokio::test]
-async fn the_consoles_port_needs_the_key_for_every_call_and_leaves_three_to_the_operator() {
+async fn the_consoles_port_needs_the_key_for_every_call_and_leaves_some_to_the_operator() {
     let (_dir, key) = key_file();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (address, (_stop, stopped)) = (listener.local_addr().unwrap(), watch::channel(false));
@@ -65,7 +65,7 @@ async fn the_consoles_port_needs_the_key_for_every_call_and_leaves_three_to_the_
     assert_eq!(routes_with("key_wrong", address, &WITH_KEY.replace("def", "de")).await.len(), ROUTES.len());
     assert_eq!(
         routes_with("operator_only", address, WITH_KEY).await,
-        ["declareQueues", "declareTopics", "setMembers"]
+        ["declareQueues", "declareTopics", "handOver", "setMembers"]
     );
     let proxied = format!("{WITH_KEY}host: console.example\r\n");
     assert_eq!(outcome(address, "GET /api/v1/queues", &proxied).await, "starting");

@@ -98,7 +98,8 @@ async fn a_pruned_subscription_follows_its_deletion_policy() {
 
     let changed = text("whenBacklogFull: Suspend", "deletionPolicy: Delete");
     let plan = apply(&broker, &changed, &[], true).await;
-    assert_eq!(plan[0]["changes"], json!([{"field": "whenBacklogFull", "from": "none", "to": "Suspend"}]));
+    assert_eq!(each(&plan[0]["changes"], "/field"), ["closed", "whenBacklogFull"]);
+    assert_eq!(plan[0]["changes"][1], json!({"field": "whenBacklogFull", "from": "none", "to": "Suspend"}));
     assert_eq!(each(&plan[1]["changes"], "/field"), ["deletionPolicy", "draining"]);
     assert_eq!(each(&apply(&broker, &changed, &[], true).await, "/action"), ["unchanged"; 2]);
 
@@ -151,5 +152,30 @@ async fn a_plan_shows_no_credential() {
     let plan = apply(&broker, &text("sesame-2"), &["dryRun"], false).await;
     assert_eq!(each(&plan[1]["changes"], "/field"), ["target.http.authorization", "target.http.url"]);
     assert!(!plan.to_string().contains("sesame"), "{plan}");
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn consent_covers_only_the_losses_that_were_shown() {
+    let broker = start().await;
+    apply(&broker, &object("Queue", "a", "deletionPolicy: Delete"), &[], true).await;
+    let consent = async || {
+        let mut call = request("# none", &["prune", "acceptLoss"]);
+        let mut plan = broker.call("POST apply", request("# none", &["prune", "dryRun"])).await;
+        call["acceptOnly"] = plan["losses"].take();
+        call
+    };
+    let without_message = consent().await;
+    broker.send("a", &[b"1"], None).await;
+    assert_eq!(broker.call("POST apply", without_message).await["applied"], false);
+    let without_b = consent().await;
+    apply(&broker, &object("Queue", "b", ""), &[], true).await;
+    assert_eq!(broker.call("POST apply", without_b).await["applied"], false);
+    assert_eq!(queues(&broker).await, ["a", "b"]);
+    let with_message = consent().await;
+    broker.service.purge_queue("a").await.unwrap();
+    assert_eq!(broker.call("POST apply", with_message).await["applied"], true);
+    assert!(queues(&broker).await.is_empty());
+    broker.assert_fails("POST apply", request("", &["dryrun"]), 400, "unknown field").await;
     broker.end().await;
 }

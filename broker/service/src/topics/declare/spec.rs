@@ -53,7 +53,7 @@ pub(super) fn check_object(object: &ObjectName) -> Result<(), TopicError> {
     )
 }
 
-pub(super) fn topic_settings(topic: &DeclaredTopic) -> TopicSettings {
+pub(crate) fn topic_settings(topic: &DeclaredTopic) -> TopicSettings {
     let defaults = TopicSettings::default();
     TopicSettings {
         fifo: topic.fifo,

@@ -7,11 +7,11 @@ use cmq_admin::topics::{
 use super::{Declaration, committed};
 use crate::topics::manage::CONTENDED;
 use crate::topics::removal::Removal;
-use crate::topics::{IfSubscribed, TopicError};
+use crate::topics::{IfSubscribed, Topic, TopicError, policy};
 use crate::trail::Object;
 
 /// How far a withdrawal has got.
-pub(super) enum Withdrawn {
+pub(crate) enum Withdrawn {
     Gone {
         dropped: u64,
     },
@@ -20,7 +20,7 @@ pub(super) enum Withdrawn {
 }
 
 impl Declaration<'_> {
-    pub(super) async fn withdraw_subscription(&self, item: &Withdrawal) -> Result<Withdrawn, Problem> {
+    pub(crate) async fn withdraw_subscription(&self, item: &Withdrawal) -> Result<Withdrawn, Problem> {
         let index = self.service.index();
         let Some(subscription) = index.subscription_declared_by(&self.owner(&item.object)) else {
             return Ok(Withdrawn::Gone { dropped: 0 });
@@ -38,6 +38,13 @@ impl Declaration<'_> {
         }
     }
 
+    /// Makes a topic refuse publishes, and go with its last subscription.
+    pub(crate) async fn drain_topic(&self, topic: &Topic) -> Result<(), Problem> {
+        let mut draft = topic.draft();
+        draft.labels = policy::draining(&draft.labels);
+        committed(self.service.put_topic(&topic.name, Some(topic), draft).await?)
+    }
+
     pub(super) async fn withdraw_topic(&self, item: &Withdrawal) -> Result<Withdrawn, Problem> {
         let index = self.service.index();
         let Some(topic) = index.topic_declared_by(&self.owner(&item.object)) else {
@@ -45,12 +52,11 @@ impl Declaration<'_> {
         };
         let subscriptions = index.subscriptions_of(&topic);
         let statuses = self.service.subscription_statuses(&subscriptions).await.map_err(TopicError::from)?;
-        let mut dropped = 0;
+        let (policy, mut dropped) = (item.deletion_policy.unwrap_or(topic.deletion_policy()), 0);
         for (subscription, status) in
             subscriptions.iter().zip(statuses).filter(|(_, status)| !status.row.pending)
         {
-            let is_kept =
-                subscription.owner.is_some() && item.deletion_policy != Some(SubscriptionDeletion::Delete);
+            let is_kept = subscription.owner.is_some() && policy != SubscriptionDeletion::Delete;
             if is_kept && status.row.backlog + status.parked > 0 {
                 return Ok(Withdrawn::NotEmpty(status.into()));
             }

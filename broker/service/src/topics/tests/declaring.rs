@@ -187,3 +187,73 @@ async fn the_released_types_read_the_same_json() {
     assert!(problem.message.contains("1 waiting, 0 parked"), "{problem:?}");
     node.end().await;
 }
+
+/// The owner of each subscription of `orders`, after its name.
+async fn owners(service: &Service) -> Vec<String> {
+    let all = service.subscriptions(Some("orders")).await.unwrap();
+    let owner = |it: &Subscription| it.owner.as_ref().map(|it| format!("{}/{}", it.namespace, it.name));
+    all.iter().map(|it| format!("{} {}", it.name, owner(it).unwrap_or("-".into()))).collect()
+}
+
+#[tokio::test]
+async fn an_object_adopts_the_subscription_of_a_client_unless_another_team_has_a_claim() {
+    let (service, node) = start_declared("billing").await;
+    assert!(declare(&service, json!({"withdrawSubscriptions": [object("billing")]})).await.is_empty());
+    subscribe(&service, "orders", "q", |_| ()).await;
+    subscribe(&service, "orders", "hook", |it| {
+        (it.target, it.origin.region) = (endpoint(""), "eu-north-1".into())
+    })
+    .await;
+    publish(&service, "orders", message("m")).await.unwrap();
+    let before = status(&service, "orders", "hook").await;
+
+    let queue = || Target::Queue("q".into());
+    for (namespace, name, target) in [
+        ("shop", "foreign", queue()),
+        ("billing", "foreign", endpoint("")),
+        ("billing", "own", queue()),
+        ("shop", "own", endpoint("")),
+        ("shop", "own", endpoint("")),
+    ] {
+        let owner = json!({"namespace": namespace, "name": name});
+        let item = json!({"object": owner, "topic": object("shop"), "target": target});
+        assert!(declare(&service, json!({"subscriptions": [item]})).await.is_empty());
+    }
+    assert_eq!(
+        owners(&service).await,
+        ["billing.foreign billing/foreign", "hook shop/own", "q billing/own", "shop.foreign shop/foreign"]
+    );
+    let after = status(&service, "orders", "hook").await;
+    assert_eq!((after.arn, after.backlog), (before.arn, 1));
+    assert_eq!(subscription(&service, "orders", "hook").await.settings.dialect, Dialect::Cmq);
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_subscription_is_found_by_its_owner_and_not_overwritten_for_its_name() {
+    let (service, node) = start_declared("billing").await;
+    let [from, to] = ["orders", "renamed"].map(|name| Realm::Cluster.object("billing", name));
+    assert!(handover::subscription(&service, &from, to).await.unwrap());
+    let mut renamed = orders();
+    renamed["subscriptions"][0]["object"]["name"] = "renamed".into();
+    for request in [renamed, orders(), orders()] {
+        assert!(declare(&service, request).await.is_empty());
+    }
+    assert_eq!(owners(&service).await, ["billing.orders billing/renamed", "billing.orders_2 billing/orders"]);
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_draining_topic_takes_nothing_new_and_goes_with_its_last_subscription() {
+    let (service, node) = start_declared("billing").await;
+    let call = declare::Declaration::begin(&service, Realm::Cluster).await.unwrap();
+    call.drain_topic(&service.topic("orders").await.unwrap()).await.unwrap();
+    service.finish_removals().await.unwrap();
+    let settings = SubscriptionSettings::new(Dialect::Cmq, service.default_origin(), endpoint(""));
+    let refusal = service.subscribe("orders", None, settings, Labels::default()).await.unwrap_err();
+    assert!(refusal.to_string().contains("declare it again"), "{refusal}");
+    assert!(declare(&service, json!({"withdrawSubscriptions": [object("billing")]})).await.is_empty());
+    service.finish_removals().await.unwrap();
+    assert!(matches!(service.topic("orders").await, Err(TopicError::TopicMissing(_))));
+    node.end().await;
+}

@@ -1,0 +1,45 @@
+//! The released forms of [`Service::apply_wanted`].
+
+use cmq_admin::ApplyResponse;
+use cmq_admin::topics::{Declarations, DeclareRequest};
+
+use super::{ApplyMode, Prune, Wanted};
+use crate::Service;
+use crate::declare::WantedQueue;
+use crate::topics::TopicError;
+
+/// What a set of manifests declares.
+#[derive(Debug)]
+pub struct Desired {
+    /// The queues.
+    pub queues: Vec<WantedQueue>,
+    /// The topics and subscriptions.
+    pub topics: DeclareRequest,
+    /// Whether all else that manifests have declared is removed.
+    pub prunes: bool,
+}
+
+impl Service {
+    /// [`apply_wanted`](Self::apply_wanted) with the types of 0.2.0.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn apply(&self, desired: Desired, mode: ApplyMode) -> Result<ApplyResponse, TopicError> {
+        self.apply_manifests(&desired.queues, desired.topics.into(), desired.prunes, mode).await
+    }
+
+    /// [`apply_wanted`](Self::apply_wanted) without the list of losses.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn apply_manifests(
+        &self,
+        queues: &[WantedQueue],
+        topics: Declarations,
+        prunes: bool,
+        mode: ApplyMode,
+    ) -> Result<ApplyResponse, TopicError> {
+        let wanted = Wanted::new(queues.to_vec(), topics, if prunes { Prune::All } else { Prune::Nothing });
+        Ok(self.apply_wanted(&wanted, mode, None).await?.into())
+    }
+}

@@ -1,0 +1,177 @@
+//! Carries out a plan. Where messages came after the count, a removal does less than its step says.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cmq_admin::topics::{Problem, ProblemCode};
+use cmq_admin::{ApplyAction, PlannedObject};
+use cmq_engine::catalogue::{DeletionPolicy, QueueEntry};
+use futures_util::future::join_all;
+use tokio::time::sleep;
+
+use super::plan::{StepId, Work};
+use super::{Plan, REALM};
+use crate::Service;
+use crate::declare::{self, Leaving};
+use crate::topics::declare::{Declaration, ITEMS_AT_ONCE, Withdrawn};
+use crate::types::ServiceError;
+
+/// How often a prune checks whether all shards have learned that an empty queue is closed.
+const CLOSING_CHECKS: usize = 100;
+const CLOSING_PAUSE: Duration = Duration::from_millis(20);
+
+/// How the execution of a plan went.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Executed {
+    /// No step failed.
+    Done,
+    /// A step failed.
+    Failed,
+    /// A step met a busy broker, and may succeed in a moment.
+    Busy,
+}
+
+impl Service {
+    /// Carries out a plan, and writes into its steps what went otherwise. A step that fails stops no other.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now. A part may be done; a new plan has the rest.
+    pub async fn execute(&self, plan: &mut Plan) -> Result<Executed, ServiceError> {
+        let mut work = std::mem::take(&mut plan.work);
+        let mut run = Run { service: self, steps: &mut plan.steps, outcome: Executed::Done };
+        let (steps, queues): (Vec<_>, Vec<_>) = work.queues.drain(..).unzip();
+        let mut problems = self.declare(REALM, &queues, Leaving::Named(&[])).await.problems;
+        run.change_topics(&work).await?;
+        if !work.removed_queues.is_empty() {
+            run.remove_queues(work.removed_queues).await?;
+            // A removed queue may have had the name or the quota that a new one needs.
+            if !problems.is_empty() {
+                problems = self.declare(REALM, &queues, Leaving::Named(&[])).await.problems;
+            }
+        }
+        run.fail_queues(&queues.into_iter().map(|queue| queue.name).zip(steps).collect(), problems);
+        Ok(run.outcome)
+    }
+}
+
+struct Run<'a> {
+    service: &'a Service,
+    steps: &'a mut [PlannedObject],
+    outcome: Executed,
+}
+
+impl Run<'_> {
+    async fn change_topics(&mut self, work: &Work) -> Result<(), ServiceError> {
+        let service = self.service;
+        let call = &Declaration::begin(service, REALM).await?;
+        // Topics close first, so that no publish is acknowledged that reaches nobody.
+        self.each(&work.removed_topics, |topic| call.drain_topic(topic)).await;
+        for (step, withdrawn) in
+            self.each(&work.removed_subscriptions, |it| call.withdraw_subscription(it)).await
+        {
+            if let Withdrawn::NotEmpty(status) = withdrawn {
+                self.steps[step].base.action = ApplyAction::Close;
+                self.steps[step].keeps = status.row.backlog + status.parked;
+            }
+        }
+        for (step, is_gone) in self.each(&work.removed_topics, |it| service.delete_drained_topic(it.id)).await
+        {
+            self.steps[step].base.action = if is_gone { ApplyAction::Delete } else { ApplyAction::Close };
+        }
+        self.each(&work.topics, |(item, old)| call.put_topic(item, old.clone())).await;
+        self.each(&work.subscriptions, |(item, old)| call.put_subscription(item, old.clone())).await;
+        Ok(())
+    }
+
+    async fn remove_queues(&mut self, removed: Vec<(StepId, Arc<QueueEntry>)>) -> Result<(), ServiceError> {
+        let service = self.service;
+        let mut subscriptions = service.directory.topics().subscriptions();
+        subscriptions.retain(|it| it.owner.as_ref().is_some_and(|owner| owner.realm == REALM));
+        let fed: HashSet<_> = subscriptions.iter().flat_map(|it| it.destinations()).collect();
+        let steps = removed.iter().map(|(step, queue)| (queue.name.clone(), *step)).collect();
+        let (mut closed, mut withdrawn, mut dropped, mut deleted) = (vec![], vec![], vec![], vec![]);
+        for (step, queue) in removed {
+            let (step, is_open) = (&mut self.steps[step], !queue.attributes.closed);
+            if is_open && fed.contains(&*queue.name) {
+                (step.base.action, step.base.drops) = (ApplyAction::Unchanged, 0);
+                step.waits = Some("it is not pruned while a subscription delivers to it".into());
+                continue;
+            }
+            deleted.extend((step.base.action == ApplyAction::Delete).then(|| queue.clone()));
+            match queue.owner.as_ref().map(|owner| owner.deletion) {
+                Some(DeletionPolicy::Delete) if step.base.drops > 0 => dropped.push(queue),
+                _ if !is_open => {}
+                // An empty queue goes like any closed one, once every shard refuses sends: one may follow the count.
+                Some(DeletionPolicy::Delete) => closed.push(queue),
+                _ => withdrawn.push(queue),
+            }
+        }
+        service.close_declared(&closed).await?;
+        self.fail_queues(&steps, service.withdraw_declared(&withdrawn).await);
+        self.delete_queues(&steps, deleted, dropped).await
+    }
+
+    /// Deletes queues, each after its sources. Those that are not `dropped` with their messages stay closed if they have any.
+    async fn delete_queues(
+        &mut self,
+        steps: &HashMap<Box<str>, StepId>,
+        mut left: Vec<Arc<QueueEntry>>,
+        mut dropped: Vec<Arc<QueueEntry>>,
+    ) -> Result<(), ServiceError> {
+        let service = self.service;
+        let mut kept: HashSet<_> = service.queues().iter().map(|queue| queue.name.clone()).collect();
+        for queue in &left {
+            kept.remove(&queue.name);
+        }
+        for checks_left in (0..CLOSING_CHECKS).rev() {
+            let due =
+                Vec::from_iter(dropped.extract_if(.., |it| checks_left == 0 || !service.has_sources(it)));
+            self.fail_queues(steps, service.withdraw_declared(&due).await);
+            service.delete_closed_except(REALM, &kept).await?;
+            left.retain(|queue| {
+                service.directory.find_id(queue.id).is_some()
+                    && self.steps[steps[&queue.name]].base.problem.is_none()
+            });
+            if left.is_empty() {
+                break;
+            }
+            sleep(CLOSING_PAUSE).await;
+        }
+        for queue in left {
+            self.steps[steps[&queue.name]].base.action = ApplyAction::Close;
+        }
+        Ok(())
+    }
+
+    /// Works on many items at once, and returns the results of those that succeed.
+    async fn each<'i, I, T, E: Into<Problem>, F: Future<Output = Result<T, E>>>(
+        &mut self,
+        items: &'i [(StepId, I)],
+        work: impl Fn(&'i I) -> F,
+    ) -> Vec<(StepId, T)> {
+        let mut done = Vec::new();
+        for chunk in items.chunks(ITEMS_AT_ONCE) {
+            let running = Vec::from_iter(chunk.iter().map(|(_, item)| work(item)));
+            for (result, (step, _)) in join_all(running).await.into_iter().zip(chunk) {
+                match result.map_err(Into::into) {
+                    Ok(result) => done.push((*step, result)),
+                    Err(Problem { code, message }) => self.fail(*step, message, code == ProblemCode::Busy),
+                }
+            }
+        }
+        done
+    }
+
+    fn fail_queues(&mut self, steps: &HashMap<Box<str>, StepId>, problems: Vec<declare::Problem>) {
+        for declare::Problem { queue, error, .. } in problems {
+            self.fail(steps[&queue], error.to_string(), matches!(error, ServiceError::Busy(_)));
+        }
+    }
+
+    fn fail(&mut self, step: StepId, problem: String, is_busy: bool) {
+        self.steps[step].base.problem.get_or_insert(problem);
+        self.outcome = self.outcome.max(if is_busy { Executed::Busy } else { Executed::Failed });
+    }
+}

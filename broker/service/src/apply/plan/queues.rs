@@ -1,0 +1,141 @@
+//! The steps of wanted queues.
+
+use std::collections::HashMap;
+
+use cmq_admin::{ApplyAction, DeadLetterPolicy};
+use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry};
+use serde_json::{Value, json};
+
+use super::{Planner, REALM, StepId, ours, path};
+use crate::apply::diff::changes;
+use crate::declare::{WantedQueue, differences};
+use crate::stats::backlog;
+use crate::{grants, view};
+
+impl Planner<'_> {
+    pub(super) fn declare_queues(&mut self) {
+        let (present, wanted) = (&self.present.queues, &self.wanted.queues);
+        let by_name: HashMap<_, _> = present.iter().map(|queue| (&queue.name, &**queue)).collect();
+        let by_id: HashMap<_, _> = present.iter().map(|queue| (queue.id, &**queue)).collect();
+        let owners: HashMap<_, _> = wanted.iter().map(|queue| (&queue.name, &queue.owner.object)).collect();
+        let mut differences = differences(REALM, present, wanted);
+        for queue in wanted {
+            let step = self.add_queue_step(&queue.owner.object, &queue.name);
+            let old = by_name.get(&queue.name).copied();
+            if old.is_some_and(|old| blocks_name(old, queue)) {
+                let remedy =
+                    "receive or purge its messages and let a prune delete it, or choose another name";
+                self.refuse(step, format!("the name belongs to the closed queue {}; {remedy}", queue.name));
+                continue;
+            }
+            self.claimed.extend(old.map(|old| old.id));
+            let mut queue = queue.clone();
+            match (differences.remove(&queue.owner.object), old) {
+                (None, _) => {}
+                (Some(Err(error)), _) => {
+                    self.refuse(step, error.to_string());
+                    continue;
+                }
+                (Some(Ok(_)), None) => self.set_action(step, ApplyAction::Create),
+                (Some(Ok(policy)), Some(old)) => {
+                    let target = old.attributes.dead_letter.and_then(|it| by_id.get(&it.queue).copied());
+                    self.compare_queue(step, (old, target), (&queue, policy));
+                    self.guard_messages(step, old, &mut queue.attributes);
+                    let target = target.and_then(|it| owners.get(&it.name).copied().or(object(it)));
+                    if !self.guard_protections(step, old, target, &mut queue) {
+                        continue;
+                    }
+                }
+            }
+            self.plan.work.queues.push((step, queue));
+        }
+    }
+
+    fn compare_queue(
+        &mut self,
+        step: StepId,
+        (old, old_target): (&QueueEntry, Option<&QueueEntry>),
+        (new, new_policy): (&WantedQueue, Option<DeadLetterPolicy>),
+    ) {
+        let old_target = old_target.map(|target| target.name.to_string());
+        let old_policy = old.attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, old_target));
+        let mut changes = changes(
+            &compared(&old.attributes, old.owner.as_ref(), old_policy),
+            &compared(&new.attributes, Some(&new.owner), new_policy),
+        );
+        let grants = grants::encode(&new.grants, &new.owner.object.namespace);
+        changes.extend(grants::change(old.labels.grants(), grants.as_deref()));
+        self.set_changes(step, object(old), changes);
+        self.list_revoked(step, &grants::revoked(old.labels.grants(), grants.as_deref()));
+    }
+
+    /// Keeps the old times where shorter ones are not accepted.
+    fn guard_messages(&mut self, step: StepId, old: &QueueEntry, new: &mut QueueAttributes) {
+        let (counts, old) = (self.present.counts.get(&old.id).copied().unwrap_or_default(), &old.attributes);
+        let mut is_held = |field: &str, old: u32, new: u32, messages| {
+            new < old && !self.may_drop(step, format!("lowers {field} from {old} to {new}"), messages)
+        };
+        // The age of the oldest message cannot narrow the count, because an old dead letter may be behind a young message.
+        if is_held("retentionSeconds", old.retention_seconds, new.retention_seconds, backlog(&counts)) {
+            new.retention_seconds = old.retention_seconds;
+        }
+        if is_held("rewindSeconds", old.rewind_seconds, new.rewind_seconds, counts.rewindable) {
+            // A rewind window must fit into the retention, and excludes limits for message groups.
+            new.rewind_seconds = old.rewind_seconds;
+            new.retention_seconds = new.retention_seconds.max(old.rewind_seconds);
+            new.group_max_in_flight = old.group_max_in_flight;
+        }
+    }
+
+    /// Keeps the protections whose loss is not accepted. False: no declaration can do that, so the whole step waits.
+    fn guard_protections(
+        &mut self,
+        step: StepId,
+        old: &QueueEntry,
+        dead_letter_owner: Option<&ObjectRef>,
+        new: &mut WantedQueue,
+    ) -> bool {
+        let mut is_possible = true;
+        if let (Some(policy), None) = (old.attributes.dead_letter, &new.dead_letter)
+            && !self.may_lose(step, "loses its dead-letter queue", 0)
+        {
+            new.dead_letter = dead_letter_owner.map(|owner| (owner.clone(), policy.rule));
+            is_possible = new.dead_letter.is_some();
+        }
+        let Some(Owner { object, deletion }) = &old.owner else { return is_possible };
+        // `Delete` is never a default, so writing it is consent.
+        if (*deletion, new.owner.deletion) == (DeletionPolicy::Retain, DeletionPolicy::DeleteIfEmpty)
+            && !self.may_lose(step, "loses deletionPolicy: Retain", 0)
+        {
+            new.owner.deletion = *deletion;
+        }
+        if object.namespace != new.owner.object.namespace {
+            let effect =
+                format!("takes queue {} and its messages from namespace {}", old.name, object.namespace);
+            is_possible &= self.may_lose(step, effect, 0);
+        }
+        is_possible
+    }
+}
+
+pub(super) fn object(queue: &QueueEntry) -> Option<&ObjectRef> {
+    queue.owner.as_ref().map(|owner| &owner.object)
+}
+
+/// Whether a removed queue cannot open again as the wanted one, which then waits until it is gone.
+fn blocks_name(old: &QueueEntry, new: &WantedQueue) -> bool {
+    let is_other = |owner: &ObjectRef| {
+        owner.namespace != new.owner.object.namespace || old.attributes.kind != new.attributes.kind
+    };
+    old.attributes.closed && ours(object(old)).is_some_and(is_other)
+}
+
+fn compared(attributes: &QueueAttributes, owner: Option<&Owner>, policy: Option<DeadLetterPolicy>) -> Value {
+    let mut fields = json!(view::attributes(attributes));
+    fields["closed"] = json!(attributes.closed);
+    fields["deadLetter"] = json!(policy);
+    fields["declaredBy"] = json!(owner.map(|owner| path(&owner.object)));
+    fields["deletionPolicy"] = json!(owner.map(|owner| format!("{:?}", owner.deletion)));
+    fields
+}

@@ -1,0 +1,191 @@
+//! The steps of wanted subscriptions.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use cmq_admin::ApplyAction;
+use cmq_admin::topics::{SubscriptionDeclaration, SubscriptionDeletion};
+use serde_json::json;
+
+use super::topics::Homes;
+use super::{Fate, Planner, StepId, address, ours, owner_of, path};
+use crate::apply::Prune;
+use crate::apply::diff::changes;
+use crate::topics::declare::{declared_settings, topic_missing};
+use crate::topics::{Format, MessageFilter, Subscription, SubscriptionSettings, Target};
+
+impl<'a> Planner<'a> {
+    pub(super) fn declare_subscriptions(&mut self, homes: &Homes<'a>) {
+        for (item, old) in self.wanted.topics.subscriptions.iter().zip(self.match_subscriptions(homes)) {
+            let step = self.add_step("Subscription", &owner_of(&item.base.object));
+            let refusal = self.present.refused_endpoints.get(&item.base.object);
+            match (homes.get(&owner_of(&item.base.topic)), refusal, old) {
+                (None, ..) => self.refuse(step, topic_missing(&item.base.topic).message),
+                (_, Some(refusal), _) => self.refuse(step, refusal),
+                (Some(Some(topic)), _, Some(old)) if topic.name == old.topic_name => {
+                    self.change_subscription(step, old, item);
+                }
+                (.., Some(old)) => self.move_subscription(step, old, item, homes),
+                (.., None) => {
+                    self.set_action(step, ApplyAction::Create);
+                    self.warn_of_twin(step, item, homes);
+                    self.plan.work.subscriptions.push((step, (item.clone(), None)));
+                }
+            }
+        }
+    }
+
+    /// The subscription that each wanted object has, adopts, or inherits from its former name.
+    fn match_subscriptions(&mut self, homes: &Homes<'a>) -> Vec<Option<&'a Arc<Subscription>>> {
+        let (present, wanted) = (&self.present.subscriptions, &self.wanted.topics.subscriptions);
+        let by_owner: HashMap<_, _> =
+            present.iter().filter_map(|it| Some((it.owner.as_ref()?, it))).collect();
+        let mut matches =
+            Vec::from_iter(wanted.iter().map(|it| by_owner.get(&owner_of(&it.base.object)).copied()));
+        self.claimed.extend(matches.iter().flatten().map(|old| old.id));
+        // Several subscriptions may share a target, and differ only in their filters.
+        for needs_same_filter in [true, false] {
+            for (item, old) in wanted.iter().zip(&mut matches).filter(|(_, old)| old.is_none()) {
+                *old = self.claim_twin(item, homes, needs_same_filter);
+            }
+        }
+        matches
+    }
+
+    fn claim_twin(
+        &mut self,
+        item: &SubscriptionDeclaration,
+        homes: &Homes<'a>,
+        needs_same_filter: bool,
+    ) -> Option<&'a Arc<Subscription>> {
+        let twin = self.twins(item, homes).into_iter().find(|twin| {
+            (twin.owner.is_none() || twin.is_draining() || self.wanted.prune != Prune::Nothing)
+                && (!needs_same_filter || twin.has_filter_of(&item.base))
+        })?;
+        self.claimed.insert(twin.id);
+        Some(twin)
+    }
+
+    /// The unclaimed subscriptions with the topic and the target of an object that its namespace may have.
+    fn twins(&self, item: &SubscriptionDeclaration, homes: &Homes<'a>) -> Vec<&'a Arc<Subscription>> {
+        let Some(Some(topic)) = homes.get(&owner_of(&item.base.topic)) else { return Vec::new() };
+        let (owner, endpoint) = (owner_of(&item.base.object), item.base.target.endpoint());
+        let mut twins = self.subscriptions_of(topic);
+        twins.retain(|twin| twin.settings.target.endpoint() == endpoint && !self.claimed.contains(&twin.id));
+        twins.retain(|twin| match ours(twin.owner.as_ref()) {
+            Some(former) => former.namespace == owner.namespace,
+            None => {
+                let queue = self.present.queues.iter().find(|queue| *queue.name == *endpoint);
+                twin.may_be_adopted(&owner, topic, queue.map(|queue| &**queue))
+            }
+        });
+        twins
+    }
+
+    fn warn_of_twin(&mut self, step: StepId, item: &SubscriptionDeclaration, homes: &Homes<'a>) {
+        if let Some(twin) = self.twins(item, homes).into_iter().find(|twin| twin.has_filter_of(&item.base)) {
+            self.plan.warnings.push(format!(
+                "{} has the target and the filter of subscription {}, so each message arrives twice; to rename an \
+                 object, apply all files with --prune",
+                self.plan.steps[step].title(),
+                address(twin)
+            ));
+        }
+    }
+
+    fn change_subscription(&mut self, step: StepId, old: &Arc<Subscription>, item: &SubscriptionDeclaration) {
+        let new = declared_settings(&item.base, Some(old), self.present.account);
+        // The whole step waits for a loss, because an old credential must not go to a new URL.
+        if self.compare_subscription(step, old, item, &new) {
+            self.fates.insert(old.id, Fate::Declared);
+            if self.plan.steps[step].base.action != ApplyAction::Unchanged {
+                self.plan.work.subscriptions.push((step, (item.clone(), Some(old.clone()))));
+            }
+        }
+    }
+
+    /// The topic of a subscription is fixed, so it is deleted and created again.
+    fn move_subscription(
+        &mut self,
+        step: StepId,
+        old: &Subscription,
+        item: &SubscriptionDeclaration,
+        homes: &Homes<'a>,
+    ) {
+        let (copies, topic) = (self.present.copies[&old.id], &old.topic_name);
+        // A move that had to wait for the drain would leave the subscriber with neither topic.
+        if copies > 0 && item.deletion_policy != SubscriptionDeletion::Delete {
+            let problem = format!(
+                "it stays on topic {topic} while it has undelivered messages; give it a new name, repair its target, \
+                 or run `cmq redrive {}`",
+                address(old)
+            );
+            return self.refuse(step, problem);
+        }
+        let twin = self.claim_twin(item, homes, false);
+        let new = declared_settings(&item.base, twin.map(|twin| &**twin), self.present.account);
+        let may_change = self.compare_subscription(step, old, item, &new);
+        self.set_action(step, ApplyAction::Update);
+        let effect = format!("leaves topic {topic} for Topic {}", path(&owner_of(&item.base.topic)));
+        if self.may_lose(step, effect, copies) && may_change {
+            self.withdraw_subscription(step, old, Fate::Deleted);
+            self.plan.work.subscriptions.push((step, (item.clone(), twin.cloned())));
+        }
+    }
+
+    /// Lists the changes and their losses, and says whether all of them may happen.
+    fn compare_subscription(
+        &mut self,
+        step: StepId,
+        old: &Subscription,
+        item: &SubscriptionDeclaration,
+        new: &SubscriptionSettings,
+    ) -> bool {
+        let from = (old.owner.as_ref().map(path), old.deletion_policy(), old.is_draining());
+        let to = (Some(path(&owner_of(&item.base.object))), item.deletion_policy, item.draining);
+        if from == to && old.settings == *new {
+            return true;
+        }
+        let [from, to] = [from, to].map(
+            |(owner, policy, draining)| json!({"declaredBy": owner, "deletionPolicy": policy, "draining": draining}),
+        );
+        self.set_changes(
+            step,
+            old.owner.as_ref(),
+            [changes(&old.settings, new), changes(&from, &to)].concat(),
+        );
+        let mut may_change = true;
+        for effect in lost_protections(&old.settings, new) {
+            may_change &= self.may_lose(step, effect, 0);
+        }
+        may_change
+    }
+}
+
+/// What is lost where fields fall back to their defaults.
+fn lost_protections(old: &SubscriptionSettings, new: &SubscriptionSettings) -> Vec<&'static str> {
+    use MessageFilter::{All, AttributePolicy, BindingKeys, BodyPolicy, Tags};
+    let filters = |settings: &SubscriptionSettings| match &settings.filter {
+        All => false,
+        Tags(list) | BindingKeys(list) => !list.is_empty(),
+        AttributePolicy(policy) | BodyPolicy(policy) => policy != "{}",
+    };
+    let mut losses = vec![
+        (old.dead_letter_queue.is_some() && new.dead_letter_queue.is_none(), "loses its dead-letter queue"),
+        (filters(old) && !filters(new), "loses its filter, so its target gets every message"),
+        (
+            matches!((&old.filter, &new.filter), (BodyPolicy(_), AttributePolicy(_))),
+            "filters by attributes instead of the body",
+        ),
+        (old.format != Format::Raw && new.format == Format::Raw, "delivers messages without their envelope"),
+    ];
+    if let (Target::Http(old), Target::Http(new)) = (&old.target, &new.target) {
+        losses.extend([
+            (old.authorization.is_some() && new.authorization.is_none(), "loses its Authorization header"),
+            (old.signing_secret.is_some() && new.signing_secret.is_none(), "no longer signs its requests"),
+            (old.ca.is_some() && new.ca.is_none(), "trusts the system's CAs instead of its own"),
+            (old.url.starts_with("https:") && new.url.starts_with("http:"), "pushes without TLS"),
+        ]);
+    }
+    losses.into_iter().filter_map(|(is_lost, effect)| is_lost.then_some(effect)).collect()
+}

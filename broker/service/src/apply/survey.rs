@@ -1,0 +1,67 @@
+//! Reads all that a plan depends on.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use cmq_admin::topics::ObjectName;
+use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::shard::Counts;
+
+use super::{REALM, Wanted};
+use crate::topics::{Subscription, Topic};
+use crate::types::ServiceError;
+use crate::{AccountId, Service};
+
+/// The catalogue and its counts at one moment.
+#[derive(Debug)]
+pub struct Present {
+    pub(super) queues: Vec<Arc<QueueEntry>>,
+    /// Only of the queues that may lose messages, because counting takes the driver's time.
+    pub(super) counts: HashMap<QueueId, Counts>,
+    pub(super) topics: Vec<Arc<Topic>>,
+    pub(super) subscriptions: Vec<Arc<Subscription>>,
+    /// What waits or is parked, for each subscription.
+    pub(super) copies: HashMap<QueueId, u64>,
+    /// Why the broker may not push to the new endpoint of a wanted Subscription.
+    pub(super) refused_endpoints: HashMap<ObjectName, String>,
+    pub(super) has_topics: bool,
+    pub(super) account: AccountId,
+}
+
+impl Service {
+    /// Reads what [`plan`](super::plan()) needs for `wanted`.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn survey(&self, wanted: &Wanted) -> Result<Present, ServiceError> {
+        self.catch_up().await?;
+        let index = self.directory.topics();
+        let (queues, topics, subscriptions) = (self.queues(), index.topics(), index.subscriptions());
+        let by_name: HashMap<_, _> = wanted.queues.iter().map(|it| (&it.name, &it.attributes)).collect();
+        let is_at_risk = |queue: &&Arc<QueueEntry>| match (&queue.attributes, by_name.get(&queue.name)) {
+            (old, Some(new)) => {
+                old.closed
+                    || new.retention_seconds < old.retention_seconds
+                    || new.rewind_seconds < old.rewind_seconds
+            }
+            (_, None) => queue.owner.as_ref().is_some_and(|owner| owner.object.realm == REALM),
+        };
+        let at_risk = Vec::from_iter(queues.iter().filter(is_at_risk).cloned());
+        let counts = at_risk.iter().map(|queue| queue.id).zip(self.counts_of(&at_risk).await?).collect();
+        let statuses = self.subscription_statuses(&subscriptions).await?;
+        let copies =
+            subscriptions.iter().zip(statuses).map(|(it, has)| (it.id, has.row.backlog + has.parked));
+        let refused_endpoints = wanted.topics.subscriptions.iter().filter_map(|item| {
+            let (object, target) = (&item.base.object, &item.base.target);
+            let old = index.subscription_declared_by(&REALM.object(&object.namespace, &object.name));
+            if old.is_some_and(|old| old.settings.target == *target) {
+                return None;
+            }
+            Some((object.clone(), self.check_target(target, Some(&object.namespace)).err()?.to_string()))
+        });
+        let (copies, refused_endpoints) = (copies.collect(), refused_endpoints.collect());
+        let (has_topics, account) = (self.has_topics().await?, self.account());
+        Ok(Present { queues, counts, topics, subscriptions, copies, refused_endpoints, has_topics, account })
+    }
+}

@@ -1,0 +1,73 @@
+//! An object adopts the subscription that a client made for its topic and target, or each message would arrive twice.
+
+use std::sync::Arc;
+
+use cmq_admin::topics::DeclaredSubscription;
+use cmq_engine::catalogue::{ObjectRef, QueueEntry, Realm};
+use serde_json::Value;
+
+use super::{Declaration, spec};
+use crate::AccountId;
+use crate::topics::{MessageFilter, Subscription, SubscriptionSettings, Topic};
+
+impl Declaration<'_> {
+    /// The subscription that an object without one takes over.
+    pub(super) fn subscription_to_adopt(&self, wanted: &DeclaredSubscription) -> Option<Arc<Subscription>> {
+        let (owner, index) = (self.owner(&wanted.object), self.service.index());
+        let topic = index.topic_declared_by(&self.owner(&wanted.topic))?;
+        let queue = self.service.directory.find(wanted.target.endpoint());
+        let has_name =
+            |old: &Subscription| old.owner.as_ref().is_some_and(|former| former.name == owner.name);
+        let mut candidates = index.subscriptions_of(&topic);
+        candidates.retain(|old| has_name(old) || old.settings.target.endpoint() == wanted.target.endpoint());
+        candidates.retain(|old| match &old.owner {
+            Some(former) => !self.is_alive(former) && former.namespace == owner.namespace,
+            None => old.may_be_adopted(&owner, &topic, queue.as_deref()),
+        });
+        candidates.into_iter().min_by_key(|old| (!has_name(old), !old.has_filter_of(wanted)))
+    }
+}
+
+impl Subscription {
+    /// Whether a client made it, and no other team has a claim to it. `queue` is its target, if that exists.
+    pub(crate) fn may_be_adopted(&self, by: &ObjectRef, topic: &Topic, queue: Option<&QueueEntry>) -> bool {
+        let authorized = self.authorized_namespace(self.settings.target.endpoint());
+        let teams = [authorized, queue.and_then(QueueEntry::namespace)];
+        self.owner.is_none()
+            && match teams {
+                // Knowing a URL gives no right to its backlog. Whoever writes manifests runs the broker.
+                [None, None] => by.realm == Realm::Manifests || topic.namespace() == Some(&*by.namespace),
+                _ => teams.into_iter().flatten().all(|team| *team == *by.namespace),
+            }
+    }
+
+    /// Policies are compared as JSON, because each client formats them in its own way.
+    pub(crate) fn has_filter_of(&self, wanted: &DeclaredSubscription) -> bool {
+        use MessageFilter::{AttributePolicy, BodyPolicy};
+        match (&self.settings.filter, &wanted.filter) {
+            (AttributePolicy(one), AttributePolicy(other)) | (BodyPolicy(one), BodyPolicy(other)) => {
+                one.parse::<Value>().ok() == other.parse().ok()
+            }
+            (one, other) => one == other,
+        }
+    }
+}
+
+/// The settings that a declaration gives to `old`. One that a client made keeps its ARN, its links and its push headers.
+pub(crate) fn declared_settings(
+    wanted: &DeclaredSubscription,
+    old: Option<&Subscription>,
+    account: AccountId,
+) -> SubscriptionSettings {
+    let mut new = spec::subscription_settings(wanted, account);
+    if let Some(old) = old.filter(|old| old.was_made_by_client()).map(|old| &old.settings) {
+        let declared = std::mem::replace(&mut new.origin, old.origin.clone());
+        if wanted.base_url.is_some() {
+            new.origin.base_url = declared.base_url;
+        }
+        if new.format == old.format {
+            new.dialect = old.dialect;
+        }
+    }
+    new
+}

@@ -1,0 +1,127 @@
+//! Leaves out each optional field of the definitions in turn. A new field fails this test until it has a verdict here.
+
+use std::collections::BTreeMap;
+
+use cmq_admin::ApplyReport;
+use serde_json::{Value, json};
+
+use super::stage::{Stage, objects};
+use super::*;
+
+/// Some fields exclude each other, so each kind has several objects.
+const FULL: &[&str] = &[
+    "Queue q queueName: orders, deletionPolicy: Retain, retentionSeconds: 1209600, rewindSeconds: 3600, \
+     deadLetter: {queueRef: {name: dead}, maxReceiveCount: 3}, maxDelayed: 9, maxInFlight: 9, maxMessageBytes: 2048, \
+     maxMessages: 1000000, pollingWaitSeconds: 9, retryBackoff: {minSeconds: 1, maxSeconds: 9}, \
+     visibilityTimeoutSeconds: 900, grants: [{serviceAccount: web, namespace: b, rights: [send]}]",
+    "Queue dead paused: true, delaySeconds: 1, groups: {maxInFlight: 1}",
+    "Queue slow deadLetter: {queueRef: {name: dead}, maxTimeToLiveSeconds: 300}",
+    "Queue f.fifo fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}",
+    "Topic t topicName: events, filter: RoutingKey, deletionPolicy: Delete, whenBacklogFull: Refuse, publishers: [b], \
+     subscribers: [b], maxMessageBytes: 2048, grants: [{serviceAccount: web, namespace: b, rights: [send]}]",
+    "Topic f.fifo fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}",
+    "Subscription hook topicRef: {name: t}, format: Sns, paused: true, retry: Backoff, deletionPolicy: Delete, \
+     filterPolicy: {a: [b]}, filterPolicyScope: MessageBody, deadLetter: {queueRef: {name: dead}}, \
+     http: {url: 'https://127.0.0.1:1/', maxConcurrency: 1, caRef: {name: s, key: k}, \
+     authorizationSecretRef: {name: s, key: k}, signingSecretRef: {name: s, key: k}}",
+    "Subscription tags topicRef: {name: f.fifo}, queueRef: {name: f.fifo}, filterTags: [a]",
+    "Subscription b/keys topicRef: {name: t, namespace: default}, http: {url: 'http://127.0.0.1:1/'}, bindingKeys: [a]",
+];
+
+/// They mean something only in Kubernetes.
+const IGNORED: [&str; 4] = ["bindingCredentials", "bindingSecretName", "broker", "brokerRef"];
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Verdict {
+    Refused,
+    /// `apply` needs consent, and files change nothing in the grace period.
+    Waits,
+    /// `apply` needs consent, and files take effect at once.
+    Revokes,
+    Harmless,
+}
+
+const VERDICTS: &[(&str, Verdict, &str)] = &[
+    ("Queue", Verdict::Refused, "queueName fifo fifo/deduplicationScope"),
+    ("Queue", Verdict::Refused, "deadLetter/maxReceiveCount deadLetter/maxTimeToLiveSeconds"),
+    ("Queue", Verdict::Waits, "deadLetter deletionPolicy retentionSeconds rewindSeconds"),
+    ("Queue", Verdict::Revokes, "grants grants/0/namespace"),
+    ("Queue", Verdict::Harmless, "delaySeconds fifo/contentBasedDeduplication groups paused"),
+    ("Queue", Verdict::Harmless, "maxDelayed maxInFlight maxMessageBytes maxMessages pollingWaitSeconds"),
+    ("Queue", Verdict::Harmless, "retryBackoff retryBackoff/maxSeconds visibilityTimeoutSeconds"),
+    ("Topic", Verdict::Refused, "topicName fifo filter subscribers"),
+    ("Topic", Verdict::Waits, "fifo/deduplicationScope whenBacklogFull"),
+    ("Topic", Verdict::Revokes, "grants grants/0/namespace publishers"),
+    ("Topic", Verdict::Harmless, "deletionPolicy fifo/contentBasedDeduplication maxMessageBytes"),
+    ("Subscription", Verdict::Refused, "http queueRef topicRef/namespace"),
+    (
+        "Subscription",
+        Verdict::Waits,
+        "bindingKeys filterPolicy filterPolicyScope filterTags deadLetter format",
+    ),
+    ("Subscription", Verdict::Waits, "http/authorizationSecretRef http/caRef http/signingSecretRef"),
+    ("Subscription", Verdict::Harmless, "deletionPolicy http/maxConcurrency paused retry"),
+];
+
+/// The JSON pointers of the fields that a schema does not require.
+fn optional(schema: &Value, path: &str) -> Vec<String> {
+    if let Some(items) = schema.get("items") {
+        return optional(items, &format!("{path}/0"));
+    }
+    let fields = schema["properties"].as_object().into_iter().flatten();
+    let pointers = fields.filter(|(name, _)| !IGNORED.contains(&name.as_str())).flat_map(|(name, field)| {
+        let is_required = schema["required"].as_array().is_some_and(|names| names.contains(&json!(name)));
+        let path = format!("{path}/{name}");
+        optional(field, &path).into_iter().chain((!is_required).then_some(path))
+    });
+    pointers.collect()
+}
+
+async fn verdict(stage: &Stage, full: &[Value], slipped: &[Value]) -> Verdict {
+    let is_possible = |report: &ApplyReport| report.objects.iter().all(|it| it.base.problem.is_none());
+    let Some(unasked) = stage.apply(slipped, Some(&[])).await.ok().filter(is_possible) else {
+        return Verdict::Refused;
+    };
+    let held = stage.follow(slipped, GRACE_DEFAULT).await.held.get();
+    let undo = stage.apply(full, None).await.unwrap();
+    stage.follow(full, Duration::ZERO).await;
+    match (unasked.applied, held, undo.objects.iter().all(|it| it.base.action == ApplyAction::Unchanged)) {
+        (false, 1, true) => Verdict::Waits,
+        (false, 0, false) => Verdict::Revokes,
+        (true, 0, false) => Verdict::Harmless,
+        other => panic!("{other:?} after {unasked:?}"),
+    }
+}
+
+#[tokio::test]
+async fn no_omitted_field_removes_anything_without_consent() {
+    let mut full = objects(FULL);
+    full.push(
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}, "stringData": {"k": "v"}}),
+    );
+    let stage = Stage::new(&full).await;
+    let service = &stage.service;
+    service.send("orders", vec![Outgoing::text("deleted"), Outgoing::text("waits")]).await.unwrap();
+    let first = service.receive("orders", 1, None, None, &mut share()).await.unwrap().remove(0);
+    service.delete("orders", &[&first.receipt_handle], StaleHandle::Refuse).await.unwrap();
+
+    let mut expected = BTreeMap::from_iter(VERDICTS.iter().flat_map(|(kind, verdict, fields)| {
+        fields.split(' ').map(move |field| (format!("{kind}/spec/{field}"), *verdict))
+    }));
+    for kind in ["Queue", "Topic", "Subscription"] {
+        let file =
+            format!("{}/../crds/manifests/{}s.cmq.dev.yaml", env!("CARGO_MANIFEST_DIR"), kind.to_lowercase());
+        let definition: Value = serde_saphyr::from_str(&std::fs::read_to_string(file).unwrap()).unwrap();
+        let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
+        for pointer in optional(&schema["properties"]["spec"], "/spec") {
+            let (mut slipped, field) = (full.clone(), format!("{kind}{pointer}"));
+            let object =
+                slipped.iter_mut().filter(|it| it["kind"] == kind).find(|it| it.pointer(&pointer).is_some());
+            let (parent, name) = pointer.rsplit_once('/').unwrap();
+            object.expect(&field).pointer_mut(parent).unwrap().as_object_mut().unwrap().remove(name);
+            assert_eq!(Some(verdict(&stage, &full, &slipped).await), expected.remove(&field), "{field}");
+        }
+    }
+    assert!(expected.is_empty(), "{expected:?}");
+    stage.end().await;
+}
