@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use cmq_admin::topics;
+use cmq_admin::{HandoverRequest, HandoverResponse, topics};
 use cmq_crds::queue::QueueSpec;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -100,9 +100,16 @@ pub trait BrokerConnector: Send + Sync {
 
     /// `POST /api/v1/upgrade/finish`: begins the next engine version now. By default it is refused, as by a broker without this call.
     fn finish_upgrade<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<EngineInfo, CallError>> {
-        let pod = names::pod(&pod.broker, pod.ordinal);
-        let (code, message) = ("unknown_call".into(), "no such call".into());
-        Box::pin(std::future::ready(Err(CallError::Refused { pod, status: 404, code, message })))
+        Box::pin(async { Err(pod.unknown_call("no such call")) })
+    }
+
+    /// `POST /api/v1/handover`: gives a renamed object what its predecessor declared. By default it is refused, as by a broker of 0.2.0.
+    fn hand_over<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        _request: &'a HandoverRequest,
+    ) -> BoxFuture<'a, Result<HandoverResponse, CallError>> {
+        Box::pin(async { Err(pod.unknown_call("no such call")) })
     }
 }
 
@@ -131,13 +138,12 @@ pub struct PodAddress {
 
 impl PodAddress {
     fn has_no_topics(&self) -> CallError {
+        self.unknown_call("topics are not supported")
+    }
+
+    fn unknown_call(&self, message: &str) -> CallError {
         let pod = crate::names::pod(&self.broker, self.ordinal);
-        CallError::Refused {
-            pod,
-            status: 404,
-            code: "unknown_call".into(),
-            message: "topics are not supported".into(),
-        }
+        CallError::Refused { pod, status: 404, code: "unknown_call".into(), message: message.into() }
     }
 
     fn broker_key(&self) -> Key {

@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 
+use cmq_crds::accepted;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions, PropagationPolicy};
@@ -11,6 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use crate::consent;
 use crate::labels::{FIELD_MANAGER, STATUS_MANAGER};
 
 /// Why a child was not applied or removed.
@@ -78,7 +80,7 @@ where
     Ok(api.patch(&name, &parameters, &Patch::Apply(&object)).await?)
 }
 
-/// Writes the status of an object. One that is gone has no need of it.
+/// Writes the status of an object, with the record of its accepted spec. One that is gone has no need of it.
 ///
 /// # Errors
 /// As the API server says; a conflict when the object was made anew under its name.
@@ -95,7 +97,18 @@ where
         "status": status,
     });
     let parameters = PatchParams::apply(STATUS_MANAGER).force();
-    match api.patch_status(&object.name_any(), &parameters, &Patch::Apply(body)).await {
+    let (name, mut with_record) = (object.name_any(), body.clone());
+    if let Some(record) = consent::record(object) {
+        with_record["status"][accepted::FIELD] = json!(record);
+    }
+    let written = match api.patch_status(&name, &parameters, &Patch::Apply(with_record)).await {
+        Err(kube::Error::Api(status)) if status.message.contains(".accepted: field not declared") => {
+            tracing::warn!(kind = %K::kind(&()), "no change waits for consent until the CRD is upgraded");
+            api.patch_status(&name, &parameters, &Patch::Apply(body)).await
+        }
+        written => written,
+    };
+    match written {
         Err(error) if is_absent(&error) => Ok(()),
         result => result.map(drop),
     }

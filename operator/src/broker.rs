@@ -27,7 +27,7 @@ use crate::context::Context;
 use crate::queue::neighbours::Part;
 use crate::reason::Reason;
 use crate::wakes::Key;
-use crate::{apply, finalizer, issuer, labels, retry, watch};
+use crate::{apply, consent, finalizer, issuer, labels, retry, watch};
 use observe::Observed;
 use refusal::Refusal;
 use status::Outcome;
@@ -323,6 +323,10 @@ fn wait_max(outcome: &Outcome<'_>) -> Option<Duration> {
     let is_unreachable = |pod: &pods::PodView| {
         pod.trouble.as_ref().is_some_and(|trouble| trouble.reason == Reason::BrokerUnreachable)
     };
+    // No watch shows a restored Secret.
+    if outcome.certificates.lost_authority.is_some() {
+        return Some(PERSON_WAIT_MAX);
+    }
     // Each look waits for these pods.
     if outcome.infos.iter().any(|(_, info)| info.is_err()) || outcome.pods.iter().any(is_unreachable) {
         return Some(retry::SETTLED);
@@ -449,7 +453,7 @@ async fn apply_status(
     context: &Context,
     status: cmq_crds::broker::status::BrokerStatus,
 ) -> kube::Result<()> {
-    if broker.status.as_ref() == Some(&status) {
+    if broker.status.as_ref() == Some(&status) && consent::is_recorded(broker) {
         return Ok(());
     }
     let before = broker.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();

@@ -117,6 +117,17 @@ pub(crate) struct AnyFinding {
     pub(crate) message: String,
 }
 
+impl AnyFinding {
+    pub(crate) fn new(
+        condition: ConditionType,
+        state: State,
+        reason: AnyReason,
+        message: impl Into<String>,
+    ) -> Self {
+        Self { condition, state, reason, message: message.into() }
+    }
+}
+
 impl From<Finding> for AnyFinding {
     fn from(Finding { condition, state, reason, message }: Finding) -> Self {
         Self { condition, state, reason: reason.into(), message }

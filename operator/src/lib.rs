@@ -8,6 +8,7 @@
 //! |---|---|
 //! | [`names`], [`labels`] | how children are called and found; every annotation and finalizer |
 //! | [`reason`], [`condition`] | why a condition is as it is, with the remedy; how conditions are merged |
+//! | `verdict`, `consent`, `succession` | the status rule of declared objects; which spec is in force; renames |
 //! | [`context`], [`watch`], [`namespaces`] | what every reconcile is given; the objects that are watched, and namespaces |
 //! | [`wakes`], [`retry`], [`finalizer`], [`rights`] | who is looked at again and when; our finalizer, and the right to take it off |
 //! | [`apply`](mod@apply) | ownership check and server-side apply of one child; the status |
@@ -31,6 +32,7 @@ pub mod apply;
 pub mod broker;
 pub mod condition;
 pub mod config;
+mod consent;
 pub mod context;
 pub mod events;
 pub mod finalizer;
@@ -52,8 +54,10 @@ pub mod queue;
 pub mod reason;
 pub mod retry;
 pub mod rights;
+mod succession;
 mod topics;
 pub mod uninstall;
+mod verdict;
 pub mod wakes;
 pub mod watch;
 

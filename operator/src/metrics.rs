@@ -13,6 +13,9 @@ use prometheus::{
 use tokio::time::Instant;
 
 use crate::broker::backup_trouble;
+use trouble::Troubles;
+
+mod trouble;
 
 /// Begins every name.
 const PREFIX: &str = "cmq_operator";
@@ -37,6 +40,7 @@ pub struct Metrics {
     backup_last_success: IntGaugeVec,
     /// The labels that these four may have.
     brokers: Mutex<BTreeSet<[String; 2]>>,
+    troubles: Troubles,
 }
 
 impl Metrics {
@@ -112,6 +116,7 @@ impl Metrics {
                 &of_broker,
             ),
             brokers: Mutex::default(),
+            troubles: Troubles::new(&registry),
             registry,
         }
     }
@@ -142,8 +147,13 @@ impl Metrics {
         self.objects.with_label_values(&[kind]).set(i64::try_from(objects).unwrap_or(i64::MAX));
     }
 
+    pub(crate) fn troubles(&self) -> &Troubles {
+        &self.troubles
+    }
+
     /// These are all Brokers. No scrape misses one that stays, which would begin the wait of its alerts anew.
     pub fn set_brokers(&self, brokers: &[Arc<Broker>]) {
+        self.troubles.set("broker", brokers, |broker| Some(&broker.status.as_ref()?.conditions));
         let mut shown = self.brokers.lock().unwrap_or_else(PoisonError::into_inner);
         let before = std::mem::take(&mut *shown);
         for broker in brokers {

@@ -18,13 +18,14 @@ use tokio::time::timeout;
 use crate::condition::State;
 use crate::context::Context;
 use crate::reason::Reason;
+use crate::verdict::{GRACE, Kind, Verdict};
 use crate::wakes::Key;
-use crate::{apply, finalizer, labels, retry, watch};
+use crate::{apply, consent, finalizer, labels, retry, succession, watch};
 use binding::Standing;
 use cleanup::Cleanup;
+use error::Error;
 use neighbours::{Part, broker_of};
 use status::Found;
-use verdict::{Error, Kind, Verdict};
 
 pub mod binding;
 mod cleanup;
@@ -33,13 +34,14 @@ pub mod counts;
 pub(crate) mod declare;
 pub(crate) mod dereference;
 mod drift;
+mod error;
 #[cfg(test)]
 mod fixtures;
 pub mod neighbours;
 mod own_broker;
 mod status;
+mod successor;
 mod validate;
-mod verdict;
 
 pub(crate) use status::is_open;
 
@@ -206,6 +208,11 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
         context.queue_failures.forget(&key);
         return Ok(Action::await_change());
     }
+    if let Some(rest) = succession::rest_of_sync(queue, context.clock.now())
+        && successor::is_possible(queue)
+    {
+        return Ok(Action::requeue(rest));
+    }
     // Once the Queue is gone, only its Broker says what becomes of the volumes.
     own_broker::pass_on_retain(context, queue).await?;
     match cleanup::clean_up(context, queue).await? {
@@ -213,7 +220,7 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
             finalizer::take(&api(queue, context), queue).await?;
             context.queue_failures.forget(&key);
             tracing::info!(queue = %key, %reason, "the queue object goes: {note}");
-            context.events.normal(queue, reason, "Delete", note).await;
+            context.events.report(queue, reason, "Delete", note).await;
             Ok(Action::await_change())
         }
         Cleanup::Blocked(mut verdict) => {
@@ -249,10 +256,9 @@ async fn report(
     let deleting = queue.metadata.deletion_timestamp.is_some();
     let key = Key::of(queue);
     let failures = &context.queue_failures;
-    let since = failures.since(&key).filter(|_| matches!(verdict.kind, Kind::Failing | Kind::Down));
     let found = Found {
         verdict,
-        failing_for: since.map(|since| since.elapsed()).unwrap_or_default(),
+        failing_for: verdict.failing_for(failures, &key),
         deleting,
         broker,
         binding,
@@ -261,16 +267,7 @@ async fn report(
     let status = status::status(queue, &found, context.clock.now());
     write_status(queue, context, status).await?;
     // Only now: a status that cannot be written is one more failure in a row.
-    let failing = match (verdict.kind, verdict.reason) {
-        (Kind::Failing, Reason::BrokerUnreachable | Reason::BrokerBusy) => Some(failures.note_outage(&key)),
-        (Kind::Failing, _) => Some(failures.note(&key)),
-        (Kind::Down, _) => Some(failures.waits(&key)),
-        _ => {
-            failures.forget(&key);
-            None
-        }
-    };
-    Ok(Action::requeue(wait(&found, failing)))
+    Ok(Action::requeue(wait(&found, verdict.count(failures, &key))))
 }
 
 /// When a Queue is looked at again if nothing changes.
@@ -283,7 +280,7 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
         (Kind::UserError, _) if verdict.ends_unseen() => retry::jittered(retry::SETTLED),
         (Kind::UserError, _) => retry::jittered(retry::USER_ERROR),
         // Time changes its status no more, and the watch tells when the Broker does.
-        (Kind::Down, _) if found.failing_for >= status::GRACE => retry::jittered(retry::SETTLED),
+        (Kind::Down, _) if found.failing_for >= GRACE => retry::jittered(retry::SETTLED),
         (Kind::Refused, _) => retry::FORBIDDEN,
         (Kind::Resting, _) => retry::jittered(retry::SETTLED),
         _ if verdict.reason == Reason::NotEmpty => retry::jittered(NOT_EMPTY_WAIT),
@@ -300,7 +297,7 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
 
 /// Writes the status by server-side apply, unless it is there already.
 async fn write_status(queue: &Queue, context: &Context, status: QueueStatus) -> kube::Result<()> {
-    if queue.status.as_ref() == Some(&status) {
+    if queue.status.as_ref() == Some(&status) && consent::is_recorded(queue) {
         return Ok(());
     }
     if let Some(before) = &queue.status {

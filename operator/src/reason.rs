@@ -1,6 +1,9 @@
 //! Every reason that a condition or an event gives, what it means and what a person can do. Names never change within an API
 //! version.
 
+/// How a remedy begins that asks nothing of a person.
+const NO_ACTION: [&str; 2] = ["Wait.", "Nothing to do."];
+
 /// Makes [`Reason`] of the reasons before `added`, and [`AnyReason`] of all.
 macro_rules! reasons {
     ($($name:ident: $meaning:literal => $remedy:literal,)+ [added] $($added:tt)+) => {
@@ -54,7 +57,7 @@ macro_rules! reasons {
 
             /// Whether a person must do something about it.
             $visibility fn needs_a_person(self) -> bool {
-                !["Wait.", "Nothing to do."].iter().any(|nothing| self.remedy().starts_with(nothing))
+                !NO_ACTION.iter().any(|nothing| self.remedy().starts_with(nothing))
             }
         }
     };
@@ -70,7 +73,7 @@ reasons! {
     MemberUnreachable: "The node of a pod does not answer. The pod may still run there, so it is not replaced."
         => "Bring the node back. If it is off for good, taint it with node.kubernetes.io/out-of-service=nodeshutdown:NoExecute.",
     Unschedulable: "No node can run a pod."
-        => "Free or add nodes, or change spec.resources or spec.placement. The message of the scheduler says what is missing.",
+        => "Free or add nodes, or change spec.resources or spec.placement. The message of the scheduler says what is missing. If old pods hold the room, set spec.stopped to true and back.",
     ImagePullFailed: "A node cannot pull the image of the broker."
         => "Correct spec.image or spec.imagePullSecrets, or push the image to the registry.",
     CrashLooping: "A broker ends soon after each start."
@@ -198,7 +201,7 @@ reasons! {
     Answering: "The broker answers the operator."
         => "Nothing to do.",
     BrokerNotFound: "The Broker of the queue or topic does not exist."
-        => "Wait. If nobody creates it, do so, or create the object anew with another spec.brokerRef.",
+        => "Wait. If nobody creates it, do so, or correct spec.brokerRef.",
     BrokerNotReady: "No pod of the Broker serves."
         => "Wait.",
     BrokerStopped: "The Broker is stopped. The queue and its messages are kept."
@@ -214,15 +217,15 @@ reasons! {
     QueueExists: "A client created a queue of this name, which the operator does not change."
         => "Set the annotation cmq.dev/adopt to \"true\" to take the queue over with its messages, or delete it as a client. Check spec.retentionSeconds first: older messages are dropped at once.",
     OtherQueueDeclares: "Another Queue object declares the queue of this name, or did so when the backup of the Broker was made."
-        => "Choose another name. After a restore, create the Queue with the name and in the namespace that it had.",
+        => "Choose another spec.queueName. To finish a rename, delete the old Queue. After a restore, create the Queue with the name and in the namespace that it had.",
     AdoptionNotAllowed: "A queue of this name exists, and this Queue is in another namespace than the Broker."
-        => "Ask the owner of the Broker to add NAMESPACE/QUEUE-NAME to its annotation cmq.dev/may-adopt, or create the Queue anew with another name.",
+        => "Ask the owner of the Broker to add NAMESPACE/QUEUE-NAME to its annotation cmq.dev/may-adopt, or choose another spec.queueName.",
     TooManyQueues: "The Broker has as many queues as it can hold."
-        => "Delete queues that nobody needs, or create this one anew on another Broker.",
+        => "Delete queues that nobody needs, or name another Broker.",
     NameClosed: "A queue of this name was deleted a moment ago, and the name cannot be used again yet."
         => "Wait.",
-    DeadLetterQueueMissing: "The queue works without its dead-letter queue, which does not exist yet."
-        => "Create the Queue that spec.deadLetter.queueRef names. If it is being deleted, see docs/uninstall.md#a-queue-was-deleted-by-mistake.",
+    DeadLetterQueueMissing: "The dead-letter queue of the spec does not exist. The queue keeps the one that it has, or works without."
+        => "Correct spec.deadLetter.queueRef, or create that Queue. If it is being deleted, see docs/uninstall.md#a-queue-was-deleted-by-mistake.",
     DeadLetterOnOtherBroker: "The dead-letter queue is on another Broker."
         => "Name a dead-letter queue of the same Broker.",
     DeadLetterChain: "The brokers refuse this chain of dead-letter queues: it closes a cycle, or their upgrade from 0.1 is not finished."
@@ -263,7 +266,7 @@ reasons! {
     TopicExists: "A client created a topic of this name, which the operator does not change."
         => "Delete it as a client, or choose another name. A Topic in the Broker's namespace takes it over if the annotation cmq.dev/adopt is \"true\".",
     OtherTopicDeclares: "Another Topic object declares a topic of this name on the Broker."
-        => "Create this Topic again with another spec.topicName.",
+        => "Choose another spec.topicName. To finish a rename, delete the old Topic.",
     LimitReached: "The Broker or the topic cannot take more topics or subscriptions."
         => "Delete unused ones, or lower spec.maxMessageBytes of the Topic if the message names that limit.",
     Delivering: "The subscription is in force, and its deliveries do not fail."
@@ -300,6 +303,33 @@ reasons! {
         => "Publish them again if the subscriber needs them.",
     BrokerTooOld: "The spec has a field that the version of the broker does not know. An earlier spec stays in force."
         => "Upgrade the Broker, or remove the field.",
+    ConsentRequired: "A spec leaves out fields that protect access or messages. The previous spec stays in force."
+        => "If this is a mistake, restore the fields: see docs/gitops.md#consent.",
+    HandedOver: "The object was renamed. Its successor has taken over the queue, topic or subscription."
+        => "Nothing to do.",
+    RenameWaits: "The object was renamed, and others still refer to its old name. It serves as before."
+        => "Let these objects refer to the new name.",
+    RenameUnsupported: "The object was renamed, but its broker is older than 0.3.0. It serves as before."
+        => "Upgrade the Broker to 0.3.0 or later.",
+    OtherSubscriptionDeclares: "Another Subscription of this namespace delivers the same messages to the same target."
+        => "Delete one of the two. If that is the older one, the newer takes over with its backlog.",
+    AuthorityMissing: "The Secret of the Broker's CA is gone or wrong. Pods keep their certificates, but the operator cannot call them."
+        => "Restore the Secret, or rotate with overlap: set the annotation cmq.dev/rotate-certificates to a new value. See docs/certificates.md#a-lost-ca.",
+    AuthorityReplaced: "A new CA replaces a lost one. ca.crt has both, and pods still show certificates of the lost one."
+        => "Let all clients load ca.crt again. Then set the annotation cmq.dev/rotate-certificates to a new value.",
+}
+
+impl PartialEq<Reason> for AnyReason {
+    fn eq(&self, other: &Reason) -> bool {
+        *self == Self::from(*other)
+    }
+}
+
+impl AnyReason {
+    /// The remedy as a message ends with it: empty if it says nothing.
+    pub(crate) fn advice(self) -> &'static str {
+        Some(self.remedy()).filter(|remedy| !NO_ACTION.contains(remedy)).unwrap_or_default()
+    }
 }
 
 impl Reason {

@@ -9,6 +9,7 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use cmq_admin::HandoverKind;
 use cmq_admin::topics::{Declarations, ObjectName, SubscriptionDeletion, Withdrawal};
 use cmq_crds::current::{Subscription, Topic};
 use futures_util::future;
@@ -19,15 +20,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::context::Context;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::watch::Scope;
-use blocker::Blocker;
 use controller::Tracked;
 use deliveries::Deliveries;
-pub(crate) use subscription::draining_into;
+pub(crate) use subscription::{delivering_to, draining_into};
 pub(crate) use topic::topics_on;
 
-mod blocker;
 mod calls;
 mod cleanup;
 mod controller;
@@ -86,12 +86,14 @@ pub(crate) trait Declarable:
     + Clone
     + Debug
     + DeserializeOwned
+    + Serialize
     + Send
     + Sync
     + 'static
 {
     /// The kind in metrics and logs.
     const LABEL: &str;
+    const KIND: HandoverKind;
     /// What the broker reports about an object that it accepted.
     type Row: Send + Sync;
     type Status: Serialize + PartialEq + Send + Sync;
@@ -113,6 +115,9 @@ pub(crate) trait Declarable:
         false
     }
 
+    /// Whether another object of its namespace declares the same thing, and so could be this one under another name.
+    fn is_twin(&self, other: &Self, context: &Context) -> bool;
+
     /// Objects that must be deleted before this one.
     fn dependents(&self, _: &Context) -> Vec<Key> {
         Vec::new()
@@ -130,13 +135,25 @@ pub(crate) trait Declarable:
     fn deletion_policy(&self, namespace_ends: bool) -> SubscriptionDeletion;
 
     /// Puts the spec into force. `self` is updated with any status that has to be written first.
-    fn declare(&mut self, context: &Context) -> impl Future<Output = Result<Self::Row, Blocker>> + Send;
+    fn declare(&mut self, context: &Context) -> impl Future<Output = Result<Self::Row, Verdict>> + Send;
 
     /// The request that deletes an object of this kind from its broker.
     fn withdrawal(item: Withdrawal) -> Declarations;
 
     /// The status that describes the outcome of a reconcile.
-    fn next_status(&self, context: &Context, outcome: &Result<Self::Row, Blocker>) -> Self::Status;
+    fn next_status(&self, context: &Context, outcome: &Result<Self::Row, Verdict>) -> Self::Status;
+}
+
+/// The other objects of a namespace that declare the same as `object`, and were or were not declared.
+fn twins<K: Declarable>(context: &Context, object: &K, were_declared: bool) -> Vec<Arc<K>> {
+    let meta = object.meta();
+    let mut others = K::tracked(context).view().filter(|other| {
+        other.meta().namespace == meta.namespace
+            && other.meta().name != meta.name
+            && other.was_declared() == were_declared
+    });
+    others.retain(|other| object.is_twin(other, context));
+    others
 }
 
 fn object_name(key: &Key) -> ObjectName {

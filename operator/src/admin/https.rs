@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cmq_admin::{ErrorAnswer, QUEUES_PAGE_MAX, topics};
+use cmq_admin::{ErrorAnswer, HandoverRequest, HandoverResponse, QUEUES_PAGE_MAX, topics};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
@@ -232,6 +232,15 @@ where
         let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
         let call = read("subscriptions", format!("/api/v1/subscriptions?limit={SUBSCRIPTIONS_PAGE}{cursor}"));
         self.call(pod, Call { queues: SUBSCRIPTIONS_PAGE * QUEUES_PER_SUBSCRIPTION, ..call }).boxed()
+    }
+
+    fn hand_over<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        request: &'a HandoverRequest,
+    ) -> BoxFuture<'a, Result<HandoverResponse, CallError>> {
+        self.call(pod, write("hand_over", Method::POST, "/api/v1/handover", request, DECLARE_TOPIC_TIME))
+            .boxed()
     }
 
     fn members<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use kube::core::DynamicObject;
 use kube::{Api, ResourceExt};
+use serde_json::json;
 
 use super::build::certificates::{client_names, pod_names, resource};
 use super::model::Model;
@@ -17,8 +18,12 @@ use crate::pki::certificate::{self, LEAF_LIFE, Pair, Usage};
 use crate::pki::identity::text;
 use crate::pki::rotation::{self, Authorities, Step};
 use crate::pki::store::{self, Wanted};
-use crate::reason::Reason;
+use crate::reason::{AnyReason, Reason};
+use crate::verdict::Verdict;
 use cmq_crds::broker::Broker;
+use lost::InUse;
+
+mod lost;
 
 /// On a Secret that cert-manager made: the Certificate that it is of.
 const CERTIFICATE: &str = "cert-manager.io/certificate-name";
@@ -36,6 +41,8 @@ pub(super) struct Standing {
     pub(super) rotating: bool,
     /// Whether a rotation is ordered of certificates that cert-manager makes.
     pub(super) ignores_order: bool,
+    /// What a person has to do because the key of the CA is gone.
+    pub(super) lost_authority: Option<Verdict>,
 }
 
 /// Why the certificates are not as they should be.
@@ -81,16 +88,18 @@ pub(super) async fn ensure(
     let (pods_secret, client_secret) = (names::tls_secret(model.name), names::client_tls_secret(model.name));
 
     // Where cert-manager makes the pods' certificates, those of clients may still need an authority, which no pod has to trust.
-    let authorities = match (own_pods, own_client) {
-        (true, _) => Some(keeper.rotate(&pods_secret, pods, own_client).await),
-        (false, true) => Some(keeper.rotate(&client_secret, &[], own_client).await),
-        (false, false) => None,
+    let leaves = Vec::from_iter(
+        own_pods.then_some(&*pods_secret).into_iter().chain(own_client.then_some(&*client_secret)),
+    );
+    let authorities = match leaves[..] {
+        [] => Ok(None),
+        _ => keeper.rotate(&leaves, if own_pods { pods } else { &[] }, own_client).await,
     };
     if keeper.turned {
         // Also when no answer came: what the operator shows and trusts must never be older than what the pods do.
         context.identities.forget(&model.key());
     }
-    let authorities = authorities.transpose()?;
+    let authorities = authorities?;
     let mut ends = Vec::new();
     if let Some(authorities) = authorities.as_ref().filter(|_| own_pods) {
         ends.push(
@@ -102,6 +111,8 @@ pub(super) async fn ensure(
             let secret = names::backup_tls_secret(model.name);
             ends.push(keeper.leaf(authorities, secret, &[names::BACKUP_DNS_NAME.into()], Usage::Both).await?);
         }
+    } else if own_pods {
+        ends.push(keeper.issued(&pods_secret, &["ca.crt"]).await?);
     } else {
         keeper.standing.ignores_order = broker.annotations().contains_key(ROTATE_CERTIFICATES);
         // Only backups wait for theirs.
@@ -135,35 +146,53 @@ struct Keeper<'a> {
 }
 
 impl Keeper<'_> {
-    /// The authorities after the next step of their rotation. `leaf` names a Secret with a certificate that they sign.
+    /// The authorities after the next step of their rotation. `leaves` are the Secrets with the certificates that they sign, that of
+    /// the pods first. None: their Secret is lost, and is waited for.
     async fn rotate(
         &mut self,
-        leaf: &str,
+        leaves: &[&str],
         pods: &[Option<LoadedCertificate>],
         signs_for_clients: bool,
-    ) -> Result<Authorities, Error> {
+    ) -> Result<Option<Authorities>, Error> {
         let (namespace, name) = (self.model.namespace, self.model.name);
         let order = self.broker.annotations().get(ROTATE_CERTIFICATES).map(String::as_str);
         let title = format!("CMQ authority of {namespace}/{name}");
         // A common name has at most 64 characters.
         let title = &title[..title.floor_char_boundary(64)];
         let secret = names::authority_secret(name);
-        let existing = store::get(&self.secrets, self.broker, &secret).await?;
-        let known = existing.as_ref().and_then(|existing| match Authorities::read(existing) {
-            Ok(authorities) => Some(authorities),
-            Err(problem) => {
-                tracing::warn!(namespace, broker = name, problem, "creating a new authority");
-                None
-            }
-        });
+        let mut issued = Vec::new();
+        for leaf in leaves {
+            issued.push(self.own(leaf).await?);
+        }
+        let in_use = InUse::of(&issued, self.now);
+        let existing = self.authority_secret(&secret, in_use.as_ref()).await?;
+        let known = existing
+            .as_ref()
+            .map_or(Err("it does not exist".into()), |found| self.read(found, in_use.as_ref()));
         let authorities = match known {
-            None => {
+            Err(problem) => {
+                if let Some(end) = in_use.as_ref().and_then(|in_use| in_use.waits_until(order, self.now)) {
+                    let detail = format!(
+                        "Secret {secret}: {problem}; the certificates stay, and a new CA is created on {}",
+                        date(end)
+                    );
+                    self.standing.lost_authority =
+                        Some(Verdict::user_error(AnyReason::AuthorityMissing, detail));
+                    return Ok(None);
+                }
+                if existing.is_some() || in_use.is_some() {
+                    tracing::warn!(namespace, broker = name, problem, "creating a new authority");
+                }
                 self.turned = true;
-                Authorities::new(certificate::authority(title, self.now)?, order.map(str::to_owned))
+                let new =
+                    Authorities::new(certificate::authority(title, self.now)?, order.map(str::to_owned));
+                match in_use {
+                    Some(in_use) => in_use.overlap(new, signs_for_clients, self.now),
+                    None => new,
+                }
             }
-            Some(authorities) => {
-                let leaf = self.own(leaf).await?;
-                let leaf = leaf.and_then(|secret| text(&secret, "tls.crt").ok());
+            Ok(authorities) => {
+                let leaf = issued.first().and_then(|secret| text(secret.as_ref()?, "tls.crt").ok());
                 let step = rotation::step(&authorities, order, leaf.as_deref(), pods, self.now)?;
                 let fresh =
                     (step == Step::Announce).then(|| certificate::authority(title, self.now)).transpose()?;
@@ -183,6 +212,13 @@ impl Keeper<'_> {
         self.standing.rotating =
             (authorities.next.is_some() || authorities.previous.is_some() || authorities.is_ordered(order))
                 && !authorities.waits_for_clients(order, self.now);
+        if let Some(end) =
+            authorities.notice_ends.filter(|_| authorities.replaces_lost() && !self.standing.rotating)
+        {
+            let detail =
+                format!("ca.crt has a new CA beside the lost one, and it signs from {} on", date(end));
+            self.standing.lost_authority = Some(Verdict::user_error(AnyReason::AuthorityReplaced, detail));
+        }
         let wanted = Wanted {
             name: secret,
             kind: "Opaque",
@@ -190,7 +226,37 @@ impl Keeper<'_> {
             annotations: [(ROTATE_CERTIFICATES.to_owned(), authorities.order.clone())].into(),
         };
         store::write(&self.secrets, self.broker, name, existing.as_ref(), wanted).await?;
-        Ok(authorities)
+        Ok(Some(authorities))
+    }
+
+    /// The authorities in a Secret, unless they are strangers to the certificates in use, as those of an old backup are.
+    fn read(&self, secret: &Secret, in_use: Option<&InUse>) -> Result<Authorities, String> {
+        let authorities = Authorities::read(secret)?;
+        match in_use.is_none_or(|in_use| in_use.is_from(&authorities, self.now)) {
+            true => Ok(authorities),
+            false => Err("its CA did not sign the certificates in use".into()),
+        }
+    }
+
+    /// The Secret of the authorities. One that was restored without its owner is adopted, if it fits the certificates in use.
+    async fn authority_secret(&self, name: &str, in_use: Option<&InUse>) -> Result<Option<Secret>, Error> {
+        let error = match store::get(&self.secrets, self.broker, name).await {
+            Err(error @ ApplyError::NotOurs { .. }) if in_use.is_some() => error,
+            result => return Ok(result?),
+        };
+        let restored = self.secrets.get(name).await?;
+        if !restored.owner_references().is_empty() || self.read(&restored, in_use).is_err() {
+            return Err(error.into());
+        }
+        let owners = [apply::owner_reference(self.broker)];
+        let metadata = json!({
+            "resourceVersion": restored.resource_version(),
+            "ownerReferences": owners,
+            // An order that was followed must not start another rotation.
+            "annotations": { ROTATE_CERTIFICATES: in_use.and_then(InUse::order) },
+        });
+        apply::merge(&self.secrets, name, json!({ "metadata": metadata })).await?;
+        Ok(store::get(&self.secrets, self.broker, name).await?)
     }
 
     /// A Secret of ours. One that cert-manager made for this Broker, whose spec named an issuer before, gives way.
@@ -229,7 +295,11 @@ impl Keeper<'_> {
             Some(Pair { certificate: text(secret, "tls.crt").ok()?, key: text(secret, "tls.key").ok()? })
         });
         let title = names::child(self.model.name);
-        let pair = match pair.filter(|pair| !rotation::leaf_is_due(pair, authorities, dns_names, self.now)) {
+        let stays = |pair: &Pair| {
+            lost::stays(pair, authorities, self.now)
+                || !rotation::leaf_is_due(pair, authorities, dns_names, self.now)
+        };
+        let pair = match pair.filter(stays) {
             Some(pair) => pair,
             None => certificate::leaf(&authorities.current, &title, dns_names, usage, self.now, LEAF_LIFE)?,
         };
@@ -239,7 +309,8 @@ impl Keeper<'_> {
             name,
             kind: "kubernetes.io/tls",
             data: data.map(|(key, text)| (key.to_owned(), text)).into(),
-            annotations: Default::default(),
+            // If the Secret of the authorities is lost, this tells an old order from a new one.
+            annotations: [(ROTATE_CERTIFICATES.to_owned(), authorities.order.clone())].into(),
         };
         store::write(&self.secrets, self.broker, self.model.name, existing.as_ref(), wanted).await?;
         Ok(end)
@@ -261,6 +332,10 @@ impl Keeper<'_> {
             }
         }
     }
+}
+
+fn date(time: Timestamp) -> String {
+    time.strftime("%F").to_string()
 }
 
 /// When the certificate in a Secret ends, or why pods would refuse it. Those that run would keep their old one until it expires.

@@ -109,6 +109,16 @@ impl Observed {
         self.cluster().map_or(self.lacked_copies, |cluster| cluster.degraded)
     }
 
+    /// Whether a pod serves beside another one, and all that answer agree that it has no vote.
+    pub(super) fn is_spare(&self, pod: &PodView) -> bool {
+        let has_no_vote = |said: &MembersAnswer| {
+            let mut seats =
+                said.members.iter().filter(|seat| i32::from(seat.slot) - 1 == pod.ordinal).peekable();
+            seats.peek().is_some() && seats.all(|seat| seat.votes == 0)
+        };
+        pod.ready && !self.lacks_copies() && self.said.len() > 1 && self.said.values().all(has_no_vote)
+    }
+
     /// A pod whose end may lose messages: its claim is being deleted, and it is not known that most voters of each shard keep their
     /// volumes. Claims alone do not tell, for new ones are empty.
     pub(super) fn irreplaceable(&self) -> Option<&PodView> {

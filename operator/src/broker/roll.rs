@@ -286,6 +286,25 @@ pub(super) fn step(
     if !is_needed && (!is_trial || is_awaited) { evict(next) } else { Step::Wait }
 }
 
+/// The step that may free a node for a pod of the new revision, which finds none while old pods keep their requests. Only a pod
+/// that `is_spare` goes: the quorum does without it.
+pub(super) fn make_room(
+    set: &SetView,
+    pods: &[PodView],
+    replicas: i32,
+    is_spare: impl Fn(&PodView) -> bool,
+) -> Option<Step> {
+    let lacks_node =
+        |pod: &PodView| pod.trouble.as_ref().is_some_and(|trouble| trouble.reason == Reason::Unschedulable);
+    let is_stuck = set.observed
+        && set.current != set.update
+        && !is_replacing(pods, replicas)
+        && pods.iter().all(|pod| pod.ready || lacks_node(pod))
+        && pods.iter().any(|pod| pod.revision == set.update && lacks_node(pod));
+    let next = pods.iter().find(|pod| is_stuck && pod.revision != set.update && is_spare(pod))?;
+    Some(if set.open { Step::Evict(next.ordinal) } else { Step::Open })
+}
+
 /// Whether the StatefulSet is open after a step.
 pub(super) fn is_open_after(step: &Step, set: &SetView, pods: &[PodView], replicas: i32) -> bool {
     match step {

@@ -13,7 +13,7 @@ use kube::core::PartialObjectMeta;
 use serde::Serialize;
 use serde_json::json;
 
-use super::advance::end_pod;
+use super::advance::{end_pod, restart_pods};
 use super::build::{pod, policy, stateful_set};
 use super::model::Model;
 use super::observe::Observed;
@@ -30,7 +30,7 @@ use crate::pki::certificate::sha256;
 use crate::reason::Reason;
 use crate::wakes::Key;
 use crate::watch::{Guarded, api};
-use crate::{labels, names};
+use crate::{consent, labels, names};
 
 /// What `kubectl rollout restart` writes into a template. It is kept: losing it would restart the pods once more.
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
@@ -278,7 +278,14 @@ impl Roller<'_> {
             if self.view.open && self.pods < REPLACING_PODS { ABSENCE_OF_NEW_MAX } else { roll::PATIENCE };
         let given_up = self.absence.as_ref().filter(|absence| absence.time > patience);
         let given_up = given_up.map(|absence| absence.message.as_str());
-        roll::step(view, &self.staying, self.pods, &self.wanted, given_up, self.context.clock.now())
+        match roll::step(view, &self.staying, self.pods, &self.wanted, given_up, self.context.clock.now()) {
+            Step::Wait => self.make_room(view).unwrap_or(Step::Wait),
+            step => step,
+        }
+    }
+
+    fn make_room(&self, view: &SetView) -> Option<Step> {
+        roll::make_room(view, &self.staying, self.pods, |pod| self.observed.is_spare(pod))
     }
 
     /// The step that keeps the template as it is.
@@ -374,7 +381,12 @@ impl Roller<'_> {
                     .iter()
                     .find(|pod| pod.ordinal == *ordinal)
                     .expect("the step names one of them");
-                if end_pod(context, model, pod).await? {
+                // The pod without a node has used up the disruption budget.
+                let makes_room = self.make_room(&self.view).as_ref() == Some(step);
+                if makes_room {
+                    restart_pods(context, model, &[(pod.name.clone(), pod.uid.clone())]).await?;
+                }
+                if makes_room || end_pod(context, model, pod).await? {
                     context.metrics.roll_step(model.namespace, model.name);
                 }
             }
@@ -433,9 +445,10 @@ impl Roller<'_> {
     }
 }
 
-/// The generation of a Broker, as the StatefulSet remembers it.
+/// The generation of a Broker, as the StatefulSet remembers it. Consent changes the spec in force within one generation.
 fn generation(broker: &Broker) -> Option<String> {
-    broker.metadata.generation.map(|generation| generation.to_string())
+    let suffix = if consent::pending(broker).is_some() { "-held" } else { "" };
+    broker.metadata.generation.map(|generation| format!("{generation}{suffix}"))
 }
 
 /// Hash of what the spec asks of the pods.

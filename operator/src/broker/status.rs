@@ -13,11 +13,11 @@ use super::refusal::Refusal;
 use super::volumes::{ClaimView, Growth, REPLACING_PODS};
 use super::{backup, cluster, members, roll, shards, topology, upgrade};
 use crate::admin::{BrokerInfo, EngineInfo};
-use crate::condition::{ConditionType, Finding, State, find, merge};
-use crate::labels;
+use crate::condition::{AnyFinding, ConditionType, Finding, State, find, merge_any};
 use crate::labels::ROTATE_CERTIFICATES;
 use crate::names::{self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT_NAME};
-use crate::reason::Reason;
+use crate::reason::{AnyReason, Reason};
+use crate::{consent, labels};
 
 /// Bytes of what a pod said that are shown.
 const WORDS_MAX: usize = 600;
@@ -97,7 +97,12 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
     let rolling = matches!(&outcome.roll, Some(step) if *step != roll::Step::Settled);
     BrokerStatus {
         observed_generation: Some(generation),
-        conditions: merge(&before.conditions, &findings(name, broker, outcome, now), generation, now),
+        conditions: merge_any(
+            &before.conditions,
+            with_holds(broker, outcome, findings(name, broker, outcome, now)),
+            generation,
+            now,
+        ),
         replicas: Some(count(outcome.pods.iter().filter(|pod| !pod.ending).count())),
         ready_replicas: Some(count(serving.count())),
         selector: Some(labels::selector_text(name)),
@@ -203,6 +208,27 @@ fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) 
     found
 }
 
+/// Adds what the operator holds back until a person decides. The other findings describe what is in force meanwhile.
+fn with_holds(broker: &Broker, outcome: &Outcome<'_>, findings: Vec<Finding>) -> Vec<AnyFinding> {
+    let mut findings = Vec::from_iter(findings.into_iter().map(AnyFinding::from));
+    if let Some(lost) = &outcome.certificates.lost_authority {
+        let state = if lost.reason == AnyReason::AuthorityMissing { State::False } else { State::True };
+        findings
+            .insert(0, AnyFinding::new(ConditionType::CertificatesReady, state, lost.reason, lost.message()));
+        lost.stall(&mut findings);
+    }
+    if let Some(pending) = consent::pending(broker) {
+        pending.stall(&mut findings);
+    }
+    findings
+}
+
+/// Whether a pod is down for a cause that outlasts a restart. That says more than the rollout that waits for it.
+fn has_stuck_pod(outcome: &Outcome<'_>) -> bool {
+    let mut troubles = outcome.pods.iter().filter_map(|pod| pod.trouble.as_ref());
+    troubles.any(|trouble| ![Reason::Starting, Reason::BrokerUnreachable].contains(&trouble.reason))
+}
+
 /// The problem that only a person ends, or what is still under way.
 fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Finding> {
     let stalled = |refusal: &Refusal| {
@@ -258,7 +284,7 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
         let changing =
             outcome.set.as_ref().is_some_and(|set| !set.update.is_empty() && set.current != set.update);
         let changing = changing || matches!(step, roll::Step::Begin | roll::Step::Evict(_));
-        if changing {
+        if changing && !has_stuck_pod(outcome) {
             return silent.or_else(|| reconciling(Reason::RollingOut, Reason::RollingOut.meaning().into()));
         }
         let (reason, message) = waiting(name, spec, outcome);
@@ -447,7 +473,8 @@ fn replicas(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
         };
     }
     let old = outcome.pods.iter().any(|pod| pod.ready && !is_new(pod, outcome));
-    let reason = if old { Reason::RollingOut } else { waiting(name, spec, outcome).0 };
+    let reason =
+        if old && !has_stuck_pod(outcome) { Reason::RollingOut } else { waiting(name, spec, outcome).0 };
     finding(
         State::False,
         reason,

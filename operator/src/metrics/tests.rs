@@ -34,7 +34,7 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
     metrics.broker_called("declare", "ok");
     metrics.roll_step("", "bus");
     metrics.resize("done");
-    metrics.set_brokers(&[backed_up("BackupScheduled")]);
+    metrics.set_brokers(&[backed_up("BackupScheduled"), backed_up("AuthorityMissing")]);
     let family = |family: &prometheus::proto::MetricFamily| {
         let labels = family.get_metric()[0].get_label().iter().map(|label| label.name().to_owned()).collect();
         (family.name().to_owned(), (format!("{:?}", family.get_field_type()).to_lowercase(), labels))

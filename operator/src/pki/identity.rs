@@ -18,7 +18,7 @@ use crate::wakes::Key;
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// The Secret is not there yet.
-    #[error("Secret {0} does not exist yet")]
+    #[error("Secret {0} does not exist")]
     Missing(String),
     /// The Secret does not hold what it should.
     #[error("Secret {secret}: {problem}")]

@@ -32,7 +32,7 @@ pub struct Authorities {
     pub current: Pair,
     /// Will sign, once every pod trusts it.
     pub next: Option<Pair>,
-    /// Until when the next one waits for clients.
+    /// Until when the next one waits for clients. Without a next one: the current one, which replaces a lost authority.
     pub notice_ends: Option<Timestamp>,
     /// Signed, and is trusted until no pod shows a leaf of it.
     pub previous: Option<String>,
@@ -80,7 +80,7 @@ impl Authorities {
         let is_order_undone = next.is_none() && (has("next.crt") || has("next.key")) && notice_ends.is_none();
         Ok(Self {
             current: pair("ca.crt", "ca.key")?,
-            notice_ends: notice_ends.filter(|_| next.is_some()),
+            notice_ends: notice_ends.filter(|_| next.is_some() || has("previous.crt")),
             next,
             previous: text(secret, "previous.crt").ok(),
             order: secret.annotations().get(ROTATE_CERTIFICATES).filter(|_| !is_order_undone).cloned(),
@@ -132,8 +132,17 @@ impl Authorities {
         self.notice_ends.is_some_and(|end| now < end) && !self.is_ordered(order)
     }
 
+    /// Whether the key of the previous authority is lost, and its leaves stay until the current one is trusted.
+    pub(crate) fn replaces_lost(&self) -> bool {
+        self.next.is_none() && self.previous.is_some() && self.notice_ends.is_some()
+    }
+
     /// The authorities after a step. A step for which a part is missing changes nothing: it is decided again.
     pub fn after(self, step: Step, announced: Option<Pair>, order: Option<&str>) -> Self {
+        if step == Step::Promote && self.replaces_lost() {
+            // The order that ended the notice must not start another rotation, which clients have not prepared for.
+            return Self { notice_ends: None, order: order.map(str::to_owned), ..self };
+        }
         match (step, announced, self.next) {
             (Step::Announce, Some(next), _) => {
                 Self { next: Some(next), order: order.map(str::to_owned), ..self }
@@ -166,7 +175,7 @@ pub fn step(
     let current = certificate::read(&authorities.current.certificate)?;
     let bundle = certificate::sha256(authorities.bundle().as_bytes());
     let trusted = || all(pods, |loaded| loaded.ca_sha256.as_deref() == Some(&bundle));
-    if authorities.next.is_some() {
+    if authorities.next.is_some() || authorities.replaces_lost() {
         // Nobody trusts an authority that ended: waiting would only go on for ever.
         let over = current.not_after <= now;
         let is_known = trusted() && !authorities.waits_for_clients(order, now);

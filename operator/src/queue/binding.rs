@@ -12,9 +12,9 @@ use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, ResourceExt};
 
+use super::error::Error;
 use super::neighbours::broker_of;
 use super::status::address;
-use super::verdict::{Error, Kind, Verdict};
 use crate::apply::{self, ApplyError};
 use crate::broker::served::{self, ClientSecrets};
 use crate::context::Context;
@@ -22,6 +22,7 @@ use crate::names;
 use crate::pki::identity::text;
 use crate::pki::store::{self, Wanted};
 use crate::reason::Reason;
+use crate::verdict::{Kind, Verdict};
 
 mod content;
 
@@ -143,7 +144,7 @@ async fn write(
     let detail = format!(
         "Secret {name} has no access key, because Broker {at} has none with namespaces: [{namespace}]"
     );
-    Ok(Some(Verdict { kind: Kind::Settled, reason: Reason::BindingWithoutKey, detail, reachable: None }))
+    Ok(Some(Verdict { kind: Kind::Settled, ..Verdict::waiting(Reason::BindingWithoutKey, detail) }))
 }
 
 /// How programs authenticate. The default stays with what the pods accept until a rollout has ended. Pure.

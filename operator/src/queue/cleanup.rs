@@ -12,11 +12,11 @@ use kube::ResourceExt;
 use super::dereference::is_shut_out;
 use super::neighbours::broker_of;
 use super::status::was_declared;
-use super::verdict::{Kind, Verdict};
-use super::{counts, declare};
+use super::{counts, declare, successor};
 use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
 use crate::context::Context;
-use crate::reason::Reason;
+use crate::reason::AnyReason;
+use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
 use crate::{finalizer, labels, namespaces, topics};
 
@@ -29,7 +29,7 @@ const NAMES_MAX: usize = 5;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Cleanup {
     /// The finalizer can go; what to tell the user.
-    Done(Reason, String),
+    Done(AnyReason, String),
     /// It cannot yet.
     Blocked(Verdict),
 }
@@ -44,6 +44,8 @@ struct Facts {
     own_broker: bool,
     state: BrokerState,
     namespace_goes: bool,
+    /// Whether another Queue is to take over.
+    is_renamed: bool,
     /// Whether the garbage collector has yet to set its own Broker free.
     orphans_broker: bool,
     /// Queues that stay and whose dead letters come here.
@@ -101,7 +103,20 @@ pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<C
     let facts = facts(context, queue).await?;
     let cleanup = match plan(&facts) {
         Step::Finish(cleanup) => cleanup,
-        Step::Withdraw => withdraw(context, &facts, queue).await,
+        Step::Withdraw => match successor::find(context, queue).filter(|_| facts.is_renamed) {
+            Some(next) => match successor::hand_over(context, queue, &next).await {
+                Ok(note) => Cleanup::Done(AnyReason::HandedOver, note),
+                // On an older broker, the successor can still adopt a queue that is retained.
+                Err(old)
+                    if old.reason == AnyReason::RenameUnsupported
+                        && facts.policy == DeletionPolicy::Retain =>
+                {
+                    withdraw(context, &facts, queue).await
+                }
+                Err(verdict) => Cleanup::Blocked(verdict),
+            },
+            None => withdraw(context, &facts, queue).await,
+        },
     };
     if matches!(cleanup, Cleanup::Blocked(Verdict { kind: Kind::Failing, .. })) {
         context.silences.note(&facts.key);
@@ -176,6 +191,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         own_broker,
         state: state(broker.as_ref(), own_broker.then(|| queue.uid().unwrap_or_default())),
         namespace_goes,
+        is_renamed: !namespace_goes && successor::find(context, queue).is_some(),
         orphans_broker: own_broker && finalizer::orphans(queue),
         sources: sources.map(|(key, _)| key).collect(),
         leaving_sources: leaving_sources.into_iter().map(|(key, _)| key).collect(),
@@ -215,17 +231,27 @@ fn plan(facts: &Facts) -> Step {
     match facts.state {
         _ if facts.forced && facts.own_broker => {
             let goes = "a Queue's own Broker goes with it, and so do the volumes if storage.deletionPolicy is Delete";
-            return done(Reason::ForceDeleted, format!("Broker {broker} was not asked; {goes}"));
+            return done(AnyReason::ForceDeleted, format!("Broker {broker} was not asked; {goes}"));
         }
         _ if facts.forced => {
-            return done(Reason::ForceDeleted, format!("whatever is on Broker {broker} was left as it is"));
+            return done(
+                AnyReason::ForceDeleted,
+                format!("whatever is on Broker {broker} was left as it is"),
+            );
         }
-        BrokerState::Missing => return done(Reason::BrokerGone, format!("Broker {broker} does not exist")),
+        BrokerState::Missing => {
+            return done(AnyReason::BrokerGone, format!("Broker {broker} does not exist"));
+        }
         BrokerState::Foreign => {
-            return done(Reason::BrokerGone, format!("Broker {broker} belongs to somebody else"));
+            return done(AnyReason::BrokerGone, format!("Broker {broker} belongs to somebody else"));
         }
         BrokerState::Deleting => {
-            return done(Reason::BrokerGone, format!("Broker {broker} is being deleted"));
+            return done(AnyReason::BrokerGone, format!("Broker {broker} is being deleted"));
+        }
+        BrokerState::Stopped if facts.is_renamed => {
+            let detail =
+                format!("Broker {broker} is stopped, and cannot hand the queue over to the renamed Queue");
+            return blocked(Verdict::resting(AnyReason::BrokerStopped, detail));
         }
         BrokerState::Stopped
             if facts.policy == DeletionPolicy::DeleteIfEmpty
@@ -235,15 +261,15 @@ fn plan(facts: &Facts) -> Step {
             let detail = format!(
                 "Broker {broker} is stopped, and cannot say whether the queue is empty; with spec.deletionPolicy: Delete it is not asked"
             );
-            return blocked(Verdict::resting(Reason::BrokerStopped, detail));
+            return blocked(Verdict::resting(AnyReason::BrokerStopped, detail));
         }
         BrokerState::Stopped if facts.own_broker => {
-            return done(Reason::BrokerGone, format!("Broker {broker} is stopped"));
+            return done(AnyReason::BrokerGone, format!("Broker {broker} is stopped"));
         }
         BrokerState::Stopped => {
             let stays = "is stopped, and the queue is there again when it starts; to delete it then, create this Queue anew, and \
                          delete it";
-            return done(Reason::BrokerGone, format!("Broker {broker} {stays}"));
+            return done(AnyReason::BrokerGone, format!("Broker {broker} {stays}"));
         }
         BrokerState::There => {}
     }
@@ -252,19 +278,20 @@ fn plan(facts: &Facts) -> Step {
     }
     if facts.orphans_broker {
         let detail = format!("Broker {broker} stays with its queues, and is not yet free of its owner");
-        return blocked(Verdict::waiting(Reason::Deleting, detail));
+        return blocked(Verdict::waiting(AnyReason::Deleting, detail));
     }
     if !facts.sources.is_empty() {
         let detail = format!("the dead letters of {} come here", named(&facts.sources));
-        return blocked(Verdict::waiting(Reason::InUse, detail));
+        let reason = if facts.is_renamed { AnyReason::RenameWaits } else { AnyReason::InUse };
+        return blocked(Verdict::waiting(reason, detail));
     }
     if let Some(subscription) = &facts.draining {
         let detail = format!("Subscription {subscription} is being deleted, and first delivers what it has");
-        return blocked(Verdict::waiting(Reason::Deleting, detail));
+        return blocked(Verdict::waiting(AnyReason::Deleting, detail));
     }
     if !facts.guests.is_empty() {
         let detail = format!("{} on the Broker that goes with this one", live(&facts.guests));
-        return blocked(Verdict::waiting(Reason::InUse, detail));
+        return blocked(Verdict::waiting(AnyReason::InUse, detail));
     }
     Step::Withdraw
 }
@@ -281,7 +308,7 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
             Ok(true) => {
                 let taken = format!("somebody else made the queue {}", queue.wire_name());
                 return uncounted(
-                    Reason::InUse,
+                    AnyReason::InUse,
                     &format!("{taken}, and its messages would go with the volumes"),
                 );
             }
@@ -338,7 +365,7 @@ fn adopts(facts: &Facts, queue: &Queue) -> bool {
 }
 
 /// Holds a deletion that would take volumes with messages that nobody has counted.
-fn uncounted(reason: Reason, why: &str) -> Cleanup {
+fn uncounted(reason: AnyReason, why: &str) -> Cleanup {
     let how =
         "set spec.broker.storage.deletionPolicy to Retain to keep them, or spec.deletionPolicy to Delete";
     let verdict = Verdict::waiting(reason, format!("{why}; {how}"));
@@ -378,24 +405,24 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
         WithdrawnState::Gone | WithdrawnState::Kept
             if facts.may_lose_messages() && adopts(facts, queue) && !was_declared(queue) =>
         {
-            uncounted(Reason::NotEmpty, &format!("the adopted volumes may hold messages of {wire_name}"))
+            uncounted(AnyReason::NotEmpty, &format!("the adopted volumes may hold messages of {wire_name}"))
         }
         WithdrawnState::Gone | WithdrawnState::Kept if !facts.leaving.is_empty() && !facts.namespace_goes => {
             blocked(
-                Reason::Deleting,
+                AnyReason::Deleting,
                 format!("{} on the Broker that goes with this one", live(&facts.leaving)),
             )
         }
         WithdrawnState::Gone => {
-            Cleanup::Done(Reason::Withdrawn, format!("{wire_name} is not on the broker any more"))
+            Cleanup::Done(AnyReason::Withdrawn, format!("{wire_name} is not on the broker any more"))
         }
         WithdrawnState::Kept => Cleanup::Done(
-            Reason::Retained,
+            AnyReason::Retained,
             format!("{wire_name} stays on the broker with its messages{how_long}"),
         ),
         WithdrawnState::Waiting if facts.namespace_goes && !waits_for_sources(facts, withdrawn) => {
             Cleanup::Done(
-                Reason::NamespaceGone,
+                AnyReason::NamespaceGone,
                 format!("{wire_name} is not empty and stays on Broker {}", facts.broker),
             )
         }
@@ -403,18 +430,18 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
             Some(WaitReason::InUse) if facts.leaving_sources.is_empty() => {
                 let source = "a queue on the broker that was kept, or that a client made";
                 let keep = format!("with spec.deletionPolicy: Retain both stay there{how_long}");
-                blocked(Reason::InUse, format!("{wire_name} is the dead-letter queue of {source}; {keep}"))
+                blocked(AnyReason::InUse, format!("{wire_name} is the dead-letter queue of {source}; {keep}"))
             }
             Some(WaitReason::InUse) if !facts.kept_in_use => {
                 let sources = named(&facts.leaving_sources);
                 let keep =
                     format!("with spec.deletionPolicy: Retain this one stays on the broker too{how_long}");
                 blocked(
-                    Reason::InUse,
+                    AnyReason::InUse,
                     format!("the dead letters of {sources}, or of a kept queue, come here; {keep}"),
                 )
             }
-            _ => blocked(Reason::NotEmpty, format!("{wire_name} holds messages")),
+            _ => blocked(AnyReason::NotEmpty, format!("{wire_name} holds messages")),
         },
     }
 }
@@ -425,14 +452,14 @@ fn unanswered(facts: &Facts, error: &CallError) -> Cleanup {
     let broker_goes = facts.broker.namespace == facts.key.namespace;
     if facts.namespace_goes && (broker_goes || facts.waited >= PATIENCE) {
         return Cleanup::Done(
-            Reason::NamespaceGone,
+            AnyReason::NamespaceGone,
             format!("the queue may stay on Broker {}: {error}", facts.broker),
         );
     }
     let nothing_to_lose = facts.policy == DeletionPolicy::Retain
         || (facts.own_broker && (facts.policy == DeletionPolicy::Delete || facts.volumes_stay));
     if nothing_to_lose && facts.waited >= PATIENCE && facts.leaving.is_empty() {
-        return Cleanup::Done(Reason::BrokerGone, format!("the broker was not told: {error}"));
+        return Cleanup::Done(AnyReason::BrokerGone, format!("the broker was not told: {error}"));
     }
     Cleanup::Blocked(Verdict::of_call(error))
 }

@@ -77,6 +77,10 @@ pub async fn keep(context: Arc<Context>) {
         context.metrics.set_objects("queue", context.queues.len());
         context.metrics.set_objects("broker", context.brokers.len());
         context.metrics.set_brokers(&context.brokers.filter(|_| true));
+        context
+            .metrics
+            .troubles()
+            .set("queue", &context.queues.filter(|_| true), |queue| Some(&queue.status.as_ref()?.conditions));
         let due = context.counts.due(&context.neighbours.brokers(), Instant::now());
         let in_time = |broker: Key| {
             let context = &context;

@@ -1,18 +1,18 @@
 //! Telling the broker what a queue should be.
 
 use cmq_crds::broker::Broker;
-use cmq_crds::queue::{Queue, QueueSpec};
-use cmq_crds::reference::BrokerRef;
+use cmq_crds::queue::{DeadLetter, Queue, QueueSpec};
+use cmq_crds::reference::{BrokerRef, QueueRef};
 use kube::ResourceExt;
 
 use super::neighbours::broker_of;
 use super::status;
 use super::validate::DeadLetters;
-use super::verdict::Verdict;
 use crate::admin::{Change, Declared, DeclaredQueue, Problem, ProblemCode};
 use crate::context::Context;
 use crate::labels;
 use crate::reason::Reason;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
 
 /// What came of it.
@@ -92,11 +92,15 @@ pub(super) fn request(queue: &Queue, may_adopt: bool) -> DeclaredQueue {
     DeclaredQueue { namespace: key.namespace.to_string(), name: key.name.to_string(), adopt, spec }
 }
 
-fn without_dead_letters(queue: &DeclaredQueue) -> DeclaredQueue {
-    DeclaredQueue { spec: QueueSpec { dead_letter: None, ..queue.spec.clone() }, ..queue.clone() }
+/// The declaration while the dead-letter queue of the spec is missing: with the one that is `in_force`, or with none.
+fn fallback(whole: &DeclaredQueue, in_force: Option<&str>) -> DeclaredQueue {
+    let rule = whole.spec.dead_letter.clone().zip(in_force);
+    let dead_letter =
+        rule.map(|(rule, name)| DeadLetter { queue_ref: QueueRef { name: name.into() }, ..rule });
+    DeclaredQueue { spec: QueueSpec { dead_letter, ..whole.spec.clone() }, ..whole.clone() }
 }
 
-/// Declares a queue; without its dead-letter rule while the dead-letter queue is not there.
+/// Declares a queue. A missing dead-letter queue holds up no other change, and never removes a policy that works.
 pub(super) async fn declare(
     context: &Context,
     queue: &Queue,
@@ -112,14 +116,14 @@ pub(super) async fn declare(
         DeadLetters::AsDeclared => None,
         DeadLetters::Missing(target) => Some(format!("Queue {target} does not exist")),
     };
-    let whole = request(queue, may_adopt);
-    let first = if missing.is_none() { whole.clone() } else { without_dead_letters(&whole) };
+    let (whole, in_force) = (request(queue, may_adopt), status::dead_letter_queue(queue));
+    let first = if missing.is_none() { whole.clone() } else { fallback(&whole, in_force) };
     let mut answer = context.batcher.declare(&pods, first).await;
     if missing.is_none()
         && let Ok(Declared::Refused(Problem { code: ProblemCode::DeadLetterMissing, message, .. })) = &answer
     {
         missing = Some(message.clone());
-        answer = context.batcher.declare(&pods, without_dead_letters(&whole)).await;
+        answer = context.batcher.declare(&pods, fallback(&whole, in_force)).await;
     }
     match answer {
         Ok(declared) => outcome(queue, may_adopt, missing, &declared),
@@ -132,7 +136,16 @@ pub(super) async fn declare(
 
 /// What the broker's word means. Pure.
 fn outcome(queue: &Queue, may_adopt: bool, missing: Option<String>, declared: &Declared) -> Outcome {
+    let missing = missing.map(|detail| match status::dead_letter_queue(queue) {
+        Some(kept) => format!("{detail}; dead letters still go to {kept}"),
+        None => detail,
+    });
     let change = match declared {
+        // No object declares the dead-letter queue in force either, so the broker has changed nothing.
+        Declared::Refused(Problem { code: ProblemCode::DeadLetterMissing, message, .. }) => {
+            let detail = missing.unwrap_or_else(|| message.clone());
+            return Outcome { verdict: Verdict::waiting(Reason::DeadLetterQueueMissing, detail), news: None };
+        }
         Declared::Refused(Problem { code: ProblemCode::Exists, message, .. }) if !may_adopt => {
             let verdict = Verdict::user_error(Reason::AdoptionNotAllowed, message.clone());
             return Outcome { verdict: Verdict { reachable: Some(true), ..verdict }, news: None };

@@ -16,7 +16,7 @@ use kube::runtime::watcher::Event;
 use crate::broker::served;
 use crate::condition::{self, ConditionType};
 use crate::queue::{declare, status};
-use crate::reason::Reason;
+use crate::reason::AnyReason;
 use crate::wakes::Key;
 use crate::{finalizer, labels};
 
@@ -122,7 +122,7 @@ impl BrokerFacts {
             certificates.map(|certificates| &certificates.reason),
             serves,
             status::is_open(broker),
-            status::ready_reason(broker) == Some(Reason::PolicyNotEnforced),
+            status::ready_reason(broker) == Some(AnyReason::PolicyNotEnforced),
             ready.filter(|_| !serves).map(said),
             status::volume_trouble(broker).map(|(_, message)| message),
         ]);

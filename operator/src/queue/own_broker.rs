@@ -10,7 +10,7 @@ use kube::{Resource, ResourceExt};
 use serde_json::json;
 
 use super::drift;
-use super::verdict::{Error, Verdict};
+use super::error::Error;
 use crate::apply::{self, ApplyError};
 use crate::broker::shards;
 use crate::context::Context;
@@ -20,6 +20,7 @@ use crate::labels::{
 };
 use crate::namespaces;
 use crate::reason::Reason;
+use crate::verdict::Verdict;
 
 /// Orders to the Broker that may be given on its Queue, where users and their tools keep what they want.
 const PASSED_ON: [&str; 8] = [

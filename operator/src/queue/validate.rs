@@ -5,9 +5,9 @@ use cmq_crds::queue::Queue;
 
 use super::dereference::World;
 use super::neighbours::{Facts, broker_of};
-use super::verdict::Verdict;
 use crate::finalizer;
 use crate::reason::Reason;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
 
 /// Whether the dead-letter rule is declared with the queue.

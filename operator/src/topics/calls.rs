@@ -1,11 +1,15 @@
 //! Declare calls to a Broker, with failover between its pods.
 
-use cmq_admin::topics::{Declarations, Outcome, Outcomes, SubscriptionDeletion, Withdrawal};
+use cmq_admin::topics::{
+    Declarations, Outcome, Outcomes, SubscriptionDeletion, SubscriptionStatus, Withdrawal,
+};
 
-use super::blocker::Blocker;
 use super::{Declarable, deliveries, object_name};
+use crate::admin::CallError;
 use crate::context::Context;
+use crate::queue::coarse::two_digits;
 use crate::reason::AnyReason;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
 
 /// Sends a request about one object to the first pod that can handle it. `select` picks the object's outcome.
@@ -14,9 +18,9 @@ pub(super) async fn declare<T>(
     broker: &Key,
     request: &Declarations,
     select: fn(Outcomes) -> Vec<Outcome<T>>,
-) -> Result<T, Blocker> {
-    let mut blocker =
-        Blocker::failing(AnyReason::BrokerRefused, format!("Broker {broker} returned no outcome"));
+) -> Result<T, Verdict> {
+    let mut verdict =
+        Verdict::failing(AnyReason::BrokerRefused, format!("Broker {broker} returned no outcome"));
     for pod in context.pods(broker).await? {
         match context
             .connector
@@ -29,11 +33,11 @@ pub(super) async fn declare<T>(
             Ok(None) => {}
             Err(error) => {
                 context.call_failed(broker, &error);
-                blocker = error.into();
+                verdict = failed(error);
             }
         }
     }
-    Err(blocker)
+    Err(verdict)
 }
 
 /// Withdraws one object, and returns how many messages that dropped.
@@ -42,20 +46,20 @@ pub(super) async fn withdraw<K: Declarable>(
     broker: &Key,
     object: &K,
     policy: SubscriptionDeletion,
-) -> Result<u64, Blocker> {
+) -> Result<u64, Verdict> {
     let request = |policy| K::withdrawal(Withdrawal::new(object_name(&Key::of(object)), policy));
     match declare(context, broker, &request(Some(policy)), withdrawn).await {
         // A broker that predates topics has nothing to withdraw.
-        Err(blocker) if blocker.reason() == AnyReason::EngineWaits => Ok(0),
+        Err(verdict) if verdict.reason == AnyReason::EngineWaits => Ok(0),
         // A broker of 0.2.0 always drops the backlog, so the operator applies the policy.
-        Err(blocker) if blocker.reason() == AnyReason::BrokerTooOld => {
+        Err(verdict) if verdict.reason == AnyReason::BrokerTooOld => {
             let known =
                 object.subscriptions(context).into_iter().map(|found| (Key::of(&*found), found)).collect();
             let rows = deliveries::poll(context, broker, &known).await?;
             if policy != SubscriptionDeletion::Delete
                 && let Some(status) = rows.values().find(|status| status.row.backlog > 0)
             {
-                return Err(Blocker::draining(status));
+                return Err(draining(status));
             }
             declare(context, broker, &request(None), withdrawn).await??;
             Ok(rows.values().map(|status| status.row.backlog).fold(0, u64::saturating_add))
@@ -65,12 +69,31 @@ pub(super) async fn withdraw<K: Declarable>(
 }
 
 /// The outcome of a withdrawal: how many messages it dropped, or those that it waits for.
-fn withdrawn(response: Outcomes) -> Vec<Outcome<Result<u64, Blocker>>> {
+fn withdrawn(response: Outcomes) -> Vec<Outcome<Result<u64, Verdict>>> {
     let waits_for = response.not_empty.iter().find(|status| status.row.backlog > 0 || status.parked > 0);
     let outcome = |outcome| match (outcome, waits_for) {
         (Outcome::Done(()), _) => Outcome::Done(Ok(response.dropped)),
-        (Outcome::Problem(_), Some(status)) => Outcome::Done(Err(Blocker::draining(status))),
+        (Outcome::Problem(_), Some(status)) => Outcome::Done(Err(draining(status))),
         (Outcome::Problem(problem), None) => Outcome::Problem(problem),
     };
     response.withdraw_topics.into_iter().chain(response.withdraw_subscriptions).map(outcome).collect()
+}
+
+/// A withdrawal waits for the messages of this subscription.
+fn draining(status: &SubscriptionStatus) -> Verdict {
+    let [backlog, parked] = [status.row.backlog, status.parked].map(two_digits);
+    Verdict::waiting(AnyReason::Draining, format!("undelivered messages: {backlog} waiting, {parked} parked"))
+}
+
+/// What a failed call about topics means. Older brokers lack the call, or some of its fields.
+pub(super) fn failed(error: CallError) -> Verdict {
+    match &error {
+        CallError::Refused { status: 404, pod, .. } => {
+            Verdict::waiting(AnyReason::EngineWaits, format!("{pod} runs a version without topics"))
+        }
+        CallError::Refused { status: 400, message, .. } if message.contains("unknown field") => {
+            Verdict::waiting(AnyReason::BrokerTooOld, error.to_string())
+        }
+        _ => error.into(),
+    }
 }

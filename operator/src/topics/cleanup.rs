@@ -11,13 +11,13 @@ use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::current::SubscriptionDeletion;
 use jiff::SignedDuration;
 
-use super::blocker::Blocker;
-use super::{Declarable, calls, is_deleting, references};
+use super::{Declarable, calls, is_deleting, references, twins};
 use crate::context::Context;
 use crate::queue::declare::is_stopped;
 use crate::reason::AnyReason;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{labels, namespaces};
+use crate::{labels, namespaces, succession};
 
 /// How long an unavailable broker may delay the deletion of a namespace, or of its own Broker.
 const PATIENCE: SignedDuration = SignedDuration::from_secs(60);
@@ -28,7 +28,7 @@ const NAMED_MAX: usize = 5;
 pub(super) async fn withdraw<K: Declarable>(
     context: &Context,
     object: &K,
-) -> Result<(AnyReason, String), Blocker> {
+) -> Result<(AnyReason, String), Verdict> {
     let Some(key) = object.bound_broker() else {
         return Ok((AnyReason::Withdrawn, "it was never declared".into()));
     };
@@ -46,7 +46,16 @@ pub(super) async fn withdraw<K: Declarable>(
     }
     let mut dependents = object.dependents(context);
     dependents.retain(|dependent| !namespace_ends || dependent.namespace == namespace);
-    check_unused(dependents)?;
+    let may_be_renamed = is_deleting(object) && object.was_declared() && !namespace_ends;
+    let successor = succession::choose(object, twins(context, object, false)).filter(|_| may_be_renamed);
+    check_unused(dependents, successor.as_deref().map(Key::of))?;
+    if let Some(successor) = successor {
+        references::check_serving(&broker)?;
+        return Ok((
+            AnyReason::HandedOver,
+            succession::hand_over(context, &key, K::KIND, object, &successor).await?,
+        ));
+    }
     let policy = object.deletion_policy(namespace_ends);
     let withdrawn = match references::check_serving(&broker) {
         Ok(()) => calls::withdraw(context, &key, object, policy).await,
@@ -70,17 +79,17 @@ pub(super) async fn withdraw<K: Declarable>(
             );
             Ok((AnyReason::MessagesDropped, note))
         }
-        Err(blocker) if blocker.reason() == AnyReason::Draining && cannot_wait => Ok((
+        Err(verdict) if verdict.reason == AnyReason::Draining && cannot_wait => Ok((
             AnyReason::Retained,
-            format!("the {} stays on Broker {key} with {}", K::LABEL, blocker.detail()),
+            format!("the {} stays on Broker {key} with {}", K::LABEL, verdict.detail),
         )),
-        Err(blocker) if is_overdue && (namespace_ends || (is_deleting(&broker) && has_nothing_to_lose)) => {
+        Err(verdict) if is_overdue && (namespace_ends || (is_deleting(&broker) && has_nothing_to_lose)) => {
             Ok((
                 AnyReason::BrokerGone,
-                format!("the {} may remain on the broker: {}", K::LABEL, blocker.detail()),
+                format!("the {} may remain on the broker: {}", K::LABEL, verdict.detail),
             ))
         }
-        Err(blocker) => Err(blocker),
+        Err(verdict) => Err(verdict),
     }
 }
 
@@ -112,7 +121,12 @@ async fn current_broker(context: &Context, key: &Key) -> kube::Result<Option<Bro
     }
 }
 
-fn check_unused(mut dependents: Vec<Key>) -> Result<(), Blocker> {
+/// Whether a deletion waits for the object to finish its work, and not for its broker.
+pub(super) fn is_in_use(verdict: &Verdict) -> bool {
+    matches!(verdict.reason, AnyReason::InUse | AnyReason::RenameWaits | AnyReason::Draining)
+}
+
+fn check_unused(mut dependents: Vec<Key>, successor: Option<Key>) -> Result<(), Verdict> {
     if dependents.is_empty() {
         return Ok(());
     }
@@ -121,8 +135,11 @@ fn check_unused(mut dependents: Vec<Key>) -> Result<(), Blocker> {
     if dependents.len() > NAMED_MAX {
         names.push(format!("{} more", dependents.len() - NAMED_MAX));
     }
-    Err(Blocker::waiting(
-        AnyReason::InUse,
-        format!("Subscriptions refer to this Topic: {}", names.join(", ")),
-    ))
+    let names = names.join(", ");
+    Err(match successor {
+        Some(next) => {
+            Verdict::waiting(AnyReason::RenameWaits, format!("Topic {next} waits for Subscriptions: {names}"))
+        }
+        None => Verdict::waiting(AnyReason::InUse, format!("Subscriptions refer to this Topic: {names}")),
+    })
 }

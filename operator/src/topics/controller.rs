@@ -8,11 +8,12 @@ use kube::runtime::controller::{Config, Controller};
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::watcher::Event;
 
-use super::Declarable;
 use super::reconcile::reconcile;
+use super::{Declarable, twins};
 use crate::context::Context;
 use crate::finalizer;
 use crate::retry::Failures;
+use crate::verdict::Verdict;
 use crate::wakes::{Key, Wakes};
 use crate::watch::{self, Scope, View};
 
@@ -46,6 +47,12 @@ impl<K: Declarable> Tracked<K> {
         &self.failures
     }
 
+    /// For how long the broker of an object has been failing or down.
+    pub(super) fn failing_for(&self, object: &K, outcome: &Result<K::Row, Verdict>) -> Duration {
+        let verdict = outcome.as_ref().err();
+        verdict.map(|verdict| verdict.failing_for(&self.failures, &Key::of(object))).unwrap_or_default()
+    }
+
     pub(super) fn has_finalizers_in(&self, namespace: &str) -> bool {
         self.view
             .any(|object| object.meta().namespace.as_deref() == Some(namespace) && finalizer::is_set(object))
@@ -72,6 +79,9 @@ pub(super) async fn run<K: Declarable>(
                 K::tracked(&watching).failures.forget(&Key::of(object));
                 // Their deletion may have waited for this object.
                 object.queues().into_iter().for_each(|queue| watching.wake_queue(queue));
+                for successor in twins(&watching, object, false) {
+                    requeue::<K>(&watching, Key::of(&*successor));
+                }
             }
         });
         Controller::for_stream(objects, store)

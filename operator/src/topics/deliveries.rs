@@ -10,12 +10,12 @@ use cmq_crds::current::Subscription;
 use futures_util::{StreamExt, stream};
 use tokio::time::{sleep, timeout};
 
-use super::blocker::Blocker;
 use super::status::{self, Report};
-use super::{Declarable, controller, references};
+use super::{Declarable, calls, controller, references};
 use crate::admin::{CallError, PodAddress};
 use crate::context::Context;
 use crate::reason::AnyReason;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -78,9 +78,9 @@ async fn update(context: &Context, broker: Key, subscriptions: Subscriptions, re
 }
 
 /// The delivery state is replicated, so the first pod that responds will do.
-pub(super) async fn poll(context: &Context, broker: &Key, known: &Subscriptions) -> Result<Rows, Blocker> {
-    let mut blocker = Blocker::waiting(AnyReason::BrokerNotFound, format!("Broker {broker} does not exist"));
-    let Some(found) = context.brokers.get(broker) else { return Err(blocker) };
+pub(super) async fn poll(context: &Context, broker: &Key, known: &Subscriptions) -> Result<Rows, Verdict> {
+    let mut verdict = Verdict::waiting(AnyReason::BrokerNotFound, format!("Broker {broker} does not exist"));
+    let Some(found) = context.brokers.get(broker) else { return Err(verdict) };
     references::check_serving(&found)?;
     for pod in context.pods(broker).await? {
         match list(context, &pod, known).await {
@@ -88,11 +88,11 @@ pub(super) async fn poll(context: &Context, broker: &Key, known: &Subscriptions)
             Err(error) => {
                 context.call_failed(broker, &error);
                 tracing::debug!(%broker, %error, "cannot list subscriptions");
-                blocker = error.into();
+                verdict = calls::failed(error);
             }
         }
     }
-    Err(blocker)
+    Err(verdict)
 }
 
 async fn list(context: &Context, pod: &PodAddress, known: &Subscriptions) -> Result<Rows, CallError> {

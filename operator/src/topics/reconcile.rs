@@ -8,12 +8,12 @@ use futures_util::future;
 use kube::runtime::controller::Action;
 use tokio::time::timeout;
 
-use super::blocker::{Blocker, Severity};
 use super::{Declarable, cleanup, is_deleting};
 use crate::context::Context;
 use crate::reason::AnyReason;
+use crate::verdict::{GRACE, Kind, Verdict};
 use crate::wakes::Key;
-use crate::{apply, finalizer, labels, retry, watch};
+use crate::{apply, consent, finalizer, labels, namespaces, retry, succession, watch};
 
 /// Time limit of a reconcile: enough to try every pod of a Broker.
 const TIME_MAX: Duration = Duration::from_secs(120);
@@ -47,40 +47,45 @@ async fn try_reconcile<K: Declarable>(cached: &K, context: &Context) -> kube::Re
     let Some(mut object) = watch::current(&context.client, cached).await? else {
         return Ok(Action::await_change());
     };
+    if let Some(rest) = succession::rest_of_sync(&object, context.clock.now())
+        && object.was_declared()
+        && !namespaces::ends(&context.client, &Key::of(&object).namespace).await?
+    {
+        return Ok(Action::requeue(rest));
+    }
     let outcome = if is_deleting(&object) {
         match finalize(&mut object, context).await {
             Ok(()) => return Ok(Action::await_change()),
-            Err(blocker) => Err(blocker),
+            Err(verdict) => Err(verdict),
         }
     } else if labels::is_paused(&object) {
-        Err(Blocker::paused())
+        Err(Verdict::paused())
     } else {
-        object.declare(context).await
+        object.declare(context).await.and_then(|row| consent::pending(&object).map_or(Ok(row), Err))
     };
     write_status(&object, context, &object.next_status(context, &outcome)).await?;
     Ok(Action::requeue(next_delay(&object, context, outcome.err())))
 }
 
 /// Withdraws an object that is being deleted, and removes its finalizer.
-async fn finalize<K: Declarable>(object: &mut K, context: &Context) -> Result<(), Blocker> {
+async fn finalize<K: Declarable>(object: &mut K, context: &Context) -> Result<(), Verdict> {
     if !finalizer::is_set(object) {
         return Ok(());
     }
     let (reason, note) = match cleanup::withdraw(context, object).await {
         Ok(released) => released,
-        Err(blocker) => {
+        Err(verdict) => {
             // An object that is still in use follows its spec, so its owner can revoke access or correct the target meanwhile.
-            if blocker.is_in_use()
+            if cleanup::is_in_use(&verdict)
                 && !labels::is_paused(object)
                 && let Err(refused) = object.declare(context).await
-                && blocker.reason() == AnyReason::Draining
-                && refused.severity() != Severity::Failing
+                && verdict.reason == AnyReason::Draining
+                && refused.kind != Kind::Failing
             {
-                let detail =
-                    format!("{}; an earlier spec is in force: {}", blocker.detail(), refused.detail());
-                return Err(Blocker::waiting(AnyReason::Draining, detail));
+                let detail = format!("{}; an earlier spec is in force: {}", verdict.detail, refused.detail);
+                return Err(Verdict::waiting(AnyReason::Draining, detail));
             }
-            return Err(blocker);
+            return Err(verdict);
         }
     };
     let key = Key::of(object);
@@ -97,7 +102,7 @@ async fn finalize<K: Declarable>(object: &mut K, context: &Context) -> Result<()
 }
 
 async fn write_status<K: Declarable>(object: &K, context: &Context, status: &K::Status) -> kube::Result<()> {
-    if object.status() == Some(status) {
+    if object.status() == Some(status) && consent::is_recorded(object) {
         return Ok(());
     }
     let (before, after) = (object.status().map(K::conditions).unwrap_or_default(), K::conditions(status));
@@ -111,11 +116,14 @@ async fn write_status<K: Declarable>(object: &K, context: &Context, status: &K::
     apply::status(&context.client, object, status).await
 }
 
-fn next_delay<K: Declarable>(object: &K, context: &Context, blocker: Option<Blocker>) -> Duration {
-    let (key, failures) = (Key::of(object), K::tracked(context).failures());
-    if blocker.as_ref().is_some_and(|blocker| blocker.severity() == Severity::Failing) {
-        return failures.note(&key).backoff().min(retry::jittered(POLL));
+fn next_delay<K: Declarable>(object: &K, context: &Context, verdict: Option<Verdict>) -> Duration {
+    let verdict = verdict.unwrap_or_else(Verdict::settled);
+    match (verdict.kind, verdict.count(K::tracked(context).failures(), &Key::of(object))) {
+        (Kind::Failing, Some(failing)) => failing.backoff().min(retry::jittered(POLL)),
+        (Kind::Down, Some(down)) if down.since.elapsed() < GRACE => {
+            GRACE.saturating_sub(down.since.elapsed())
+        }
+        (Kind::Settled, _) if !object.reads_secrets() => retry::jittered(retry::SETTLED),
+        _ => retry::jittered(POLL),
     }
-    failures.forget(&key);
-    retry::jittered(if blocker.is_some() || object.reads_secrets() { POLL } else { retry::SETTLED })
 }

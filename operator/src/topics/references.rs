@@ -9,7 +9,6 @@ use cmq_crds::reference::{QueueRef, SecretKeyRef};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
-use super::blocker::Blocker;
 use super::{Declarable, is_deleting};
 use crate::context::Context;
 use crate::finalizer;
@@ -17,6 +16,7 @@ use crate::queue::declare::{is_stopped, serves};
 use crate::queue::dereference::consents;
 use crate::queue::neighbours::broker_of;
 use crate::reason::AnyReason;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
 
 pub(super) fn broker_key(topic: &Topic) -> Key {
@@ -37,31 +37,31 @@ pub(super) async fn broker(
     context: &Context,
     key: &Key,
     object: &impl Declarable,
-) -> Result<Arc<Broker>, Blocker> {
+) -> Result<Arc<Broker>, Verdict> {
     let broker = context.brokers.get(key);
     let broker = broker
-        .ok_or_else(|| Blocker::waiting(AnyReason::BrokerNotFound, not_found(context, "Broker", key)))?;
+        .ok_or_else(|| Verdict::waiting(AnyReason::BrokerNotFound, not_found(context, "Broker", key)))?;
     let namespace = Key::of(object).namespace;
     if !consents(&context.client, &broker, &namespace).await? {
         let detail = format!("Broker {key} does not serve objects of namespace {namespace}");
-        return Err(Blocker::stalled(AnyReason::NamespaceNotAllowed, detail));
+        return Err(Verdict::user_error(AnyReason::NamespaceNotAllowed, detail));
     }
     // A Broker serves on while its deletion waits, but new objects must not prolong that.
     if is_deleting(&*broker) && !finalizer::is_set(object) {
-        return Err(Blocker::waiting(AnyReason::BrokerDeleting, format!("Broker {key} is being deleted")));
+        return Err(Verdict::waiting(AnyReason::BrokerDeleting, format!("Broker {key} is being deleted")));
     }
     check_serving(&broker)?;
     Ok(broker)
 }
 
 /// Fails if the status of a Broker shows that a call would be in vain.
-pub(super) fn check_serving(broker: &Broker) -> Result<(), Blocker> {
+pub(super) fn check_serving(broker: &Broker) -> Result<(), Verdict> {
     let key = Key::of(broker);
     if is_stopped(broker) {
-        return Err(Blocker::stalled(AnyReason::BrokerStopped, format!("Broker {key} is stopped")));
+        return Err(Verdict::resting(AnyReason::BrokerStopped, format!("Broker {key} is stopped")));
     }
     if !serves(broker) {
-        return Err(Blocker::waiting(AnyReason::BrokerNotReady, format!("no pod of Broker {key} is ready")));
+        return Err(Verdict::down(&key, broker));
     }
     Ok(())
 }
@@ -71,12 +71,12 @@ pub(super) fn address(broker: &Broker) -> Option<String> {
 }
 
 /// The Topic of a Subscription, if that can subscribe to it now.
-pub(super) fn topic(context: &Context, subscription: &Subscription) -> Result<Arc<Topic>, Blocker> {
+pub(super) fn topic(context: &Context, subscription: &Subscription) -> Result<Arc<Topic>, Verdict> {
     let (key, namespace) = (topic_key(subscription), Key::of(subscription).namespace);
-    let missing = |detail| Err(Blocker::waiting(AnyReason::TopicMissing, detail));
+    let missing = |detail| Err(Verdict::waiting(AnyReason::TopicMissing, detail));
     match context.pubsub.topics.view().get(&key) {
         None => missing(not_found(context, "Topic", &key)),
-        Some(topic) if !topic.admits_subscriber(&namespace) => Err(Blocker::stalled(
+        Some(topic) if !topic.admits_subscriber(&namespace) => Err(Verdict::user_error(
             AnyReason::SubscriberNotAllowed,
             format!("Topic {key} does not list namespace {namespace}"),
         )),
@@ -94,14 +94,14 @@ pub(super) fn queue_name(
     namespace: &str,
     reference: &QueueRef,
     broker: &Key,
-) -> Result<String, Blocker> {
+) -> Result<String, Verdict> {
     let key = Key::new(namespace, &*reference.name);
-    let missing = |detail| Err(Blocker::waiting(AnyReason::QueueMissing, detail));
+    let missing = |detail| Err(Verdict::waiting(AnyReason::QueueMissing, detail));
     match context.queues.get(&key) {
         None => missing(not_found(context, "Queue", &key)),
         Some(queue) if broker_of(&queue) != *broker => {
             let detail = format!("Queue {key} is on Broker {}, and the Topic on {broker}", broker_of(&queue));
-            Err(Blocker::stalled(AnyReason::QueueOnOtherBroker, detail))
+            Err(Verdict::user_error(AnyReason::QueueOnOtherBroker, detail))
         }
         // Its wire name may belong to another Queue.
         Some(queue) if !queue_was_declared(&queue) => missing(format!("Queue {key} is not ready")),
@@ -118,18 +118,18 @@ pub(super) async fn secret(
     context: &Context,
     namespace: &str,
     reference: Option<&SecretKeyRef>,
-) -> Result<Option<String>, Blocker> {
+) -> Result<Option<String>, Verdict> {
     let Some(SecretKeyRef { name, key }) = reference else { return Ok(None) };
     let secret = context.api::<Secret>(namespace).get_opt(name).await?;
     let Some(value) = secret.and_then(|secret| secret.data?.remove(key)) else {
-        return Err(Blocker::waiting(
+        return Err(Verdict::waiting(
             AnyReason::SecretMissing,
             format!("Secret {name} with the key {key} does not exist"),
         ));
     };
     match str::from_utf8(&value.0).map(str::trim) {
         Ok(text) if !text.is_empty() => Ok(Some(text.to_owned())),
-        _ => Err(Blocker::stalled(
+        _ => Err(Verdict::user_error(
             AnyReason::SecretInvalid,
             format!("Secret {name}: {key} is empty, or is not UTF-8"),
         )),

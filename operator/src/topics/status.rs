@@ -1,6 +1,7 @@
 //! The status of Topics and Subscriptions. Pure.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cmq_admin::topics::{self as admin, FailureCause, SubscriptionRow, TopicRow};
 use cmq_crds::broker::Broker;
@@ -8,21 +9,18 @@ use cmq_crds::current::{Subscription, SubscriptionStatus, Topic};
 use cmq_crds::topic::TopicStatus;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::Resource;
 
-use super::blocker::{Blocker, Severity};
-use super::{is_deleting, references};
+use super::{Declarable, cleanup, is_deleting, references};
 use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::queue::coarse::two_digits;
 use crate::queue::is_open;
 use crate::reason::AnyReason;
+use crate::verdict::{FORCE, Situation, Verdict, told, with_remedy};
 
-/// Bytes of an error in a status. A condition has room for this and a remedy.
+/// Bytes of an error in a status.
 const DETAIL_BYTES_MAX: usize = 600;
 /// What stands for the subscription in the commands of a remedy.
 const PLACEHOLDER: &str = "TOPIC/SUBSCRIPTION";
-const FORCE_DELETE_HINT: &str =
-    " To delete only the object, set the annotation cmq.dev/force-delete to \"true\".";
 
 /// What is known about the deliveries of a subscription.
 #[derive(Clone, Debug)]
@@ -36,8 +34,9 @@ pub(super) enum Report {
 
 pub(super) fn of_topic(
     topic: &Topic,
-    outcome: &Result<TopicRow, Blocker>,
+    outcome: &Result<TopicRow, Verdict>,
     broker: Option<&Broker>,
+    failing_for: Duration,
     now: Timestamp,
 ) -> TopicStatus {
     let mut status = topic.status.clone().unwrap_or_default();
@@ -48,7 +47,7 @@ pub(super) fn of_topic(
             status.subscriptions = Some(row.subscriptions.into());
             vec![declared(topic, broker)]
         }
-        Err(blocker) => blocked(topic, blocker),
+        Err(verdict) => blocked(topic, verdict, failing_for),
     };
     let generation = topic.metadata.generation.unwrap_or_default();
     let conditions = condition::merge_any(&status.conditions, findings, generation, now);
@@ -70,24 +69,25 @@ fn declared(topic: &Topic, broker: Option<&Broker>) -> AnyFinding {
 pub(super) fn of_subscription(
     subscription: &Subscription,
     path: &str,
-    blocker: Option<&Blocker>,
+    verdict: Option<&Verdict>,
     report: &Report,
+    failing_for: Duration,
     now: Timestamp,
 ) -> SubscriptionStatus {
     let before = subscription.status.clone().unwrap_or_default();
-    let mut findings = blocker.map(|blocker| blocked(subscription, blocker)).unwrap_or_default();
+    let mut findings = verdict.map(|verdict| blocked(subscription, verdict, failing_for)).unwrap_or_default();
     let delivering = match report {
         Report::Row(row) => Some(delivering(row)),
         Report::Pending => last_delivering(&before),
         Report::Missing => None,
     };
     if let Some(delivering) = delivering {
-        if let (None, Report::Row(status)) = (blocker, report) {
+        if let (None, Report::Row(status)) = (verdict, report) {
             findings.push(ready(&status.row, &delivering));
         }
         findings.push(delivering);
-    } else if let Some(blocker) = blocker {
-        findings.push(finding(ConditionType::Delivering, State::Unknown, blocker.reason(), blocker.detail()));
+    } else if let Some(verdict) = verdict {
+        findings.push(finding(ConditionType::Delivering, State::Unknown, verdict.reason, &verdict.detail));
     }
     for finding in &mut findings {
         finding.message = finding.message.replace(PLACEHOLDER, path);
@@ -133,24 +133,20 @@ pub(super) fn with_figures(mut status: SubscriptionStatus, report: &Report) -> S
     status
 }
 
-fn blocked(object: &impl Resource, blocker: &Blocker) -> Vec<AnyFinding> {
-    let (ready, progress) = match blocker.severity() {
-        Severity::Waiting => (State::False, ConditionType::Reconciling),
-        Severity::Failing => (State::Unknown, ConditionType::Reconciling),
-        Severity::Stalled => (State::False, ConditionType::Stalled),
-        Severity::Paused => (State::Unknown, ConditionType::Paused),
+/// These kinds have no `InSync`, so only the newest spec makes them ready.
+fn blocked<K: Declarable>(object: &K, verdict: &Verdict, failing_for: Duration) -> Vec<AnyFinding> {
+    let ready =
+        object.status().and_then(|status| condition::find(K::conditions(status), ConditionType::Ready));
+    let was_ready = ready.is_some_and(|ready| {
+        ready.status == State::True.as_str() && ready.observed_generation == object.meta().generation
+    });
+    let deleting = is_deleting(object);
+    // The remedies of an object in use say how to end the wait.
+    let message = match deleting && !cleanup::is_in_use(verdict) {
+        true => with_remedy(&verdict.message(), FORCE),
+        false => verdict.message(),
     };
-    let of = |condition, state| finding(condition, state, blocker.reason(), blocker.detail());
-    let mut findings = vec![of(ConditionType::Ready, ready), of(progress, State::True)];
-    if is_deleting(object) {
-        let mut deletion = of(ConditionType::DeletionBlocked, State::True);
-        // The remedies of an object in use say how to end the wait.
-        if !blocker.is_in_use() {
-            deletion.message += FORCE_DELETE_HINT;
-        }
-        findings.push(deletion);
-    }
-    findings
+    verdict.findings(Situation { was_ready, serves_earlier_spec: false, failing_for, deleting }, &message)
 }
 
 /// `Delivering`, with the reason that is closest to a loss.
@@ -217,12 +213,7 @@ fn last_delivering(status: &SubscriptionStatus) -> Option<AnyFinding> {
 
 /// A condition whose message ends with the remedy for its reason.
 fn finding(condition: ConditionType, state: State, reason: AnyReason, detail: &str) -> AnyFinding {
-    let detail = printable(detail.trim_end_matches('.'));
-    let message = match reason.remedy() {
-        "Nothing to do." | "Wait." => format!("{detail}."),
-        remedy => format!("{detail}. {remedy}"),
-    };
-    AnyFinding { condition, state, reason, message }
+    AnyFinding::new(condition, state, reason, told(reason, detail))
 }
 
 /// Errors can quote an endpoint's response, and `kubectl` prints them to a terminal.

@@ -1,14 +1,14 @@
 //! How a Subscription is declared.
 
 use std::sync::Arc;
-use std::time::Duration;
 
+use cmq_admin::HandoverKind;
 use cmq_admin::topics::{
     self as admin, Declarations, DeclaredSubscription, HttpTarget, MessageFilter, Secret,
     SubscriptionDeclaration, SubscriptionDeletion, Target, Withdrawal,
 };
 use cmq_crds::broker::Broker;
-use cmq_crds::current::{Subscription, SubscriptionSpec, SubscriptionStatus};
+use cmq_crds::current::{Subscription, SubscriptionSpec, SubscriptionStatus, Topic};
 use cmq_crds::subscription::{FilterPolicyScope, Format, Http, Retry};
 use futures_util::FutureExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -16,20 +16,18 @@ use kube::api::ListParams;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::blocker::Blocker;
 use super::controller::Tracked;
 use super::references::{self, broker_key, secret, topic_key};
-use super::{Declarable, calls, cleanup, is_deleting, object_name, status};
+use super::{Declarable, calls, cleanup, is_deleting, object_name, status, twins};
 use crate::context::Context;
 use crate::reason::AnyReason;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{apply, finalizer};
-
-/// How long a deleted Queue waits to see whether its Subscriptions follow: `kubectl delete -f` goes in the order of the file.
-const DELETED_TOGETHER: Duration = Duration::from_secs(5);
+use crate::{apply, finalizer, succession};
 
 impl Declarable for Subscription {
     const LABEL: &str = "subscription";
+    const KIND: HandoverKind = HandoverKind::Subscription;
     type Row = admin::SubscriptionStatus;
     type Status = SubscriptionStatus;
 
@@ -61,6 +59,28 @@ impl Declarable for Subscription {
             .any(Option::is_some)
     }
 
+    /// Compares names on the wire, because the Topic and the Queue may be renamed too.
+    fn is_twin(&self, other: &Self, context: &Context) -> bool {
+        let topic = |of: &Self| {
+            let found = context.pubsub.topics.view().get(&topic_key(of)).ok_or_else(|| topic_key(of));
+            found.map(|topic| (broker_key(&topic), topic.wire_name().to_owned()))
+        };
+        let queue = |of: &Self| {
+            let key = Key::new(Key::of(of).namespace, &*of.spec.queue_ref.as_ref()?.name);
+            Some(context.queues.get(&key).map(|queue| queue.wire_name().to_owned()).ok_or(key))
+        };
+        let endpoint = |of: &Self| {
+            of.spec
+                .http
+                .clone()
+                .map(|http| (http.url, http.authorization_secret_ref, http.signing_secret_ref))
+        };
+        endpoint(self) == endpoint(other)
+            && queue(self) == queue(other)
+            && topic(self) == topic(other)
+            && (self.spec.format, filter(&self.spec)) == (other.spec.format, filter(&other.spec))
+    }
+
     fn queues(&self) -> Vec<Key> {
         let (namespace, spec) = (Key::of(self).namespace, &self.spec);
         let references = spec.queue_ref.iter().chain(spec.dead_letter.as_ref().map(|rule| &rule.queue_ref));
@@ -75,14 +95,22 @@ impl Declarable for Subscription {
         self.spec.deletion_policy
     }
 
-    async fn declare(&mut self, context: &Context) -> Result<admin::SubscriptionStatus, Blocker> {
+    async fn declare(&mut self, context: &Context) -> Result<admin::SubscriptionStatus, Verdict> {
         let topic = references::topic(context, self)?;
+        check_same_topic(context, self, &topic)?;
         let key = broker_key(&topic);
         let broker = references::broker(context, &key, self).await?;
         // The deletion policy is sent with the withdrawal, so that a broker of 0.2.0 accepts the declaration.
         let mut wanted = SubscriptionDeclaration::from(declaration(context, self, &broker).await?);
         wanted.draining = is_deleting(self);
         bind(context, self, &key).await?;
+        if !self.was_declared()
+            && succession::is_supported(&broker)
+            && let Some(twin) = twins(context, self, true).iter().map(|twin| Key::of(&**twin)).min()
+        {
+            let detail = format!("Subscription {twin} delivers the same messages to this target");
+            return Err(Verdict::user_error(AnyReason::OtherSubscriptionDeclares, detail));
+        }
         let mut request = Declarations::default();
         request.subscriptions.push(wanted);
         calls::declare(context, &key, &request, |response| response.subscriptions).await
@@ -97,7 +125,7 @@ impl Declarable for Subscription {
     fn next_status(
         &self,
         context: &Context,
-        outcome: &Result<admin::SubscriptionStatus, Blocker>,
+        outcome: &Result<admin::SubscriptionStatus, Verdict>,
     ) -> SubscriptionStatus {
         let report = match outcome {
             Ok(row) => status::Report::Row(row.clone().into()),
@@ -106,9 +134,57 @@ impl Declarable for Subscription {
         };
         let (key, topic) = (Key::of(self), context.pubsub.topics.view().get(&topic_key(self)));
         let topic = topic.as_deref().map_or(&*self.spec.topic_ref.name, |topic| topic.wire_name());
-        let path = format!("{topic}/{}.{}", key.namespace, key.name);
-        status::of_subscription(self, &path, outcome.as_ref().err(), &report, context.clock.now())
+        let path = match &report {
+            // A subscription that was renamed or adopted keeps its name on the broker.
+            status::Report::Row(status) => format!("{}/{}", status.row.topic, status.row.name),
+            _ => format!("{topic}/{}.{}", key.namespace, key.name),
+        };
+        let failing_for = Self::tracked(context).failing_for(self, outcome);
+        status::of_subscription(
+            self,
+            &path,
+            outcome.as_ref().err(),
+            &report,
+            failing_for,
+            context.clock.now(),
+        )
     }
+}
+
+/// Lets `topicRef` follow a renamed Topic, but not lead to another topic: the backlog could not follow.
+fn check_same_topic(context: &Context, subscription: &Subscription, topic: &Topic) -> Result<(), Verdict> {
+    let Some(subscribed) = subscribed_topic(subscription).filter(|_| !is_subscribed(subscription, topic))
+    else {
+        return Ok(());
+    };
+    // A Topic that was deleted, and created again elsewhere, leaves nothing to stay with.
+    if !context.pubsub.topics.view().any(|other| is_subscribed(subscription, other)) {
+        return Ok(());
+    }
+    let detail =
+        format!("spec.topicRef must name the Topic of {subscribed}; another topic needs a new Subscription");
+    Err(Verdict::user_error(AnyReason::Invalid, detail))
+}
+
+/// Whether the broker has the subscription on the topic that this object declares, whatever `topicRef` says now.
+pub(super) fn is_subscribed(subscription: &Subscription, topic: &Topic) -> bool {
+    topic.was_declared()
+        && subscribed_topic(subscription) == Some(topic.wire_name())
+        && subscription.bound_broker() == Some(broker_key(topic))
+}
+
+fn subscribed_topic(subscription: &Subscription) -> Option<&str> {
+    subscription.status.as_ref()?.arn.as_deref()?.rsplit(':').nth(1)
+}
+
+/// A declared Subscription that refers to this Queue.
+pub(crate) fn delivering_to(context: &Context, queue: &Key) -> Option<Key> {
+    let found = context
+        .pubsub
+        .subscriptions
+        .view()
+        .filter(|found| found.was_declared() && found.queues().contains(queue));
+    found.iter().map(|found| Key::of(&**found)).min()
 }
 
 /// A Subscription that is being deleted, and needs this Queue to drain.
@@ -120,11 +196,10 @@ pub(crate) async fn draining_into(context: &Context, queue: &Key) -> kube::Resul
     };
     let drains = |found: &Subscription| is_deleting(found) && needs(found);
     let view = context.pubsub.subscriptions.view();
-    if !view.filter(|found| needs(found) && !is_deleting(found)).is_empty() {
-        let deleted_at =
-            context.queues.get(queue).and_then(|queue| queue.metadata.deletion_timestamp.clone());
-        let age = deleted_at.map(|time| context.clock.now().duration_since(time.0).unsigned_abs());
-        sleep(DELETED_TOGETHER.saturating_sub(age.unwrap_or_default())).await;
+    let rest =
+        context.queues.get(queue).and_then(|queue| succession::rest_of_sync(&*queue, context.clock.now()));
+    if let Some(rest) = rest.filter(|_| view.any(|found| needs(found) && !is_deleting(found))) {
+        sleep(rest).await;
     }
     if view.filled().now_or_never().is_some() {
         return Ok(view.filter(drains).iter().map(|found| Key::of(&**found)).min());
@@ -137,7 +212,7 @@ pub(crate) async fn draining_into(context: &Context, queue: &Key) -> kube::Resul
 }
 
 /// Adds the finalizer and records the Broker, so that the subscription can be withdrawn even after its Topic is gone.
-async fn bind(context: &Context, subscription: &mut Subscription, broker: &Key) -> Result<(), Blocker> {
+async fn bind(context: &Context, subscription: &mut Subscription, broker: &Key) -> Result<(), Verdict> {
     finalizer::put(&context.api::<Subscription>(&Key::of(subscription).namespace), subscription).await?;
     if subscription.bound_broker().as_ref() != Some(broker) {
         // The Topic may have been on another Broker before it was recreated.
@@ -157,16 +232,16 @@ async fn declaration(
     context: &Context,
     subscription: &Subscription,
     broker: &Broker,
-) -> Result<DeclaredSubscription, Blocker> {
+) -> Result<DeclaredSubscription, Verdict> {
     let (key, spec) = (Key::of(subscription), &subscription.spec);
     let queue_name = |reference| references::queue_name(context, &key.namespace, reference, &Key::of(broker));
     let target = match (&spec.queue_ref, &spec.http) {
         (Some(queue), None) => Target::Queue(queue_name(queue)?),
         (None, Some(http)) => Target::Http(http_target(context, &key.namespace, http).await?),
         _ => {
-            return Err(Blocker::stalled(
+            return Err(Verdict::user_error(
                 AnyReason::Invalid,
-                "spec needs exactly one of queueRef and http".into(),
+                "spec needs exactly one of queueRef and http",
             ));
         }
     };
@@ -190,7 +265,7 @@ async fn declaration(
     })
 }
 
-async fn http_target(context: &Context, namespace: &str, http: &Http) -> Result<HttpTarget, Blocker> {
+async fn http_target(context: &Context, namespace: &str, http: &Http) -> Result<HttpTarget, Verdict> {
     Ok(HttpTarget {
         url: http.url.clone(),
         max_concurrency: u32::try_from(http.max_concurrency).ok(),

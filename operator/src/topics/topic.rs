@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cmq_admin::HandoverKind;
 use cmq_admin::topics::{
     self as admin, Declarations, DeclaredTopic, SubscriptionDeletion, TopicDeclaration, TopicRow, Withdrawal,
 };
@@ -11,18 +12,20 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::api::ListParams;
 
-use super::blocker::Blocker;
 use super::controller::Tracked;
 use super::references::{self, broker_key, topic_key};
+use super::subscription::is_subscribed;
 use super::{Declarable, calls, object_name, status};
 use crate::context::Context;
 use crate::queue::declare::lacks_shards;
 use crate::reason::AnyReason;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{finalizer, labels, watch};
 
 impl Declarable for Topic {
     const LABEL: &str = "topic";
+    const KIND: HandoverKind = HandoverKind::Topic;
     type Row = TopicRow;
     type Status = TopicStatus;
 
@@ -46,6 +49,17 @@ impl Declarable for Topic {
         finalizer::is_set(self).then(|| broker_key(self))
     }
 
+    fn is_twin(&self, other: &Self, _: &Context) -> bool {
+        let fixed = |topic: &Self| {
+            (
+                broker_key(topic),
+                topic.spec.filter,
+                topic.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope),
+            )
+        };
+        self.wire_name() == other.wire_name() && fixed(self) == fixed(other)
+    }
+
     fn dependents(&self, context: &Context) -> Vec<Key> {
         let keys = self.subscriptions(context).into_iter().map(|found| Key::of(&*found));
         keys.filter(|key| self.admits_subscriber(&key.namespace)).collect()
@@ -53,11 +67,16 @@ impl Declarable for Topic {
 
     fn subscriptions(&self, context: &Context) -> Vec<Arc<Subscription>> {
         let key = Key::of(self);
-        context
-            .pubsub
-            .subscriptions
-            .view()
-            .filter(|found| topic_key(found) == key && found.bound_broker().is_some())
+        let follows_rename = |found: &Subscription| {
+            let named = context.pubsub.topics.view().get(&topic_key(found));
+            named.is_some_and(|named| self.is_twin(&named, context))
+        };
+        let view = context.pubsub.subscriptions.view();
+        let mut all = view.filter(|found| {
+            (topic_key(found) == key && found.bound_broker().is_some()) || is_subscribed(found, self)
+        });
+        all.retain(|found| topic_key(found) == key || !follows_rename(found));
+        all
     }
 
     /// After its dependents, a Topic has only subscriptions that it has shut out, or whose objects are gone. In a
@@ -66,12 +85,12 @@ impl Declarable for Topic {
         if namespace_ends { SubscriptionDeletion::DeleteIfEmpty } else { self.spec.deletion_policy }
     }
 
-    async fn declare(&mut self, context: &Context) -> Result<TopicRow, Blocker> {
+    async fn declare(&mut self, context: &Context) -> Result<TopicRow, Verdict> {
         let key = broker_key(self);
         let broker = references::broker(context, &key, self).await?;
         // Message groups stay on the shards that exist when the topic is created.
         if self.spec.fifo.is_some() && lacks_shards(&broker) && !self.was_declared() {
-            return Err(Blocker::waiting(
+            return Err(Verdict::waiting(
                 AnyReason::Scaling,
                 format!("Broker {key} does not have all its shards yet"),
             ));
@@ -88,9 +107,10 @@ impl Declarable for Topic {
         request
     }
 
-    fn next_status(&self, context: &Context, outcome: &Result<TopicRow, Blocker>) -> TopicStatus {
+    fn next_status(&self, context: &Context, outcome: &Result<TopicRow, Verdict>) -> TopicStatus {
         let broker = context.brokers.get(&broker_key(self));
-        status::of_topic(self, outcome, broker.as_deref(), context.clock.now())
+        let failing_for = Self::tracked(context).failing_for(self, outcome);
+        status::of_topic(self, outcome, broker.as_deref(), failing_for, context.clock.now())
     }
 }
 

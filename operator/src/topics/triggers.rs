@@ -45,7 +45,9 @@ fn requeue_changed<K: Declarable>(
     hash: impl Fn(&K, &mut DefaultHasher),
 ) -> Fingerprints {
     let mut fingerprints = Fingerprints::new();
-    for object in K::tracked(context).view().filter(|_| true) {
+    let objects = K::tracked(context).view().filter(|_| true);
+    context.metrics.troubles().set(K::LABEL, &objects, |object| object.status().map(K::conditions));
+    for object in objects {
         let (key, mut hasher) = (Key::of(&*object), DefaultHasher::new());
         hash(&object, &mut hasher);
         if before.get(&key) != Some(&hasher.finish()) {

@@ -14,12 +14,14 @@ use serde::de::{DeserializeOwned, DeserializeSeed, IgnoredAny, MapAccess, SeqAcc
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 
+use crate::consent;
+
 /// Levels of the spec, the status, or a field of the metadata, at most.
 const DEPTH_MAX: usize = 32;
 /// Values in each of them at most; lists and maps count too.
 const VALUES_MAX: usize = 5_000;
 
-/// An object without its managed fields, which nobody here reads.
+/// An object with the spec that is [in force](consent), and without its managed fields.
 #[derive(Clone, Debug)]
 pub(crate) enum Guarded<K> {
     Read(K),
@@ -49,16 +51,21 @@ impl<'de, K: DeserializeOwned> Deserialize<'de> for Guarded<K> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         #[derive(Deserialize)]
         struct Parts {
+            kind: Option<String>,
             metadata: BTreeMap<String, Bounded>,
             spec: Option<Bounded>,
             status: Option<Bounded>,
         }
-        let Parts { mut metadata, spec, status } = Parts::deserialize(from)?;
-        metadata.remove("managedFields");
+        let Parts { kind, mut metadata, spec, status } = Parts::deserialize(from)?;
+        let managed_fields = metadata.remove("managedFields").and_then(|fields| fields.0).unwrap_or_default();
         let text = |field| Some(metadata.get(field)?.0.as_ref()?.as_str()?.to_owned());
         let (name, namespace, resource_version) = (text("name"), text("namespace"), text("resourceVersion"));
         let parts = [("metadata", Some(Bounded::map(metadata))), ("spec", spec), ("status", status)];
-        let whole = Bounded::map(parts.into_iter().filter_map(|(key, part)| Some((key.to_owned(), part?))));
+        let mut whole =
+            Bounded::map(parts.into_iter().filter_map(|(key, part)| Some((key.to_owned(), part?))));
+        if let (Some(kind), Some(object)) = (kind, &mut whole.0) {
+            consent::review(&kind, object, &managed_fields);
+        }
         let why = match whole.0.map(K::deserialize) {
             Some(Ok(object)) => return Ok(Self::Read(object)),
             Some(Err(error)) => error.to_string(),

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_admin::EngineInfo;
+use cmq_admin::{HandoverKind, HandoverRequest, HandoverResponse};
 use cmq_operator::admin::{
     BrokerInfo, BrokerTls, CallError, DeclareAnswer, DeclareRequest, PodAddress, QueuePage,
 };
@@ -255,7 +256,7 @@ impl Brokers {
         let (process, cluster_id) = self.serving(address)?;
         let certificate = |loaded: &Option<Loaded>| loaded.as_ref().map(Loaded::certificate);
         Ok(BrokerInfo {
-            version: "0.1.0".into(),
+            version: "0.3.0".into(),
             shards: self.clusters[&cluster_id].membership.shards(),
             leads: self.leads.get(&process.pod).copied().unwrap_or(0),
             ready: !self.behind.contains(&process.pod),
@@ -295,6 +296,20 @@ impl Brokers {
         let answer = queues.declare(request, &mut self.lost);
         self.revision += u64::from(queues.0.catalogue.revision() != before);
         Ok(answer)
+    }
+
+    pub(crate) fn hand_over(
+        &mut self,
+        address: &PodAddress,
+        request: &HandoverRequest,
+    ) -> Result<HandoverResponse, CallError> {
+        let (_, id) = self.serving(address)?;
+        let changed = match request.kind {
+            HandoverKind::Queue => self.clusters.get_mut(&id).expect("it serves").queues.hand_over(request),
+            _ => self.topics.entry(address.broker.clone()).or_default().hand_over(request),
+        };
+        self.revision += u64::from(changed);
+        Ok(HandoverResponse::new(changed))
     }
 
     pub(crate) fn queues(

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cmq_admin::{MembersAnswer, MembersRequest, topics};
+use cmq_admin::{HandoverRequest, HandoverResponse, MembersAnswer, MembersRequest, topics};
 use cmq_operator::admin::{
     BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, PodAddress, QueuePage,
 };
@@ -344,6 +344,15 @@ impl BrokerConnector for Life {
         cursor: Option<&'a str>,
     ) -> BoxFuture<'a, Result<topics::SubscriptionList, CallError>> {
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.subscriptions(pod, cursor)).boxed()
+    }
+
+    fn hand_over<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        request: &'a HandoverRequest,
+    ) -> BoxFuture<'a, Result<HandoverResponse, CallError>> {
+        let write = format!("hand over {}", request.from);
+        self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.hand_over(pod, request)).boxed()
     }
 
     fn members<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {

@@ -17,12 +17,15 @@ mod console;
 mod deleted_claims;
 mod deletion;
 mod guards;
+mod lost_ca;
 mod members;
 mod outages;
 mod queues;
 pub(crate) mod refused;
+mod renames;
 mod rolls;
 mod shape;
+mod slips;
 mod specs;
 mod storage;
 pub(crate) mod topics;
@@ -52,6 +55,9 @@ pub(crate) fn all() -> Vec<Scenario> {
         children::SCENARIOS,
         console::SCENARIOS,
         deletion::SCENARIOS,
+        slips::SCENARIOS,
+        renames::SCENARIOS,
+        lost_ca::SCENARIOS,
     ]
     .concat()
 }
@@ -157,6 +163,11 @@ pub(crate) fn annotate(world: &World, kind: &str, name: &str, annotation: &str, 
     set(world, kind, name, &format!("/metadata/annotations/{}", annotation.replace('/', "~1")), value);
 }
 
+/// Consents to the removal of protective fields.
+pub(crate) fn allow_removal(world: &World, kind: &str, name: &str, fields: &str) {
+    annotate(world, kind, name, "cmq.dev/allow-removal", json!(fields));
+}
+
 /// Deletes an object as a user, if it is there.
 pub(crate) fn delete(world: &World, kind: &str, name: &str) {
     world
@@ -182,6 +193,14 @@ pub(crate) fn condition(world: &World, kind: &str, name: &str, condition: &str) 
     let conditions = object["status"]["conditions"].as_array();
     let found = conditions.into_iter().flatten().find(|found| found["type"] == condition);
     found.map_or_else(String::new, |found| format!("{} {}", text(&found["status"]), text(&found["reason"])))
+}
+
+/// Sees that the message of `Ready` contains a text.
+pub(crate) fn says(world: &World, kind: &str, name: &str, part: &str) {
+    let object = get(world, kind, name);
+    let mut conditions = object["status"]["conditions"].as_array().into_iter().flatten();
+    let has_it = conditions.any(|found| found["type"] == "Ready" && text(&found["message"]).contains(part));
+    assert!(has_it, "{kind} {name}: {:#}", object["status"]);
 }
 
 /// Sees that objects are ready, and nothing is under way or stuck.

@@ -24,6 +24,8 @@ mod statefulset;
 
 /// While a ConfigMap of this name is there, no image can be pulled.
 pub(crate) const NO_REGISTRY: &str = "no-registry";
+/// While a ConfigMap of this name is there, all pods of its namespace share one CPU.
+pub(crate) const SMALL_NODE: &str = "small-node";
 /// While a ConfigMap of this name is there, no volume grows.
 pub(crate) const NO_RESIZER: &str = "no-resizer";
 

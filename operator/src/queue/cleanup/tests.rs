@@ -12,6 +12,7 @@ fn facts() -> Facts {
         own_broker: false,
         state: BrokerState::There,
         namespace_goes: false,
+        is_renamed: false,
         orphans_broker: false,
         sources: Vec::new(),
         leaving_sources: Vec::new(),

@@ -3,6 +3,8 @@ use serde_json::json;
 use super::super::fixtures::{broker, queue};
 use super::*;
 use crate::admin::CallError;
+use crate::reason::Reason;
+use crate::verdict::GRACE;
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()

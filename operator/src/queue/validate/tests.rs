@@ -99,7 +99,7 @@ fn of_two_objects_with_one_name_the_older_has_it_unless_the_other_has_it_already
     let refused = check(&[named("b", 2), named("a", 1)]).unwrap_err();
     assert_eq!(
         (refused.reason, refused.kind),
-        (Reason::OtherQueueDeclares, super::super::verdict::Kind::UserError)
+        (Reason::OtherQueueDeclares.into(), crate::verdict::Kind::UserError)
     );
     assert!(refused.detail.contains("shop/a"), "{}", refused.detail);
     assert_eq!(reason(check(&[named("a", 1), declared(named("b", 2))])), "OtherQueueDeclares");
@@ -119,7 +119,7 @@ fn brokers_that_are_not_there_or_do_not_consent() {
     let missing = validate(&queues[0], &world).unwrap_err();
     assert_eq!(
         (missing.reason, missing.kind),
-        (Reason::BrokerNotFound, super::super::verdict::Kind::Waiting)
+        (Reason::BrokerNotFound.into(), crate::verdict::Kind::Waiting)
     );
     world.broker_in_scope = false;
     assert!(validate(&queues[0], &world).unwrap_err().detail.contains("does not look after"));

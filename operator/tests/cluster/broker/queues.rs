@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use cmq_admin::{DeclaredBy, MessageCounts, QUEUES_PAGE_MAX, QueueKind, QueueRow, Realm};
+use cmq_admin::{DeclaredBy, HandoverRequest, MessageCounts, QUEUES_PAGE_MAX, QueueKind, QueueRow, Realm};
 use cmq_broker::api::admin::testing::declare_in_memory;
 use cmq_broker::service::declare::in_memory::InMemory;
+use cmq_broker::service::handover::queue_command;
 use cmq_engine::attributes::{self, DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
 use cmq_operator::admin::{DeclareAnswer, DeclareRequest, QueuePage};
@@ -49,6 +50,12 @@ impl Queues {
             }
         }
         response
+    }
+
+    /// `POST /api/v1/handover`.
+    pub(super) fn hand_over(&mut self, request: &HandoverRequest) -> bool {
+        let command = queue_command(&Vec::from_iter(self.0.catalogue.queues().cloned()), request).unwrap();
+        command.inspect(|command| self.0.apply(command).unwrap()).is_some()
     }
 
     /// Creates a queue as a client does, in the place of a declared one of that name.

@@ -7,7 +7,7 @@ use cmq_admin::topics::{
     SubscriptionDeclaration, SubscriptionDeletion, SubscriptionList, SubscriptionRow, SubscriptionStatus,
     TopicDeclaration, TopicRow, Withdrawal,
 };
-use cmq_admin::{DeclaredBy, Realm};
+use cmq_admin::{DeclaredBy, HandoverKind, HandoverRequest, Realm};
 use cmq_operator::admin::{CallError, PodAddress};
 use serde_json::{from_value, json};
 
@@ -83,6 +83,25 @@ impl Topics {
         response
     }
 
+    pub(super) fn hand_over(&mut self, request: &HandoverRequest) -> bool {
+        let object = |name: &String| ObjectName { namespace: request.namespace.clone(), name: name.clone() };
+        let [from, to] = [&request.from, &request.to].map(object);
+        if request.kind == HandoverKind::Topic {
+            let Some(mut topic) = self.topics.remove(&from) else { return false };
+            let subscribers = self.subscriptions.values_mut().filter(|found| found.base.topic == from);
+            subscribers.for_each(|found| found.base.topic = to.clone());
+            topic.base.object = to.clone();
+            self.topics.insert(to, topic);
+        } else {
+            let Some(mut subscription) = self.subscriptions.remove(&from) else { return false };
+            let status = self.statuses.remove(&from.name).unwrap_or_default();
+            self.statuses.insert(to.name.clone(), status);
+            subscription.base.object = to.clone();
+            self.subscriptions.insert(to, subscription);
+        }
+        true
+    }
+
     /// Removes the subscriptions whose `owner` is withdrawn, if the policy allows it.
     fn remove(
         &mut self,
@@ -143,8 +162,11 @@ impl Topics {
         let ObjectName { namespace, name } = subscription.base.object.clone();
         let (backlog, failure) = self.outages.get(&name).cloned().unzip();
         let mut status = self.statuses.get(&name).cloned().unwrap_or_default();
+        let topic = self.topics[&subscription.base.topic].base.topic_name.clone();
         status.row = SubscriptionRow {
-            arn: format!("arn:{name}"),
+            arn: format!("arn:{topic}:{name}"),
+            name: format!("{namespace}.{name}"),
+            topic,
             declared_by: Some(DeclaredBy { realm: Realm::Cluster, namespace, name }),
             paused: subscription.base.paused,
             backlog: backlog.unwrap_or_default(),

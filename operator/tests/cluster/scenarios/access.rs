@@ -175,6 +175,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 assert_eq!(condition(world, "Broker", "bus", "Ready"), "False PolicyNotEnforced");
                 assert_eq!(get(world, "Broker", "bus")["status"]["readyReplicas"], 1);
                 assert_eq!(file(world, "quotas.yaml"), r#"[{"namespace":"*","queues":1}]"#);
+                super::allow_removal(world, "Broker", "bus", "quotas");
                 set(world, "Broker", "bus", "/spec/quotas", Value::Null);
                 set(world, "Broker", "bus", "/spec/access/serviceAccounts", Value::Null);
             },

@@ -94,6 +94,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             },
             |world| {
                 assert_eq!(condition(world, "Queue", "orders", "Ready"), "True Declared");
+                super::allow_removal(world, "Queue", "orders", "backup");
                 back_up(world, Value::Null);
             },
         ],

@@ -90,7 +90,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "a child is no longer wanted",
         &[|world| {
-            edit(world, "Broker", "bus", &mut |broker| {
+            super::allow_removal(world, "Broker", "bus", "networkPolicy");
+edit(world, "Broker", "bus", &mut |broker| {
                 if let Some(spec) = broker["spec"].as_object_mut() {
                     spec.retain(|field, _| field != "networkPolicy" && field != "podMonitor");
                 }

@@ -83,6 +83,41 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
+#[test]
+fn all_kinds_stay_ready_through_a_short_outage_and_none_through_a_long_one() {
+    use std::time::Duration;
+
+    use crate::operator::{Operator, run_to_rest};
+    use crate::world::{NO_REGISTRY, Snapshot};
+
+    crate::scenario::simulated(async {
+        let (world, faults) = (World::start(Snapshot::empty(), &[]), crate::faults::Faults::default());
+        let mut operator = Operator::start(&world, &faults);
+        EVERYTHING[0](&world);
+        run_to_rest(&world, &faults, &mut operator).await;
+        let sign = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": NO_REGISTRY, "namespace": SHOP } });
+        world.server.write(|store| crate::api::created(store, sign));
+        delete(&world, "Pod", "bus-cmq-0");
+        for expected in ["True", "False"] {
+            tokio::time::sleep(Duration::from_secs(50)).await;
+            for (kind, name) in [("Queue", "billing"), ("Topic", "events"), (SUBSCRIPTION, "billing")] {
+                assert!(condition(&world, kind, name, "Ready").starts_with(expected), "{kind}");
+            }
+        }
+        let in_trouble = |operator: &Operator| {
+            let families = operator.metrics.registry().gather();
+            families
+                .iter()
+                .find(|it| it.name() == "cmq_operator_object_trouble")
+                .map_or(0, |it| it.get_metric().len())
+        };
+        assert_eq!(in_trouble(&operator), 5, "a Broker, a Queue, a Topic and two Subscriptions");
+        delete(&world, "ConfigMap", NO_REGISTRY);
+        run_to_rest(&world, &faults, &mut operator).await;
+        assert_eq!(in_trouble(&operator), 0);
+    });
+}
+
 const DEPENDENTS_FIRST: &[Act] = &[
     subscriptions,
     |world| {
@@ -138,6 +173,7 @@ const STOPPED: &[Act] = &[
     |world| delete(world, SUBSCRIPTION, "shipping"),
     |world| {
         expect(world, "billing", "False BrokerStopped", "Unknown BrokerStopped");
+        assert_eq!(condition(world, "Topic", "events", "Stalled"), "", "a stop is no failure");
         assert_eq!(condition(world, SUBSCRIPTION, "shipping", "DeletionBlocked"), "True BrokerStopped");
         set(world, "Broker", "bus", "/spec/stopped", json!(false));
     },

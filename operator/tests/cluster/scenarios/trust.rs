@@ -45,12 +45,12 @@ fn is_closed(world: &World) {
     assert!(get(world, "Pod", "bus-cmq-0").is_null(), "it would take any call");
 }
 
-fn skip_days(world: &World, days: i64) {
+pub(super) fn skip_days(world: &World, days: i64) {
     world.server.write(|store| store.skip_days(days));
 }
 
 /// A Queue whose clients get their authorities from a binding.
-fn with_client_tls(world: &World) {
+pub(super) fn with_client_tls(world: &World) {
     super::broker(world, "bus", json!({ "tls": { "client": {} } }));
     super::queue(world, "work", json!({ "brokerRef": { "name": "bus" }, "bindingSecretName": "binding" }));
 }
@@ -150,6 +150,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "TLS for clients goes with a change that is taken back",
         &[|world| {
+            super::allow_removal(world, "Broker", "bus", "tls.client");
             super::edit(world, "Broker", "bus", &mut |broker| {
                 broker["spec"]["tls"] = json!({});
                 broker["spec"]["image"] = json!("registry.test/cmq-broker:bad");
@@ -208,6 +209,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             is_closed(world);
             let claim = |pod| get(world, "PersistentVolumeClaim", &format!("data-bus-cmq-{pod}"));
             assert!((0..3).all(|pod| claim(pod).is_object()));
+            super::allow_removal(world, "Broker", "bus", "access");
             set(world, "Broker", "bus", "/spec/access", json!(null));
         }],
         |world| ready(world, "Broker", &["bus"]),

@@ -8,7 +8,7 @@ use crate::api::store::{Store, place};
 use crate::broker::{Brokers, Launch};
 
 use super::claims::{claim_of, mounted};
-use super::{NO_REGISTRY, Timers, all, ends, report, uid};
+use super::{NO_REGISTRY, SMALL_NODE, Timers, all, ends, report, uid};
 
 /// Seconds until a changed Secret has reached the files in a pod, and the process has read them.
 const SECRET_SECONDS: i64 = 5;
@@ -24,6 +24,12 @@ pub(super) fn step(store: &mut Store, brokers: &mut Brokers, timers: &mut Timers
                 brokers.stop(&uid(&pod));
                 store.finish(named("Pod"), &namespace, &name);
             }
+            continue;
+        }
+        if lacks_room(store, &pod) {
+            let unscheduled =
+                json!({ "type": "PodScheduled", "status": "False", "message": "1 Insufficient cpu." });
+            report(store, &pod, json!({ "phase": "Pending", "conditions": [unscheduled] }));
             continue;
         }
         // As a descheduler does, or a node that refuses the pod.
@@ -50,6 +56,20 @@ pub(super) fn step(store: &mut Store, brokers: &mut Brokers, timers: &mut Timers
         }
         report(store, &pod, status(&pod, &state));
     }
+}
+
+/// Whether a pod without a node requests more than the others leave of the small one.
+fn lacks_room(store: &Store, pod: &Value) -> bool {
+    let (namespace, _) = place(pod);
+    let is_scheduled = |pod: &Value| pod["status"]["podIP"].is_string();
+    let millis = |pod: &Value| -> u32 {
+        let cpu = &pod["spec"]["containers"][0]["resources"]["requests"]["cpu"];
+        cpu.as_str().unwrap().trim_end_matches('m').parse().unwrap()
+    };
+    let others = store.list(named("Pod"), Some(&namespace)).filter(|other| is_scheduled(other));
+    store.get(named("ConfigMap"), &namespace, SMALL_NODE).is_some()
+        && !is_scheduled(pod)
+        && others.map(|other| millis(other)).sum::<u32>() + millis(pod) > 1_000
 }
 
 enum State {

@@ -137,13 +137,18 @@ fn spec(object: &Value) -> Map<String, Value> {
     entries
 }
 
-/// Shows who owns fields, but not which: no reader of ours looks at that.
+/// Shows who owns fields. Which ones, only for the specs of our kinds: the operator looks at no others.
 fn with_managers(mut object: Value, managers: &[Manager]) -> Value {
+    let is_ours = object["apiVersion"] == "cmq.dev/v1alpha1";
     let shown = managers.iter().map(|manager| {
         let operation = if manager.applies { "Apply" } else { "Update" };
         let mut entry = json!({ "manager": manager.name, "operation": operation, "fieldsType": "FieldsV1" });
         if manager.status {
             entry["subresource"] = json!("status");
+        }
+        for path in manager.fields.iter().filter(|path| is_ours && path.starts_with(".spec.")) {
+            let steps = path.split('.').skip(1);
+            *steps.fold(&mut entry["fieldsV1"], |fields, step| &mut fields[format!("f:{step}")]) = json!({});
         }
         entry
     });

@@ -1,0 +1,177 @@
+//! A spec that leaves out a protective field takes effect only with consent. Until then the last accepted spec stays in force.
+//!
+//! Each object is [reviewed](review) as it is read, and gets the spec that is in force. So no controller can act on the other one. The
+//! result of the review travels with the object, in an annotation that exists only in memory, and ends up in its status.
+
+use std::collections::BTreeSet;
+
+use cmq_crds::accepted::{self, Accepted};
+use cmq_crds::annotation::ALLOW_REMOVAL;
+use kube::{Resource, ResourceExt};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::reason::AnyReason;
+use crate::verdict::Verdict;
+use authorship::Authorship;
+use guards::Removal;
+
+mod authorship;
+mod guards;
+
+/// The in-memory annotation. The API server refuses this key, so no user can forge it.
+const REVIEW: &str = "cmq.dev/review (in memory)";
+/// Bytes of the list of removals with their effects. A condition has room for this, the annotation and a remedy.
+const EFFECTS_BYTES_MAX: usize = 600;
+/// Fields that follow the new spec while the rest waits, so that people can still scale, stop, revoke and delete.
+const ALWAYS_FOLLOWED: [&str; 9] = [
+    "replicas",
+    "stopped",
+    "paused",
+    "deletionPolicy",
+    "storage.deletionPolicy",
+    "access.deny",
+    "grants",
+    "publishers",
+    "subscribers",
+];
+
+#[derive(Default, Serialize, Deserialize)]
+struct Review {
+    /// What `status.accepted` should be.
+    accepted: Option<Accepted>,
+    /// Whether the status has something else.
+    is_unrecorded: bool,
+    /// What waits for consent.
+    held: Option<String>,
+}
+
+impl Review {
+    fn of(object: &impl Resource) -> Self {
+        object.annotations().get(REVIEW).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+    }
+}
+
+/// Gives an object of our kinds the spec that is in force. Pure.
+pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) {
+    let recorded = Accepted::deserialize(&object["status"][accepted::FIELD]).ok();
+    let named = named(&object["metadata"]);
+    let mut used: BTreeSet<_> = recorded.iter().flat_map(|it| it.used_consents.clone()).collect();
+    used.retain(|field| named.contains(field));
+    let previous = recorded.as_ref().filter(|_| is_live(kind, object));
+    let mut held = None;
+    if let Some(previous) = previous.and_then(|it| serde_json::from_str(&it.spec).ok()) {
+        let authorship = Authorship::new(&object["metadata"], managed_fields);
+        let removals = guards::removals(kind, &previous, &object["spec"], &authorship);
+        held = lacking_consent(&removals, &named, &used);
+        match held {
+            Some(_) => object["spec"] = in_force(previous, &object["spec"], &removals),
+            None => used.extend(removals.iter().map(|removal| removal.name().to_owned())),
+        }
+    }
+    // An annotation that stays in Git must not cover a field that is added, and lost, later.
+    used.extend(
+        guards::absent(kind, &object["spec"]).filter(|field| named.contains(*field)).map(str::to_owned),
+    );
+    let needs_record =
+        !is_own_broker(kind, object) && (guards::protects(kind, &object["spec"]) || !used.is_empty());
+    let accepted = needs_record.then(|| Accepted::new(object["spec"].to_string(), Vec::from_iter(used)));
+    if accepted.is_some() || recorded.is_some() {
+        let review = Review { is_unrecorded: accepted != recorded, accepted, held };
+        object["metadata"]["annotations"][REVIEW] = json!(review).to_string().into();
+    }
+}
+
+/// Why the newest spec of an object is not in force, if it waits for consent.
+pub(crate) fn pending(object: &impl Resource) -> Option<Verdict> {
+    let detail = format!("the previous spec stays in force, because this one {}", Review::of(object).held?);
+    Some(Verdict::user_error(AnyReason::ConsentRequired, detail))
+}
+
+/// What every write of the object's status must include.
+pub(crate) fn record(object: &impl Resource) -> Option<Accepted> {
+    Review::of(object).accepted
+}
+
+/// Whether the status of an object has its [`record`].
+pub(crate) fn is_recorded(object: &impl Resource) -> bool {
+    !Review::of(object).is_unrecorded
+}
+
+/// Fails if a renamed object leaves out protective fields of its predecessor without consent.
+pub(crate) fn check_successor<K>(predecessor: &K, successor: &K) -> Result<(), Verdict>
+where
+    K: Resource<DynamicType = ()> + Serialize,
+{
+    let (kind, old, new) = (K::kind(&()), json!(predecessor), json!(successor));
+    let removals = guards::removals(&kind, &old["spec"], &new["spec"], &Authorship::default());
+    let Some(held) = lacking_consent(&removals, &named(&new["metadata"]), &BTreeSet::new()) else {
+        return Ok(());
+    };
+    let detail = format!("{kind} {} does not take over, because it {held}", successor.name_any());
+    Err(Verdict::waiting(AnyReason::ConsentRequired, detail))
+}
+
+/// Whether an object has anything to protect yet.
+fn is_live(kind: &str, object: &Value) -> bool {
+    let has = |field: &str| !object["status"][field].is_null();
+    match kind {
+        "Broker" => has("clusterId"),
+        // The finalizer comes as soon as a Queue's own Broker may have data.
+        "Queue" if object["spec"]["brokerRef"].is_null() => object["metadata"]["finalizers"].is_array(),
+        "Queue" => has("attributes"),
+        _ => has("arn"),
+    }
+}
+
+/// A Queue's own Broker gets a spec that was reviewed as a part of the Queue.
+fn is_own_broker(kind: &str, object: &Value) -> bool {
+    let mut owners = object["metadata"]["ownerReferences"].as_array().into_iter().flatten();
+    kind == "Broker" && owners.any(|owner| owner["kind"] == "Queue" && owner["controller"] == true)
+}
+
+/// The fields that the annotation names.
+fn named(metadata: &Value) -> BTreeSet<String> {
+    let list = metadata["annotations"][ALLOW_REMOVAL].as_str().unwrap_or_default();
+    list.split(',').map(|field| field.trim().to_owned()).collect()
+}
+
+/// All that a change would do and how to consent, unless each removal has its consent.
+fn lacking_consent(
+    removals: &[Removal],
+    named: &BTreeSet<String>,
+    used: &BTreeSet<String>,
+) -> Option<String> {
+    let names = Vec::from_iter(removals.iter().map(Removal::name));
+    let is_reused = names.iter().any(|name| used.contains(*name));
+    if !is_reused && names.iter().all(|name| named.contains(*name)) {
+        return None;
+    }
+    let effects = Vec::from_iter(removals.iter().map(Removal::to_string)).join(", ");
+    let effects =
+        if effects.len() > EFFECTS_BYTES_MAX { "fields that protect access and messages" } else { &effects };
+    let step = if is_reused { "remove its used annotation, and then set" } else { "set its annotation" };
+    Some(format!("leaves out {effects}. To consent, {step} {ALLOW_REMOVAL}=\"{}\"", names.join(",")))
+}
+
+/// The previous spec, with those fields of the wanted one that never wait.
+fn in_force(mut spec: Value, wanted: &Value, removals: &[Removal]) -> Value {
+    let paths = ALWAYS_FOLLOWED.iter().flat_map(|field| [format!("/{field}"), format!("/broker/{field}")]);
+    for path in paths.map(|path| path.replace('.', "/")) {
+        let (parent, field) = path.rsplit_once('/').unwrap_or_default();
+        if let Some(Value::Object(parent)) = spec.pointer_mut(parent)
+            && !removals.iter().any(|removal| removal.covers(&path))
+        {
+            match wanted.pointer(&path) {
+                Some(value) => parent.insert(field.into(), value.clone()),
+                None => parent.remove(field),
+            };
+        }
+    }
+    spec
+}
+
+#[cfg(test)]
+mod omission_tests;
+#[cfg(test)]
+mod tests;

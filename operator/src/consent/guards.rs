@@ -1,0 +1,225 @@
+//! The protective fields of each kind, and what happens without them.
+
+use std::fmt;
+use std::sync::LazyLock;
+
+use cmq_admin::byte_size;
+use cmq_crds::broker::BrokerSpec;
+use cmq_crds::queue::QueueSpec;
+use cmq_crds::subscription::FilterPolicyScope;
+use serde_json::{Value, json};
+
+use super::authorship::{Authorship, Origin};
+
+const BROKER: &[Guard] = &[
+    guard("access", "anybody may call"),
+    guard("access.deny", "denied callers get in"),
+    guard("tls.client", "no encryption"),
+    guard("networkPolicy", "any pod may connect"),
+    guard("networkPolicy.clients.selector.matchLabels", MORE_NAMESPACES).within_parent().by_entry(),
+    guard("networkPolicy.clients.selector.matchExpressions", MORE_NAMESPACES).within_parent(),
+    guard("networkPolicy.monitoring.selector.matchLabels", MORE_NAMESPACES).within_parent().by_entry(),
+    guard("networkPolicy.monitoring.selector.matchExpressions", MORE_NAMESPACES).within_parent(),
+    guard("allowedNamespaces.selector.matchLabels", MORE_NAMESPACES).within_parent().by_entry(),
+    guard("allowedNamespaces.selector.matchExpressions", MORE_NAMESPACES).within_parent(),
+    guard("service.loadBalancerSourceRanges", "any address may connect").when(has_load_balancer),
+    guard("service.annotations", "the load balancer may become public").when(has_load_balancer).by_entry(),
+    guard("apiQueues", "clients may create queues"),
+    guard("audit", "no audit log").when(|old, _| old["audit"] != "None"),
+    guard("quotas", "no limits"),
+    guard("push.snsSigningSecretRef", "no signatures"),
+    guard("replicas", "one pod stays, the other volumes are deleted"),
+    guard("replicationFactor", "fewer copies").when(has_fewer_copies),
+    guard("maxVoters", "fewer copies").when(has_fewer_copies),
+    guard("storage.size", "smaller volumes"),
+    guard("placement.spread", "replicas may share a node"),
+    guard(
+        "placement.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution",
+        "replicas may share a node",
+    ),
+    guard("placement.topologySpreadConstraints", "replicas may share a zone"),
+    guard("disruptionBudget", "drains may stop pods"),
+    guard("backup", "no backups"),
+    guard("backup.schedule", "no regular backups"),
+];
+
+const QUEUE: &[Guard] = &[
+    guard("retentionSeconds", "messages older than the default are dropped"),
+    guard("rewindSeconds", "deleted messages are gone"),
+    guard("deadLetter", "failing messages expire"),
+];
+
+const TOPIC: &[Guard] = &[guard("whenBacklogFull", "subscriptions may miss messages")
+    .when(|old, _| old["whenBacklogFull"] == "Refuse")];
+
+const SUBSCRIPTION: &[Guard] = &[
+    guard("filterTags", ALL_MESSAGES).when(has_no_filter),
+    guard("bindingKeys", ALL_MESSAGES).when(has_no_filter),
+    guard("filterPolicy", ALL_MESSAGES).when(has_no_filter),
+    guard("filterPolicyScope", "the policy no longer matches bodies")
+        .when(|_, new| new["filterPolicy"].is_object()),
+    guard("deadLetter", "failing messages are parked, and expire"),
+    guard("http.caRef", "public CAs are trusted").within_parent(),
+    guard("http.authorizationSecretRef", "no Authorization header").within_parent(),
+    guard("http.signingSecretRef", "no signatures").within_parent(),
+];
+
+const MORE_NAMESPACES: &str = "more namespaces match";
+const ALL_MESSAGES: &str = "the target gets all messages";
+
+/// What the API server fills in for the guarded fields, by kind.
+static DEFAULTS: LazyLock<Value> = LazyLock::new(|| {
+    json!({
+        "Broker": BrokerSpec::default(),
+        "Queue": QueueSpec { broker: Some(BrokerSpec::default()), ..QueueSpec::default() },
+        "Subscription": { "filterPolicyScope": FilterPolicyScope::default() },
+    })
+});
+
+/// A protective field. It comes after the guarded block that it is in.
+struct Guard {
+    name: &'static str,
+    effect: &'static str,
+    /// Whether the field matters only while the block around it stays.
+    needs_parent: bool,
+    /// Whether the field is a map in which each entry protects.
+    guards_entries: bool,
+    /// Whether the removal has its effect, by the old and the new spec.
+    applies: fn(&Value, &Value) -> bool,
+}
+
+const fn guard(name: &'static str, effect: &'static str) -> Guard {
+    Guard { name, effect, needs_parent: false, guards_entries: false, applies: |_, _| true }
+}
+
+impl Guard {
+    const fn when(self, applies: fn(&Value, &Value) -> bool) -> Self {
+        Self { applies, ..self }
+    }
+
+    const fn by_entry(self) -> Self {
+        Self { guards_entries: true, ..self }
+    }
+
+    const fn within_parent(self) -> Self {
+        Self { needs_parent: true, ..self }
+    }
+}
+
+fn has_load_balancer(_: &Value, new: &Value) -> bool {
+    new["service"]["type"] == "LoadBalancer"
+}
+
+fn has_fewer_copies(old: &Value, new: &Value) -> bool {
+    let factor = |spec: &Value| spec["replicationFactor"].as_u64().max(spec["maxVoters"].as_u64());
+    factor(new) < factor(old)
+}
+
+fn has_no_filter(_: &Value, new: &Value) -> bool {
+    ["filterTags", "bindingKeys", "filterPolicy"].iter().all(|filter| new[filter].is_null())
+}
+
+/// A protective field of one spec, which the next may leave out.
+pub(super) struct Removal {
+    guard: &'static Guard,
+    /// JSON pointer to the part of the spec that the guard's table is for.
+    root: &'static str,
+    /// JSON pointer to the field.
+    path: String,
+}
+
+impl Removal {
+    /// What the annotation calls the field.
+    pub(super) fn name(&self) -> &'static str {
+        self.guard.name
+    }
+
+    /// Whether a JSON pointer leads to this field, or into it.
+    pub(super) fn covers(&self, path: &str) -> bool {
+        path.strip_prefix(&self.path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    }
+
+    /// Where the new spec has its value from; `Written` unless that is the default, or lacks an entry.
+    fn origin(&self, kind: &str, old: &Value, new: &Value, authorship: &Authorship<'_>) -> Origin {
+        let mut entries =
+            at(old, &self.path).as_object().filter(|_| self.guard.guards_entries).into_iter().flatten();
+        match new.pointer(&self.path) {
+            None => Origin::Defaulted,
+            Some(map) if entries.any(|(key, _)| map[key].is_null()) => Origin::Defaulted,
+            Some(value) if value == at(&DEFAULTS[kind], &self.path) => authorship.origin(&self.path, value),
+            Some(_) => Origin::Written,
+        }
+    }
+
+    fn is_set(&self, kind: &str, spec: &Value) -> bool {
+        is_safer(at(spec, &self.path), at(&DEFAULTS[kind], &self.path))
+    }
+
+    fn has_effect(&self, old: &Value, new: &Value) -> bool {
+        let (parent, _) = self.path.rsplit_once('/').unwrap_or_default();
+        (!self.guard.needs_parent || at(new, parent).is_object())
+            && (self.guard.applies)(at(old, self.root), at(new, self.root))
+    }
+}
+
+impl fmt::Display for Removal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.guard.name, self.guard.effect)
+    }
+}
+
+/// Whether a spec has any protective field.
+pub(super) fn protects(kind: &str, spec: &Value) -> bool {
+    possible_removals(kind, spec).next().is_some()
+}
+
+/// The names of the protective fields that a spec lacks.
+pub(super) fn absent(kind: &str, spec: &Value) -> impl Iterator<Item = &'static str> {
+    all(kind).filter(move |field| !field.is_set(kind, spec)).map(|field| field.name())
+}
+
+/// The protective fields of `old` that `new` leaves out.
+pub(super) fn removals(kind: &str, old: &Value, new: &Value, authorship: &Authorship<'_>) -> Vec<Removal> {
+    let (mut removals, mut is_certain) = (Vec::<Removal>::new(), false);
+    for removal in possible_removals(kind, old).filter(|removal| removal.has_effect(old, new)) {
+        let origin = removal.origin(kind, old, new, authorship);
+        if origin != Origin::Written && !removals.iter().any(|outer| outer.covers(&removal.path)) {
+            is_certain |= origin == Origin::Defaulted;
+            removals.push(removal);
+        }
+    }
+    // By itself, an edit to a default value is meant. Beside a field that vanished, it is a part of the same slip.
+    if is_certain { removals } else { Vec::new() }
+}
+
+fn possible_removals(kind: &str, spec: &Value) -> impl Iterator<Item = Removal> {
+    all(kind).filter(move |field| field.is_set(kind, spec))
+}
+
+fn all(kind: &str) -> impl Iterator<Item = Removal> {
+    let tables: &[(&str, &[Guard])] = match kind {
+        "Broker" => &[("", BROKER)],
+        "Queue" => &[("/broker", BROKER), ("", QUEUE)],
+        "Topic" => &[("", TOPIC)],
+        "Subscription" => &[("", SUBSCRIPTION)],
+        _ => &[],
+    };
+    let guards = tables.iter().flat_map(|(root, table)| table.iter().map(move |guard| (*root, guard)));
+    guards.map(|(root, guard)| Removal {
+        guard,
+        root,
+        path: format!("{root}/{}", guard.name.replace('.', "/")),
+    })
+}
+
+fn is_safer(value: &Value, default: &Value) -> bool {
+    let amount = |value: &Value| value.as_u64().or_else(|| byte_size(value.as_str()?));
+    match (amount(value), amount(default)) {
+        (Some(amount), Some(default)) => amount > default,
+        _ => !value.is_null() && value != default && *value != json!([]),
+    }
+}
+
+fn at<'a>(value: &'a Value, path: &str) -> &'a Value {
+    value.pointer(path).unwrap_or(&Value::Null)
+}

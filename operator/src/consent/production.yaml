@@ -1,0 +1,101 @@
+# Together these specs set every optional field of every kind, to the safer value where there is one.
+Broker:
+  - replicas: 5
+    replicationFactor: 5
+    shards: 5
+    storage: {size: 50Gi, storageClassName: fast, deletionPolicy: Retain}
+    backup:
+      schedule: "0 3 * * *"
+      s3: {bucket: backups, endpoint: "https://s3.example", region: eu, credentialsSecretRef: {name: s3}, caSecretRef: {name: ca, key: ca}}
+      folder: shop
+      keep: 7
+      suspend: false
+    restore: {volumeClaimName: backups}
+    image: cmq-broker:1
+    imagePullPolicy: Always
+    imagePullSecrets: [{name: registry}]
+    resources: {limits: {memory: 2Gi}}
+    memory: 1Gi
+    placement:
+      spread: Require
+      nodeSelector: {pool: queues}
+      affinity:
+        nodeAffinity: {}
+        podAffinity: {}
+        podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: rack}]}
+      tolerations: [{operator: Exists}]
+      topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule}]
+      priorityClassName: high
+    disruptionBudget: Block
+    service: {type: LoadBalancer, annotations: {internal: "true"}, loadBalancerClass: a, loadBalancerSourceRanges: [203.0.113.0/24]}
+    tls: {client: {secretRef: {name: tls}}, internalIssuerRef: {name: inner, kind: Issuer, group: cert-manager.io}}
+    access: {keysSecretRef: {name: keys, key: keys}, serviceAccounts: {allowPlainHttp: true}, deny: [old/*]}
+    audit: All
+    quotas: [{namespace: "*", queues: 100, sendsPerSecond: 2000, backlog: 5Gi}]
+    apiQueues: Deny
+    accountId: "123456789012"
+    allowedNamespaces: &teams
+      names: [bank]
+      selector: {matchLabels: {queues: shared}, matchExpressions: [{key: team, operator: Exists}]}
+    networkPolicy: {clients: *teams, monitoring: *teams, clientAddresses: [203.0.113.0/24]}
+    push: {allowedNetworks: [10.20.0.0/16], allowedNamespaces: [bank], clusterDomain: example, snsSigningSecretRef: {name: sns}}
+    podMonitor: {labels: {release: monitoring}}
+    podTemplate: {metadata: {labels: {team: shop}}}
+    stopped: false
+    paused: false
+    purgeWaitSeconds: 60
+    recreateWaitSeconds: 30
+  - replicas: 5
+    maxVoters: 5
+    backup: {volumeClaimName: backups}
+    tls: {client: {issuerRef: {name: public}, dnsNames: [queues.example], omitServiceNames: true}}
+    access: {keysSecretRef: {name: keys, key: keys}}
+Queue:
+  - brokerRef: {name: bus, namespace: platform}
+    queueName: Orders
+    deletionPolicy: Retain
+    delaySeconds: 1
+    visibilityTimeoutSeconds: 120
+    retryBackoff: {minSeconds: 10, maxSeconds: 600}
+    retentionSeconds: 1209600
+    rewindSeconds: 3600
+    pollingWaitSeconds: 20
+    maxMessageBytes: 65536
+    maxMessages: 1000000
+    maxInFlight: 100
+    maxDelayed: 100
+    paused: true
+    deadLetter: {queueRef: {name: dead}, maxReceiveCount: 10}
+    bindingSecretName: binding
+    bindingCredentials: ServiceAccount
+    grants: [{serviceAccount: worker, namespace: bank, rights: [receive]}]
+  - {groups: {maxInFlight: 1}, deadLetter: {queueRef: {name: dead}, maxTimeToLiveSeconds: 3600}}
+  - {queueName: orders.fifo, fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}}
+Topic:
+  - brokerRef: {name: bus, namespace: platform}
+    topicName: events.fifo
+    fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}
+    filter: RoutingKey
+    maxMessageBytes: 65536
+    publishers: [bank]
+    subscribers: [bank]
+    grants: [{serviceAccount: web, namespace: bank, rights: [send]}]
+    whenBacklogFull: Refuse
+    deletionPolicy: DeleteIfEmpty
+Subscription:
+  - topicRef: {name: events, namespace: bank}
+    http:
+      url: https://hook.example/
+      maxConcurrency: 4
+      caRef: {name: hook, key: ca}
+      authorizationSecretRef: {name: hook, key: header}
+      signingSecretRef: {name: hook, key: signing}
+    format: Sns
+    filterPolicy: {tenant: [a]}
+    filterPolicyScope: MessageBody
+    retry: Backoff
+    deadLetter: {queueRef: {name: dead}}
+    paused: true
+    deletionPolicy: DeleteIfEmpty
+  - {topicRef: {name: events}, queueRef: {name: orders}, filterTags: [a]}
+  - {topicRef: {name: events}, queueRef: {name: orders}, bindingKeys: [a]}

@@ -1,0 +1,127 @@
+use cmq_broker::manifests::definition::Kind;
+
+use super::*;
+
+pub(super) fn definition(kind: &str) -> Kind {
+    let all = [Kind::Broker, Kind::Queue, Kind::Topic, Kind::Subscription];
+    all.into_iter().find(|found| format!("{found:?}") == kind).unwrap()
+}
+
+/// A live object after a manifest was applied to `old`. None: the API server refuses it.
+pub(super) fn applied(kind: &str, spec: &Value, old: &Value) -> Option<Value> {
+    let manifest =
+        json!({ "apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": { "name": "a" }, "spec": spec });
+    let mut object = definition(kind).check(manifest).ok()?;
+    object["metadata"]["finalizers"] = json!([crate::labels::FINALIZER]);
+    object["metadata"]["annotations"] = old["metadata"]["annotations"].clone();
+    object["status"] =
+        json!({ "clusterId": "7", "attributes": {}, "arn": "a", "accepted": old["status"]["accepted"] });
+    Some(object)
+}
+
+/// An object with the spec in force, the record in its status, and what waits in `held`.
+pub(super) fn recorded(mut object: Value, managed_fields: &Value) -> Value {
+    let kind = object["kind"].as_str().unwrap().to_owned();
+    review(&kind, &mut object, managed_fields);
+    let text = object["metadata"]["annotations"][REVIEW].take();
+    let review: Review = serde_json::from_str(text.as_str().unwrap_or_default()).unwrap_or_default();
+    object["status"]["accepted"] = json!(review.accepted);
+    object["held"] = json!(review.held);
+    object
+}
+
+fn change(old: &Value, spec: &Value) -> Value {
+    recorded(applied("Broker", spec, old).unwrap(), &Value::Null)
+}
+
+fn owner_of_replicas(manager: &str, operation: &str, subresource: &str) -> Value {
+    json!([{ "manager": manager, "operation": operation, "subresource": subresource, "fieldsV1": { "f:spec": { "f:replicas": {} } } }])
+}
+
+#[test]
+fn one_replica_takes_effect_only_if_somebody_wrote_it() {
+    for (manager, operation, subresource, last_applied, expected) in [
+        ("helm", "Apply", "", "", 1),
+        ("kubectl", "Update", "scale", r#"{"spec": {"replicas": 3}}"#, 1),
+        ("kubectl-patch", "Update", "", "", 1),
+        ("kubectl-client-side-apply", "Update", "", r#"{"spec": {"replicas": 1}}"#, 1),
+        ("kubectl-client-side-apply", "Update", "", r#"{"spec": {}}"#, 3),
+        ("helm-controller", "Update", "", "", 3),
+        ("kubectl-replace", "Update", "", "", 3),
+    ] {
+        let mut new =
+            applied("Broker", &json!({}), &change(&Value::Null, &json!({ "replicas": 3 }))).unwrap();
+        new["metadata"]["annotations"]["kubectl.kubernetes.io/last-applied-configuration"] =
+            last_applied.into();
+        let new = recorded(new, &owner_of_replicas(manager, operation, subresource));
+        assert_eq!(new["spec"]["replicas"], expected, "{manager} {last_applied}");
+    }
+}
+
+#[test]
+fn an_edit_that_empties_a_spec_keeps_the_replicas_but_scaling_goes_on() {
+    let old = change(&Value::Null, &json!({ "replicas": 3, "networkPolicy": {} }));
+    for (subresource, expected) in [("", 3), ("scale", 1)] {
+        let new = recorded(
+            applied("Broker", &json!({}), &old).unwrap(),
+            &owner_of_replicas("kubectl", "Update", subresource),
+        );
+        assert_eq!((&new["spec"]["replicas"], &new["spec"]["networkPolicy"]), (&json!(expected), &json!({})));
+    }
+}
+
+#[test]
+fn consent_names_every_field_and_counts_once() {
+    let (safe, open) = (json!({ "replicas": 3, "networkPolicy": {} }), json!({}));
+    let consent = |mut object: Value, fields: &str| {
+        object["metadata"]["annotations"][ALLOW_REMOVAL] = fields.into();
+        change(&object, &open)
+    };
+    let partly = consent(change(&Value::Null, &safe), "replicas");
+    assert_eq!(
+        partly["held"],
+        "leaves out networkPolicy (any pod may connect), replicas (one pod stays, the other volumes are deleted). To consent, set \
+         its annotation cmq.dev/allow-removal=\"networkPolicy,replicas\""
+    );
+    let opened = consent(partly, "replicas, networkPolicy");
+    assert_eq!((&opened["held"], &opened["spec"]["replicas"]), (&Value::Null, &json!(1)));
+
+    let again = change(&change(&opened, &safe), &open);
+    assert_eq!(again["spec"]["replicas"], 3);
+    assert_eq!(consent(consent(again, ""), "replicas,networkPolicy")["spec"]["replicas"], 1);
+}
+
+#[test]
+fn a_denial_takes_effect_while_the_rest_waits() {
+    let access = |deny| json!({ "keysSecretRef": { "name": "a", "key": "b" }, "deny": deny });
+    let old = change(&Value::Null, &json!({ "access": access(json!([])), "audit": "All" }));
+    let new = change(&old, &json!({ "access": access(json!(["old/*"])), "memory": "1Gi" }));
+    let spec = &new["spec"];
+    assert_eq!(
+        json!([spec["access"]["deny"], spec["audit"], spec["memory"]]),
+        json!([["old/*"], "All", null])
+    );
+    assert!(change(&new, &json!({ "access": access(json!([])), "audit": "None" }))["held"].is_null());
+}
+
+#[test]
+fn a_broker_that_never_served_needs_no_consent() {
+    let mut new = applied("Broker", &json!({}), &change(&Value::Null, &json!({ "replicas": 3 }))).unwrap();
+    new["status"]["clusterId"].take();
+    assert_eq!(recorded(new, &Value::Null)["spec"]["replicas"], 1);
+}
+
+#[test]
+fn a_consent_from_before_the_field_existed_does_not_count() {
+    let stale = json!({ "metadata": { "annotations": { ALLOW_REMOVAL: "replicas" } } });
+    let scaled = change(&change(&stale, &json!({})), &json!({ "replicas": 3 }));
+    assert_eq!(change(&scaled, &json!({}))["spec"]["replicas"], 3);
+}
+
+#[test]
+fn a_load_balancer_keeps_each_of_its_annotations() {
+    let spec = |annotations| json!({ "service": { "type": "LoadBalancer", "annotations": annotations } });
+    let old = change(&Value::Null, &spec(json!({ "internal": "true", "dns": "a" })));
+    assert!(change(&old, &spec(json!({ "internal": "true", "dns": "b" })))["held"].is_null());
+    assert_eq!(change(&old, &spec(json!({ "dns": "a" })))["spec"], old["spec"]);
+}

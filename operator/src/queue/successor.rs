@@ -1,0 +1,50 @@
+//! Which Queue takes over from a deleted one, and when.
+
+use std::sync::Arc;
+
+use cmq_admin::HandoverKind;
+use cmq_crds::queue::Queue;
+
+use super::neighbours::broker_of;
+use super::status::was_declared;
+use crate::context::Context;
+use crate::reason::AnyReason;
+use crate::verdict::Verdict;
+use crate::wakes::Key;
+use crate::{succession, topics};
+
+/// Whether a Queue can have a successor. A Queue's own Broker is named after it, and goes with it.
+pub(super) fn is_possible(queue: &Queue) -> bool {
+    was_declared(queue) && !queue.has_own_broker()
+}
+
+pub(super) fn find(context: &Context, queue: &Queue) -> Option<Arc<Queue>> {
+    let rivals = context.neighbours.of_wire_name(&broker_of(queue), queue.wire_name());
+    let rivals = rivals.iter().filter_map(|(key, _)| context.queues.get(key));
+    // A Queue that differs in what cannot change is meant to replace the queue.
+    let scope = |queue: &Queue| queue.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope);
+    let fits = |rival: &Arc<Queue>| !was_declared(rival) && scope(rival) == scope(queue);
+    succession::choose(queue, rivals.filter(fits)).filter(|_| is_possible(queue))
+}
+
+/// Hands the queue over as soon as no reference breaks by it. Until then the queue serves as it is.
+pub(super) async fn hand_over(
+    context: &Context,
+    queue: &Queue,
+    successor: &Queue,
+) -> Result<String, Verdict> {
+    let next = Key::of(successor);
+    if let Some(subscription) = topics::delivering_to(context, &Key::of(queue)) {
+        let detail = format!("Queue {next} waits for Subscription {subscription}");
+        return Err(Verdict::waiting(AnyReason::RenameWaits, detail));
+    }
+    // A new Queue is declared without a dead-letter queue that is missing, which would remove the policy in force.
+    if let Some(rule) = &successor.spec.dead_letter {
+        let target = Key::new(next.namespace.clone(), &*rule.queue_ref.name);
+        if !context.queues.get(&target).is_some_and(|target| was_declared(&target)) {
+            let detail = format!("Queue {next} takes over when its dead-letter Queue {target} is ready");
+            return Err(Verdict::waiting(AnyReason::DeadLetterQueueMissing, detail));
+        }
+    }
+    succession::hand_over(context, &broker_of(queue), HandoverKind::Queue, queue, successor).await
+}

@@ -1,0 +1,84 @@
+//! Renames. Kubernetes has none: one object is deleted, and another is created that declares the same thing.
+//!
+//! Instead of withdrawing, the predecessor then hands over what it declared. The successor's next reconcile finds it as its own.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cmq_admin::{HandoverKind, HandoverRequest};
+use cmq_crds::broker::Broker;
+use jiff::Timestamp;
+use k8s_openapi::NamespaceResourceScope;
+use kube::{Resource, ResourceExt};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::admin::CallError;
+use crate::context::Context;
+use crate::reason::AnyReason;
+use crate::verdict::Verdict;
+use crate::wakes::Key;
+use crate::{consent, finalizer};
+
+/// How long a deletion waits for the other changes of its sync. Some tools prune before they apply, and `kubectl delete -f` goes in
+/// the order of the file.
+const SAME_SYNC: Duration = Duration::from_secs(5);
+
+/// How much longer a deleted object waits for the other changes of its sync.
+pub(crate) fn rest_of_sync(object: &impl Resource, now: Timestamp) -> Option<Duration> {
+    let age = now.duration_since(object.meta().deletion_timestamp.as_ref()?.0).unsigned_abs();
+    SAME_SYNC.checked_sub(age).filter(|rest| !rest.is_zero())
+}
+
+/// Whether the pods of a Broker can hand over. Otherwise a renamed Subscription is declared beside its predecessor, which drains.
+pub(crate) fn is_supported(broker: &Broker) -> bool {
+    let version = broker.status.as_ref().and_then(|status| status.version.as_deref());
+    !version.is_some_and(|version| ["0.1.", "0.2."].iter().any(|old| version.starts_with(old)))
+}
+
+/// The successor among undeclared objects that want what `predecessor` has: the oldest one that stays in its namespace.
+pub(crate) fn choose<K: Resource>(
+    predecessor: &K,
+    candidates: impl IntoIterator<Item = Arc<K>>,
+) -> Option<Arc<K>> {
+    let stays = |found: &Arc<K>| {
+        found.meta().deletion_timestamp.is_none() && found.namespace() == predecessor.namespace()
+    };
+    candidates.into_iter().filter(stays).min_by_key(|found| (found.creation_timestamp(), found.name_any()))
+}
+
+/// Makes `successor` the owner on a Broker, and returns the note for an event.
+pub(crate) async fn hand_over<K>(
+    context: &Context,
+    broker: &Key,
+    kind: HandoverKind,
+    predecessor: &K,
+    successor: &K,
+) -> Result<String, Verdict>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+        + Clone
+        + Debug
+        + DeserializeOwned
+        + Serialize,
+{
+    consent::check_successor(predecessor, successor)?;
+    let (from, to) = (Key::of(predecessor), Key::of(successor));
+    finalizer::put(&context.api::<K>(&to.namespace), successor).await?;
+    let request = HandoverRequest::new(kind, &from.namespace, &from.name, &to.name);
+    let mut verdict = Verdict::waiting(AnyReason::BrokerNotReady, "");
+    for pod in context.pods(broker).await? {
+        verdict = match context.connector.hand_over(&pod, &request).await {
+            Ok(_) => return Ok(format!("{kind:?} {to} takes over, with all messages")),
+            Err(CallError::Refused { status: 404, .. }) => {
+                Verdict::waiting(AnyReason::RenameUnsupported, format!("{kind:?} {to} cannot take over yet"))
+            }
+            Err(error) => {
+                context.call_failed(broker, &error);
+                error.into()
+            }
+        };
+    }
+    Err(verdict)
+}

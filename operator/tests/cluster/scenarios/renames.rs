@@ -1,0 +1,151 @@
+//! Objects get other names, and keep their names on the wire. The policy `Delete` shows any withdrawal as a loss.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::{
+    annotate, apply, broker, condition, delete, get, messages, orders_are_placed, queue, ready, says, set,
+};
+use crate::scenario::{Act, Scenario};
+use crate::world::World;
+
+const OBJECTS: [(&str, &str); 4] =
+    [("Queue", "dead"), ("Queue", "orders"), ("Topic", "events"), ("Subscription", "billing")];
+const OLD: &[Act] = &[|world| broker(world, "bus", json!({})), |world| create(world, "old"), fill];
+
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario::new(
+        "rename: all objects, and the old ones are pruned later",
+        &[|world| create(world, "new"), prune],
+        is_renamed,
+    )
+    .after(OLD),
+    Scenario::new(
+        "rename: all objects, and the old ones are pruned first",
+        &[|world| {
+            prune(world);
+            let world = world.clone();
+            tokio::spawn(async move {
+                tokio::time::sleep(Duration::from_secs(2)).await;
+                create(&world, "new");
+            });
+        }],
+        is_renamed,
+    )
+    .after(OLD),
+    Scenario::new(
+        "rename: a Subscription gets no copy twice",
+        &[
+            |world| subscribe(world, "new-billing", "old"),
+            |world| {
+                assert_eq!(
+                    condition(world, "Subscription", "new-billing", "Ready"),
+                    "False OtherSubscriptionDeclares"
+                );
+                delete(world, "Subscription", "old-billing");
+            },
+        ],
+        |world| keeps_backlog(world, "new-billing"),
+    )
+    .after(OLD),
+    Scenario::new(
+        "rename: a Topic waits until its Subscriptions follow",
+        &[
+            |world| {
+                topic(world, "new-events", "events");
+                topic(world, "other", "other");
+                set(world, "Subscription", "old-billing", "/spec/topicRef/name", json!("other"));
+            },
+            |world| {
+                says(world, "Subscription", "old-billing", "another topic needs a new Subscription");
+                delete(world, "Topic", "old-events");
+            },
+            |world| {
+                assert_eq!(condition(world, "Topic", "old-events", "DeletionBlocked"), "True RenameWaits");
+                set(world, "Subscription", "old-billing", "/spec/topicRef/name", json!("new-events"));
+            },
+        ],
+        |world| keeps_backlog(world, "old-billing"),
+    )
+    .after(OLD),
+    Scenario::new(
+        "rename: a successor without the dead-letter policy needs consent",
+        &[
+            |world| {
+                create(world, "new");
+                set(world, "Queue", "new-orders", "/spec/deadLetter", json!(null));
+                prune(world);
+            },
+            |world| {
+                says(
+                    world,
+                    "Queue",
+                    "old-orders",
+                    "new-orders does not take over, because it leaves out deadLetter",
+                );
+                assert!(!world.brokers().contents()[0].1["orders"].attributes.closed);
+                annotate(world, "Queue", "new-orders", "cmq.dev/allow-removal", json!("deadLetter"));
+            },
+        ],
+        is_renamed,
+    )
+    .after(OLD),
+];
+
+fn create(world: &World, prefix: &str) {
+    let spec =
+        |name| json!({ "brokerRef": { "name": "bus" }, "queueName": name, "deletionPolicy": "Delete" });
+    let mut orders = spec("orders");
+    orders["deadLetter"] = json!({ "queueRef": { "name": format!("{prefix}-dead") }, "maxReceiveCount": 3 });
+    orders["bindingSecretName"] = json!("binding");
+    queue(world, &format!("{prefix}-orders"), orders);
+    queue(world, &format!("{prefix}-dead"), spec("dead"));
+    topic(world, &format!("{prefix}-events"), "events");
+    subscribe(world, &format!("{prefix}-billing"), prefix);
+}
+
+fn topic(world: &World, name: &str, wire_name: &str) {
+    apply(
+        world,
+        "Topic",
+        name,
+        json!({ "brokerRef": { "name": "bus" }, "topicName": wire_name, "deletionPolicy": "Delete" }),
+    );
+}
+
+fn subscribe(world: &World, name: &str, prefix: &str) {
+    let [topic, queue] = ["events", "orders"].map(|name| json!({ "name": format!("{prefix}-{name}") }));
+    apply(
+        world,
+        "Subscription",
+        name,
+        json!({ "topicRef": topic, "queueRef": queue, "deletionPolicy": "Delete" }),
+    );
+}
+
+fn fill(world: &World) {
+    orders_are_placed(world);
+    world.brokers().put_messages("dead", 2);
+    world.brokers().topics.get_mut("bus").unwrap().statuses.entry("old-billing".into()).or_default().parked =
+        3;
+}
+
+fn prune(world: &World) {
+    OBJECTS.iter().for_each(|(kind, name)| delete(world, kind, &format!("old-{name}")));
+}
+
+fn keeps_backlog(world: &World, name: &str) {
+    ready(world, "Subscription", &[name]);
+    assert_eq!(get(world, "Subscription", name)["status"]["parked"], 3);
+    assert_eq!(world.brokers().topics["bus"].subscriptions.len(), 1);
+}
+
+fn is_renamed(world: &World) {
+    for (kind, name) in OBJECTS {
+        assert!(get(world, kind, &format!("old-{name}")).is_null(), "{kind} {name}");
+        ready(world, kind, &[&format!("new-{name}")]);
+    }
+    assert_eq!([messages(world, "orders"), messages(world, "dead")], [Some(7), Some(2)]);
+    keeps_backlog(world, "new-billing");
+}
