@@ -18,6 +18,7 @@ mod pods;
 mod quorum;
 mod roll;
 mod service_accounts;
+mod slips;
 mod smoke;
 mod three_pods;
 mod topics;
@@ -152,6 +153,27 @@ pub(crate) const AREAS: &[Area] = &[
         "`kubectl cmq` peeks, redrives and opens the console with only the on-call role",
         true,
         on_call::run,
+    )
+    .sharing(),
+    area(
+        "consent",
+        "a Queue loses spec.broker under load: keys and replicas stay",
+        true,
+        slips::block_vanishes,
+    )
+    .sharing(),
+    area(
+        "lost-ca",
+        "the CA's Secret is deleted under load, restored, and replaced with overlap",
+        false,
+        slips::ca_is_lost,
+    )
+    .sharing(),
+    area(
+        "rename",
+        "a Queue, a Topic and a Subscription are renamed under load: no failed call",
+        true,
+        slips::renamed,
     )
     .sharing(),
     area("deletion", "each deletion policy of queues and of volumes", true, deletion::policies).sharing(),

@@ -35,6 +35,11 @@ impl Kubectl {
         command::output_with_input("kubectl", &arguments, manifest).map(drop)
     }
 
+    pub(crate) fn apply_server_side(&self, object: &Value) -> Result<()> {
+        let arguments = ["--namespace", &self.namespace, "apply", "--server-side", "--filename", "-"];
+        command::output_with_input("kubectl", &arguments, &object.to_string()).map(drop)
+    }
+
     /// Applies a Queue or a Broker.
     pub(crate) fn declare(&self, kind: &str, name: &str, spec: Value) -> Result<()> {
         self.apply(&manifest(kind, name, spec).to_string())

@@ -34,6 +34,7 @@ pub(super) fn closed(scene: &Scene<'_>) -> Result<()> {
     )?;
 
     let uid = scene.pod_uid()?;
+    kubectl.annotate("queue", QUEUE, "cmq.dev/allow-removal=access")?;
     set(json!(null))?;
     scene.wait_for_another_pod(&uid, 90)?;
     scene.settle("queue", QUEUE, 90)?;

@@ -62,7 +62,7 @@ pub(super) fn client(scene: &Scene<'_>) -> Result<()> {
 }
 
 /// A value of one of the Broker's Secrets, in base64.
-fn secret(scene: &Scene<'_>, name: &str, key: &str) -> Result<String> {
+pub(super) fn secret(scene: &Scene<'_>, name: &str, key: &str) -> Result<String> {
     let secret = scene.kubectl.get("secret", &format!("{QUEUE}-cmq-{name}"))?;
     Ok(secret["data"][key].as_str().unwrap_or_default().into())
 }

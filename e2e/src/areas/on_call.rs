@@ -39,6 +39,7 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     fails_with(plugin.run(&["queues"]), "--broker: idle, orders")?;
     fails_with(plugin.run(&["queues", "--broker=idle"]), "no running pod")?;
 
+    check::fact(plugin.run(&["status", "--broker", QUEUE])?.trim());
     plugin.run(&["send", QUEUE, "espresso", "--attribute=table=7"])?;
     plugin.run(&["receive", QUEUE, "--visibility-timeout=1"])?;
     let peek = || {
