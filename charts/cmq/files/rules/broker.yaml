@@ -477,6 +477,56 @@ groups:
           description: The last backup failed, or none can start. The condition BackupReady of the Broker says why.
           runbook_url: docs/metrics.md#cmqbackupfailing
 
+      - alert: CmqBrokerNotReconciled
+        expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="broker"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Broker {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
+          description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe cbr {{ $labels.name }}` says why, and what to do.
+          runbook_url: docs/metrics.md#cmqbrokernotreconciled
+
+      - alert: CmqQueueNotReconciled
+        expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="queue"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Queue {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
+          description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe cq {{ $labels.name }}` says why, and what to do.
+          runbook_url: docs/metrics.md#cmqqueuenotreconciled
+
+      - alert: CmqTopicNotReconciled
+        expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="topic"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Topic {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
+          description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe ctopic {{ $labels.name }}` says why, and what to do.
+          runbook_url: docs/metrics.md#cmqtopicnotreconciled
+
+      - alert: CmqSubscriptionNotReconciled
+        expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="subscription"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Subscription {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
+          description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe csub {{ $labels.name }}` says why, and what to do.
+          runbook_url: docs/metrics.md#cmqsubscriptionnotreconciled
+
+      - alert: CmqAuthorityMissing
+        expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="broker", reason="AuthorityMissing"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The CA of Broker {{ $labels.object_namespace }}/{{ $labels.name }} is lost.
+          description: Restore its Secret, or rotate with overlap by the annotation cmq.dev/rotate-certificates. Until then no change reaches its queues.
+          runbook_url: docs/metrics.md#cmqauthoritymissing
+
       - alert: CmqOperatorWithoutLeader
         expr: >-
           count by (namespace, job) (max_over_time(cmq_operator_leader[1d]))

@@ -969,6 +969,63 @@ tests:
               description: The last backup failed, or none can start. The condition BackupReady of the Broker says why.
               runbook_url: docs/metrics.md#cmqbackupfailing
 
+  - name: objects in trouble, one with a reason that changes, and one that only starts
+    interval: 1m
+    input_series:
+      - series: cmq_operator_object_trouble{kind="broker", object_namespace="shop", name="orders", reason="AuthorityMissing"}
+        values: 1x20
+      - series: cmq_operator_object_trouble{kind="queue", object_namespace="shop", name="orders", reason="BrokerNotFound"}
+        values: 1x9 stale
+      - series: cmq_operator_object_trouble{kind="queue", object_namespace="shop", name="orders", reason="QueueExists"}
+        values: _x10 1x10
+      - series: cmq_operator_object_trouble{kind="queue", object_namespace="shop", name="new", reason="Starting"}
+        values: 1x3 stale
+      - series: cmq_operator_object_trouble{kind="topic", object_namespace="shop", name="orders", reason="TopicExists"}
+        values: 1x20
+      - series: cmq_operator_object_trouble{kind="subscription", object_namespace="shop", name="orders", reason="ConsentRequired"}
+        values: 1x20
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: CmqBrokerNotReconciled
+        exp_alerts:
+          - exp_labels: {severity: warning, object_namespace: shop, name: orders}
+            exp_annotations:
+              summary: Broker shop/orders is not ready, or its spec is not in force.
+              description: It has been so for 15 minutes. `kubectl -n shop describe cbr orders` says why, and what to do.
+              runbook_url: docs/metrics.md#cmqbrokernotreconciled
+      - eval_time: 16m
+        alertname: CmqQueueNotReconciled
+        exp_alerts:
+          - exp_labels: {severity: warning, object_namespace: shop, name: orders}
+            exp_annotations:
+              summary: Queue shop/orders is not ready, or its spec is not in force.
+              description: It has been so for 15 minutes. `kubectl -n shop describe cq orders` says why, and what to do.
+              runbook_url: docs/metrics.md#cmqqueuenotreconciled
+      - eval_time: 16m
+        alertname: CmqTopicNotReconciled
+        exp_alerts:
+          - exp_labels: {severity: warning, object_namespace: shop, name: orders}
+            exp_annotations:
+              summary: Topic shop/orders is not ready, or its spec is not in force.
+              description: It has been so for 15 minutes. `kubectl -n shop describe ctopic orders` says why, and what to do.
+              runbook_url: docs/metrics.md#cmqtopicnotreconciled
+      - eval_time: 16m
+        alertname: CmqSubscriptionNotReconciled
+        exp_alerts:
+          - exp_labels: {severity: warning, object_namespace: shop, name: orders}
+            exp_annotations:
+              summary: Subscription shop/orders is not ready, or its spec is not in force.
+              description: It has been so for 15 minutes. `kubectl -n shop describe csub orders` says why, and what to do.
+              runbook_url: docs/metrics.md#cmqsubscriptionnotreconciled
+      - eval_time: 2m
+        alertname: CmqAuthorityMissing
+        exp_alerts:
+          - exp_labels: {severity: critical, object_namespace: shop, name: orders}
+            exp_annotations:
+              summary: The CA of Broker shop/orders is lost.
+              description: Restore its Secret, or rotate with overlap by the annotation cmq.dev/rotate-certificates. Until then no change reaches its queues.
+              runbook_url: docs/metrics.md#cmqauthoritymissing
+
   - name: operators that never lead, one that is gone, and one that takes over
     interval: 1m
     input_series:
