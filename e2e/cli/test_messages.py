@@ -149,3 +149,16 @@ def test_a_redrive_with_swapped_names_is_undone(start, is_script):
         assert (sorted(broker.bodies("work")), set(broker.bodies("dead"))) == (live, {"poison", "later"})
     assert "Did not find 1 message" in broker.cmq("redrive", "dead", "--ids=-", stdin=first, code=NEGATIVE).stdout
     assert at_terminal(broker.command("redrive", "dead", "--to", "work"), b"") == (0, "")
+
+
+def test_a_redrive_by_ids_keeps_the_order_of_a_group(broker):
+    fifo, rule = {"contentBasedDeduplication": True}, {"queueRef": {"name": "dead.fifo"}, "maxReceiveCount": 1}
+    queues = [manifest("Queue", "dead.fifo", fifo=fifo), manifest("Queue", "work.fifo", fifo=fifo, deadLetter=rule)]
+    broker.cmq("apply", "-f", "-", stdin="\n".join(queues))
+    bodies = list(map(str, range(16)))
+    broker.cmq("send", "work.fifo", "--lines", "--group=a", stdin="\n".join(bodies))
+    fail = ["receive", "work.fifo", "--visibility-timeout=0"]
+    until(lambda: broker.cmq(*fail, code=None) and broker.backlog("dead.fifo") == len(bodies))
+    ids = [message["id"] for message in broker.json("peek", "dead.fifo", "--all")]
+    broker.cmq("redrive", "dead.fifo", "--ids=-", stdin="\n".join(ids))
+    assert broker.bodies("work.fifo") == bodies

@@ -406,5 +406,7 @@ def test_foreign_and_vanished_objects_are_skipped(broker):
     subscriptions = {("t", "a"): "NotFound", ("t", "foreign"): "AuthorizationError"}
     imported = import_from(broker, queues, topics, subscriptions)
     assert (len(imported.objects), imported.stdout.count("is skipped")) == (2, 4)
-    assert import_from(broker, queues | {"b": "AccessDenied"}, topics, {}, code=NEGATIVE).objects == imported.objects
+    denied = queues | {"b": "AccessDenied"}, topics, {}
+    assert import_from(broker, *denied, code=1).stdout == ""
+    assert import_from(broker, *denied, "--partial", code=NEGATIVE).objects == imported.objects
     assert import_from(broker, queues | {"b": "ExpiredToken"}, topics, {}, code=1).stdout == ""

@@ -38,8 +38,11 @@ impl Target {
 
     /// A command for the user's shell that reaches the same broker. It leaves out the key of a console link.
     pub(crate) fn command_line(&self, arguments: &[&str]) -> String {
+        let link = self.url.clone().or_else(|| input::variable("CMQ_URL").filter(|_| !self.is_kubernetes()));
+        let url = link
+            .map(|link| link.split_once('#').map_or(link.clone(), |(url, _)| format!("{url}#key=YOUR_KEY")));
         let direct = [
-            ("--url", self.url.as_deref().and_then(|link| link.split('#').next())),
+            ("--url", url.as_deref()),
             ("--key-file", self.key_file.as_deref().and_then(Path::to_str)),
             ("--tls", self.tls.as_deref().and_then(Path::to_str)),
         ];

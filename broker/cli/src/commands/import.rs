@@ -7,7 +7,7 @@ mod source;
 
 use std::path::PathBuf;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use clap::Args;
 use cmq_base::text::escape;
 use http::Uri;
@@ -46,6 +46,9 @@ pub(crate) struct Import {
     /// Manifests that are already applied, such as an import by cmq 0.2; their objects keep their names
     #[arg(long, value_name = "FILE")]
     keep_names: Option<PathBuf>,
+    /// Print the manifests even if the key may not read some objects
+    #[arg(long)]
+    partial: bool,
     #[command(flatten)]
     aws: aws::Options,
 }
@@ -70,6 +73,13 @@ impl Import {
         let (objects, warnings) = manifests.finish();
         let warnings = source.take_warnings().into_iter().chain(warnings);
         let mut remarks = Vec::from_iter(warnings.map(|warning| format!("warning: {warning}")));
+        // A pipe into `apply --prune` would remove what was skipped.
+        if source.lacks_rights() && !self.partial {
+            remarks.iter().for_each(note);
+            bail!(
+                "the key may not read all objects; pass --partial to import the others, and apply them without --prune"
+            );
+        }
         let is_renamed = |object: &Value| object["metadata"]["name"].as_str().is_some_and(names::is_hashed);
         if self.keep_names.is_none() && objects.iter().any(is_renamed) {
             remarks.push(format!("note: {RENAMED}"));

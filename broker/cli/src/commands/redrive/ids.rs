@@ -5,7 +5,9 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use cmq_admin::{Message, MessageDone, MessagePage, Redrive as Task, RedriveRequest, RedriveState};
+use cmq_admin::{
+    Message, MessageDone, MessagePage, QueueDetails, QueueKind, Redrive as Task, RedriveRequest, RedriveState,
+};
 use futures_util::{StreamExt, stream};
 use tempfile::NamedTempFile;
 
@@ -58,6 +60,9 @@ impl Ids {
         let (total, mut moved, mut kept) = (self.0.len() as u64, 0, 0);
         let progress = progress("{bar:30} {human_pos} of {human_len} messages");
         progress.set_length(total);
+        let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
+        // Concurrent calls would reorder a message group.
+        let concurrency = if details.kind == QueueKind::Fifo { 1 } else { CONCURRENCY };
         let mut pages = Pages::new(client, queue, "any");
         while !self.0.is_empty()
             && let Some(mut messages) = pages.next().await?
@@ -65,7 +70,7 @@ impl Ids {
             messages.retain(|message| self.0.remove(&message.id) || self.0.remove(&message.sqs_id));
             let calls =
                 messages.iter().map(|message| redrive_one(client, queue, &message.reference, request));
-            let mut results = stream::iter(calls).buffered(CONCURRENCY);
+            let mut results = stream::iter(calls).buffered(concurrency);
             while let Some(result) = results.next().await {
                 match result {
                     Ok(_) => moved += 1,
