@@ -55,10 +55,18 @@ def subscribed(name, **queue):
     return "\n".join([manifest("Topic", "events"), manifest("Queue", "work", **queue), link])
 
 
-def test_a_rename_without_prune_warns_of_double_messages(broker):
+def test_a_rename_without_prune_doubles_no_message(broker):
     broker.cmq("apply", "-f", "-", stdin=subscribed("old"))
-    assert "arrives twice" in broker.cmq("apply", "-f", "-", "--dry-run", stdin=subscribed("new")).stderr
+    refused = broker.cmq("apply", "-f", "-", stdin=subscribed("new"), code=None)
+    assert "arrive twice" in refused.stdout + refused.stderr
+    assert len(broker.json("topics", "events")[0]["subscriptions"]) == 1
     assert broker.cmq("apply", "-f", "-", "--prune", stdin=subscribed("new")).stderr == ""
+
+
+def test_a_copied_topic_takes_nothing_over_without_prune(broker):
+    broker.cmq("apply", "-f", "-", stdin=manifest("Topic", "events"))
+    refused = broker.cmq("apply", "-f", "-", stdin=manifest("Topic", "copy", topicName="events"), code=1)
+    assert "declared by Topic" in refused.stdout + refused.stderr
 
 
 def test_a_pruned_topic_refuses_publishes_and_goes_once_it_has_drained(broker):

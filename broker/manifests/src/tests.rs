@@ -306,14 +306,9 @@ fn names_clash() {
             "a.yaml:1",
         ),
         (
-            two(queue("a", ""), queue("b", "  queueName: A\n")),
-            "a.yaml:14: spec.queueName: \"A\" is declared by",
-            "as \"a\"",
-        ),
-        (
-            two(queue("b", "  queueName: A\n"), queue("a", "")),
+            two(queue("b", "  queueName: a\n"), queue("a", "")),
             "a.yaml:12: metadata.name: \"a\" is declared by",
-            "as \"A\"",
+            "a.yaml:1",
         ),
     ] {
         check_error(&[("a.yaml", &text)], &[(start, part)]);

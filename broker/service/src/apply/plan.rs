@@ -36,12 +36,15 @@ pub struct Plan {
     minor: Vec<Loss>,
 }
 
-/// What the steps ask of the catalogue. A topic or subscription comes with the one that it replaces.
+/// A declaration, and the topic or subscription that it replaces.
+type Put<D, T> = (D, Option<Arc<T>>);
+
+/// What the steps ask of the catalogue.
 #[derive(Debug, Default)]
 pub(super) struct Work {
     pub(super) queues: Vec<(StepId, WantedQueue)>,
-    pub(super) topics: Vec<(StepId, (TopicDeclaration, Option<Arc<Topic>>))>,
-    pub(super) subscriptions: Vec<(StepId, (SubscriptionDeclaration, Option<Arc<Subscription>>))>,
+    pub(super) topics: Vec<(StepId, Put<TopicDeclaration, Topic>)>,
+    pub(super) subscriptions: Vec<(StepId, Put<SubscriptionDeclaration, Subscription>)>,
     pub(super) removed_queues: Vec<(StepId, Arc<QueueEntry>)>,
     pub(super) removed_topics: Vec<(StepId, Arc<Topic>)>,
     pub(super) removed_subscriptions: Vec<(StepId, Withdrawal)>,

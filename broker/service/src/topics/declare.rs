@@ -1,6 +1,7 @@
 //! Declared topics and subscriptions: an owner says what they are to be, many in one call.
 
 mod adopt;
+mod protections;
 mod spec;
 mod withdraw;
 
@@ -22,6 +23,7 @@ use crate::types::ServiceError;
 use crate::{Service, grants};
 
 pub(crate) use adopt::declared_settings;
+pub(crate) use protections::lost_protections;
 pub(crate) use spec::topic_settings;
 pub use spec::{check_declared_subscription, check_declared_topic};
 pub(crate) use withdraw::Withdrawn;
@@ -134,7 +136,15 @@ impl<'a> Declaration<'a> {
         item: &SubscriptionDeclaration,
     ) -> Result<Arc<Subscription>, Problem> {
         let owned = self.service.index().subscription_declared_by(&self.owner(&item.base.object));
-        self.put_subscription(item, owned.or_else(|| self.subscription_to_adopt(&item.base))).await
+        let old = owned.or_else(|| self.subscription_to_adopt(&item.base));
+        if let Some(old) = old.as_deref().filter(|old| old.owner.is_none()) {
+            let new = declared_settings(&item.base, Some(old), self.service.account());
+            validate::require(
+                old.has_filter_of(&item.base) && lost_protections(&old.settings, &new).is_empty(),
+                "a client has subscribed this target; to adopt that, declare its filter, format and deadLetter, or unsubscribe it",
+            )?;
+        }
+        self.put_subscription(item, old).await
     }
 
     /// Creates the subscription of an object, or makes it of `old`, whoever owns that.

@@ -181,6 +181,7 @@ const CASES: &[Case] = &[
             "Subscription s topicRef: {name: u}, http: {url: 'http://127.0.0.1:1/'}",
         ],
         plan: "Unchanged t, Unchanged u, refused s",
+        meanwhile: Some("t=1@t u=0@u t/s=1@s"),
         end: "t=1@t u=0@u t/s=1@s",
         ..CASE
     },
@@ -192,6 +193,18 @@ const CASES: &[Case] = &[
         plan: "Unchanged t, Adopt s",
         end: "t=1@t t/client=1@s",
         ..CASE
+    },
+    Case {
+        what: "an adoption replaces a filter only by consent",
+        before: &["Topic t"],
+        has_client: true,
+        after: &[
+            "Topic t",
+            "Subscription s topicRef: {name: t}, http: {url: 'http://127.0.0.1:1/'}, filterTags: [a]",
+        ],
+        plan: "Unchanged t, Adopt s",
+        meanwhile: Some("t=1@t t/client=1"),
+        end: "t=1@t t/client=1@s",
     },
     Case {
         what: "the subscription of a client keeps its topic",

@@ -11,8 +11,8 @@ use super::topics::Homes;
 use super::{Fate, Planner, StepId, address, ours, owner_of, path};
 use crate::apply::Prune;
 use crate::apply::diff::changes;
-use crate::topics::declare::{declared_settings, topic_missing};
-use crate::topics::{Format, MessageFilter, Subscription, SubscriptionSettings, Target};
+use crate::topics::declare::{declared_settings, lost_protections, topic_missing};
+use crate::topics::{Subscription, SubscriptionSettings};
 
 impl<'a> Planner<'a> {
     pub(super) fn declare_subscriptions(&mut self, homes: &Homes<'a>) {
@@ -26,11 +26,7 @@ impl<'a> Planner<'a> {
                     self.change_subscription(step, old, item);
                 }
                 (.., Some(old)) => self.move_subscription(step, old, item, homes),
-                (.., None) => {
-                    self.set_action(step, ApplyAction::Create);
-                    self.warn_of_twin(step, item, homes);
-                    self.plan.work.subscriptions.push((step, (item.clone(), None)));
-                }
+                (.., None) => self.create_subscription(step, item, homes),
             }
         }
     }
@@ -82,15 +78,23 @@ impl<'a> Planner<'a> {
         twins
     }
 
-    fn warn_of_twin(&mut self, step: StepId, item: &SubscriptionDeclaration, homes: &Homes<'a>) {
-        if let Some(twin) = self.twins(item, homes).into_iter().find(|twin| twin.has_filter_of(&item.base)) {
-            self.plan.warnings.push(format!(
-                "{} has the target and the filter of subscription {}, so each message arrives twice; to rename an \
-                 object, apply all files with --prune",
-                self.plan.steps[step].title(),
+    fn create_subscription(&mut self, step: StepId, item: &SubscriptionDeclaration, homes: &Homes<'a>) {
+        let new = declared_settings(&item.base, None, self.present.account);
+        let is_duplicate = |twin: &&Arc<Subscription>| {
+            twin.has_filter_of(&item.base)
+                && twin.settings.format == new.format
+                && twin.settings.target == new.target
+        };
+        if let Some(twin) = self.twins(item, homes).into_iter().find(is_duplicate) {
+            let problem = format!(
+                "each message would arrive twice, because subscription {} has the same target and filter; keep that name, \
+                 or rename it by applying all files with --prune",
                 address(twin)
-            ));
+            );
+            return self.refuse(step, problem);
         }
+        self.set_action(step, ApplyAction::Create);
+        self.plan.work.subscriptions.push((step, (item.clone(), None)));
     }
 
     fn change_subscription(&mut self, step: StepId, old: &Arc<Subscription>, item: &SubscriptionDeclaration) {
@@ -113,8 +117,11 @@ impl<'a> Planner<'a> {
         homes: &Homes<'a>,
     ) {
         let (copies, topic) = (self.present.copies[&old.id], &old.topic_name);
+        let effect = format!("leaves topic {topic} for Topic {}", path(&owner_of(&item.base.topic)));
         // A move that had to wait for the drain would leave the subscriber with neither topic.
         if copies > 0 && item.deletion_policy != SubscriptionDeletion::Delete {
+            // The loss stays listed, or each copy in flight would restart the grace period.
+            self.may_lose(step, effect, 0);
             let problem = format!(
                 "it stays on topic {topic} while it has undelivered messages; give it a new name, repair its target, \
                  or run `cmq redrive {}`",
@@ -126,7 +133,6 @@ impl<'a> Planner<'a> {
         let new = declared_settings(&item.base, twin.map(|twin| &**twin), self.present.account);
         let may_change = self.compare_subscription(step, old, item, &new);
         self.set_action(step, ApplyAction::Update);
-        let effect = format!("leaves topic {topic} for Topic {}", path(&owner_of(&item.base.topic)));
         if self.may_lose(step, effect, copies) && may_change {
             self.withdraw_subscription(step, old, Fate::Deleted);
             self.plan.work.subscriptions.push((step, (item.clone(), twin.cloned())));
@@ -154,38 +160,13 @@ impl<'a> Planner<'a> {
             old.owner.as_ref(),
             [changes(&old.settings, new), changes(&from, &to)].concat(),
         );
-        let mut may_change = true;
+        let is_taken_over = old.owner != Some(owner_of(&item.base.object)) && !old.is_draining();
+        let mut may_change = !is_taken_over
+            || old.has_filter_of(&item.base)
+            || self.may_lose(step, format!("replaces the filter of subscription {}", address(old)), 0);
         for effect in lost_protections(&old.settings, new) {
             may_change &= self.may_lose(step, effect, 0);
         }
         may_change
     }
-}
-
-/// What is lost where fields fall back to their defaults.
-fn lost_protections(old: &SubscriptionSettings, new: &SubscriptionSettings) -> Vec<&'static str> {
-    use MessageFilter::{All, AttributePolicy, BindingKeys, BodyPolicy, Tags};
-    let filters = |settings: &SubscriptionSettings| match &settings.filter {
-        All => false,
-        Tags(list) | BindingKeys(list) => !list.is_empty(),
-        AttributePolicy(policy) | BodyPolicy(policy) => policy != "{}",
-    };
-    let mut losses = vec![
-        (old.dead_letter_queue.is_some() && new.dead_letter_queue.is_none(), "loses its dead-letter queue"),
-        (filters(old) && !filters(new), "loses its filter, so its target gets every message"),
-        (
-            matches!((&old.filter, &new.filter), (BodyPolicy(_), AttributePolicy(_))),
-            "filters by attributes instead of the body",
-        ),
-        (old.format != Format::Raw && new.format == Format::Raw, "delivers messages without their envelope"),
-    ];
-    if let (Target::Http(old), Target::Http(new)) = (&old.target, &new.target) {
-        losses.extend([
-            (old.authorization.is_some() && new.authorization.is_none(), "loses its Authorization header"),
-            (old.signing_secret.is_some() && new.signing_secret.is_none(), "no longer signs its requests"),
-            (old.ca.is_some() && new.ca.is_none(), "trusts the system's CAs instead of its own"),
-            (old.url.starts_with("https:") && new.url.starts_with("http:"), "pushes without TLS"),
-        ]);
-    }
-    losses.into_iter().filter_map(|(is_lost, effect)| is_lost.then_some(effect)).collect()
 }

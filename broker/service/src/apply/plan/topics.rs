@@ -57,8 +57,9 @@ impl<'a> Planner<'a> {
     ) -> Result<Option<&'a Arc<Topic>>, Problem> {
         let has_only_ours =
             || self.subscriptions_of(topic).iter().all(|it| ours(it.owner.as_ref()).is_some());
+        let former_goes = self.wanted.prune != Prune::Nothing || topic.is_leaving();
         match ours(topic.owner.as_ref()).filter(|owner| !objects.contains(owner)) {
-            Some(former) if *former.namespace == wanted.object.namespace => {}
+            Some(former) if *former.namespace == wanted.object.namespace && former_goes => {}
             Some(_) if self.wanted.prune == Prune::All && has_only_ours() => return Ok(None),
             _ if topic.owner == Some(owner_of(&wanted.object)) => {}
             _ => check_takeover(topic.owner.as_ref(), wanted)?,

@@ -207,6 +207,9 @@ async fn an_object_adopts_the_subscription_of_a_client_unless_another_team_has_a
     publish(&service, "orders", message("m")).await.unwrap();
     let before = status(&service, "orders", "hook").await;
 
+    let narrower = json!({"object": object("shop"), "topic": object("shop"), "target": endpoint(""), "filter": {"tags": ["a"]}});
+    assert_eq!(declare(&service, json!({"subscriptions": [narrower]})).await.len(), 1);
+
     let queue = || Target::Queue("q".into());
     for (namespace, name, target) in [
         ("shop", "foreign", queue()),
