@@ -163,7 +163,6 @@ async fn each_problem_is_told_and_stops_nothing_else() {
             queue("long", Value::Object(long)),
             json!({ "namespace": "shop", "name": "none", "spec": null }),
             queue("thief", json!({ "queueName": "taken" })),
-            json!({ "namespace": "bank", "name": "case", "spec": { "queueName": "Taken" } }),
             queue("by-call", json!({})),
             queue("case-of-call", json!({ "queueName": "By-Call" })),
             queue("fixed", json!({ "queueName": "fixed.fifo", "fifo": {} })),
@@ -186,7 +185,6 @@ async fn each_problem_is_told_and_stops_nothing_else() {
             "bounds: invalid",
             "by-call: exists",
             "case-of-call: exists",
-            "case: name_taken",
             "end: dead_letter_chain",
             "first: name_taken",
             "fixed: immutable",
@@ -227,6 +225,17 @@ async fn each_problem_is_told_and_stops_nothing_else() {
         .declare(&queues(&[queue("first", json!({})), queue("late", json!({ "queueName": "first" }))]))
         .await;
     assert_eq!((problems(&answer), changed(&answer)), (vec!["first: name_taken".to_owned()], vec![]));
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn names_may_differ_only_in_case_within_a_namespace() {
+    let broker = Broker::start(1, true).await;
+    broker.declare(&queues(&[queue("jobs", json!({}))])).await;
+    let own = broker.declare(&queues(&[queue("own", json!({ "queueName": "Jobs" }))])).await;
+    assert_eq!(changed(&own), ["own: Jobs created"]);
+    let foreign = json!({ "namespace": "bank", "name": "foreign", "spec": { "queueName": "JOBS" } });
+    assert_eq!(broker.declare(&queues(&[foreign])).await["problems"][0]["code"], "name_taken");
     broker.end().await;
 }
 
