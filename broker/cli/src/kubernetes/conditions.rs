@@ -14,12 +14,13 @@ use crate::terminal::note;
 pub(super) async fn of_broker(client: Client, broker: &BrokerId) -> Option<String> {
     let api = Api::namespaced_with(client, &broker.namespace, &ApiResource::erase::<Broker>(&()));
     match api.get_opt(&broker.name).await.ok()? {
-        Some(object) => Some(format!("It is not Ready: {}", why_not_ready(&object)?)),
+        Some(object) => Some(format!("It {}", trouble(&object)?)),
         None => Some("It does not exist; check --broker and --namespace.".into()),
     }
 }
 
-/// A line for each object of the client's namespace that is not Ready. Its Broker does not matter: the reference may be the mistake.
+/// A line for each object of the client's namespace that is not Ready, or whose spec is not in force. Its Broker does not matter:
+/// the reference may be the mistake.
 pub(super) async fn not_ready(client: &Client) -> Vec<String> {
     let (namespace, mut lines) = (client.default_namespace(), Vec::new());
     for resource in [
@@ -31,8 +32,8 @@ pub(super) async fn not_ready(client: &Client) -> Vec<String> {
         let (api, kind) = (Api::default_namespaced_with(client.clone(), &resource), &resource.kind);
         match api.list(&ListParams::default()).await {
             Ok(objects) => lines.extend(objects.iter().filter_map(|object| {
-                let reason = why_not_ready(object)?;
-                Some(format!("{kind} {namespace}/{} is not Ready: {reason}", object.name_any()))
+                let trouble = trouble(object)?;
+                Some(format!("{kind} {namespace}/{} {trouble}", object.name_any()))
             })),
             Err(kube::Error::Api(status)) => {
                 note(format_args!("{kind}s are not checked: {}", status.message))
@@ -46,12 +47,39 @@ pub(super) async fn not_ready(client: &Client) -> Vec<String> {
     lines
 }
 
-fn why_not_ready(object: &DynamicObject) -> Option<String> {
-    let mut conditions = object.data["status"]["conditions"].as_array().into_iter().flatten();
-    let Some(ready) = conditions.find(|condition| condition["type"] == "Ready") else {
-        return Some("it has no status; check that the operator runs, and watches this namespace".into());
+/// What is wrong with an object, as the end of a sentence.
+fn trouble(object: &DynamicObject) -> Option<String> {
+    let conditions = || object.data["status"]["conditions"].as_array().into_iter().flatten();
+    let says = |kind: &str, is_true: bool| {
+        let found = conditions().find(|it| it["type"] == kind && (it["status"] == "True") == is_true)?;
+        Some(["reason", "message"].map(|field| found[field].as_str().unwrap_or_default()).join(": "))
     };
-    let [status, reason, message] =
-        ["status", "reason", "message"].map(|field| ready[field].as_str().unwrap_or_default());
-    (status != "True").then(|| format!("{reason}: {message}"))
+    if says("Ready", true).is_some() {
+        return Some(format!(
+            "is not reconciled: {}",
+            says("Stalled", true).or_else(|| says("InSync", false))?
+        ));
+    }
+    let unseen = "it has no status; check that the operator runs, and watches this namespace";
+    Some(format!("is not Ready: {}", says("Ready", false).as_deref().unwrap_or(unseen)))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn an_object_that_serves_an_earlier_spec_is_in_trouble() {
+        let with = |kind, status| {
+            let second = json!({ "type": kind, "status": status, "reason": "Why", "message": "so" });
+            let conditions = json!([{ "type": "Ready", "status": "True" }, second]);
+            trouble(&from_value(json!({ "metadata": {}, "status": { "conditions": conditions } })).unwrap())
+        };
+        assert_eq!(with("InSync", "True"), None);
+        for found in [with("Stalled", "True"), with("InSync", "False")] {
+            assert_eq!(found.unwrap(), "is not reconciled: Why: so");
+        }
+    }
 }
