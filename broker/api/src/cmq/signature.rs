@@ -213,7 +213,8 @@ impl<'a> Search<'a> {
         let known_forms = &key.known_forms;
         let form_of = |number| Form::all().find(|form| form.number() == number);
         let seen: Vec<Form> = known_forms.seen().filter_map(form_of).collect();
-        let others = Form::all().filter(|form| !known_forms.has_seen(form.number()));
+        // By the same snapshot: a form that a concurrent call learns meanwhile would otherwise be in neither list.
+        let others = Form::all().filter(|form| !seen.contains(form));
         for (position, form) in seen.iter().copied().chain(others).enumerate() {
             let Some(parts) = self.parts(form) else { continue };
             let bytes = parts.iter().map(|part| part.len() as u64).sum();
