@@ -111,7 +111,5 @@ impl Import {
 /// An object as YAML. If escaping for the terminal would change one of its values, it is written as JSON, which is YAML too.
 fn document(object: &Value) -> Result<String> {
     let yaml = serde_saphyr::to_string(object)?;
-    // The YAML writer pads 1e-7 to 1.0e-7, for which `apply` would suggest quotes.
-    let is_exact = |line: &str| escape(line) == line && !line.contains(".0e");
-    if yaml.lines().all(is_exact) { Ok(yaml) } else { json_line(object) }
+    if yaml.lines().all(|line| escape(line) == line) { Ok(yaml) } else { json_line(object) }
 }

@@ -81,7 +81,8 @@ impl Search<'_> {
             }
             Content::Null | Content::Bool(_) | Content::Number(_) => {
                 let read = node.value().to_string();
-                if written != read {
+                // YAML 1.1 needs a fraction before an exponent, so writers add one.
+                if written.replace(".0e", "e") != read {
                     let doubt = format!(
                         "{written} is read as {read}; write \"{written}\" for the text, or else {read}"
                     );
