@@ -187,6 +187,7 @@ struct Queue {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Model {
     pub(crate) is_version_2: bool,
+    pub(crate) is_version_3: bool,
     pub(crate) raised_at: Option<BodyRef>,
     /// Whether a few groups are enough to share lanes.
     pub(crate) is_scaled_down: bool,

@@ -106,6 +106,7 @@ impl World {
                 assert_eq!(effects, Effects::default());
                 self.model.raised_at.get_or_insert(first_body);
                 self.model.is_version_2 |= version.number >= 2;
+                self.model.is_version_3 |= version.number >= 3;
             }
             Command::Catalogue { changes, is_complete, .. } => {
                 assert!(effects.dead_bodies.is_empty());

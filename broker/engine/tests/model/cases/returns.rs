@@ -541,3 +541,17 @@ fn a_fifo_group_that_stays_for_different_reasons_keeps_its_order() {
     let stayed = world.drain(dead, 16);
     assert!(stayed[0].body < stayed[1].body);
 }
+
+#[test]
+fn a_fifo_dead_letter_of_engine_1_is_received_and_deleted_under_engine_3() {
+    let mut world = World::new();
+    world.put_with_dead_letters(FIFO, DeadLetterRule::MaxReceiveCount(1));
+    world.send(FIFO, vec![NewMessage { group: Some("g".into()), ..plain(1).remove(0) }]);
+    assert_eq!(world.take(FIFO, 1).len(), 1);
+    world.run(&Op::Wait { ms: 31_000 });
+    assert!(world.take(FIFO, 1).is_empty());
+    world.run(&Op::RaiseToPacking);
+    let (dead_letters, _) = world.receive(dead_letter_slot(FIFO).unwrap(), 1);
+    assert_eq!((dead_letters[0].receive_count, dead_letters[0].id.generation), (2, 2));
+    assert_eq!(world.delete(&dead_letters, StaleHandle::Refuse), [Deleted::Done]);
+}

@@ -59,7 +59,7 @@ impl Model {
             if is_exact && !may_share {
                 queue.check_turn(delivery, &leased, deliveries.get(at + 1), now);
             }
-            queue.hand_out(delivery, now, now + visibility_ms);
+            queue.hand_out(delivery, now, now + visibility_ms, self.is_version_3 && queue.is_fifo());
             leased.insert(delivery.body);
             self.handles.push((delivery.id, delivery.body));
         }
@@ -119,7 +119,7 @@ impl Queue {
     }
 
     /// Checks what a delivery says, and does it.
-    fn hand_out(&mut self, delivery: &Delivery, now: u64, until: u64) {
+    fn hand_out(&mut self, delivery: &Delivery, now: u64, until: u64, packs: bool) {
         let message = self.find(delivery);
         assert!(!message.is_hidden(now), "{message:?} is hidden at {now}");
         assert!(!self.is_full(&message.line, |other| other.is_leased(now)), "{message:?} is one too many");
@@ -131,6 +131,10 @@ impl Queue {
         let message = message.expect("it was found above");
         message.state = State::Leased(until);
         message.leased_ms = now;
+        if packs && message.generation == 0 {
+            // A dead letter that moved under engine version 1 counts its earlier receives as its own.
+            message.generation = message.receives_here();
+        }
         message.generation += 1;
         if self.was_crowded {
             assert!((1..=message.generation).contains(&delivery.id.generation));
