@@ -39,7 +39,7 @@ pub use owner::{DeletionPolicy, ObjectRef, Owner, Realm};
 pub use role::{DeliveryFailure, Health, Role, Settings};
 pub use salvage::OrderNumbers;
 pub use shards::Growth;
-pub use topics::{PARKED_PREFIX, TOPICS_ENGINE_VERSION, TopicCommand, TopicPut, TopicRefusal};
+pub use topics::{FENCE_NAME, PARKED_PREFIX, TOPICS_ENGINE_VERSION, TopicCommand, TopicPut, TopicRefusal};
 
 /// Milliseconds for which a deleted name may be closed at most.
 pub const RECREATE_WAIT_MS_MAX: u64 = 60_000;

@@ -52,9 +52,12 @@ impl Service {
     /// # Errors
     /// When no majority answers, or the broker stays behind, or is busy.
     pub async fn begin_backup(&self) -> Result<Backup, ServiceError> {
-        self.catch_up().await?;
+        let capture = async {
+            self.catch_up().await?;
+            Ok(self.inner.node.copy().await?)
+        };
+        let copies = self.fenced(capture).await?;
         let cluster_id = self.cluster_id().await?;
-        let copies = self.inner.node.copy().await?;
         let (shown_ms, is_turned) = self.clock();
         let beginning = Beginning {
             written_by: env!("CARGO_PKG_VERSION").to_owned(),

@@ -36,6 +36,7 @@ mod error;
 mod evict;
 #[doc(hidden)]
 pub mod faults;
+mod fence;
 mod fifo;
 mod figures;
 #[cfg(feature = "fuzzing")]

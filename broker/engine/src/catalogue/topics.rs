@@ -14,7 +14,7 @@ use crate::limits::{
 };
 
 pub use command::{TopicCommand, TopicPut, TopicRefusal};
-pub use relays::PARKED_PREFIX;
+pub use relays::{FENCE_NAME, PARKED_PREFIX};
 
 /// The first engine version with topics.
 pub const TOPICS_ENGINE_VERSION: u32 = 2;
@@ -27,12 +27,14 @@ pub(super) struct TopicTable {
     subscriptions: BTreeSet<(QueueId, QueueId)>,
     /// The queue of parked copies of each subscription that has one.
     parked: BTreeMap<QueueId, QueueId>,
+    has_fence: bool,
 }
 
 impl TopicTable {
     pub(super) fn insert(&mut self, entry: &QueueEntry) {
         match entry.role {
             Role::Queue => {}
+            Role::Topic(_) if entry.is_fence() => self.has_fence = true,
             Role::Topic(_) => _ = self.topics.insert(entry.id),
             Role::Subscription { topic, .. } if entry.parks_for().is_some() => {
                 _ = self.parked.insert(topic, entry.id)
@@ -45,13 +47,14 @@ impl TopicTable {
         match entry.role.topic() {
             Some(parent) if entry.parks_for().is_some() => self.parked.remove(&parent).is_some(),
             Some(topic) => self.subscriptions.remove(&(topic, entry.id)),
+            None if entry.is_fence() => std::mem::take(&mut self.has_fence),
             None => self.topics.remove(&entry.id),
         };
     }
 
     /// All hidden queues.
     pub(super) fn len(&self) -> usize {
-        self.topics.len() + self.subscriptions.len() + self.parked.len()
+        self.topics.len() + self.subscriptions.len() + self.parked.len() + usize::from(self.has_fence)
     }
 
     fn subscriptions_of(&self, topic: QueueId) -> impl Iterator<Item = QueueId> {
@@ -117,7 +120,7 @@ impl Catalogue {
             None => {
                 if put.name.starts_with(PARKED_PREFIX) {
                     self.check_may_park(put.topic)?;
-                } else {
+                } else if &*put.name != FENCE_NAME {
                     self.check_room(put.topic)?;
                 }
                 let id = QueueId(self.next_id);

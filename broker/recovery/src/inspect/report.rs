@@ -39,7 +39,7 @@ pub(super) fn overview(volume: &Volume) -> Value {
         "trees": {"log": size(Tree::Log), "state": size(Tree::State), "meta": size(Tree::Meta)},
         "groups": volume.groups.iter().map(group).collect::<Vec<_>>(),
         "queues": queues(volume, |entry| entry.role == Role::Queue),
-        "topics": queues(volume, |entry| matches!(entry.role, Role::Topic(_))),
+        "topics": queues(volume, |entry| matches!(entry.role, Role::Topic(_)) && !entry.is_fence()),
         "subscriptions": queues(volume, |entry| entry.role.topic().is_some() && entry.parks_for().is_none()),
         "parked": queues(volume, |entry| entry.parks_for().is_some()),
     })

@@ -144,11 +144,13 @@ impl Service {
         form: impl Fn(&MessageCopy) -> Outgoing,
     ) -> Result<(), ServiceError> {
         let mut batches: Vec<Batch> = Vec::new();
+        let mut crosses_shards = false;
         for copy in copies {
             let outgoing = form(copy);
             let own_home = if queue.role == Role::Queue { send::home(queue, &outgoing) } else { None };
             // Each shard recognises repetitions by itself, so a repeated copy must go where the first one went.
             let home = own_home.or(copy.source.map(|source| source.shard()));
+            crosses_shards |= copy.source.is_some_and(|source| home != Some(source.shard()));
             let (mut message, body) = send::parts(queue, outgoing);
             mark(&mut message, copy.source, subscription);
             let open = batches.iter().rposition(|batch| batch.home == home);
@@ -168,7 +170,7 @@ impl Service {
                 other => return Err(failure(other)),
             }
         }
-        Ok(())
+        if crosses_shards { self.pass_fence().await } else { Ok(()) }
     }
 }
 

@@ -264,7 +264,7 @@ impl Draft<SubscriptionSettings> {
     }
 }
 
-fn hidden_queue() -> QueueAttributes {
+pub(super) fn hidden_queue() -> QueueAttributes {
     QueueAttributes {
         retention_seconds: BACKLOG_RETENTION.as_secs() as u32,
         max_messages: BACKLOG_MESSAGES_MAX,

@@ -24,6 +24,7 @@ struct Tables {
     topics: HashMap<QueueId, Arc<Topic>>,
     subscriptions: BTreeMap<QueueId, Arc<Subscription>>,
     parked_queues: HashSet<QueueId>,
+    fence: Option<Arc<QueueEntry>>,
     topic_ids: BTreeMap<String, QueueId>,
     /// By the topic's id and their name.
     by_topic: HashMap<QueueId, BTreeMap<String, Arc<Subscription>>>,
@@ -45,6 +46,7 @@ impl Index {
                 // In the order of ids, so that a subscription comes before its parked copies.
                 let hidden: BTreeMap<_, _> = hidden.map(|entry| (entry.id, entry)).collect();
                 let known = tables.topics.keys().chain(tables.subscriptions.keys()).copied();
+                let known = known.chain(tables.fence.as_ref().map(|fence| fence.id));
                 for gone in Vec::from_iter(known.filter(|id| !hidden.contains_key(id))) {
                     self.remove(&mut tables, gone);
                 }
@@ -61,6 +63,10 @@ impl Index {
     }
 
     fn put(&self, tables: &mut Tables, entry: &Arc<QueueEntry>) {
+        if entry.is_fence() {
+            tables.fence = Some(entry.clone());
+            return;
+        }
         if let Some(id) = entry.parks_for() {
             return tables.insert_parked(id, entry);
         }
@@ -85,6 +91,7 @@ impl Index {
 
     fn remove(&self, tables: &mut Tables, id: QueueId) {
         tables.disown(id);
+        tables.fence.take_if(|fence| fence.id == id);
         if let Some(topic) = tables.topics.remove(&id) {
             tables.topic_ids.remove(&topic.name);
             for subscription in tables.by_topic.remove(&id).unwrap_or_default().values() {
@@ -129,6 +136,10 @@ impl Index {
         charged
     }
 
+    pub(super) fn fence(&self) -> Option<Arc<QueueEntry>> {
+        self.read().fence.clone()
+    }
+
     pub(super) fn tokens(&self) -> Option<Tokens> {
         self.read().tokens.clone()
     }
@@ -154,7 +165,7 @@ impl Index {
         tables.subscriptions.get(tables.subscription_owners.get(owner)?).cloned()
     }
 
-    pub(super) fn topic_of(&self, subscription: &Subscription) -> Option<Arc<Topic>> {
+    pub(crate) fn topic_of(&self, subscription: &Subscription) -> Option<Arc<Topic>> {
         self.topic_by_id(subscription.entry.role.topic()?)
     }
 
@@ -188,6 +199,7 @@ impl Index {
     pub(crate) fn has(&self, id: QueueId) -> bool {
         let tables = self.read();
         tables.topics.contains_key(&id)
+            || tables.fence.as_ref().is_some_and(|fence| fence.id == id)
             || tables.subscriptions.contains_key(&id)
             || tables.parked_queues.contains(&id)
     }

@@ -55,7 +55,7 @@ impl Topic {
     }
 
     /// Whether it takes no publishes, and goes with its last subscription. Unlike a closed topic, it waits for endpoints too.
-    pub(super) fn is_draining(&self) -> bool {
+    pub(crate) fn is_draining(&self) -> bool {
         self.labels.get(DRAINING).is_some()
     }
 

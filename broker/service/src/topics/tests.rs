@@ -2,6 +2,7 @@
 
 mod bounding;
 mod declaring;
+mod fencing;
 mod managing;
 mod ordering;
 mod outboxes;

@@ -14,10 +14,17 @@ use crate::version::EngineVersion;
 
 /// Begins the name of the entry that holds the parked copies of a subscription. Its [`Role::topic`] is that subscription.
 pub const PARKED_PREFIX: &str = "parked:";
+/// The name of the entry that holds up transfers while a backup captures the shards. It has the role of a topic, and counts as none.
+pub const FENCE_NAME: &str = "fence:backup";
 /// Twice the age at which the service takes a copy out of its outbox, so that a dead-letter queue can be waited for.
 const OUTBOX_RETENTION_SECONDS: u32 = 28 * 86_400;
 
 impl QueueEntry {
+    /// Whether it is the entry of [`FENCE_NAME`].
+    pub fn is_fence(&self) -> bool {
+        &*self.name == FENCE_NAME
+    }
+
     /// The subscription whose parked copies it holds.
     pub fn parks_for(&self) -> Option<QueueId> {
         self.role.topic().filter(|_| self.name.starts_with(PARKED_PREFIX))

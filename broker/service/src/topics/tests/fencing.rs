@@ -1,0 +1,49 @@
+//! Backups beside transfers between shards.
+
+use super::*;
+
+/// A FIFO topic and its target, on different shards.
+async fn start_with_distant_target() -> (Service, (TestNode, tempfile::TempDir)) {
+    let dir = tempfile::tempdir().unwrap();
+    let config = Config { is_clock_manual: true, ..Config::standalone(2, (1, [7; 32])) };
+    let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
+    topic(&node.service, "t.fifo").await;
+    queue(&node.service, "q.fifo", ROOMY).await;
+    subscribe(&node.service, "t.fifo", "q.fifo", |_| ()).await;
+    (node.service.clone(), (node, dir))
+}
+
+#[tokio::test]
+async fn a_copy_stays_in_its_outbox_while_shards_are_captured() {
+    let (service, _node) = start_with_distant_target().await;
+    let _dispatchers = dispatch::testing::start(&service);
+    let capture = async {
+        publish(&service, "t.fifo", message("m")).await?;
+        assert_eq!(bodies(&service, "q.fifo", 1).await, ["m"]);
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        Ok(status(&service, "t.fifo", "q.fifo").await.backlog)
+    };
+    assert_eq!(service.fenced(capture).await, Ok(1));
+    until_status(&service, "t.fifo", "q.fifo", |status| status.row.backlog == 0).await;
+    assert!(bodies(&service, "q.fifo", 0).await.is_empty());
+}
+
+#[tokio::test]
+async fn a_backup_that_stalls_fails_and_stops_no_transfer() {
+    let (service, _node) = start_with_distant_target().await;
+    let stall = async {
+        service.advance_clock(Duration::from_secs(60)).await.unwrap();
+        service.pass_fence().await
+    };
+    assert!(matches!(service.fenced(stall).await, Err(ServiceError::Busy(_))));
+    service.begin_backup().await.unwrap();
+    assert!(service.index().fence().is_none());
+}
+
+#[tokio::test]
+async fn concurrent_backups_take_turns() {
+    let (service, _node) = start_with_distant_target().await;
+    let fence_id = || service.fenced(async { Ok(service.index().fence().unwrap().id) });
+    let (first, second) = tokio::try_join!(fence_id(), fence_id()).unwrap();
+    assert_ne!(first, second);
+}
