@@ -4,16 +4,17 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_admin::topics::{Problem, ProblemCode};
+use cmq_admin::topics::{ObjectName, Problem, ProblemCode, SubscriptionDeclaration};
 use cmq_admin::{ApplyAction, PlannedObject};
 use cmq_engine::catalogue::{DeletionPolicy, QueueEntry};
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::plan::{StepId, Work};
+use super::plan::{Put, StepId, Work};
 use super::{Plan, REALM};
 use crate::Service;
 use crate::declare::{self, Leaving};
+use crate::topics::Subscription;
 use crate::topics::declare::{Declaration, ITEMS_AT_ONCE, Withdrawn};
 use crate::types::ServiceError;
 
@@ -68,6 +69,7 @@ impl Run<'_> {
         let call = &Declaration::begin(service, REALM).await?;
         // Topics close first, so that no publish is acknowledged that reaches nobody.
         self.each(&work.removed_topics, |topic| call.drain_topic(topic)).await;
+        let later = self.put_replacements(call, work).await;
         for (step, withdrawn) in
             self.each(&work.removed_subscriptions, |it| call.withdraw_subscription(it)).await
         {
@@ -81,8 +83,33 @@ impl Run<'_> {
             self.steps[step].base.action = if is_gone { ApplyAction::Delete } else { ApplyAction::Close };
         }
         self.each(&work.topics, |(item, old)| call.put_topic(item, old.clone())).await;
-        self.each(&work.subscriptions, |(item, old)| call.put_subscription(item, old.clone())).await;
+        self.each(&later, |(item, old)| call.put_subscription(item, old.clone())).await;
         Ok(())
+    }
+
+    /// Declares the subscriptions of topics that lose one, so that no publish falls between the two. Returns all others, and those that
+    /// need the room or the changed topic first.
+    async fn put_replacements<'w>(
+        &self,
+        call: &Declaration<'_>,
+        work: &'w Work,
+    ) -> Vec<(StepId, &'w Put<SubscriptionDeclaration, Subscription>)> {
+        let index = self.service.directory.topics();
+        let owner = |object: &ObjectName| REALM.object(&object.namespace, &object.name);
+        let removed = work.removed_subscriptions.iter();
+        let topics = removed
+            .filter_map(|(_, it)| index.topic_of(&*index.subscription_declared_by(&owner(&it.object))?));
+        let losing: HashSet<_> =
+            topics.filter(|topic| !topic.is_draining()).filter_map(|topic| topic.owner.clone()).collect();
+        let mut later = Vec::new();
+        for (step, put @ (item, old)) in &work.subscriptions {
+            if !losing.contains(&owner(&item.base.topic))
+                || call.put_subscription(item, old.clone()).await.is_err()
+            {
+                later.push((*step, put));
+            }
+        }
+        later
     }
 
     async fn remove_queues(&mut self, removed: Vec<(StepId, Arc<QueueEntry>)>) -> Result<(), ServiceError> {

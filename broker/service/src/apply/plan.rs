@@ -37,7 +37,7 @@ pub struct Plan {
 }
 
 /// A declaration, and the topic or subscription that it replaces.
-type Put<D, T> = (D, Option<Arc<T>>);
+pub(super) type Put<D, T> = (D, Option<Arc<T>>);
 
 /// What the steps ask of the catalogue.
 #[derive(Debug, Default)]

@@ -106,3 +106,32 @@ async fn a_subscription_that_cannot_drain_stays_on_its_topic_instead_of_moving()
     assert!(broker.service.publisher("events").await.unwrap().has_subscriptions());
     broker.end().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_publish_reaches_a_subscription_or_its_replacement() {
+    let place = Place::new();
+    let files = |name| [TOPIC, &subscription(name, &format!("queueRef: {{name: {name}}}"))].concat();
+    for name in ["a", "b"] {
+        place.write(&format!("{name}.yaml"), &queue(name, ""));
+    }
+    place.write("topic.yaml", &files("a"));
+    let broker = place.start().await;
+    place.write("topic.yaml", &files("b"));
+    let publish_until_replaced = async {
+        while broker
+            .service
+            .subscriptions(None)
+            .await
+            .unwrap()
+            .iter()
+            .all(|it| it.settings.target.endpoint() == "a")
+        {
+            let message = Publication { body: "body".into(), ..Publication::default() };
+            let outcomes =
+                broker.service.publisher("events").await.unwrap().publish(vec![message]).await.unwrap();
+            assert_ne!(outcomes[0].as_ref().map(|it| it.matched), Ok(0));
+        }
+    };
+    timeout(SOON, publish_until_replaced).await.unwrap();
+    broker.end().await;
+}
