@@ -24,17 +24,18 @@ const REVIEW: &str = "cmq.dev/review (in memory)";
 /// Bytes of the list of removals with their effects. A condition has room for this, the annotation and a remedy.
 const EFFECTS_BYTES_MAX: usize = 600;
 /// Fields that follow the new spec while the rest waits, so that people can still scale, stop, revoke and delete.
-const ALWAYS_FOLLOWED: [&str; 9] = [
+const ALWAYS_FOLLOWED: [&str; 8] = [
     "replicas",
     "stopped",
     "paused",
     "deletionPolicy",
     "storage.deletionPolicy",
-    "access.deny",
     "grants",
     "publishers",
     "subscribers",
 ];
+/// Blocks that say who gets in. They follow the new spec too, unless it lacks them altogether, which is probably a part of the slip.
+const FOLLOWED_IF_WRITTEN: [&str; 5] = ["access", "tls", "allowedNamespaces", "networkPolicy", "push"];
 
 #[derive(Default, Serialize, Deserialize)]
 struct Review {
@@ -65,7 +66,7 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) {
         let removals = guards::removals(kind, &previous, &object["spec"], &authorship);
         held = lacking_consent(&removals, &named, &used);
         match held {
-            Some(_) => object["spec"] = in_force(previous, &object["spec"], &removals),
+            Some(_) => object["spec"] = in_force(&previous, &object["spec"], &removals),
             None => used.extend(removals.iter().map(|removal| removal.name().to_owned())),
         }
     }
@@ -105,7 +106,9 @@ where
 {
     let (kind, old, new) = (K::kind(&()), json!(predecessor), json!(successor));
     let removals = guards::removals(&kind, &old["spec"], &new["spec"], &Authorship::default());
-    let Some(held) = lacking_consent(&removals, &named(&new["metadata"]), &BTreeSet::new()) else {
+    // A renamed manifest brings the annotation of its predecessor along.
+    let used = record(predecessor).into_iter().flat_map(|it| it.used_consents).collect();
+    let Some(held) = lacking_consent(&removals, &named(&new["metadata"]), &used) else {
         return Ok(());
     };
     let detail = format!("{kind} {} does not take over, because it {held}", successor.name_any());
@@ -150,25 +153,41 @@ fn lacking_consent(
     let effects = Vec::from_iter(removals.iter().map(Removal::to_string)).join(", ");
     let effects =
         if effects.len() > EFFECTS_BYTES_MAX { "fields that protect access and messages" } else { &effects };
-    let step = if is_reused { "remove its used annotation, and then set" } else { "set its annotation" };
+    let step = if is_reused {
+        "remove the used annotation of this object, and then set"
+    } else {
+        "set its annotation"
+    };
     Some(format!("leaves out {effects}. To consent, {step} {ALLOW_REMOVAL}=\"{}\"", names.join(",")))
 }
 
 /// The previous spec, with those fields of the wanted one that never wait.
-fn in_force(mut spec: Value, wanted: &Value, removals: &[Removal]) -> Value {
-    let paths = ALWAYS_FOLLOWED.iter().flat_map(|field| [format!("/{field}"), format!("/broker/{field}")]);
-    for path in paths.map(|path| path.replace('.', "/")) {
-        let (parent, field) = path.rsplit_once('/').unwrap_or_default();
-        if let Some(Value::Object(parent)) = spec.pointer_mut(parent)
-            && !removals.iter().any(|removal| removal.covers(&path))
-        {
-            match wanted.pointer(&path) {
-                Some(value) => parent.insert(field.into(), value.clone()),
-                None => parent.remove(field),
-            };
-        }
+fn in_force(previous: &Value, wanted: &Value, removals: &[Removal]) -> Value {
+    let paths = |field: &&str| ["", "/broker"].map(|root| format!("{root}/{}", field.replace('.', "/")));
+    let written = FOLLOWED_IF_WRITTEN
+        .iter()
+        .flat_map(paths)
+        .filter(|path| wanted.pointer(path).is_some_and(|block| *block != json!({})));
+    let mut spec = previous.clone();
+    for path in ALWAYS_FOLLOWED.iter().flat_map(paths).chain(written) {
+        set(&mut spec, &path, wanted.pointer(&path).cloned());
+    }
+    for removal in removals {
+        let kept = removal.undo(previous, &spec);
+        set(&mut spec, removal.path(), Some(kept));
     }
     spec
+}
+
+/// Sets or removes a field, if the block around it exists.
+fn set(spec: &mut Value, path: &str, value: Option<Value>) {
+    let (parent, field) = path.rsplit_once('/').unwrap_or_default();
+    if let Some(Value::Object(parent)) = spec.pointer_mut(parent) {
+        match value {
+            Some(value) => parent.insert(field.into(), value),
+            None => parent.remove(field),
+        };
+    }
 }
 
 #[cfg(test)]

@@ -4,18 +4,18 @@ use serde_json::Value;
 
 /// The manifest of the last client-side apply.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-/// Parts of the names of field managers that send whole manifests as updates. The API server also makes them the owners of the
+/// Parts of the names of field managers that send whole objects as updates. The API server also makes them the owners of the
 /// defaults that result.
-const MANIFEST_WRITERS: [&str; 7] =
-    ["client-side-apply", "replace", "helm", "argocd", "fleet", "pulumi", "terraform"];
+const MANIFEST_WRITERS: [&str; 8] =
+    ["client-side-apply", "kubectl-edit", "replace", "helm", "argocd", "fleet", "pulumi", "terraform"];
 
 /// Where a value that equals its default came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Origin {
     /// The manifest lacks the field, as far as anything shows.
     Defaulted,
-    /// An edit or a patch, which may have set the field or removed the block around it.
-    Edited,
+    /// A patch, which may have set the field or removed the block around it.
+    Patched,
     /// A manifest or `kubectl scale` names the value.
     Written,
 }
@@ -47,7 +47,7 @@ impl<'a> Authorship<'a> {
             } else if MANIFEST_WRITERS.iter().any(|writer| manager.contains(writer)) {
                 if is_in_manifest { Origin::Written } else { Origin::Defaulted }
             } else {
-                Origin::Edited
+                Origin::Patched
             }
         });
         origins.max().unwrap_or(Origin::Defaulted)

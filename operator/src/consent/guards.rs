@@ -26,7 +26,7 @@ const BROKER: &[Guard] = &[
     guard("service.annotations", "the load balancer may become public").when(has_load_balancer).by_entry(),
     guard("apiQueues", "clients may create queues"),
     guard("audit", "no audit log").when(|old, _| old["audit"] != "None"),
-    guard("quotas", "no limits"),
+    guard("quotas", "limits are lifted"),
     guard("push.snsSigningSecretRef", "no signatures"),
     guard("replicas", "one pod stays, the other volumes are deleted"),
     guard("replicationFactor", "fewer copies").when(has_fewer_copies),
@@ -47,10 +47,14 @@ const QUEUE: &[Guard] = &[
     guard("retentionSeconds", "messages older than the default are dropped"),
     guard("rewindSeconds", "deleted messages are gone"),
     guard("deadLetter", "failing messages expire"),
+    GRANTS,
 ];
 
-const TOPIC: &[Guard] = &[guard("whenBacklogFull", "subscriptions may miss messages")
-    .when(|old, _| old["whenBacklogFull"] == "Refuse")];
+const TOPIC: &[Guard] = &[
+    guard("whenBacklogFull", "subscriptions may miss messages")
+        .when(|old, _| old["whenBacklogFull"] == "Refuse"),
+    GRANTS,
+];
 
 const SUBSCRIPTION: &[Guard] = &[
     guard("filterTags", ALL_MESSAGES).when(has_no_filter),
@@ -63,6 +67,10 @@ const SUBSCRIPTION: &[Guard] = &[
     guard("http.authorizationSecretRef", "no Authorization header").within_parent(),
     guard("http.signingSecretRef", "no signatures").within_parent(),
 ];
+
+/// A grant that is left out is a revocation, and never waits.
+const GRANTS: Guard = guard("grants", "without its namespace, a grant is for another ServiceAccount")
+    .when(|old, new| has_truncated_item(&old["grants"], &new["grants"]));
 
 const MORE_NAMESPACES: &str = "more namespaces match";
 const ALL_MESSAGES: &str = "the target gets all messages";
@@ -119,6 +127,29 @@ fn has_no_filter(_: &Value, new: &Value) -> bool {
     ["filterTags", "bindingKeys", "filterPolicy"].iter().all(|filter| new[filter].is_null())
 }
 
+fn has_truncated_item(old: &Value, new: &Value) -> bool {
+    new.as_array().into_iter().flatten().any(|item| truncated_from(item, old, new).is_some())
+}
+
+/// The item of the `old` list that has lost some fields, and so became this item of the `new` one.
+fn truncated_from<'a>(item: &Value, old: &'a Value, new: &Value) -> Option<&'a Value> {
+    let (old, new) = (old.as_array().filter(|old| !old.contains(item))?, new.as_array()?);
+    old.iter().find(|whole| is_part_of(item, whole) && !new.contains(whole))
+}
+
+/// Whether leaving out fields, at any depth, turns `whole` into `part`.
+fn is_part_of(part: &Value, whole: &Value) -> bool {
+    match (part, whole) {
+        (Value::Object(fields), Value::Object(_)) => {
+            fields.iter().all(|(key, value)| is_part_of(value, &whole[key]))
+        }
+        (Value::Array(items), Value::Array(all)) => {
+            items.len() == all.len() && items.iter().zip(all).all(|(item, whole)| is_part_of(item, whole))
+        }
+        _ => part == whole,
+    }
+}
+
 /// A protective field of one spec, which the next may leave out.
 pub(super) struct Removal {
     guard: &'static Guard,
@@ -134,18 +165,34 @@ impl Removal {
         self.guard.name
     }
 
+    pub(super) fn path(&self) -> &str {
+        &self.path
+    }
+
+    /// The value of the field in `new`, with what it has lost since `old`.
+    pub(super) fn undo(&self, old: &Value, new: &Value) -> Value {
+        let (old, new) = (at(old, &self.path), at(new, &self.path));
+        match new.as_array() {
+            Some(items) => {
+                items.iter().map(|item| truncated_from(item, old, new).unwrap_or(item).clone()).collect()
+            }
+            None => old.clone(),
+        }
+    }
+
     /// Whether a JSON pointer leads to this field, or into it.
-    pub(super) fn covers(&self, path: &str) -> bool {
+    fn covers(&self, path: &str) -> bool {
         path.strip_prefix(&self.path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
-    /// Where the new spec has its value from; `Written` unless that is the default, or lacks an entry.
+    /// Where the new spec has its value from; `Written` unless that is the default, or lacks a part.
     fn origin(&self, kind: &str, old: &Value, new: &Value, authorship: &Authorship<'_>) -> Origin {
         let mut entries =
             at(old, &self.path).as_object().filter(|_| self.guard.guards_entries).into_iter().flatten();
         match new.pointer(&self.path) {
             None => Origin::Defaulted,
             Some(map) if entries.any(|(key, _)| map[key].is_null()) => Origin::Defaulted,
+            Some(list) if has_truncated_item(at(old, &self.path), list) => Origin::Defaulted,
             Some(value) if value == at(&DEFAULTS[kind], &self.path) => authorship.origin(&self.path, value),
             Some(_) => Origin::Written,
         }
@@ -188,7 +235,7 @@ pub(super) fn removals(kind: &str, old: &Value, new: &Value, authorship: &Author
             removals.push(removal);
         }
     }
-    // By itself, an edit to a default value is meant. Beside a field that vanished, it is a part of the same slip.
+    // By itself, a patch to a default value is meant. Beside a field that vanished, it is a part of the same slip.
     if is_certain { removals } else { Vec::new() }
 }
 

@@ -29,7 +29,7 @@ const HARMLESS: &[(&str, &str)] = &[
     ),
     (
         "pods roll one at a time, and back if they do not serve",
-        "image imagePullPolicy imagePullSecrets resources/* memory podTemplate/* placement/nodeSelector placement/tolerations \
+        "image imagePullPolicy imagePullSecrets/* resources/* memory podTemplate/* placement/nodeSelector placement/tolerations/* \
          placement/priorityClassName placement/affinity/nodeAffinity/* placement/affinity/podAffinity/*",
     ),
     (
@@ -44,7 +44,7 @@ const HARMLESS: &[(&str, &str)] = &[
     ),
     (
         "the scheduler may ignore it anyway",
-        "placement/affinity/podAntiAffinity/preferredDuringSchedulingIgnoredDuringExecution",
+        "placement/affinity/podAntiAffinity/preferredDuringSchedulingIgnoredDuringExecution/*",
     ),
 ];
 
@@ -56,9 +56,10 @@ fn is_harmless(path: &str) -> bool {
     })
 }
 
-/// JSON pointers to the optional fields of a schema. A list counts as one field.
+/// JSON pointers to the optional fields of a schema. A list is represented by its first item.
 fn optional_fields(schema: &Value, path: &str) -> Vec<String> {
-    let mut fields = Vec::new();
+    let mut fields =
+        schema.get("items").map(|item| optional_fields(item, &format!("{path}/0"))).unwrap_or_default();
     for (name, property) in schema["properties"].as_object().into_iter().flatten() {
         let path = format!("{path}/{name}");
         fields.extend(optional_fields(property, &path));

@@ -22,9 +22,24 @@ Broker:
       affinity:
         nodeAffinity: {}
         podAffinity: {}
-        podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: rack}]}
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: rack
+              labelSelector: &pods {matchLabels: {app: cmq}, matchExpressions: [{key: team, operator: In, values: [shop]}]}
+              namespaceSelector: *pods
+              namespaces: [shop]
+              matchLabelKeys: [a]
+              mismatchLabelKeys: [b]
       tolerations: [{operator: Exists}]
-      topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule}]
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: zone
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector: *pods
+          matchLabelKeys: [a]
+          minDomains: 3
+          nodeAffinityPolicy: Ignore
+          nodeTaintsPolicy: Honor
       priorityClassName: high
     disruptionBudget: Block
     service: {type: LoadBalancer, annotations: {internal: "true"}, loadBalancerClass: a, loadBalancerSourceRanges: [203.0.113.0/24]}
@@ -36,7 +51,7 @@ Broker:
     accountId: "123456789012"
     allowedNamespaces: &teams
       names: [bank]
-      selector: {matchLabels: {queues: shared}, matchExpressions: [{key: team, operator: Exists}]}
+      selector: {matchLabels: {queues: shared}, matchExpressions: [{key: team, operator: In, values: [bank]}]}
     networkPolicy: {clients: *teams, monitoring: *teams, clientAddresses: [203.0.113.0/24]}
     push: {allowedNetworks: [10.20.0.0/16], allowedNamespaces: [bank], clusterDomain: example, snsSigningSecretRef: {name: sns}}
     podMonitor: {labels: {release: monitoring}}

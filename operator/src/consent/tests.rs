@@ -46,6 +46,7 @@ fn one_replica_takes_effect_only_if_somebody_wrote_it() {
         ("kubectl-patch", "Update", "", "", 1),
         ("kubectl-client-side-apply", "Update", "", r#"{"spec": {"replicas": 1}}"#, 1),
         ("kubectl-client-side-apply", "Update", "", r#"{"spec": {}}"#, 3),
+        ("kubectl-edit", "Update", "", "", 3),
         ("helm-controller", "Update", "", "", 3),
         ("kubectl-replace", "Update", "", "", 3),
     ] {
@@ -124,4 +125,49 @@ fn a_load_balancer_keeps_each_of_its_annotations() {
     let old = change(&Value::Null, &spec(json!({ "internal": "true", "dns": "a" })));
     assert!(change(&old, &spec(json!({ "internal": "true", "dns": "b" })))["held"].is_null());
     assert_eq!(change(&old, &spec(json!({ "dns": "a" })))["spec"], old["spec"]);
+}
+
+#[test]
+fn revocations_take_effect_while_the_rest_waits() {
+    let spec = |keys, teams: &[&str]| {
+        json!({
+            "access": { "keysSecretRef": { "name": keys, "key": "keys" } },
+            "allowedNamespaces": { "names": teams },
+            "networkPolicy": { "clients": { "names": teams } },
+        })
+    };
+    let denying = |mut spec: Value| {
+        spec["access"]["deny"] = json!(["old/*"]);
+        change(&Value::Null, &spec)
+    };
+    let new = change(&denying(spec("leaked", &["bank", "shop"])), &spec("fresh", &["shop"]));
+    assert!(new["held"].is_string());
+    assert_eq!(new["spec"], denying(spec("fresh", &["shop"]))["spec"]);
+}
+
+#[test]
+fn a_grant_keeps_its_namespace_while_another_is_revoked() {
+    let grant = |name| json!({ "serviceAccount": name, "namespace": "bank", "rights": ["receive"] });
+    let change = |old: &Value, grants| {
+        let spec = json!({ "brokerRef": { "name": "bus" }, "grants": grants });
+        recorded(applied("Queue", &spec, old).unwrap(), &Value::Null)
+    };
+    let old = change(&Value::Null, json!([grant("web"), grant("revoked")]));
+    let new = change(&old, json!([{ "serviceAccount": "web", "rights": ["receive"] }]));
+    assert_eq!(new["spec"]["grants"], json!([grant("web")]));
+    assert!(change(&new, json!([]))["held"].is_null());
+}
+
+#[test]
+fn a_successor_cannot_use_a_used_consent() {
+    let stale = json!({ "metadata": { "annotations": { ALLOW_REMOVAL: "rewindSeconds" } } });
+    let plain = applied("Queue", &json!({}), &stale).unwrap();
+    let mut rewinding =
+        applied("Queue", &json!({ "rewindSeconds": 60 }), &recorded(plain.clone(), &Value::Null)).unwrap();
+    review("Queue", &mut rewinding, &Value::Null);
+    let [old, new] = [rewinding, plain].map(|mut object| {
+        object["status"].take();
+        cmq_crds::queue::Queue::deserialize(object).unwrap()
+    });
+    assert!(check_successor(&old, &new).is_err());
 }

@@ -150,7 +150,7 @@ pub(crate) fn set(world: &World, kind: &str, name: &str, pointer: &str, value: V
 /// Changes an object as a user.
 pub(crate) fn edit(world: &World, kind: &str, name: &str, change: &mut dyn FnMut(&mut Value)) {
     let result = world.server.write(|store| {
-        store.change(named(kind), SHOP, name, "kubectl-edit", false, |object| {
+        store.change(named(kind), SHOP, name, "kubectl-patch", false, |object| {
             change(object);
             Ok(())
         })
