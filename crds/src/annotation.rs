@@ -22,6 +22,8 @@ pub const FINISH_UPGRADE: &str = "cmq.dev/finish-upgrade";
 pub const FORCE_NEW_CLUSTER: &str = "cmq.dev/force-new-cluster";
 /// Consents to the removal of fields that protect access or messages.
 pub const ALLOW_REMOVAL: &str = "cmq.dev/allow-removal";
+/// Names the own Broker of a Queue.
+pub const BROKER_NAME: &str = "cmq.dev/broker-name";
 
 /// One annotation, as users are told of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +45,8 @@ pub fn all() -> impl Iterator<Item = Annotation> {
         kinds: &["Broker", "Queue", "Topic", "Subscription"],
         value: "fields from the message of ConsentRequired, such as \"access,tls.client\"",
         effect: "lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force",
-    }])
+    }, Annotation { name: BROKER_NAME, kinds: &["Queue"], value: "the name of a Broker",
+ effect: "names the Queue's own Broker, so that a renamed Queue keeps the pods, volumes and address of its predecessor" }])
 }
 
 /// The annotations of 0.2.0. [`all`] also has the newer ones.

@@ -176,6 +176,13 @@ pub(crate) const AREAS: &[Area] = &[
         slips::renamed,
     )
     .sharing(),
+    area(
+        "rename-own",
+        "a renamed Queue keeps its own pods: no failed call",
+        true,
+        slips::renamed_with_own_broker,
+    )
+    .sharing(),
     area("deletion", "each deletion policy of queues and of volumes", true, deletion::policies).sharing(),
     area(
         "spared",

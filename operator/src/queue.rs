@@ -37,6 +37,7 @@ mod drift;
 mod error;
 #[cfg(test)]
 mod fixtures;
+mod inheritance;
 pub mod neighbours;
 mod own_broker;
 mod status;
@@ -140,6 +141,9 @@ async fn reconcile(queue: Arc<Queue>, context: Arc<Context>) -> Result<Action, s
 }
 
 async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
+    if inheritance::restore_name(context, queue).await? {
+        return Ok(Action::requeue(retry::WAITING));
+    }
     if queue.metadata.deletion_timestamp.is_some() {
         return match watch::current(&context.client, queue).await? {
             Some(queue) => delete(&queue, context).await,
@@ -164,6 +168,9 @@ async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
 
 /// Does what can be done now, and says how far the queue is.
 async fn advance(queue: &Queue, context: &Context) -> kube::Result<(Verdict, Option<Arc<Broker>>)> {
+    if let Some(verdict) = inheritance::wait(context, queue) {
+        return Ok((verdict, None));
+    }
     let world = dereference::dereference(context, queue).await?;
     // Without the finalizer, a deletion would take the volumes and ask nobody.
     let has_data = own_broker::may_have_data(queue, world.broker.as_deref());
@@ -209,7 +216,7 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
         return Ok(Action::await_change());
     }
     if let Some(rest) = succession::rest_of_sync(queue, context.clock.now())
-        && successor::is_possible(queue)
+        && successor::is_possible(context, queue)
     {
         return Ok(Action::requeue(rest));
     }

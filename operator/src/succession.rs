@@ -31,6 +31,13 @@ pub(crate) fn rest_of_sync(object: &impl Resource, now: Timestamp) -> Option<Dur
     SAME_SYNC.checked_sub(age).filter(|rest| !rest.is_zero())
 }
 
+/// Whether the sync that created an object may still delete another.
+pub(crate) fn is_new(object: &impl Resource, now: Timestamp) -> bool {
+    object
+        .creation_timestamp()
+        .is_some_and(|created| now.duration_since(created.0).unsigned_abs() < SAME_SYNC)
+}
+
 /// Whether the pods of a Broker can hand over. Otherwise a renamed Subscription is declared beside its predecessor, which drains.
 pub(crate) fn is_supported(broker: &Broker) -> bool {
     let version = broker.status.as_ref().and_then(|status| status.version.as_deref());

@@ -3,6 +3,7 @@
 use sha2::{Digest, Sha256};
 
 use super::Queue;
+use crate::annotation::BROKER_NAME;
 use crate::bounds::BROKER_NAME_LENGTH_MAX;
 use crate::broker::BrokerSpec;
 
@@ -17,11 +18,17 @@ impl Queue {
         self.has_own_broker().then(|| self.spec.broker.clone().unwrap_or_default())
     }
 
-    /// The name of the Queue's own Broker. It names Services, so it is more restricted than the name of a Queue.
+    /// The name of the Queue's own Broker, from [`BROKER_NAME`] or its own.
+    /// It names Services, so it is more restricted than the name of a Queue.
     ///
     /// Volumes are found by this name: the mapping must never change.
     pub fn own_broker_name(&self) -> String {
-        let name = self.metadata.name.as_deref().unwrap_or_default();
+        let is_label = |name: &&String| {
+            !name.is_empty()
+                && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.'))
+        };
+        let given = self.metadata.annotations.as_ref().and_then(|all| all.get(BROKER_NAME)).filter(is_label);
+        let name = given.or(self.metadata.name.as_ref()).map_or("", String::as_str);
         let label = name.replace('.', "-");
         if label.len() <= BROKER_NAME_LENGTH_MAX as usize && label.starts_with(char::is_alphabetic) {
             return label;

@@ -110,6 +110,22 @@ pub(super) fn renamed(scene: &Scene<'_>) -> Result<()> {
     load.finish("objects renamed")?.expect_no_failed_call()
 }
 
+pub(super) fn renamed_with_own_broker(scene: &Scene<'_>) -> Result<()> {
+    let kubectl = &scene.kubectl;
+    let spec = json!({
+        "queueName": QUEUE, "visibilityTimeoutSeconds": 5, "deletionPolicy": "Delete", "broker": { "storage": { "size": "1Gi" } },
+    });
+    kubectl.declare("Queue", QUEUE, spec.clone())?;
+    scene.settle("queue", QUEUE, WAIT_SECONDS)?;
+    let (pod, load) = (scene.pod_uid()?, scene.load(&["--hold"])?);
+
+    kubectl.declare("Queue", "renamed", spec)?;
+    kubectl.run(&["delete", "queue", QUEUE, "--wait=false"])?;
+    scene.settle("queue", "renamed", WAIT_SECONDS)?;
+    load.finish("the Queue renamed")?.expect_no_failed_call()?;
+    check::same("the pod", &pod, &scene.pod_uid()?)
+}
+
 /// Objects of one name. With the policy `Delete`, a withdrawal would show as a loss.
 fn objects(name: &str) -> [(&'static str, Value); 3] {
     let (bus, reference) = (json!({ "name": "bus" }), json!({ "name": name }));

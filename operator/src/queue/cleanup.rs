@@ -12,7 +12,7 @@ use kube::ResourceExt;
 use super::dereference::is_shut_out;
 use super::neighbours::broker_of;
 use super::status::was_declared;
-use super::{counts, declare, successor};
+use super::{counts, declare, inheritance, successor};
 use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
 use crate::context::Context;
 use crate::reason::AnyReason;
@@ -100,12 +100,18 @@ enum Step {
 /// # Errors
 /// When the API server fails or refuses.
 pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<Cleanup> {
-    let facts = facts(context, queue).await?;
+    let next = successor::find(context, queue);
+    let facts = facts(context, queue, next.is_some()).await?;
     let cleanup = match plan(&facts) {
         Step::Finish(cleanup) => cleanup,
-        Step::Withdraw => match successor::find(context, queue).filter(|_| facts.is_renamed) {
+        Step::Withdraw => match next.filter(|_| facts.is_renamed) {
             Some(next) => match successor::hand_over(context, queue, &next).await {
-                Ok(note) => Cleanup::Done(AnyReason::HandedOver, note),
+                Ok(note) => {
+                    if facts.own_broker {
+                        inheritance::transfer(context, queue, &next).await?;
+                    }
+                    Cleanup::Done(AnyReason::HandedOver, note)
+                }
                 // On an older broker, the successor can still adopt a queue that is retained.
                 Err(old)
                     if old.reason == AnyReason::RenameUnsupported
@@ -127,7 +133,7 @@ pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<C
 }
 
 /// Reads what decides; the Broker and the namespace from the API server, for a view may be behind.
-async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
+async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::Result<Facts> {
     let (key, broker_key) = (Key::of(queue), broker_of(queue));
     let forced = labels::is_on(queue, labels::FORCE_DELETE);
     let own_broker = queue.has_own_broker();
@@ -191,7 +197,7 @@ async fn facts(context: &Context, queue: &Queue) -> kube::Result<Facts> {
         own_broker,
         state: state(broker.as_ref(), own_broker.then(|| queue.uid().unwrap_or_default())),
         namespace_goes,
-        is_renamed: !namespace_goes && successor::find(context, queue).is_some(),
+        is_renamed: !namespace_goes && has_successor,
         orphans_broker: own_broker && finalizer::orphans(queue),
         sources: sources.map(|(key, _)| key).collect(),
         leaving_sources: leaving_sources.into_iter().map(|(key, _)| key).collect(),
@@ -289,7 +295,7 @@ fn plan(facts: &Facts) -> Step {
         let detail = format!("Subscription {subscription} is being deleted, and first delivers what it has");
         return blocked(Verdict::waiting(AnyReason::Deleting, detail));
     }
-    if !facts.guests.is_empty() {
+    if !facts.guests.is_empty() && !facts.is_renamed {
         let detail = format!("{} on the Broker that goes with this one", live(&facts.guests));
         return blocked(Verdict::waiting(AnyReason::InUse, detail));
     }

@@ -143,7 +143,7 @@ pub(super) fn may_have_data(queue: &Queue, broker: Option<&Broker>) -> bool {
         && (is_on(queue, ADOPT) || broker.is_some_and(|broker| is_own(queue, broker) && has_data(broker)))
 }
 
-fn is_own(queue: &Queue, broker: &Broker) -> bool {
+pub(super) fn is_own(queue: &Queue, broker: &Broker) -> bool {
     apply::owned(&broker.metadata, "Broker", &apply::owner_reference(queue)).is_ok()
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use cmq_admin::HandoverKind;
 use cmq_crds::queue::Queue;
 
+use super::inheritance;
 use super::neighbours::broker_of;
 use super::status::was_declared;
 use crate::context::Context;
@@ -13,18 +14,22 @@ use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{succession, topics};
 
-/// Whether a Queue can have a successor. A Queue's own Broker is named after it, and goes with it.
-pub(super) fn is_possible(queue: &Queue) -> bool {
-    was_declared(queue) && !queue.has_own_broker()
+/// Whether a Queue can have a successor.
+pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
+    was_declared(queue) && (!queue.has_own_broker() || inheritance::is_possible(context, queue))
 }
 
 pub(super) fn find(context: &Context, queue: &Queue) -> Option<Arc<Queue>> {
-    let rivals = context.neighbours.of_wire_name(&broker_of(queue), queue.wire_name());
-    let rivals = rivals.iter().filter_map(|(key, _)| context.queues.get(key));
+    let rivals = if queue.has_own_broker() {
+        inheritance::heirs(context, queue)
+    } else {
+        let rivals = context.neighbours.of_wire_name(&broker_of(queue), queue.wire_name());
+        rivals.iter().filter_map(|(key, _)| context.queues.get(key)).collect()
+    };
     // A Queue that differs in what cannot change is meant to replace the queue.
     let scope = |queue: &Queue| queue.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope);
     let fits = |rival: &Arc<Queue>| !was_declared(rival) && scope(rival) == scope(queue);
-    succession::choose(queue, rivals.filter(fits)).filter(|_| is_possible(queue))
+    succession::choose(queue, rivals.into_iter().filter(fits)).filter(|_| is_possible(context, queue))
 }
 
 /// Hands the queue over as soon as no reference breaks by it. Until then the queue serves as it is.

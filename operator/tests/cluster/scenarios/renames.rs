@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cmq_crds::annotation::BROKER_NAME;
 use serde_json::json;
 
 use super::{
@@ -13,6 +14,7 @@ use crate::world::World;
 const OBJECTS: [(&str, &str); 4] =
     [("Queue", "dead"), ("Queue", "orders"), ("Topic", "events"), ("Subscription", "billing")];
 const OLD: &[Act] = &[|world| broker(world, "bus", json!({})), |world| create(world, "old"), fill];
+const OWN: &[Act] = &[|world| own_queue(world, "orders"), orders_are_placed];
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
@@ -91,7 +93,51 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         is_renamed,
     )
     .after(OLD),
+    Scenario::new(
+        "rename: a Queue inherits the own Broker of its predecessor",
+        &[
+            |world| {
+                own_queue(world, "renamed");
+                delete(world, "Queue", "orders");
+            },
+            |world| annotate(world, "Queue", "renamed", BROKER_NAME, json!(null)),
+        ],
+        has_inherited,
+    )
+    .after(OWN),
+    Scenario::new(
+        "rename: a Queue that names the own Broker of its predecessor waits for it",
+        &[
+            |world| {
+                own_queue(world, "renamed");
+                annotate(world, "Queue", "renamed", BROKER_NAME, json!("orders"));
+            },
+            |world| delete(world, "Queue", "orders"),
+        ],
+        has_inherited,
+    )
+    .after(OWN),
+    Scenario::new(
+        "rename: two Queues of one name that stay have a Broker each",
+        &[|world| own_queue(world, "second")],
+        |world| {
+            ready(world, "Queue", &["second"]);
+            assert_eq!(world.brokers().contents().len(), 2);
+        },
+    )
+    .after(OWN),
 ];
+
+fn own_queue(world: &World, name: &str) {
+    queue(world, name, json!({ "queueName": "orders", "deletionPolicy": "Delete", "broker": {} }));
+}
+
+fn has_inherited(world: &World) {
+    ready(world, "Queue", &["renamed"]);
+    assert_eq!(world.brokers().contents().len(), 1);
+    assert_eq!(messages(world, "orders"), Some(7));
+    assert!(get(world, "Queue", "orders").is_null());
+}
 
 fn create(world: &World, prefix: &str) {
     let spec =

@@ -1,0 +1,86 @@
+//! A renamed Queue inherits the own Broker of its predecessor. That Broker keeps its name, and so its pods, volumes and address.
+
+use std::sync::Arc;
+
+use cmq_crds::annotation::BROKER_NAME;
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::Queue;
+use kube::ResourceExt;
+use serde_json::json;
+
+use super::neighbours::broker_of;
+use super::own_broker::is_own;
+use super::successor;
+use crate::context::Context;
+use crate::reason::AnyReason;
+use crate::verdict::Verdict;
+use crate::wakes::Key;
+use crate::{apply, succession};
+
+/// Whether a Queue's own Broker can outlive it. After a deletion in the foreground it cannot.
+pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
+    context.brokers.get(&broker_of(queue)).is_some_and(|broker| {
+        is_own(queue, &broker)
+            && broker.metadata.deletion_timestamp.is_none()
+            && succession::is_supported(&broker)
+    })
+}
+
+/// The Queues that want the same queue on a Broker of their own, and have no other Broker.
+pub(super) fn heirs(context: &Context, queue: &Queue) -> Vec<Arc<Queue>> {
+    let mut heirs = namesakes(context, queue);
+    heirs.retain(|heir| broker_of(heir) == broker_of(queue) || is_unassigned(context, heir));
+    heirs
+}
+
+/// Keeps a new Queue from creating a Broker while it may inherit one.
+pub(super) fn wait(context: &Context, queue: &Queue) -> Option<Verdict> {
+    if !queue.has_own_broker() || !is_unassigned(context, queue) {
+        return None;
+    }
+    let is_new = succession::is_new(queue, context.clock.now());
+    let predecessor = namesakes(context, queue).into_iter().find(|other| {
+        (is_new || other.metadata.deletion_timestamp.is_some())
+            && successor::find(context, other).is_some_and(|next| next.uid() == queue.uid())
+    })?;
+    let detail = format!("it may take over the Broker of Queue {}", Key::of(&*predecessor));
+    Some(Verdict::waiting(AnyReason::BrokerNotReady, detail))
+}
+
+/// Makes `heir` the owner of a Queue's own Broker.
+pub(super) async fn transfer(context: &Context, queue: &Queue, heir: &Queue) -> kube::Result<()> {
+    let broker = broker_of(queue);
+    assign(context, heir, &broker.name).await?;
+    let owner = json!({ "metadata": { "ownerReferences": [apply::owner_reference(heir)] } });
+    apply::merge(&context.api::<Broker>(&broker.namespace), &broker.name, owner).await
+}
+
+/// Points the annotation at the Broker that a Queue owns, because losing or changing it would abandon the messages there. Returns whether
+/// that was needed.
+pub(super) async fn restore_name(context: &Context, queue: &Queue) -> kube::Result<bool> {
+    if !queue.has_own_broker() || context.brokers.get(&broker_of(queue)).is_some_and(|it| is_own(queue, &it))
+    {
+        return Ok(false);
+    }
+    let is_other = |broker: &Broker| is_own(queue, broker) && broker.name_any() != queue.own_broker_name();
+    let Some(owned) = context.brokers.filter(is_other).pop() else { return Ok(false) };
+    assign(context, queue, &owned.name_any()).await.map(|()| true)
+}
+
+async fn assign(context: &Context, queue: &Queue, broker: &str) -> kube::Result<()> {
+    let patch = json!({ "metadata": { "uid": queue.uid(), "annotations": { BROKER_NAME: broker } } });
+    apply::merge(&super::api(queue, context), &queue.name_any(), patch).await
+}
+
+fn is_unassigned(context: &Context, queue: &Queue) -> bool {
+    !queue.annotations().contains_key(BROKER_NAME) && context.brokers.get(&broker_of(queue)).is_none()
+}
+
+fn namesakes(context: &Context, queue: &Queue) -> Vec<Arc<Queue>> {
+    context.queues.filter(|other| {
+        other.has_own_broker()
+            && other.wire_name() == queue.wire_name()
+            && other.metadata.namespace == queue.metadata.namespace
+            && other.metadata.name != queue.metadata.name
+    })
+}
