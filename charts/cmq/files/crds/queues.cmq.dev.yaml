@@ -96,6 +96,8 @@ spec:
           cmq.dev/force-new-cluster (a volume id from the message of QuorumLost): founds a new cluster on that volume, once, after most volumes were lost; what only the lost ones had is gone.
 
           cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force.
+
+          cmq.dev/broker-name (the name of a Broker): names the Queue's own Broker, so that a renamed Queue keeps the pods, volumes and address of its predecessor.
         properties:
           metadata:
             properties:
