@@ -170,7 +170,7 @@ impl Service {
                 other => return Err(failure(other)),
             }
         }
-        if crosses_shards { self.pass_fence().await } else { Ok(()) }
+        if crosses_shards && subscription.has_relays() { self.pass_fence().await } else { Ok(()) }
     }
 }
 
