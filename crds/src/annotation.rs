@@ -40,13 +40,20 @@ pub struct Annotation {
 
 /// Every annotation that users set.
 pub fn all() -> impl Iterator<Item = Annotation> {
-    ALL.into_iter().chain([Annotation {
-        name: ALLOW_REMOVAL,
-        kinds: &["Broker", "Queue", "Topic", "Subscription"],
-        value: "fields from the message of ConsentRequired, such as \"access,tls.client\"",
-        effect: "lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force",
-    }, Annotation { name: BROKER_NAME, kinds: &["Queue"], value: "the name of a Broker",
- effect: "names the Queue's own Broker, so that a renamed Queue keeps the pods, volumes and address of its predecessor" }])
+    ALL.into_iter().chain([
+        Annotation {
+            name: ALLOW_REMOVAL,
+            kinds: &["Broker", "Queue", "Topic", "Subscription"],
+            value: "fields from the message of ConsentRequired, such as \"access,tls.client\"",
+            effect: "lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force",
+        },
+        Annotation {
+            name: BROKER_NAME,
+            kinds: &["Queue"],
+            value: "the name of a Broker",
+            effect: "names the Queue's own Broker, so that a renamed Queue keeps the pods, volumes and address of its predecessor",
+        },
+    ])
 }
 
 /// The annotations of 0.2.0. [`all`] also has the newer ones.
