@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use cmq_admin::names::Naming;
 use cmq_base::output::say;
 use cmq_base::text::escape;
 use cmq_manifests::definition::Kind;
@@ -46,7 +47,12 @@ impl Found {
 /// Checks the paths as one set, and prints what is wrong; `-` is standard input. Exits with 0, 1 for a wrong manifest and 2 for
 /// one that cannot be read.
 pub fn run(paths: &[PathBuf], output: CheckOutput) -> ExitCode {
-    let verdicts = check(paths);
+    run_with(paths, output, Naming::Shared)
+}
+
+/// As [`run`], for a broker with this naming.
+pub fn run_with(paths: &[PathBuf], output: CheckOutput, naming: Naming) -> ExitCode {
+    let verdicts = check(paths, naming);
     let worst = verdicts.iter().map(code).max().unwrap_or(0);
     let verdicts = paths.iter().zip(&verdicts);
     match output {
@@ -59,10 +65,10 @@ pub fn run(paths: &[PathBuf], output: CheckOutput) -> ExitCode {
     ExitCode::from(worst)
 }
 
-fn check(paths: &[PathBuf]) -> Vec<Verdict> {
+fn check(paths: &[PathBuf], naming: Naming) -> Vec<Verdict> {
     let inputs = Vec::from_iter(paths.iter().map(|path| read(path)));
-    let set = manifests::examine(&inputs.iter().flatten().cloned().collect());
-    let conflicts = |texts| judge(texts, &set).err().filter(|_| manifests::parse(texts).is_ok());
+    let set = manifests::examine_with(&inputs.iter().flatten().cloned().collect(), naming);
+    let conflicts = |texts| judge(texts, &set).err().filter(|_| manifests::parse_with(texts, naming).is_ok());
     // Arguments that conflict only with each other may be meant for different brokers, as in `check staging/ production/`.
     let conflicts = match inputs.len() {
         1 => vec![None],
@@ -70,7 +76,7 @@ fn check(paths: &[PathBuf]) -> Vec<Verdict> {
     };
     let are_separate = conflicts.iter().any(Option::is_some);
     let verdict = |path: &PathBuf, texts: Texts, conflict: Option<ManifestError>| {
-        let alone = are_separate.then(|| manifests::examine(&texts));
+        let alone = are_separate.then(|| manifests::examine_with(&texts, naming));
         let mut found = judge(&texts, alone.as_ref().unwrap_or(&set))?;
         let conflict =
             conflict.map(|error| format!("paths conflict, so each was checked by itself: {error}"));
@@ -173,7 +179,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let paths = Vec::from_iter((0..texts.len()).map(|index| dir.path().join(index.to_string())));
         paths.iter().zip(texts).for_each(|(path, text)| std::fs::write(path, text).unwrap());
-        check(&paths).into_iter().map(|it| (code(&it), it.map_or(0, |found| found.warnings.len()))).collect()
+        check(&paths, Naming::Shared)
+            .into_iter()
+            .map(|it| (code(&it), it.map_or(0, |found| found.warnings.len())))
+            .collect()
     }
 
     #[test]
@@ -205,7 +214,7 @@ mod tests {
             "apiVersion: cmq.dev/v1alpha1\nkind: Queue\nmetadata: {name: a}\nspec:\n  broker: {}\n  delaySeconds: -1\n",
         )
         .unwrap();
-        let load = |path: &Path| check(&[path.to_owned()]).remove(0);
+        let load = |path: &Path| check(&[path.to_owned()], Naming::Shared).remove(0);
         let verdict = load(&path);
         assert_eq!(code(&verdict), WRONG);
         let found = report(&path, &verdict);

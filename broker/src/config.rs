@@ -3,6 +3,7 @@
 mod access;
 mod console;
 mod help;
+mod options;
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -34,6 +35,7 @@ use crate::health::HealthArgs;
 pub use access::{AccessOptions, AuditLevel};
 pub use console::ConsoleFlags;
 pub use help::command;
+pub use options::Options;
 
 /// Queues with series of their own in `/metrics`: about 1 MB of page.
 const METRICS_QUEUES_DEFAULT: usize = 1_000;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cmq_admin::ApplyAction;
+use cmq_admin::names::Naming;
 use cmq_base::follow::{self, Follower};
 use cmq_engine::catalogue::Realm;
 use cmq_manifests::{self as manifests, ManifestError, Manifests, Texts};
@@ -69,8 +70,12 @@ impl Loaded {
     /// # Errors
     /// They cannot be read, or are wrong.
     pub fn read(path: &Path) -> Result<Self, ManifestError> {
+        Self::read_with(path, Naming::Shared)
+    }
+
+    pub(crate) fn read_with(path: &Path, naming: Naming) -> Result<Self, ManifestError> {
         let texts = manifests::read(path)?;
-        let manifests = manifests::parse(&texts)?;
+        let manifests = manifests::parse_with(&texts, naming)?;
         Ok(Self { path: path.to_owned(), texts, manifests, grace: GRACE_DEFAULT })
     }
 
@@ -86,6 +91,7 @@ impl Loaded {
     /// The manifests would change what cannot be changed.
     pub async fn start(self, service: &Service, metrics: ManifestMetrics) -> Result<Declarer, ManifestError> {
         let Self { path, texts, manifests, grace } = self;
+        let manifests = manifests.with_names_of(service);
         let mut declarer = Declarer {
             path,
             metrics,
@@ -134,7 +140,10 @@ impl Declarer {
             follower = back;
             if let Some(change) = change {
                 refused = None;
-                match change.and_then(|texts| Ok((manifests::parse(&texts)?, texts))) {
+                let parse = |texts| {
+                    Ok((manifests::parse_with(&texts, service.naming())?.with_names_of(&service), texts))
+                };
+                match change.and_then(parse) {
                     Ok((manifests, texts)) => match self.check(&service, &texts, &manifests) {
                         Ok(()) => self.take(manifests, &texts),
                         Err(error) => {

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::FromArgMatches;
-use cmq_broker::config::{self, Action, Cli};
+use cmq_broker::config::{self, Action, Cli, Options};
 use cmq_broker::{backup, check, container, health, inspect, migrate, repair, restore, server};
 use rustix::fs::Mode;
 use rustix::process::umask;
@@ -18,7 +18,11 @@ fn main() -> ExitCode {
     // The files have all messages, which are not for every user of the machine.
     umask(umask(Mode::RWXO) | Mode::RWXO);
     match cli.command {
-        Some(Action::Check { paths, output }) => check::run(&paths, output),
+        Some(Action::Check { paths, output }) => {
+            let naming =
+                matches.subcommand_matches("check").and_then(|flags| flags.get_one("naming").copied());
+            check::run_with(&paths, output, naming.unwrap_or_default())
+        }
         Some(Action::Inspect(args)) => inspect::run(&args),
         Some(Action::Repair(args)) => repair::run(&args),
         Some(Action::ForceNewCluster(args)) => repair::force::run(&args),
@@ -26,6 +30,9 @@ fn main() -> ExitCode {
         Some(Action::Restore(args)) => restore::run(&args),
         Some(Action::Migrate(args)) => migrate::run(&args),
         Some(Action::Health(args)) => health::run(&args),
-        None => server::run(cli.serve),
+        None => server::run_with(
+            cli.serve,
+            &Options::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()),
+        ),
     }
 }

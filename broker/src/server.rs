@@ -30,7 +30,7 @@ use cmq_storage::disk::DiskStore;
 use cmq_storage::offline::format1;
 use tokio::net::{TcpListener, TcpSocket};
 
-use crate::config::{Config, LogFormat, QueueClock};
+use crate::config::{Config, LogFormat, Options, QueueClock};
 use crate::declare::Loaded;
 use access::AccessFiles;
 use failure::Failure;
@@ -49,6 +49,11 @@ pub use signals::EXIT_WITHIN;
 
 /// Runs the broker until it is told to stop. Fails with a line that says why.
 pub fn run(config: Config) -> ExitCode {
+    run_with(config, &Options::default())
+}
+
+/// As [`run`], with all flags.
+pub fn run_with(config: Config, options: &Options) -> ExitCode {
     start_log(config.log_format);
     crate::build_info::warn_if_test_build();
     let dir = config.data_dir.clone();
@@ -58,7 +63,7 @@ pub fn run(config: Config) -> ExitCode {
     let mut ran_alone = DiskStore::is_in(&dir) && !peers::is_of_cluster(&dir);
     let mut metrics = Metrics::new();
     loop {
-        let Err(failure) = run_once(config.clone(), descriptors, metrics, &mut signals) else {
+        let Err(failure) = run_once(config.clone(), options, descriptors, metrics, &mut signals) else {
             return ExitCode::SUCCESS;
         };
         if failure.is_of_data() && begin_anew(&dir) {
@@ -87,6 +92,7 @@ pub fn run(config: Config) -> ExitCode {
 
 fn run_once(
     config: Config,
+    options: &Options,
     descriptors: u64,
     metrics: Metrics,
     signals: &mut Option<Signals>,
@@ -99,7 +105,7 @@ fn run_once(
         Some(signals) => signals,
         None => signals.insert(runtime.block_on(async { Signals::listen() })?),
     };
-    let result = runtime.block_on(serve(config, descriptors, metrics, signals));
+    let result = runtime.block_on(serve(config, options, descriptors, metrics, signals));
     // Frees the ports.
     runtime.shutdown_timeout(END_WITHIN);
     result
@@ -131,17 +137,18 @@ fn start_log(format: LogFormat) {
 
 async fn serve(
     config: Config,
+    options: &Options,
     descriptors: u64,
     metrics: Metrics,
     signals: &mut Signals,
 ) -> Result<(), Failure> {
     let (audit, _audit_writer) = access::start_audit(&config, &metrics.access)?;
-    let inputs = Inputs::read(&config, audit)?;
+    let inputs = Inputs::read(&config, options, audit)?;
     // A member of a cluster writes to its volume before it opens the store.
     format1::refuse(&config.data_dir)?;
     let connections = descriptors::connections(descriptors)?;
     let ports = Ports::open(&config)?;
-    let mut parts = Parts::new(config.clone(), connections, metrics);
+    let mut parts = Parts::new(config.clone(), options, connections, metrics);
     let console_url = console::url(&config, &ports);
     let options = console::options(&config, &ports, inputs.access.clone());
     // Probes are answered from here on, however long the recovery takes.
@@ -196,7 +203,7 @@ struct Inputs {
 }
 
 impl Inputs {
-    fn read(config: &Config, audit: Audit) -> Result<Self, Failure> {
+    fn read(config: &Config, options: &Options, audit: Audit) -> Result<Self, Failure> {
         if config.clock == QueueClock::Manual && !config.is_alone() {
             return Err(Failure::ClockOfMany);
         }
@@ -204,7 +211,8 @@ impl Inputs {
             return Err(Failure::ManifestsOfMany);
         }
         let tls = |dir: &Option<PathBuf>, peers| dir.as_deref().map(|dir| Tls::open(dir, peers)).transpose();
-        let manifests = config.manifests.as_deref().map(Loaded::read).transpose()?;
+        let manifests =
+            config.manifests.as_deref().map(|path| Loaded::read_with(path, options.naming)).transpose()?;
         let access_files = AccessFiles::read(config, audit)?;
         Ok(Self {
             manifests: manifests.map(|loaded| loaded.with_grace(Duration::from_secs(config.manifests_grace))),

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use clap::{Arg, CommandFactory};
-use cmq_broker::config::Cli;
+use clap::{Arg, Args, CommandFactory};
+use cmq_broker::config::{Cli, Options};
 
 const BEGIN: &str =
     "<!-- flags: written by `CMQ_UPDATE=1 cargo test -p cmq-broker --test documentation` -->\n";
@@ -34,7 +34,7 @@ fn every_flag_has_an_environment_variable() {
 }
 
 fn flags() -> Vec<Arg> {
-    let mut command = Cli::command();
+    let mut command = Options::augment_args(Cli::command());
     command.build();
     let own = |flag: &&Arg| !["help", "version"].contains(&flag.get_id().as_str());
     command.get_arguments().filter(own).cloned().collect()

@@ -127,12 +127,28 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
     let broker = busy_broker(&dir);
     subscribe(&broker, "orders");
     let page = page(&broker);
+    let object = r#"{"namespace": "bank", "name": "own"}"#;
+    _ = broker.post("/api/v1/declare", r#"{"queues": [{"namespace": "bank", "name": "own", "spec": {}}]}"#);
+    let topic = format!(r#"{{"object": {object}, "topicName": "own"}}"#);
+    let subscription = format!(r#"{{"object": {object}, "topic": {object}, "target": {{"queue": "own"}}}}"#);
+    _ = broker.post(
+        "/api/v1/declare/topics",
+        &format!(r#"{{"topics": [{topic}], "subscriptions": [{subscription}]}}"#),
+    );
+    let of_team = self::page(&broker);
+    for series in [
+        r#"cmq_queue_owner{queue="own",tenant="bank"}"#,
+        r#"cmq_topic_owner{tenant="bank",topic="own"}"#,
+        r#"cmq_subscription_owner{subscription="bank.own",tenant="bank",topic="own"}"#,
+    ] {
+        assert_eq!(of_team.value(series), 1.0);
+    }
     let documented = documented();
-    for (name, family) in &page.families {
+    for (name, family) in &of_team.families {
         assert_eq!(documented.get(name), Some(family), "{name} in docs/metrics.md");
     }
     for name in documented.keys().filter(|name| !name.starts_with("cmq_operator_")) {
-        assert!(page.families.contains_key(name), "{name} is documented, and a running broker has none");
+        assert!(of_team.families.contains_key(name), "{name} is documented, and a running broker has none");
     }
 
     let value = |series| page.value(series);

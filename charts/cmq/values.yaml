@@ -72,6 +72,8 @@ rbac:
   create: true
   # -- Whether the roles `view`, `edit` and `admin` of the cluster include Brokers, Queues, Topics and Subscriptions.
   aggregate: true
+  # -- Whether the operator may write Roles and RoleBindings, and forward ports. A Broker with `spec.selfService` needs that.
+  selfService: false
   # -- With `watchNamespaces`: whether the operator keeps its rights in a namespace that is deleted, until it has cleaned up. That
   # takes a ClusterRole, which is bound in these namespaces only. Default: as `crds.enabled`, which takes rights on the cluster too.
   cleanup: null

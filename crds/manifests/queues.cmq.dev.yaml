@@ -81,7 +81,7 @@ spec:
 
           cmq.dev/force-delete ("true"): deletes the object at once, even if a queue is not empty, a Broker has queues, or pods do not answer; what cannot be deleted stays.
 
-          cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created.
+          cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created; also takes a name that another namespace has given up.
 
           cmq.dev/may-adopt (namespaces with queue names, such as "team-a/orders,team-a/bills"): lets a Queue of that namespace take over the queue of that name on this Broker, with cmq.dev/adopt.
 
@@ -2664,8 +2664,8 @@ spec:
                 maxLength: 16
                 type: string
               queueName:
-                description: Name by which clients call the queue.
-                maxLength: 80
+                description: Name by which clients of any namespace call the queue.
+                maxLength: 145
                 type: string
               readyReplicas:
                 description: Pods that serve, if the queue has a Broker of its own.

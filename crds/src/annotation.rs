@@ -81,7 +81,8 @@ pub const ALL: [Annotation; 10] = [
         name: ADOPT,
         kinds: &["Broker", "Queue", "Topic"],
         value: "\"true\"",
-        effect: "uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created",
+        effect: "uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created; also takes a \
+                 name that another namespace has given up",
     },
     Annotation {
         name: MAY_ADOPT,

@@ -27,6 +27,7 @@ pub mod pods;
 pub mod push;
 pub mod quota;
 pub mod security;
+pub mod sharing;
 pub mod status;
 pub mod storage;
 

@@ -1,6 +1,6 @@
 //! The kinds with all their fields.
 //!
-//! The types in [`topic`] and [`subscription`] have only public fields, so they cannot grow without breaking programs. Each
+//! The types in [`broker`], [`topic`] and [`subscription`] have only public fields, so they cannot grow without breaking programs. Each
 //! type here flattens one of them, and dereferences to it. A new field goes here. [`manifest`](crate::manifest) has the
 //! whole definitions; `crd()` of these types lacks short names, columns and the rules about `metadata`.
 
@@ -9,10 +9,16 @@ use std::ops::{Deref, DerefMut};
 pub use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::CustomResource;
+use kube::core::Rule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{subscription, topic};
+use crate::bounds::{OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN};
+use crate::broker::sharing::{self, Sharing};
+use crate::queue::BindingCredentials;
+use crate::queue::status::Binding;
+use crate::rule::rule;
+use crate::{broker, subscription, topic};
 
 /// Lets a type stand for its field `base`, and be made of that with the defaults of the listed fields.
 macro_rules! extends {
@@ -39,10 +45,25 @@ macro_rules! extends {
     };
 }
 
+/// The pods that serve queues, their volumes, and who may call them. A broker that runs alone ignores all of it.
+#[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[kube(group = "cmq.dev", version = "v1alpha1", kind = "Broker", namespaced)]
+#[kube(status = "broker::BrokerStatus", derive = "PartialEq")]
+#[kube(validation = sharing::naming_kept(), validation = sharing::self_service_has_tokens())]
+pub struct BrokerSpec {
+    #[serde(flatten)]
+    base: broker::BrokerSpec,
+    /// What it offers to teams.
+    #[serde(flatten)]
+    pub sharing: Sharing,
+}
+
+extends!(BrokerSpec, broker::BrokerSpec, [sharing]);
+
 /// The attributes of a topic, and the Broker that it is on.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(group = "cmq.dev", version = "v1alpha1", kind = "Topic", namespaced)]
-#[kube(status = "topic::TopicStatus", derive = "PartialEq")]
+#[kube(status = "TopicStatus", derive = "PartialEq", validation = binding_has_name())]
 #[serde(rename_all = "camelCase")]
 pub struct TopicSpec {
     #[serde(flatten)]
@@ -58,9 +79,44 @@ pub struct TopicSpec {
     /// listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped.
     #[serde(default)]
     pub deletion_policy: SubscriptionDeletion,
+    /// Name of a Secret that the operator creates in this namespace, with all that a program needs to publish: name it in
+    /// `envFrom`. It is deleted with this field, or with this object. Default: none is created. A broker that runs alone ignores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
+    pub binding_secret_name: Option<String>,
+    /// How programs authenticate with the Secret of `bindingSecretName`. `AccessKey`: it holds a key. `ServiceAccount`: it holds
+    /// nothing secret, and SDKs use the pod's token. Default: `AccessKey`, unless the Broker has only `access.serviceAccounts`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "BindingCredentials")]
+    pub binding_credentials: Option<BindingCredentials>,
 }
 
-extends!(TopicSpec, topic::TopicSpec, [when_backlog_full, deletion_policy]);
+extends!(
+    TopicSpec,
+    topic::TopicSpec,
+    [when_backlog_full, deletion_policy, binding_secret_name, binding_credentials]
+);
+
+fn binding_has_name() -> Rule {
+    rule(
+        "!has(self.spec.bindingCredentials) || has(self.spec.bindingSecretName)",
+        "bindingCredentials needs bindingSecretName",
+    )
+    .field_path(".spec.bindingCredentials")
+}
+
+/// The state of the topic.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(default)]
+pub struct TopicStatus {
+    #[serde(flatten)]
+    base: topic::TopicStatus,
+    /// The Secret of `spec.bindingSecretName`, as servicebinding.io looks for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub binding: Option<Binding>,
+}
+
+extends!(TopicStatus, topic::TopicStatus, [binding]);
 
 impl Topic {
     /// The name by which clients call this topic.

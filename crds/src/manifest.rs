@@ -22,7 +22,7 @@ pub fn queue() -> CustomResourceDefinition {
 
 /// The definition of `Broker`.
 pub fn broker() -> CustomResourceDefinition {
-    tidied(Broker::crd())
+    tidied(extended(Broker::crd(), current::Broker::crd()))
 }
 
 /// The definition of `Topic`.
@@ -40,14 +40,18 @@ pub fn all() -> Vec<CustomResourceDefinition> {
     vec![broker(), queue(), topic(), subscription()]
 }
 
-/// A definition with the spec and the status of its successor in [`current`]. The successor's columns go before the times.
+/// A definition with the spec, the status and the further rules of its successor in [`current`]. The successor's columns go before the times.
 fn extended(
     mut definition: CustomResourceDefinition,
     successor: CustomResourceDefinition,
 ) -> CustomResourceDefinition {
     for (version, newer) in definition.spec.versions.iter_mut().zip(successor.spec.versions) {
         let root = version.schema.get_or_insert_default().open_api_v3_schema.get_or_insert_default();
-        root.properties = newer.schema.and_then(|schema| schema.open_api_v3_schema?.properties);
+        let newer_root = newer.schema.and_then(|schema| schema.open_api_v3_schema).unwrap_or_default();
+        root.properties = newer_root.properties;
+        for rule in newer_root.x_kubernetes_validations.into_iter().flatten() {
+            root.x_kubernetes_validations.get_or_insert_default().push(rule);
+        }
         let columns = version.additional_printer_columns.get_or_insert_default();
         let at = columns.iter().take_while(|column| column.type_ != "date").count();
         columns.splice(at..at, newer.additional_printer_columns.unwrap_or_default());

@@ -4,7 +4,8 @@
 
 use std::sync::Arc;
 
-use cmq_admin::{HandoverRequest, HandoverResponse, topics};
+use cmq_admin::names::DeclareReport;
+use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse, topics};
 use cmq_crds::queue::QueueSpec;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -41,6 +42,24 @@ pub trait BrokerConnector: Send + Sync {
         pod: &'a PodAddress,
         request: &'a DeclareRequest,
     ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>>;
+
+    /// [`declare`](Self::declare) with the names that the broker gave to the queues. By default it makes that call.
+    fn declare_queue_objects<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        request: &'a DeclareRequest,
+    ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
+        Box::pin(async move { Ok(DeclareReport::new(self.declare(pod, request).await?, Vec::new())) })
+    }
+
+    /// `POST /api/v1/declare/grants`: replaces only the grants of an object. By default it is refused, as by a broker of 0.2.0.
+    fn set_grants<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        _request: &'a GrantsRequest,
+    ) -> BoxFuture<'a, Result<HandoverResponse, CallError>> {
+        Box::pin(async { Err(pod.unknown_call("no such call")) })
+    }
 
     /// `GET /api/v1/queues`: one page of the queues in the order of names, with counts; `cursor` is of the page before.
     fn queues<'a>(

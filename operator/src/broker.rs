@@ -48,6 +48,7 @@ mod pods;
 mod quorum;
 pub mod refusal;
 mod roll;
+mod self_service;
 pub(crate) mod served;
 mod set;
 pub(crate) mod shards;
@@ -91,6 +92,7 @@ pub async fn controller(
         let brokers = watch::own_kind(&context.client, part, writer, move |event| {
             if let Event::Delete(broker) = event {
                 seen.contested.forget(&Key::of(broker));
+                seen.without_roles.forget(&Key::of(broker));
             }
             seen.tell(seen.neighbours.broker_event(&mut listed, event));
         });

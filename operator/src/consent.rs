@@ -24,7 +24,7 @@ const REVIEW: &str = "cmq.dev/review (in memory)";
 /// Bytes of the list of removals with their effects. A condition has room for this, the annotation and a remedy.
 const EFFECTS_BYTES_MAX: usize = 600;
 /// Fields that follow the new spec while the rest waits, so that people can still scale, stop, revoke and delete.
-const ALWAYS_FOLLOWED: [&str; 8] = [
+const ALWAYS_FOLLOWED: [&str; 9] = [
     "replicas",
     "stopped",
     "paused",
@@ -33,6 +33,7 @@ const ALWAYS_FOLLOWED: [&str; 8] = [
     "grants",
     "publishers",
     "subscribers",
+    "selfService",
 ];
 /// Blocks that say who gets in. They follow the new spec too, unless it lacks them altogether, which is probably a part of the slip.
 const FOLLOWED_IF_WRITTEN: [&str; 5] = ["access", "tls", "allowedNamespaces", "networkPolicy", "push"];

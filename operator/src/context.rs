@@ -102,6 +102,8 @@ pub struct Context {
     pub(crate) held_back: Failures,
     /// Brokers of another operator, and when that was last asked whether it is there.
     pub(crate) contested: Failures,
+    /// Brokers that are known to have no Role for self-service.
+    pub(crate) without_roles: Failures,
     /// Queues that fail.
     pub queue_failures: Failures,
     /// Queues that are being deleted, and whose broker does not answer.
@@ -147,6 +149,7 @@ impl Context {
             absences: Failures::default(),
             held_back: Failures::default(),
             contested: Failures::default(),
+            without_roles: Failures::default(),
             queue_failures: Failures::default(),
             silences: Failures::default(),
             client,

@@ -112,7 +112,19 @@ async fn fetch(client: &Client) -> Result<Published, String> {
     if issuer.is_empty() || keys.is_empty() {
         return Err("the API server publishes no issuer, or no key".into());
     }
-    Ok(Published { issuer, keys })
+    match unusable_key(&keys) {
+        Some(problem) if keys.iter().all(|key| key.usable_algorithm().is_none()) => Err(problem),
+        _ => Ok(Published { issuer, keys }),
+    }
+}
+
+/// What to say if brokers refuse the tokens of one of these keys. The issuer does not tell which key it signs with.
+pub(crate) fn unusable_key(keys: &[Jwk]) -> Option<String> {
+    let Jwk { kid, kty, alg, .. } = keys.iter().find(|key| key.usable_algorithm().is_none())?;
+    let kind = if alg.is_empty() { kty } else { alg };
+    Some(format!(
+        "brokers cannot verify tokens of the issuer's key {kid} ({kind}); give the API server keys for RS256 (2048 to 8192 bits), ES256 or ES384"
+    ))
 }
 
 async fn get_json<T: DeserializeOwned>(client: &Client, path: &'static str) -> Result<T, String> {

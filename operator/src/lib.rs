@@ -9,6 +9,7 @@
 //! | [`names`], [`labels`] | how children are called and found; every annotation and finalizer |
 //! | [`reason`], [`condition`] | why a condition is as it is, with the remedy; how conditions are merged |
 //! | `verdict`, `consent`, `succession` | the status rule of declared objects; which spec is in force; renames |
+//! | `binding`, `grants`, `naming`, `sharing` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name; what a Broker offers to teams |
 //! | [`context`], [`watch`], [`namespaces`] | what every reconcile is given; the objects that are watched, and namespaces |
 //! | [`wakes`], [`retry`], [`finalizer`], [`rights`] | who is looked at again and when; our finalizer, and the right to take it off |
 //! | [`apply`](mod@apply) | ownership check and server-side apply of one child; the status |
@@ -29,6 +30,7 @@ use futures_util::future;
 pub mod action;
 pub mod admin;
 pub mod apply;
+mod binding;
 pub mod broker;
 pub mod condition;
 pub mod config;
@@ -36,6 +38,7 @@ mod consent;
 pub mod context;
 pub mod events;
 pub mod finalizer;
+mod grants;
 pub mod health;
 pub mod helm;
 pub mod http;
@@ -46,6 +49,7 @@ pub mod lease;
 pub mod metrics;
 pub mod names;
 pub mod namespaces;
+mod naming;
 pub mod permissions;
 pub mod pki;
 pub mod preflight;
@@ -54,6 +58,7 @@ pub mod queue;
 pub mod reason;
 pub mod retry;
 pub mod rights;
+mod sharing;
 mod succession;
 mod topics;
 pub mod uninstall;

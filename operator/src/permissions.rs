@@ -32,7 +32,7 @@ const LASTING_CHILD: &[&str] = &["get", "list", "watch", "create", "patch"];
 const CHILD: &[&str] = &["get", "create", "patch", "delete"];
 
 /// All of them. The Lease and the resource definitions are touched by name only. So is the binding of [`crate::rights`], which
-/// itself gives the right to that.
+/// itself gives the right to that. The rights for `spec.selfService` are optional, and not listed.
 pub const PERMISSIONS: &[Permission] = &[
     watched("cmq.dev", "brokers", LASTING_CHILD),
     watched("cmq.dev", "queues", &["get", "list", "watch", "patch"]),
@@ -45,6 +45,7 @@ pub const PERMISSIONS: &[Permission] = &[
     // Asked for by an owner reference that blocks deletion, where the API server enforces that.
     watched("cmq.dev", "brokers/finalizers", &["update"]),
     watched("cmq.dev", "queues/finalizers", &["update"]),
+    watched("cmq.dev", "topics/finalizers", &["update"]),
     watched("apps", "statefulsets", WATCHED_CHILD),
     watched("apps", "controllerrevisions", &["get"]),
     watched("batch", "cronjobs", WATCHED_CHILD),

@@ -15,13 +15,13 @@ use kube::runtime::watcher::Event;
 use kube::{Api, ResourceExt};
 use tokio::time::timeout;
 
+use crate::binding::Standing;
 use crate::condition::State;
 use crate::context::Context;
 use crate::reason::Reason;
 use crate::verdict::{GRACE, Kind, Verdict};
 use crate::wakes::Key;
-use crate::{apply, consent, finalizer, labels, retry, succession, watch};
-use binding::Standing;
+use crate::{apply, consent, finalizer, labels, naming, retry, succession, watch};
 use cleanup::Cleanup;
 use error::Error;
 use neighbours::{Part, broker_of};
@@ -34,7 +34,7 @@ pub mod counts;
 pub(crate) mod declare;
 pub(crate) mod dereference;
 mod drift;
-mod error;
+pub(crate) mod error;
 #[cfg(test)]
 mod fixtures;
 mod inheritance;
@@ -131,7 +131,15 @@ async fn reconcile(queue: Arc<Queue>, context: Arc<Context>) -> Result<Action, s
         let known = queue.status.as_ref().filter(|status| status.broker.is_some());
         let broker = known.and_then(|_| seen_broker(&queue, &context));
         // Without the right to write the status nothing is left but the log.
-        let _ = report(&queue, &context, &verdict, broker.as_deref(), Standing::noted(&queue)).await;
+        let _ = report(
+            &queue,
+            &context,
+            &verdict,
+            broker.as_deref(),
+            Standing::noted(&*queue),
+            status::stored_name(&queue),
+        )
+        .await;
         return Ok(Action::requeue(retry::FORBIDDEN));
     }
     let wait = failing.backoff();
@@ -159,19 +167,34 @@ async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
         write_status(queue, context, status).await?;
         return Ok(Action::requeue(retry::jittered(retry::SETTLED)));
     }
-    let (verdict, broker) = advance(queue, context).await?;
+    let mut name = status::stored_name(queue).to_owned();
+    let (mut verdict, broker) = advance(queue, context, &mut name).await?;
+    if verdict.kind != Kind::Settled {
+        declare::enforce_grants(context, queue, &mut verdict).await;
+    }
     let is_on_broker = verdict.kind == Kind::Settled || status::was_declared(queue);
     let known = broker.as_deref().filter(|_| is_on_broker && verdict.reason != Reason::NamespaceNotAllowed);
-    let binding = binding::keep(context, queue, known).await?;
-    report(queue, context, &verdict, broker.as_deref(), binding).await
+    let target = known.map(|broker| binding::target(queue, broker, &name));
+    let binding = crate::binding::keep(context, queue, target).await?;
+    report(queue, context, &verdict, broker.as_deref(), binding, &name).await
 }
 
 /// Does what can be done now, and says how far the queue is.
-async fn advance(queue: &Queue, context: &Context) -> kube::Result<(Verdict, Option<Arc<Broker>>)> {
+async fn advance(
+    queue: &Queue,
+    context: &Context,
+    stored_name: &mut String,
+) -> kube::Result<(Verdict, Option<Arc<Broker>>)> {
     if let Some(verdict) = inheritance::wait(context, queue) {
         return Ok((verdict, None));
     }
     let world = dereference::dereference(context, queue).await?;
+    // A namespace that the Broker does not serve learns nothing about its names.
+    if world.consent
+        && let Err(verdict) = declare::claim_name(context, queue)
+    {
+        return Ok((verdict, world.broker));
+    }
     // Without the finalizer, a deletion would take the volumes and ask nobody.
     let has_data = own_broker::may_have_data(queue, world.broker.as_deref());
     if has_data {
@@ -197,10 +220,15 @@ async fn advance(queue: &Queue, context: &Context) -> kube::Result<(Verdict, Opt
         (Ok(dead_letters), Ok(())) => dead_letters,
         (Err(verdict), _) | (_, Err(verdict)) => return Ok((verdict, Some(broker))),
     };
+    if !status::was_declared(queue)
+        && let Some(verdict) = naming::pending_rollout(context, &broker).await?
+    {
+        return Ok((verdict, Some(broker)));
+    }
     if !has_data {
         finalizer::put(&api(queue, context), queue).await?;
     }
-    let outcome = declare::declare(context, queue, &broker, &dead_letters).await;
+    let outcome = declare::declare(context, queue, &broker, &dead_letters, stored_name).await;
     if let Some((reason, note)) = outcome.news {
         tracing::info!(queue = %Key::of(queue), %reason, "{note}");
         context.events.normal(queue, reason, "Declare", note).await;
@@ -231,12 +259,13 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
             Ok(Action::await_change())
         }
         Cleanup::Blocked(mut verdict) => {
-            let broker = seen_broker(queue, context);
+            let (broker, name) = (seen_broker(queue, context), status::stored_name(queue));
             // A change of its pods may be what lets it go.
             own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
             // A write to a child could put back the owner that the garbage collector has just taken away.
             if labels::is_paused(queue) || finalizer::orphans(queue) {
-                return report(queue, context, &verdict, broker.as_deref(), Standing::noted(queue)).await;
+                return report(queue, context, &verdict, broker.as_deref(), Standing::noted(queue), name)
+                    .await;
             }
             finalizer::take_from_foreground(&api(queue, context), queue).await?;
             match own_broker::apply(context, queue).await {
@@ -244,11 +273,13 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
                 Err(Error::Verdict(refused)) => verdict = refused,
                 Err(Error::Api(error)) => return Err(error),
             }
+            declare::enforce_grants(context, queue, &mut verdict).await;
             // Its consumers have yet to empty it.
             let known =
                 dereference::consenting(context, queue).await?.filter(|_| status::was_declared(queue));
-            let binding = binding::keep(context, queue, known.as_deref()).await?;
-            report(queue, context, &verdict, broker.as_deref(), binding).await
+            let target = known.as_deref().map(|broker| binding::target(queue, broker, name));
+            let binding = crate::binding::keep(context, queue, target).await?;
+            report(queue, context, &verdict, broker.as_deref(), binding, name).await
         }
     }
 }
@@ -259,6 +290,7 @@ async fn report(
     verdict: &Verdict,
     broker: Option<&Broker>,
     binding: Standing,
+    stored_name: &str,
 ) -> kube::Result<Action> {
     let deleting = queue.metadata.deletion_timestamp.is_some();
     let key = Key::of(queue);
@@ -269,6 +301,7 @@ async fn report(
         deleting,
         broker,
         binding,
+        stored_name,
         coarse: context.counts.get(&broker_of(queue), &key),
     };
     let status = status::status(queue, &found, context.clock.now());

@@ -162,10 +162,10 @@ reasons! {
         => "Correct the Secret. The message says what is wrong.",
     CallsNotChecked: "The spec has access, but pods from before still take calls without a signature."
         => "This ends when all pods have changed. If it lasts, the other conditions of the Broker say why they do not.",
-    PolicyNotEnforced: "Pods did not start with the serviceAccounts, deny, quotas or audit of the spec. They run without these, or are stopped if they would be open to everybody."
-        => "The message says why. These fields need a broker of version 0.2.0 or later: change or remove spec.image.",
-    IssuerUnavailable: "The operator cannot read the public keys of ServiceAccount tokens. Pods keep those that they have, and do not start without any."
-        => "Bind the ClusterRole system:service-account-issuer-discovery to the operator. The --service-account-issuer of the API server must be an https URL.",
+    PolicyNotEnforced: "Pods did not start with the serviceAccounts, deny, quotas, naming or audit of the spec. They run without these, or are stopped if they would be open to everybody."
+        => "The message says why. These fields need a broker of version 0.2.0 or later, and naming one of 0.3.0: change or remove spec.image.",
+    IssuerUnavailable: "The operator cannot read the public keys of ServiceAccount tokens, or brokers cannot use one. Pods keep those that they have, and do not start without any."
+        => "If the message names a key, replace that key of the API server. Otherwise bind the ClusterRole system:service-account-issuer-discovery to the operator. The --service-account-issuer of the API server must be an https URL.",
     KindNotInstalled: "The spec needs a kind of object that is not installed in this cluster."
         => "Install what has this kind (Prometheus Operator, cert-manager), or remove the field.",
     CertificatesPending: "Certificates are not there yet."

@@ -19,6 +19,7 @@ use kube::Resource;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::binding::Standing;
 use crate::context::Context;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -28,6 +29,7 @@ use deliveries::Deliveries;
 pub(crate) use subscription::{delivering_to, draining_into};
 pub(crate) use topic::topics_on;
 
+mod binding;
 mod calls;
 mod cleanup;
 mod controller;
@@ -59,6 +61,11 @@ impl PubSub {
     pub(crate) async fn synced(&self) {
         // A view fails only when the process shuts down.
         let _ = future::join(self.topics.view().filled(), self.subscriptions.view().filled()).await;
+    }
+
+    /// The namespace of each Topic and Subscription on a Broker.
+    pub(crate) fn namespaces_on(&self, broker: &Key) -> Vec<String> {
+        [self.topics.namespaces_on(broker), self.subscriptions.namespaces_on(broker)].concat()
     }
 
     /// Whether a Topic or Subscription of this namespace has our finalizer.
@@ -140,8 +147,22 @@ pub(crate) trait Declarable:
     /// The request that deletes an object of this kind from its broker.
     fn withdrawal(item: Withdrawal) -> Declarations;
 
+    /// Keeps the binding Secret, if the kind has one.
+    fn keep_binding(
+        &self,
+        _: &Context,
+        _: Option<&Self::Row>,
+    ) -> impl Future<Output = kube::Result<Standing>> + Send {
+        future::ok(Standing::default())
+    }
+
     /// The status that describes the outcome of a reconcile.
-    fn next_status(&self, context: &Context, outcome: &Result<Self::Row, Verdict>) -> Self::Status;
+    fn next_status(
+        &self,
+        context: &Context,
+        outcome: &Result<Self::Row, Verdict>,
+        binding: &Standing,
+    ) -> Self::Status;
 }
 
 /// The other objects of a namespace that declare the same as `object`, and were or were not declared.

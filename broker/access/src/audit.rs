@@ -12,6 +12,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use cmq_admin::access::Grant;
+use cmq_service::trail::Trail;
 use prometheus::IntCounter;
 use serde::Serialize;
 
@@ -21,6 +22,8 @@ pub use writer::AuditWriter;
 
 /// The result of a call that succeeded.
 pub const OK: &str = "OK";
+/// The result of a call that responds with a success, and lists parts that it refused.
+pub const REFUSED: &str = "Refused";
 
 /// Which events are logged. Each level includes those before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,6 +122,16 @@ impl Record {
     pub fn set_result(&mut self, error: Option<&str>) {
         self.has_failed = error.is_some();
         self.event.result = error.unwrap_or(OK).to_owned();
+    }
+
+    /// Takes the objects of a call that has ended, and turns a success into [`REFUSED`] if a part of it was.
+    pub fn add_trail(&mut self, trail: &Trail) {
+        self.event.objects = trail.take();
+        if self.event.result == OK && trail.has_refusal() {
+            // A change keeps its own line, because its other parts may have been made.
+            self.has_failed = self.level == Level::All;
+            self.event.result = REFUSED.into();
+        }
     }
 }
 

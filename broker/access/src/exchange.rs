@@ -13,7 +13,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use cmq_admin::access::{ISSUER_KEYS_MAX, Identity, Issuer};
+use cmq_admin::access::{FORMER_ISSUERS_MAX, ISSUER_KEYS_MAX, Identity, Issuer, TokenPolicy};
 use subtle::ConstantTimeEq;
 
 use crate::Key;
@@ -37,6 +37,16 @@ pub struct Holder {
     pub pod: Option<String>,
     /// The fingerprint of the public key that verified the token.
     verified_by: u64,
+    /// The claim `iss`, if it is not the current name.
+    former_issuer: Option<String>,
+    token_id: Option<String>,
+}
+
+impl Holder {
+    /// The claim `jti`. The audit log of Kubernetes has it beside the user who requested the token.
+    pub fn token_id(&self) -> Option<&str> {
+        self.token_id.as_deref()
+    }
 }
 
 /// One revision of the files of `--identity`.
@@ -44,7 +54,9 @@ pub struct Exchange {
     issuer: String,
     audience: String,
     public_keys: Vec<PublicKey>,
-    signer: SessionSigner,
+    unusable_key_ids: Vec<String>,
+    policy: TokenPolicy,
+    signing_key: Vec<u8>,
     /// By key id. It goes with this revision, so it cannot outlast a public key or the signing key.
     cache: RwLock<HashMap<Box<str>, CachedKey>>,
 }
@@ -69,8 +81,34 @@ impl Exchange {
         if public_keys.is_empty() {
             return Err("has no usable key; a key needs a kid, and must be for RS256 (2048 to 8192 bits), ES256 or ES384".into());
         }
-        let signer = SessionSigner::new(signing_key, &issuer, &audience);
-        Ok(Self { issuer, audience, public_keys, signer, cache: RwLock::default() })
+        let unusable_key_ids =
+            keys.into_iter().filter(|key| PublicKey::from_jwk(key).is_none()).map(|key| key.kid).collect();
+        Ok(Self {
+            issuer,
+            audience,
+            public_keys,
+            unusable_key_ids,
+            policy: TokenPolicy::default(),
+            signing_key: signing_key.into(),
+            cache: RwLock::default(),
+        })
+    }
+
+    pub(crate) fn with_policy(self, policy: TokenPolicy) -> Result<Self, String> {
+        if policy.former_issuers.len() > FORMER_ISSUERS_MAX {
+            return Err(format!("has more than {FORMER_ISSUERS_MAX} former issuers"));
+        }
+        Ok(Self { policy, ..self })
+    }
+
+    /// The issuer's former names, and whether tokens open the console.
+    pub fn policy(&self) -> &TokenPolicy {
+        &self.policy
+    }
+
+    /// The ids of the public keys whose tokens cannot be verified.
+    pub fn unusable_key_ids(&self) -> &[String] {
+        &self.unusable_key_ids
     }
 
     /// What the claim `iss` must be.
@@ -90,7 +128,9 @@ impl Exchange {
 
     /// Issues a key that is valid before the Unix second `expires_s`. Its id is made of `random`.
     pub fn issue(&self, holder: Holder, expires_s: u64, random: [u8; 12]) -> TemporaryKey {
-        self.signer.issue(&Session { holder, expires_s }, random)
+        // Under the token's own issuer, the key also works at brokers that have yet to learn of a new name.
+        let signer = self.signer(holder.former_issuer.as_ref().unwrap_or(&self.issuer));
+        signer.issue(&Session { holder, expires_s }, random)
     }
 
     /// The key that a request names. None: it was not issued under these files, has expired, or its public key is gone.
@@ -99,7 +139,10 @@ impl Exchange {
             let is_same = bool::from(cached.session_token.as_bytes().ct_eq(session_token.as_bytes()));
             return (is_same && now_s < cached.expires_s).then(|| cached.key.clone());
         }
-        let (Session { holder, expires_s }, secret) = self.signer.verify(id, session_token)?;
+        let ((Session { holder, expires_s }, secret), until_s) = self
+            .issuer_names(now_s)
+            .find_map(|(name, until_s)| Some((self.signer(name).verify(id, session_token)?, until_s)))?;
+        let expires_s = expires_s.min(until_s);
         if now_s >= expires_s || !self.public_keys.iter().any(|key| key.fingerprint() == holder.verified_by) {
             return None;
         }
@@ -113,6 +156,16 @@ impl Exchange {
             CachedKey { session_token: session_token.into(), expires_s, key: key.clone() },
         );
         Some(key)
+    }
+
+    /// The names that count now, each with the Unix second of its end.
+    fn issuer_names(&self, now_s: u64) -> impl Iterator<Item = (&str, u64)> {
+        let former = self.policy.former_issuers.iter().map(|former| (former.issuer.as_str(), former.until));
+        [(self.issuer(), u64::MAX)].into_iter().chain(former).filter(move |(_, until_s)| now_s < *until_s)
+    }
+
+    fn signer(&self, issuer: &str) -> SessionSigner {
+        SessionSigner::new(&self.signing_key, issuer, &self.audience)
     }
 }
 

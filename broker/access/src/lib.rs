@@ -13,8 +13,9 @@ mod known_forms;
 mod reload;
 mod replay;
 pub mod settings;
-#[cfg(test)]
-mod testing;
+#[cfg(any(test, feature = "test-support"))]
+#[doc(hidden)]
+pub mod testing;
 
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 

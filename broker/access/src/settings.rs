@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use cmq_admin::access::{ISSUER_FILE, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, Subject};
+use cmq_admin::access::{ISSUER_FILE, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, Subject, TOKEN_POLICY_FILE};
 use cmq_base::follow::{self, Follower};
 use cmq_base::text::{self, yaml};
 use cmq_metrics::FileMetrics;
@@ -57,10 +57,21 @@ pub fn read_identity(dir: &Path) -> Result<(Exchange, Source<Exchange>), Setting
             let problem = format!("is too short; fill it with: head -c {SIGNING_KEY_BYTES} /dev/urandom");
             return Err(SettingsError::new(&signing_key.path, problem));
         }
-        Exchange::new(issuer.yaml("{issuer, audience, keys}")?, &signing_key.bytes)
-            .map_err(|problem| SettingsError::new(&issuer.path, problem))
+        let exchange = Exchange::new(issuer.yaml("{issuer, audience, keys}")?, &signing_key.bytes)
+            .map_err(|problem| SettingsError::new(&issuer.path, problem))?;
+        if let ids @ [_, ..] = exchange.unusable_key_ids() {
+            tracing::warn!(
+                ?ids,
+                "the tokens of some keys of the issuer cannot be verified: let it sign with RS256, ES256 or ES384"
+            );
+        }
+        let Some(policy) = files.get(2) else { return Ok(exchange) };
+        exchange
+            .with_policy(policy.yaml("{selfService, formerIssuers: [{issuer, until}]}")?)
+            .map_err(|problem| SettingsError::new(&policy.path, problem))
     };
-    Source::open(vec![dir.join(ISSUER_FILE), dir.join(SIGNING_KEY_FILE)], parse, |it| it.key_ids().count())
+    let paths = [ISSUER_FILE, SIGNING_KEY_FILE, TOKEN_POLICY_FILE].map(|name| dir.join(name));
+    Source::open(paths.into(), parse, |it| it.key_ids().count())
 }
 
 /// Reads the file of `--deny`.
@@ -145,8 +156,11 @@ impl Content {
     }
 }
 
+/// Only the token policy may be absent, and it is never the first file.
 fn read_all(paths: &[PathBuf]) -> Result<Vec<Content>, SettingsError> {
-    paths.iter().map(|path| Content::read(path)).collect()
+    let is_absent = |path: &Path| path.ends_with(TOKEN_POLICY_FILE) && matches!(path.try_exists(), Ok(false));
+    let others = paths[1..].iter().filter(|path| !is_absent(path));
+    paths[..1].iter().chain(others).map(|path| Content::read(path)).collect()
 }
 
 fn fingerprint(files: &[Content]) -> u128 {
@@ -187,10 +201,12 @@ mod tests {
             read_identity(dir.path()).err().map(|error| error.to_string())
         };
         assert_eq!(problem(&format!("{valid}- {{kid: other, kty: OKP}}"), 32), None);
+        assert_eq!(read_identity(dir.path()).unwrap().0.unusable_key_ids(), ["other"]);
         assert!(problem(&valid, 31).unwrap().contains("signing.key: is too short"));
         for (old, new, expected) in [
             ("audience: a\n", "", "missing field `audience`"),
             ("audience: a", "audience: ''", "must not be empty"),
+            ("P-256", "P-521", "no usable key"),
             ("kty: EC", "kty: oct", "no usable key"),
             ("kty: EC", "kty: RSA, n: AQAB, e: AQAB", "no usable key"),
             ("kid: k", "kid: k, use: enc", "no usable key"),

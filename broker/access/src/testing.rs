@@ -1,5 +1,7 @@
 //! An issuer of tokens for tests, with a fresh key.
 
+#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
+
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cmq_admin::access::Jwk;
@@ -10,18 +12,18 @@ use ring::signature::{
 };
 use serde_json::json;
 
-pub(crate) struct TestIssuer {
+pub struct TestIssuer {
     kid: &'static str,
     bits: u16,
     pair: EcdsaKeyPair,
 }
 
 impl TestIssuer {
-    pub(crate) fn es256(kid: &'static str) -> Self {
+    pub fn es256(kid: &'static str) -> Self {
         Self::new(kid, 256, &ECDSA_P256_SHA256_FIXED_SIGNING)
     }
 
-    pub(crate) fn es384(kid: &'static str) -> Self {
+    pub fn es384(kid: &'static str) -> Self {
         Self::new(kid, 384, &ECDSA_P384_SHA384_FIXED_SIGNING)
     }
 
@@ -31,7 +33,7 @@ impl TestIssuer {
         Self { kid, bits, pair: EcdsaKeyPair::from_pkcs8(algorithm, pkcs8.as_ref(), &random).unwrap() }
     }
 
-    pub(crate) fn jwk(&self) -> Jwk {
+    pub fn jwk(&self) -> Jwk {
         let (x, y) = self.pair.public_key().as_ref()[1..].split_at(usize::from(self.bits / 8));
         let [x, y] = [x, y].map(|coordinate| URL_SAFE_NO_PAD.encode(coordinate));
         Jwk {
@@ -44,11 +46,11 @@ impl TestIssuer {
         }
     }
 
-    pub(crate) fn token(&self, claims: &str) -> String {
+    pub fn token(&self, claims: &str) -> String {
         self.sign(&json!({"alg": format!("ES{}", self.bits), "kid": self.kid}).to_string(), claims)
     }
 
-    pub(crate) fn sign(&self, header: &str, claims: &str) -> String {
+    pub fn sign(&self, header: &str, claims: &str) -> String {
         let signed = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part)).join(".");
         let signature = self.pair.sign(&SystemRandom::new(), signed.as_bytes()).unwrap();
         format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature))

@@ -4,6 +4,7 @@ mod grant;
 mod identity;
 mod issuer;
 mod static_key;
+mod token_policy;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,6 +13,7 @@ pub use grant::{GRANTS_MAX, Grant, Right};
 pub use identity::{Identity, Subject};
 pub use issuer::{ISSUER_FILE, ISSUER_KEYS_MAX, Issuer, Jwk, SIGNING_KEY_BYTES, SIGNING_KEY_FILE};
 pub use static_key::{StaticKey, check_static_keys};
+pub use token_policy::{CONSOLE_ACCOUNT, FORMER_ISSUERS_MAX, FormerIssuer, TOKEN_POLICY_FILE, TokenPolicy};
 
 /// The response of `GET /api/v1/can-i`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

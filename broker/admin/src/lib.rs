@@ -10,11 +10,13 @@ mod apply;
 mod broker;
 mod cluster;
 mod declare;
+mod declare_grants;
 mod force;
 mod handover;
 mod keys;
 mod members;
 mod messages;
+pub mod names;
 mod operations;
 mod queues;
 pub mod quotas;
@@ -36,6 +38,7 @@ pub use declare::{
     Change, ChangedQueue, DeclareAnswer, DeclareRequest, DeclaredQueue, DeduplicationScope, DeletionPolicy,
     Problem, ProblemCode, WaitReason, Withdrawal, Withdrawn, WithdrawnState,
 };
+pub use declare_grants::GrantsRequest;
 pub use force::ForceNewCluster;
 pub use handover::{HandoverKind, HandoverRequest, HandoverResponse};
 pub use keys::{ACCESS_KEYS_MAX, AccessKey, KEY_NAMESPACES_MAX, check_access_keys};

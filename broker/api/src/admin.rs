@@ -34,6 +34,7 @@ mod quotas;
 mod readiness;
 mod route;
 mod routes;
+mod team;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub mod testing;

@@ -3,6 +3,7 @@
 mod actions;
 mod grants;
 mod relations;
+mod tenants;
 mod topics;
 mod waits;
 

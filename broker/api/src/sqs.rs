@@ -123,6 +123,12 @@ impl Context<'_> {
     async fn latest_queue(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
         Ok(self.service.find_latest(queue_name(url.or(self.client.queue_in_path.as_deref()))?).await?)
     }
+
+    /// As [`Context::latest_queue`], for a call that needs its right only if it changes something. The change checks that right.
+    async fn queue_to_repeat(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
+        let name = queue_name(url.or(self.client.queue_in_path.as_deref()))?;
+        Ok(self.service.needing(Right::View).find_latest(name).await?)
+    }
 }
 
 fn queue_name(url: Option<&str>) -> Result<&str, Error> {

@@ -107,7 +107,7 @@ impl Broker {
         Self { others, ..Self::serve(node, setup, bounds).await }
     }
 
-    async fn serve(node: TestNode, setup: Setup, Bounds { limits, policy, .. }: Bounds) -> Self {
+    pub(crate) async fn serve(node: TestNode, setup: Setup, Bounds { limits, policy, .. }: Bounds) -> Self {
         let access = setup.keys.map_or_else(Access::open, |keys| Access::signed(keys_in(keys), policy));
         let host = if access.is_open() { "mq.test" } else { "mq.example" };
         let (service, metrics) = (node.service.clone(), Metrics::new());

@@ -4,14 +4,16 @@ use std::fmt::{self, Display};
 
 use anyhow::{Context, Result, anyhow};
 use bytes::Bytes;
-use cmq_admin::{BrokerStatus, Cluster, ErrorAnswer, ErrorDetail};
+use cmq_admin::{BrokerStatus, Cluster, DeclaredBy, ErrorAnswer, ErrorDetail};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request, Uri};
 use hyper::body::Incoming;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::sync::watch;
 
+use crate::kubernetes::Namespace;
 use crate::quorum;
 use crate::retry::{self, Failure, Retry};
 use crate::transport::{Tls, Transport, read_to_end};
@@ -23,12 +25,15 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b
 /// Where a broker is, and how to authenticate.
 pub(crate) struct Endpoint {
     pub(crate) url: Uri,
-    pub(crate) key: Option<String>,
+    /// The console key, or the latest token.
+    pub(crate) key: Option<watch::Receiver<String>>,
     pub(crate) tls: Tls,
     /// What errors call it.
     pub(crate) name: String,
     /// What to check if it is unreachable, or refuses the credentials.
     pub(crate) remedy: &'static str,
+    /// None: names are those of the broker.
+    pub(crate) namespace: Option<Namespace>,
 }
 
 pub(crate) struct Client {
@@ -48,8 +53,31 @@ impl Client {
 
     /// The link that opens the console and logs in.
     pub(crate) fn console_url(&self) -> String {
-        let login = self.endpoint.key.as_ref().map(|key| format!("#key={key}"));
+        let login = self.endpoint.key.as_ref().map(|key| format!("#key={}", *key.borrow()));
         self.url(login.unwrap_or_default())
+    }
+
+    /// Waits until a new token has changed the link. False at once: the key is not renewed.
+    pub(crate) async fn link_changes(&mut self) -> bool {
+        let Some(key) = &mut self.endpoint.key else { return false };
+        key.changed().await.is_ok()
+    }
+
+    pub(crate) fn namespace(&self) -> Option<&Namespace> {
+        self.endpoint.namespace.as_ref()
+    }
+
+    /// Whether the user means what this owner has, when asking for a list.
+    pub(crate) fn lists(&self, owner: Option<&DeclaredBy>) -> bool {
+        self.namespace().is_none_or(|namespace| namespace.lists(owner))
+    }
+
+    /// Replaces the name that the user gave a queue with the broker's.
+    pub(crate) async fn resolve_queue(&self, name: &mut String) -> Result<()> {
+        if let Some(namespace) = self.namespace() {
+            *name = namespace.queue(self, name).await?;
+        }
+        Ok(())
     }
 
     pub(crate) async fn broker(&self) -> Result<BrokerStatus> {
@@ -127,7 +155,7 @@ impl Client {
         }
         let ErrorAnswer { error } = self.decode(response.into_body()).await.context(status)?;
         Err(match error.code.as_str() {
-            "key_missing" | "key_wrong" | "key_unavailable" | "certificate_not_allowed" => {
+            "key_missing" | "key_wrong" | "key_unavailable" | "token_refused" | "certificate_not_allowed" => {
                 ApiError(ErrorDetail {
                     message: format!("{}\n{remedy}", error.message),
                     allowed: None,
@@ -153,7 +181,7 @@ impl Client {
             .header("x-requested-by", "cmq")
             .header(CONTENT_TYPE, "application/json");
         if let Some(key) = &self.endpoint.key {
-            request = request.header(AUTHORIZATION, format!("Bearer {key}"));
+            request = request.header(AUTHORIZATION, format!("Bearer {}", *key.borrow()));
         }
         request.body(body).context("the console key or an argument cannot be sent over HTTP")
     }

@@ -1,7 +1,9 @@
-//! The way to a Broker in Kubernetes: its console key, and a port forward to its console listener. No certificate is needed.
+//! The way to a Broker in Kubernetes: its console key or the token of a team, and a port forward to its console listener. No certificate is needed.
 
 mod conditions;
 mod discovery;
+mod login;
+mod namespace;
 mod tunnel;
 
 use std::path::{Path, PathBuf};
@@ -12,18 +14,22 @@ use cmq_crds::console::{KEY, SECRET};
 use k8s_openapi::api::core::v1::Secret;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Config};
+use tokio::sync::watch;
 
 use crate::client::Endpoint;
 use crate::transport::Tls;
 use discovery::BrokerId;
 pub(crate) use discovery::Subject;
+use login::Login;
+pub(crate) use namespace::Namespace;
+use tunnel::Rights;
 
 const ROLE_REMEDY: &str = "Ask for a RoleBinding to the chart's role cmq-on-call in this namespace.";
 
 #[derive(Args)]
 #[command(next_help_heading = "Kubernetes")]
 pub(crate) struct Options {
-    /// Namespace [default: that of the context]
+    /// Namespace whose queues and topics are meant [default: that of the context]
     #[arg(short, long, global = true, value_name = "NAME")]
     pub(crate) namespace: Option<String>,
     /// Broker [default: the one with the named queue or topic, or the only one]
@@ -57,7 +63,7 @@ impl Options {
         ]
     }
 
-    async fn client(&self) -> Result<kube::Client> {
+    async fn client(&self) -> Result<(kube::Client, Config)> {
         let options = KubeConfigOptions { context: self.context.clone(), ..KubeConfigOptions::default() };
         let mut config = match (&self.kubeconfig, &self.context) {
             (Some(file), _) => Config::from_custom_kubeconfig(Kubeconfig::read_from(file)?, &options).await?,
@@ -66,38 +72,58 @@ impl Options {
         };
         config.default_namespace = self.namespace.clone().unwrap_or(config.default_namespace);
         config.auth_info.impersonate = self.impersonate.clone().or(config.auth_info.impersonate);
-        Ok(config.try_into()?)
+        Ok((config.clone().try_into()?, config))
     }
 }
 
 /// Finds the Broker, and forwards a loopback port to it until the process ends.
 pub(crate) async fn forward(options: &Options, subject: Subject<'_>, port: u16) -> Result<Endpoint> {
-    let client = connect(options).await?;
+    let (client, config) = connect(options).await?;
+    let (namespace, mut declared) = (config.default_namespace.clone(), discovery::declared(&client).await?);
     let broker = match &options.broker {
-        Some(name) => BrokerId::parse(name, client.default_namespace()),
-        None => discovery::find_broker(&client, subject).await?,
+        Some(name) => BrokerId::parse(name, &namespace),
+        None => discovery::find_broker(&client, &declared, subject).await?,
     };
-    let address = tunnel::listen(&client, &broker, port).await?;
+    declared.retain(|object| object.broker == broker.to_string());
+    // After `--broker NAMESPACE/NAME`, the namespace of the context counts only if it uses that Broker.
+    let runs_broker = namespace == broker.namespace || options.namespace.is_none() && declared.is_empty();
+    let (address, key, remedy) = match Api::<Secret>::namespaced(client.clone(), &broker.namespace)
+        .get_opt(SECRET)
+        .await
+    {
+        Err(kube::Error::Api(status)) if status.is_forbidden() => {
+            let Login { token, client } = Login::start(client, config, &broker).await?;
+            let remedy =
+                "The pods must run CMQ 0.3 or later. spec.selfService takes up to two minutes to reach them.";
+            (tunnel::listen(Rights::Team(client), &broker, port).await?, token, remedy)
+        }
+        secret => {
+            let address = tunnel::listen(Rights::User(client), &broker, port).await?;
+            let key = console_key(secret.map_err(explain)?, &broker.namespace)?;
+            let remedy = "The pods must run CMQ 0.2 or later. A new console key takes up to two minutes to reach them.";
+            (address, watch::channel(key).1, remedy)
+        }
+    };
     Ok(Endpoint {
         url: format!("http://{address}").parse()?,
-        key: Some(console_key(client, &broker.namespace).await?),
+        key: Some(key),
         tls: Tls::System,
         name: format!("Broker {broker}"),
-        remedy: "The pods must run CMQ 0.2 or later. A new console key takes up to two minutes to reach them.",
+        remedy,
+        namespace: Some(Namespace::new(namespace, declared, runs_broker)),
     })
 }
 
 /// A line for each Broker, Queue, Topic and Subscription of the namespace that is not Ready.
 pub(crate) async fn objects_not_ready(options: &Options) -> Result<Vec<String>> {
-    Ok(conditions::not_ready(&connect(options).await?).await)
+    Ok(conditions::not_ready(&connect(options).await?.0).await)
 }
 
-async fn connect(options: &Options) -> Result<kube::Client> {
+async fn connect(options: &Options) -> Result<(kube::Client, Config)> {
     options.client().await.map_err(|error| anyhow!("cannot use the kubeconfig: {error}"))
 }
 
-async fn console_key(client: kube::Client, namespace: &str) -> Result<String> {
-    let secret = Api::<Secret>::namespaced(client, namespace).get_opt(SECRET).await.map_err(explain)?;
+fn console_key(secret: Option<Secret>, namespace: &str) -> Result<String> {
     let key = secret.and_then(|secret| secret.data?.remove(KEY)).with_context(|| {
         format!("there is no Secret {namespace}/{SECRET} with the entry `{KEY}`; the operator creates it from version 0.2")
     })?;

@@ -9,7 +9,6 @@ use cmq_admin::topics::{CopiesDone, SubscriptionList, SubscriptionStatus, TopicP
 use http::Method;
 
 use crate::client::{ApiError, Client, Path};
-use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::progress;
 
@@ -17,18 +16,29 @@ use crate::terminal::progress;
 pub(crate) struct Subscription(SubscriptionStatus);
 
 /// A client of the broker that has `QUEUE` or `TOPIC/SUBSCRIPTION`, and in the second case the subscription.
-pub(crate) async fn connect(target: &Target, argument: &str) -> Result<(Client, Option<Subscription>)> {
+/// `QUEUE` becomes what that broker calls it.
+pub(crate) async fn connect(
+    target: &Target,
+    argument: &mut String,
+) -> Result<(Client, Option<Subscription>)> {
     let Some((topic, name)) = argument.split_once('/') else {
-        let client = target.connect(Subject::Queue(argument)).await?;
+        let client = target.connect_to_queue(argument).await?;
         refuse_topic(&client, argument).await?;
         return Ok((client, None));
     };
     if topic.is_empty() || name.is_empty() {
         bail!("{argument} lacks a name; write QUEUE or TOPIC/SUBSCRIPTION");
     }
-    let client = target.connect(Subject::Topic(topic)).await?;
-    let path = Path::new(["topics", topic, "subscriptions"]).with("search", name);
-    let status = choose(list(&client, path).await?, topic, name)?;
+    let topic = &mut topic.to_owned();
+    let client = target.connect_to_topic(topic).await?;
+    let path = Path::new(["topics", topic.as_str(), "subscriptions"]);
+    let mut candidates = list(&client, path).await?;
+    candidates.retain(|one| {
+        let owner = one.row.declared_by.as_ref();
+        let is_qualified = owner.is_some_and(|owner| name == format!("{}.{}", owner.namespace, owner.name));
+        is_qualified || client.namespace().is_none_or(|namespace| namespace.may_mean(owner))
+    });
+    let status = choose(candidates, topic, name)?;
     Ok((client, Some(Subscription(status))))
 }
 

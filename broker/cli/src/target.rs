@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
+use tokio::sync::watch;
 
 use crate::client::{Client, Endpoint};
 use crate::input;
@@ -54,12 +55,28 @@ impl Target {
         format!("{} {}", if is_plugin() { "kubectl cmq" } else { "cmq" }, words.join(" "))
     }
 
-    /// A client of the broker that has `subject`.
-    pub(crate) async fn connect(&self, subject: Subject<'_>) -> Result<Client> {
-        self.connect_through(0, subject).await
+    /// A client for a command that names no queue or topic.
+    pub(crate) async fn connect(&self) -> Result<Client> {
+        self.connect_through(0, Subject::Broker).await
     }
 
-    /// The same, with the local port for a port forward; 0 takes a free one.
+    /// A client of the broker that has a queue. `name` becomes what that broker calls it.
+    pub(crate) async fn connect_to_queue(&self, name: &mut String) -> Result<Client> {
+        let client = self.connect_through(0, Subject::Queue(name)).await?;
+        client.resolve_queue(name).await?;
+        Ok(client)
+    }
+
+    /// As [`Self::connect_to_queue`], for a topic.
+    pub(crate) async fn connect_to_topic(&self, name: &mut String) -> Result<Client> {
+        let client = self.connect_through(0, Subject::Topic(name)).await?;
+        if let Some(namespace) = client.namespace() {
+            *name = namespace.topic(&client, name).await?;
+        }
+        Ok(client)
+    }
+
+    /// `port` is the local one of a port forward; 0 takes a free one.
     pub(crate) async fn connect_through(&self, port: u16, subject: Subject<'_>) -> Result<Client> {
         if !self.is_kubernetes() {
             return Client::new(self.direct()?);
@@ -78,7 +95,8 @@ impl Target {
         };
         Ok(Endpoint {
             url: parse_url(url).context("invalid --url or CMQ_URL")?,
-            key,
+            key: key.map(|key| watch::channel(key).1),
+            namespace: None,
             tls: self.tls.clone().map_or(Tls::System, Tls::Mutual),
             name: url.to_owned(),
             remedy: "Name a running broker with --url, and its credentials with --key-file or --tls. For Kubernetes, pass -n.",

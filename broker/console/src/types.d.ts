@@ -12,6 +12,7 @@ export interface Broker {
   showsBodies: boolean;
   allowsChanges: boolean;
   createsQueues: boolean;
+  namespace: string | null;
   engine: { version: number; waitsFor: { version: number } | null };
   lastBackup: { completedMs: number } | null;
 }
@@ -227,6 +228,7 @@ export interface Access {
   staticKeys: number;
   issuer?: string;
   audience?: string;
+  unusableIssuerKeys: string[];
   deny: string[];
 }
 

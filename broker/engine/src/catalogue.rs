@@ -111,6 +111,11 @@ impl QueueEntry {
         self.owner.as_ref().map(|owner| &*owner.object.namespace)
     }
 
+    /// The namespace that is charged for it: that of its owner, or the one that left it behind by `Retain`.
+    pub fn tenant(&self) -> Option<&str> {
+        self.namespace().or_else(|| self.labels.retained_by())
+    }
+
     /// Whether its dead letters go to `target`.
     pub fn is_source_of(&self, target: QueueId) -> bool {
         self.attributes.dead_letter.is_some_and(|policy| policy.queue == target)
@@ -360,7 +365,7 @@ impl Catalogue {
         let labels = match &existing {
             Some(existing) if *mode == PutMode::Declare => {
                 let grants = labels.grants().filter(|_| self.engine.number >= GRANTS_SINCE);
-                existing.labels.without_detached_dead_letter().with_grants(grants)
+                existing.labels.without_detached_dead_letter().with_retained_by(None).with_grants(grants)
             }
             Some(existing) if existing.attributes.kind != attributes.kind => labels.pinned(),
             _ => labels.clone(),
@@ -521,7 +526,8 @@ impl Catalogue {
             }
             DeletionPolicy::Retain => {
                 (entry.attributes.closed, entry.owner) = (false, None);
-                entry.labels = entry.labels.with_grants(None);
+                let tenant = old.namespace().filter(|_| self.engine.has_tenants());
+                entry.labels = entry.labels.with_grants(None).with_retained_by(tenant);
             }
         }
         self.store_with_owner(QueueEntry { modified_ms: self.stamp_ms, ..entry })

@@ -92,4 +92,13 @@ pub const LABELS_BYTES_MAX: usize = 48 << 10;
 /// Bytes of the labels of all queues. Every broker keeps them in memory.
 pub const LABELS_ALL_BYTES_MAX: usize = 32 << 20;
 
+/// How much of a shared `capacity` one of so many `tenants` may hold while all others hold `others`.
+///
+/// It gets 7/8 of what the others leave, so capacity is not tied up by idle tenants. The last eighth is divided equally,
+/// with a part for a newcomer, so that several greedy tenants leave room too.
+pub fn tenant_share(capacity: usize, others: usize, tenants: usize) -> usize {
+    let reserve = capacity / 8;
+    ((capacity - reserve).saturating_sub(others) / 8 * 7).max(reserve / (tenants + 1))
+}
+
 const _: () = assert!(STEPS_MAX >= LANES_TOUCHED_MAX);

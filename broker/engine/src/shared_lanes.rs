@@ -14,7 +14,9 @@ const PREFIX: char = '\0';
 /// How many lanes the groups of a queue share: the fewer, the less memory is left. Stored messages are found by these numbers, so
 /// none may be removed.
 const COUNTS: [usize; 3] = [SHARED_LANES, 64, COUNT_MIN];
-const COUNT_MIN: usize = 4;
+
+/// The fewest lanes that groups share.
+pub const COUNT_MIN: usize = 4;
 
 /// The name of the lane that a group shares. Replicas must agree on it, so the hash is fixed.
 pub fn name_for(group: &str) -> Box<str> {

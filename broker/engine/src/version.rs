@@ -30,6 +30,8 @@ pub const RELAYS_SINCE: u32 = 3;
 
 const EXACT_DECLARED_NAMES_SINCE: u32 = 3;
 
+const TENANTS_SINCE: u32 = 3;
+
 /// The version that rules a state machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EngineVersion {
@@ -74,6 +76,11 @@ impl EngineVersion {
     /// Whether the names of declared queues may differ only in case, as those of a migration from SQS do.
     pub(crate) fn has_exact_declared_names(&self) -> bool {
         self.number >= EXACT_DECLARED_NAMES_SINCE
+    }
+
+    /// Whether a retained queue remembers its namespace, and a team that declares a freed name gets nobody else's dead letters.
+    pub(crate) fn has_tenants(&self) -> bool {
+        self.number >= TENANTS_SINCE
     }
 
     pub(crate) fn has_relays(&self) -> bool {

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
+use cmq_service::Service;
 use cmq_service::apply::{Prune, Wanted};
 use cmq_service::declare::{Takeover, WantedQueue};
 
@@ -12,6 +13,17 @@ use super::{DeclaredQueue, Existing, ManifestError, Manifests};
 const REALM: Realm = Realm::Manifests;
 
 impl Manifests {
+    /// Gives queues and topics the names that they have, or will get, on a broker. It comes before all other uses.
+    #[must_use]
+    pub fn with_names_of(mut self, service: &Service) -> Self {
+        for object in &mut self.objects {
+            let stored = service.declared_queue_name(&object.namespace, object.content.wire_name());
+            object.content.set_wire_name(stored);
+        }
+        service.resolve_declarations(REALM, &mut self.topic_objects);
+        self
+    }
+
     /// All that the manifests declare, for a plan.
     pub fn into_wanted(mut self, prune: Prune) -> Wanted {
         let topics = std::mem::take(&mut self.topic_objects);

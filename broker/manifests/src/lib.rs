@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use cmq_admin::access::Grant;
+use cmq_admin::names::Naming;
 use cmq_admin::topics::{Declarations, DeclareRequest};
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
@@ -89,19 +90,32 @@ pub fn load(path: &Path) -> Result<Manifests, ManifestError> {
 /// # Errors
 /// Everything that is wrong in them.
 pub fn parse(texts: &Texts) -> Result<Manifests, ManifestError> {
-    let (manifests, problems) = examine(texts);
+    parse_with(texts, Naming::Shared)
+}
+
+/// As [`parse`], for a broker with this naming.
+///
+/// # Errors
+/// Everything that is wrong in the files.
+pub fn parse_with(texts: &Texts, naming: Naming) -> Result<Manifests, ManifestError> {
+    let (manifests, problems) = examine_with(texts, naming);
     if problems.is_empty() { Ok(manifests) } else { Err(ManifestError::Invalid(problems)) }
 }
 
 /// As [`parse`], for reports that count the objects of valid files beside the problems of others.
 pub fn examine(texts: &Texts) -> (Manifests, Vec<Problem>) {
+    examine_with(texts, Naming::Shared)
+}
+
+/// As [`examine`], for a broker with this naming.
+pub fn examine_with(texts: &Texts, naming: Naming) -> (Manifests, Vec<Problem>) {
     let mut manifests = Manifests { warnings: texts.skipped().to_vec(), ..Manifests::default() };
     let mut problems =
         Vec::from_iter(texts.files().iter().flat_map(|(file, text)| manifests.add(file, text)));
     // A reference to an object that could not be read would be reported as missing: first things first.
     if problems.is_empty() {
-        problems = resolve::problems(&manifests.objects, &manifests.brokers);
-        let topics = topics::resolve(&manifests);
+        problems = resolve::problems(&manifests.objects, &manifests.brokers, naming);
+        let topics = topics::resolve(&manifests, naming);
         problems.extend(topics.problems);
         manifests.warnings.extend(topics.warnings);
         manifests.topic_objects = topics.declarations;

@@ -132,6 +132,13 @@ impl Queue {
         self.spec.queue_name.as_deref().unwrap_or(&self.metadata.name)
     }
 
+    /// Replaces [`Queue::wire_name`] by the name that a broker stores.
+    pub fn set_wire_name(&mut self, name: String) {
+        if name != self.wire_name() {
+            self.spec.queue_name = Some(name);
+        }
+    }
+
     pub(super) fn is_fifo(&self) -> bool {
         self.spec.fifo.is_some()
     }

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
+use cmq_admin::names::Naming;
 use cmq_base::chains;
 use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::limits::QUEUES_MAX;
@@ -15,8 +16,12 @@ use super::{DeclaredQueue, Problem, Warning};
 pub(super) type Index<'a, T> = HashMap<(&'a str, &'a str), &'a Object<T>>;
 
 /// Everything that is wrong between objects that are right by themselves.
-pub(super) fn problems(objects: &[Object<Queue>], brokers: &[Object<Broker>]) -> Vec<Problem> {
-    let mut problems = clashes(objects);
+pub(super) fn problems(
+    objects: &[Object<Queue>],
+    brokers: &[Object<Broker>],
+    naming: Naming,
+) -> Vec<Problem> {
+    let mut problems = clashes(objects, naming);
     let mut by_name = HashMap::new();
     problems.extend(brokers.iter().filter_map(|broker| name_clash(&mut by_name, broker)));
     if problems.is_empty() {
@@ -108,7 +113,7 @@ fn broker_taken(object: &Object<Queue>, brokers: &Index<'_, Broker>) -> Option<S
 }
 
 /// Queue objects of one name, and queues of one name.
-fn clashes(objects: &[Object<Queue>]) -> Vec<Problem> {
+fn clashes(objects: &[Object<Queue>], naming: Naming) -> Vec<Problem> {
     let mut problems = Vec::new();
     let mut by_name = HashMap::new();
     let mut by_wire_name = HashMap::new();
@@ -118,7 +123,7 @@ fn clashes(objects: &[Object<Queue>]) -> Vec<Problem> {
             continue;
         }
         let name = object.content.wire_name();
-        match by_wire_name.entry(name) {
+        match by_wire_name.entry(naming.new_name(&object.namespace, name)) {
             Entry::Vacant(free) => {
                 free.insert(object);
             }
@@ -154,7 +159,7 @@ pub(super) fn name_clash<'a, T>(by_name: &mut Index<'a, T>, object: &'a Object<T
 /// Dead-letter queues that are not there, or that cannot be one.
 fn dead_letters(objects: &[Object<Queue>]) -> Vec<Problem> {
     let (index, lengths) = (index(objects), chain_lengths(objects));
-    let mut sources: HashMap<&str, usize> = HashMap::new();
+    let mut sources: HashMap<(&str, &str), usize> = HashMap::new();
     let mut problems = Vec::new();
     for object in objects {
         let Some((name, _)) = object.content.dead_letter() else { continue };
@@ -177,7 +182,7 @@ fn dead_letters(objects: &[Object<Queue>]) -> Vec<Problem> {
             let allowed = "a FIFO queue for a FIFO queue, a standard queue for a standard queue".into();
             refuse(format!("{} is of another type", target.source()), allowed);
         }
-        let served = sources.entry(target.content.wire_name()).or_default();
+        let served = sources.entry((&target.namespace, &target.name)).or_default();
         *served += 1;
         if *served > usize::from(DEAD_LETTER_SOURCES_MAX) {
             refuse(

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use cmq_admin::names::Naming;
 use cmq_admin::topics::{
     Declarations, DeclaredSubscription, HttpTarget, Secret, SubscriptionDeclaration, Target, TopicDeclaration,
 };
@@ -29,7 +30,7 @@ pub(super) struct Resolved {
     pub(super) warnings: Vec<Warning>,
 }
 
-pub(super) fn resolve(manifests: &Manifests) -> Resolved {
+pub(super) fn resolve(manifests: &Manifests, naming: Naming) -> Resolved {
     let mut resolver = Resolver {
         topics: index(&manifests.topics),
         queues: index(&manifests.objects),
@@ -39,7 +40,7 @@ pub(super) fn resolve(manifests: &Manifests) -> Resolved {
     };
     let (mut topic_names, mut subscription_names) = (HashMap::new(), HashMap::new());
     for topic in &manifests.topics {
-        let problem = name_clash(&mut topic_names, topic).or_else(|| resolver.add_topic(topic).err());
+        let problem = name_clash(&mut topic_names, topic).or_else(|| resolver.add_topic(topic, naming).err());
         resolver.resolved.problems.extend(problem);
     }
     for subscription in &manifests.subscriptions {
@@ -59,9 +60,11 @@ struct Resolver<'a> {
 }
 
 impl<'a> Resolver<'a> {
-    fn add_topic(&mut self, object: &'a Object<Topic>) -> Result<(), Problem> {
+    fn add_topic(&mut self, object: &'a Object<Topic>, naming: Naming) -> Result<(), Problem> {
         let topic = object.declaration();
-        if let Some(other) = self.wire_names.insert(topic.topic_name.clone(), object) {
+        if let Some(other) =
+            self.wire_names.insert(naming.new_name(&object.namespace, &topic.topic_name), object)
+        {
             let problem = format!("{:?} is declared by {} already", topic.topic_name, other.source());
             return Err(object.problem(&["spec", "topicName"], problem, "each topic name once"));
         }

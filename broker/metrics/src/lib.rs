@@ -10,6 +10,7 @@ pub mod delivery;
 mod families;
 mod files;
 pub mod node;
+pub mod owners;
 mod process;
 pub mod queues;
 pub mod quotas;

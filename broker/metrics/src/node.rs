@@ -14,6 +14,7 @@ use prometheus::core::{Collector, Desc};
 use prometheus::proto::MetricFamily;
 
 use super::delivery::DeliveryFigures;
+use super::owners::Owners;
 use super::queues::QueuesFigures;
 use super::quotas::{self, QuotaStats};
 use super::topics::TopicsFigures;
@@ -53,12 +54,14 @@ pub struct NodeReport {
     pub figures: NodeFigures,
     /// How near its subscriptions are to their bounds.
     pub delivery: DeliveryFigures,
+    /// Whose its queues, topics and subscriptions are.
+    pub owners: Owners,
 }
 
 impl NodeReport {
     /// The report with these parts.
     pub fn new(figures: NodeFigures, delivery: DeliveryFigures) -> Self {
-        Self { figures, delivery }
+        Self { figures, delivery, owners: Owners::default() }
     }
 }
 
@@ -110,11 +113,12 @@ impl Collector for NodeMetrics {
 
     fn collect(&self) -> Vec<MetricFamily> {
         let latest = self.shared.latest.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let Some(NodeReport { figures, delivery }) = latest.as_deref() else { return Vec::new() };
+        let Some(NodeReport { figures, delivery, owners }) = latest.as_deref() else { return Vec::new() };
         let families = [
             queues::families(&figures.queues),
             topics::families(&figures.topics),
             delivery.families(),
+            owners.families(),
             quotas::families(&figures.quotas),
             shards::families(&figures.driver, &figures.runtime),
             storage::families(figures),

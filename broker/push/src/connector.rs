@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use super::guard::{Guard, fixed_addresses};
-use super::resolver::Resolver;
+use super::resolver::{Host, Resolver};
 use super::url;
 
 /// Time to resolve and connect.
@@ -36,8 +36,8 @@ impl Connector {
 
     async fn connect(self, url: Uri) -> Result<TokioIo<TcpStream>, Error> {
         let (host, port) = (url::host(&url), url::port(&url));
-        let mut addresses = match fixed_addresses(&host) {
-            Some(addresses) => addresses,
+        let Host { canonical_name, mut addresses } = match fixed_addresses(&host) {
+            Some(addresses) => Host { canonical_name: host.clone(), addresses },
             None => {
                 self.guard.check_lookup()?;
                 self.resolver.resolve(&host).await?
@@ -46,7 +46,7 @@ impl Connector {
         let mut refusal: Error = format!("{host} has no address").into();
         addresses.retain(|address| {
             self.guard
-                .check(&host, *address, self.owner.as_deref())
+                .check_resolved(&host, &canonical_name, *address, self.owner.as_deref())
                 .map_err(|blocked| refusal = blocked.into())
                 .is_ok()
         });

@@ -1,13 +1,17 @@
-//! Which addresses a subscriber can make the broker connect to: the defence against server-side request forgery. No I/O.
+//! Which addresses a subscriber can make the broker connect to: the defence against server-side request forgery. Judging does no I/O.
 
 mod class;
+mod site;
 #[cfg(test)]
 mod tests;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use ipnet::IpNet;
+
 use super::PushOptions;
 use class::{Class, classify, unwrap_ipv4};
+pub(super) use site::Site;
 
 /// Why the broker does not connect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,23 +33,50 @@ pub(super) enum Blocked {
         "this subscription may not reach the Services of namespace {0}; declare a Subscription in that namespace"
     )]
     Namespace(String),
+    #[error("the host is an alias of {0}: {1}")]
+    Alias(String, Box<Blocked>),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Guard {
     options: PushOptions,
     /// Subscribers are on this machine, so they can reach its networks without the broker.
     is_local: bool,
+    site: Site,
 }
 
 impl Guard {
     pub(super) fn new(options: PushOptions, is_local: bool) -> Self {
-        Self { options, is_local }
+        Self { options, is_local, site: Site::default() }
+    }
+
+    pub(super) fn at(self, site: Site) -> Self {
+        Self { site, ..self }
+    }
+
+    pub(super) fn add_private_networks(&mut self, networks: Vec<IpNet>) {
+        self.site.networks.extend(networks);
+    }
+
+    /// Judges an address by both ends of a chain of aliases, because an ExternalName Service can point at any name.
+    pub(super) fn check_resolved(
+        &self,
+        host: &str,
+        canonical_name: &str,
+        address: IpAddr,
+        owner: Option<&str>,
+    ) -> Result<(), Blocked> {
+        self.check(host, address, owner)?;
+        self.check(canonical_name, address, owner)
+            .map_err(|why| Blocked::Alias(canonical_name.into(), why.into()))
     }
 
     /// Judges one address of `host`. `owner` is the namespace of a declared subscription.
     pub(super) fn check(&self, host: &str, address: IpAddr, owner: Option<&str>) -> Result<(), Blocked> {
-        let class = classify(address);
+        let class = match classify(address) {
+            Class::Public if self.is_in_cluster(host, address) => Class::Private,
+            class => class,
+        };
         if self.options.push_loopback_only {
             return if class == Class::Loopback { Ok(()) } else { Err(Blocked::NotLoopback) };
         }
@@ -80,11 +111,20 @@ impl Guard {
         if self.options.push_loopback_only { Err(Blocked::NotLoopback) } else { Ok(()) }
     }
 
+    fn is_in_cluster(&self, host: &str, address: IpAddr) -> bool {
+        matches!(self.without_cluster_domain(host).rsplit_once('.'), Some((_, "svc" | "pod")))
+            || self.site.networks.iter().any(|network| network.contains(&unwrap_ipv4(address)))
+    }
+
+    fn without_cluster_domain<'a>(&self, host: &'a str) -> &'a str {
+        let host = host.trim_end_matches('.');
+        let mut domains = self.site.domain.iter().chain([&self.options.push_cluster_domain]);
+        domains.find_map(|domain| host.strip_suffix(domain.as_str())?.strip_suffix('.')).unwrap_or(host)
+    }
+
     /// None: the host is not the name of a Kubernetes Service.
     fn check_service(&self, host: &str, owner: Option<&str>) -> Option<Result<(), Blocked>> {
-        let host = host.trim_end_matches('.');
-        let short = host.strip_suffix(&format!(".{}", self.options.push_cluster_domain)).unwrap_or(host);
-        let (_, namespace) = short.strip_suffix(".svc")?.rsplit_once('.')?;
+        let (_, namespace) = self.without_cluster_domain(host).strip_suffix(".svc")?.rsplit_once('.')?;
         let is_allowed = match owner {
             Some(owner) => owner == namespace,
             None => self.options.push_namespaces.iter().any(|allowed| allowed == "*" || allowed == namespace),

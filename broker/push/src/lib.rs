@@ -30,10 +30,10 @@ use tokio::sync::Semaphore;
 use client::Client;
 use cmq_service::topics::{Endpoints, FailureCause, HttpTarget, Outbox, PushMessage, PushSettings};
 use connector::Connector;
-use guard::Guard;
+use guard::{Guard, Site};
 use headers::Credentials;
 pub use headers::USER_AGENTS;
-pub use options::PushOptions;
+pub use options::{PrivateNetworks, PushOptions};
 use resolver::Resolver;
 
 /// Concurrent pushes of one broker. Further ones wait in order of arrival.
@@ -51,10 +51,17 @@ impl Pusher {
     /// `is_local`: the broker runs alone, and only programs on its machine can subscribe.
     pub fn new(options: PushOptions, is_local: bool) -> Self {
         Self {
-            guard: Arc::new(Guard::new(options, is_local)),
+            guard: Arc::new(Guard::new(options, is_local).at(Site::of_this_pod())),
             resolver: Resolver::system(),
             requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
         }
+    }
+
+    /// The same, with more networks that count as private.
+    #[must_use]
+    pub fn with_private_networks(mut self, networks: PrivateNetworks) -> Self {
+        Arc::make_mut(&mut self.guard).add_private_networks(networks.push_private_networks);
+        self
     }
 
     /// Delivers the messages of one subscription until its outbox is closed.

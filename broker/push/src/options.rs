@@ -23,6 +23,15 @@ pub struct PushOptions {
     pub push_loopback_only: bool,
 }
 
+/// Networks that are private although their addresses look public.
+#[derive(Clone, Debug, Default, Args)]
+#[non_exhaustive]
+pub struct PrivateNetworks {
+    /// Public ranges that count as private for HTTP subscriptions, such as those of pods and Services with global addresses.
+    #[arg(long, env = "CMQ_PUSH_PRIVATE_NETWORKS", value_name = "CIDR,...", value_delimiter = ',', value_parser = network)]
+    pub push_private_networks: Vec<IpNet>,
+}
+
 fn network(text: &str) -> Result<IpNet, &'static str> {
     let text = text.trim();
     let network = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));

@@ -5,17 +5,25 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use dns_lookup::{AddrInfoHints, getaddrinfo};
 use tokio::sync::{Semaphore, SetOnce};
 
 /// Concurrent lookups: half of tokio's blocking threads.
 const LOOKUPS_MAX: usize = 256;
 
-type Lookup = fn(&str) -> io::Result<Vec<IpAddr>>;
-type Resolved = Result<Vec<IpAddr>, String>;
+type Lookup = fn(&str) -> io::Result<Host>;
+type Resolved = Result<Host, String>;
 type Pending = HashMap<String, Arc<SetOnce<Resolved>>>;
+
+#[derive(Clone, Debug)]
+pub(super) struct Host {
+    /// After search domains and aliases, in lower case. It is from the same lookup as the addresses, so neither can change in between.
+    pub(super) canonical_name: String,
+    pub(super) addresses: Vec<IpAddr>,
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct Resolver {
@@ -26,7 +34,7 @@ pub(super) struct Resolver {
 
 impl Resolver {
     pub(super) fn system() -> Self {
-        Self::new(|host| Ok((host, 0).to_socket_addrs()?.map(|address| address.ip()).collect()))
+        Self::new(look_up)
     }
 
     pub(super) fn new(lookup: Lookup) -> Self {
@@ -55,5 +63,30 @@ impl Resolver {
                 _ = result.set(resolved);
             }
         });
+    }
+}
+
+fn look_up(host: &str) -> io::Result<Host> {
+    let hints =
+        AddrInfoHints { flags: libc::AI_CANONNAME, socktype: libc::SOCK_STREAM, ..AddrInfoHints::default() };
+    let found = getaddrinfo(Some(host), None, Some(hints))?.collect::<io::Result<Vec<_>>>()?;
+    Ok(Host {
+        canonical_name: found
+            .iter()
+            .find_map(|it| it.canonname.as_deref())
+            .unwrap_or(host)
+            .to_ascii_lowercase(),
+        addresses: found.iter().map(|it| it.sockaddr.ip()).collect(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_system_gives_each_address_once() {
+        // A number needs no name server.
+        assert_eq!(look_up("127.1").unwrap().addresses, [IpAddr::from([127, 0, 0, 1])]);
     }
 }

@@ -21,7 +21,6 @@ use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use tokio::task::JoinSet;
 
-use super::trail::Object;
 use super::types::ServiceError;
 use super::{Service, view};
 use closing::Asked;
@@ -162,6 +161,9 @@ impl Service {
         declared.problems.extend(steps.refused);
         let mut failed: HashMap<Box<str>, ServiceError> = HashMap::new();
         let mut asked: HashMap<ObjectRef, Asked> = HashMap::new();
+        if steps.stages.iter().any(|stage| !stage.is_empty()) {
+            self.note_queue_owners().await;
+        }
         let engine_refusal = match steps.stages.iter().flatten().any(Step::has_grants) {
             true => self.check_engine_has_grants().await.err(),
             false => None,
@@ -214,10 +216,7 @@ impl Service {
 
     async fn carry_out(&self, step: &Step) -> Result<(), ServiceError> {
         let command = step.command(self.inner.rules.waits.recreate.as_millis() as u64);
-        let (name, before) = (step.queue(), self.directory.find(step.queue()));
-        self.change_catalogue(command).await?;
-        self.report_grants(Object::Queue(name), before.as_deref(), self.directory.find(name).as_deref());
-        Ok(())
+        self.change_declared_queue(command, step.grants()).await
     }
 }
 

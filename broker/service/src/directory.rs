@@ -12,6 +12,7 @@ use tokio::sync::futures::Notified;
 
 use super::Scope;
 use super::handle::Handles;
+use super::quotas::Holdings;
 use super::topics::Index;
 use super::types::{QueuePage, QueueSummary};
 
@@ -28,6 +29,7 @@ struct Shared {
     queues: RwLock<Queues>,
     rights_changes: Notify,
     topics: Index,
+    holdings: Holdings,
 }
 
 #[derive(Debug, Default)]
@@ -63,6 +65,11 @@ impl Directory {
         &self.shared.topics
     }
 
+    /// What each namespace holds of the catalogue.
+    pub(super) fn holdings(&self) -> &Holdings {
+        &self.shared.holdings
+    }
+
     /// None: it has all queues.
     pub(super) fn scope(&self) -> Option<&Scope> {
         self.scope.as_deref()
@@ -80,6 +87,7 @@ impl Directory {
 
     /// Takes a change of the catalogue.
     pub(super) fn apply(&self, event: CatalogueEvent) {
+        self.shared.holdings.apply(&event);
         let Some(event) = self.shared.topics.apply(event) else { return };
         let mut queues = self.shared.queues.write().unwrap_or_else(PoisonError::into_inner);
         match event {

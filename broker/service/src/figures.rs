@@ -6,6 +6,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
 use cmq_metrics::node::{NodeFigures, NodeReport};
+use cmq_metrics::owners::Owners;
 use cmq_metrics::queues::{QueueFigures, QueuesFigures, deepest};
 use cmq_replication::figures::SurveyCursor;
 use cmq_replication::runtime::HANGS_AFTER;
@@ -76,13 +77,16 @@ impl Service {
         all.oldest_age_seconds = age_seconds(&all.counts);
         let count = self.directory.len();
         let queues = queues.into_iter().map(|(id, queue)| (id, queue.everywhere, queue)).collect();
+        let mut owners = Owners::default();
         let figures = |(id, _, Surveyed { led: counts, totals, .. })| {
-            let name = self.directory.find_id(id)?.name.clone();
+            let entry = self.directory.find_id(id)?;
+            owners.add_queue(&entry.name, entry.tenant());
+            let name = entry.name.clone();
             Some(QueueFigures { name, oldest_age_seconds: age_seconds(&counts), counts, totals })
         };
         let shown = deepest(queues, queues_max).into_iter().filter_map(figures).collect();
         let queues = QueuesFigures { count, shown, all };
-        let (topics, delivery) = self.topic_figures(hidden, queues_max);
+        let (topics, delivery) = self.topic_figures(hidden, queues_max, &mut owners);
         let figures = NodeFigures {
             queues,
             topics,
@@ -91,7 +95,9 @@ impl Service {
             runtime: node.figures(),
             ..NodeFigures::default()
         };
-        Some(NodeReport::new(figures, delivery))
+        let mut report = NodeReport::new(figures, delivery);
+        report.owners = owners;
+        Some(report)
     }
 }
 

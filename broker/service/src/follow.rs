@@ -2,12 +2,15 @@
 
 use cmq_admin::access::Right;
 use cmq_engine::attributes::QueueKind;
+use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::StaleHandle;
 use cmq_engine::head::MessageHead;
 use cmq_replication::{Reply, Request};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::messages::{deleted, stale_handle};
+use super::operator::MessageQuery;
+use super::reference::{Cursor, MessageRef};
 use super::send::{check, home, parts};
 use super::types::{MessageId, Outgoing, ServiceError};
 use super::{Service, failure};
@@ -55,17 +58,26 @@ impl Service {
             source = self.directory.find_id(finished.queue.queue);
         }
         if let Some(source) = source.as_ref().filter(|_| self.identity().is_some()) {
-            self.needing(Right::Receive).find(&source.name).await?;
+            let receiver = self.needing(Right::Receive);
+            if receiver.stored_queue(&source.name).is_err() {
+                self.refresh().await?;
+                receiver.stored_queue(&source.name)?;
+            }
         }
         if home(&entry, &next).is_some_and(|home| home != shard) {
             let is_fifo = entry.attributes.kind != QueueKind::Standard;
             return Err(FollowError::OtherShard { queue: queue.to_owned(), is_fifo });
         }
-        self.admit_successor(source.as_deref(), &entry).map_err(ServiceError::Quota)?;
-        // Where the queue is gone, the call may still be one that was done before.
-        let stale = source.map_or(StaleHandle::Refuse, |source| stale_handle(&source, StaleHandle::Accept));
         let content = content_hash(&next);
         let (message, body) = parts(&entry, next);
+        // Boxed, so that other sends do not hold the memory of this future.
+        let frees_as_much = async {
+            Box::pin(self.freed_bytes(source.as_deref(), MessageRef { shard, delivery: finished })).await
+                >= Some(message.bytes)
+        };
+        self.admit_successor(source.as_deref(), &entry, frees_as_much).await.map_err(ServiceError::Quota)?;
+        // Where the queue is gone, the call may still be one that was done before.
+        let stale = source.map_or(StaleHandle::Refuse, |source| stale_handle(&source, StaleHandle::Accept));
         let request = Request::Follow { shard, finished, stale, queue: entry.id, message, content, body };
         match self.inner.node.request(request).await {
             Reply::Sent(shard, bodies) => {
@@ -79,6 +91,19 @@ impl Service {
             Reply::Refused(refusal) => Err(self.refused(refusal, &entry).await.into()),
             other => Err(failure(other).into()),
         }
+    }
+
+    /// The backlog that finishing a message frees. None: it is not found, or is kept for a rewind.
+    async fn freed_bytes(&self, queue: Option<&QueueEntry>, finished: MessageRef) -> Option<u32> {
+        let queue = queue.filter(|queue| queue.attributes.rewind_seconds == 0)?;
+        let from_here = MessageQuery {
+            cursor: Some(Cursor { shard: finished.shard, place: finished.delivery }),
+            ..MessageQuery::all(1)
+        };
+        let service = Self { directory: self.directory.unscoped(), ..self.clone() };
+        let _turn = self.inner.size_checks.acquire().await;
+        let seen = service.messages(&queue.name, from_here).await.ok()?.messages.pop()?;
+        (seen.reference == finished).then_some(seen.view.slot.bytes)
     }
 }
 

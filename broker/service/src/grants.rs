@@ -4,6 +4,7 @@
 
 mod authorize;
 mod deny;
+mod replace;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -20,6 +21,7 @@ use crate::trail::Object;
 use crate::types::ServiceError;
 
 pub(crate) use deny::DenyList;
+pub use replace::queue_command;
 
 /// Is told of the grants that were changed through this broker.
 pub trait GrantObserver: Debug + Send + Sync {
@@ -75,6 +77,20 @@ pub(crate) fn revoked<'a>(old: Option<&'a str>, new: Option<&str>) -> Vec<&'a st
     lines(old).filter(|(subject, rights)| !is_kept(subject, rights)).map(|(subject, _)| subject).collect()
 }
 
+/// The old label without the rights that the new one lacks. It is never longer, so it needs no room.
+pub(crate) fn narrowed(old: Option<&str>, new: Option<&str>) -> Option<String> {
+    let (mut kept, new) = (decode(old), decode(new));
+    for Grant { namespace, service_account, rights } in &mut kept {
+        let covers = |it: &&Grant| {
+            it.namespace == *namespace && ["*", service_account].contains(&&*it.service_account)
+        };
+        rights.retain(|right| {
+            new.iter().filter(covers).any(|it| *right == Right::View || it.rights.contains(right))
+        });
+    }
+    encode(&kept, "")
+}
+
 /// Each subject with its rights. Every call of an identity reads them several times, and `memchr` is faster than the searches of `str`.
 fn lines(label: Option<&str>) -> impl Iterator<Item = (&str, &str)> {
     let (label, mut start) = (label.unwrap_or_default(), 0);
@@ -92,6 +108,13 @@ fn includes(rights: &str, right: Right) -> bool {
 /// Whether any grant of the entry gives an identity a right.
 pub(crate) fn allow(entry: &QueueEntry, identity: &Identity, right: Right) -> bool {
     lines(entry.labels.grants()).any(|(subject, rights)| identity.matches(subject) && includes(rights, right))
+}
+
+/// Whether a topic grants `manage` to any identity of a namespace.
+pub(crate) fn admit_subscribe_calls(topic: &QueueEntry, namespace: &str) -> bool {
+    lines(topic.labels.grants()).any(|(subject, rights)| {
+        subject.split('/').next() == Some(namespace) && includes(rights, Right::Manage)
+    })
 }
 
 /// Whether a topic grants `receive` to all of a namespace, which may then declare Subscriptions.

@@ -42,6 +42,12 @@ pub fn queue_command(
         queues.iter().find(|queue| queue.owner.as_ref().is_some_and(|owner| owner.object == *object))
     };
     let Some(queue) = transferable(&from, &to, owned_by)? else { return Ok(None) };
+    let owner = queue.owner.clone().map(|owner| Owner { object: to, ..owner });
+    Ok(Some(redeclaration(&QueueEntry { owner, ..QueueEntry::clone(queue) }, queues)))
+}
+
+/// The command that stores a declared queue with the owner and the grants that it has here. A closed one stays closed.
+pub(crate) fn redeclaration(queue: &QueueEntry, queues: &[Arc<QueueEntry>]) -> CatalogueCommand {
     let target =
         queue.attributes.dead_letter.and_then(|policy| queues.iter().find(|it| it.id == policy.queue));
     let put = CatalogueCommand::Put {
@@ -51,14 +57,14 @@ pub fn queue_command(
         labels: queue.labels.clone(),
         dead_letter_queue: target.map(|target| target.name.clone()),
         sources_max: DEAD_LETTER_SOURCES_MAX,
-        owner: queue.owner.clone().map(|owner| Owner { object: to, ..owner }),
+        owner: queue.owner.clone(),
         recreate_wait_ms: 0,
     };
     // A late command must neither recreate the queue, nor take another team's queue of this name.
-    Ok(Some(CatalogueCommand::IfOwned {
-        owners: vec![(queue.name.clone(), from.namespace)],
+    CatalogueCommand::IfOwned {
+        owners: vec![(queue.name.clone(), queue.namespace().unwrap_or_default().into())],
         command: put.into(),
-    }))
+    }
 }
 
 /// What `from` owns, if `to` is free to own it.

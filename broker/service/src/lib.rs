@@ -25,6 +25,7 @@ mod handle;
 pub mod handover;
 pub mod members;
 mod messages;
+pub mod names;
 pub mod node;
 pub mod operator;
 mod place;
@@ -53,6 +54,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cmq_admin::access::Right;
+use cmq_admin::names::Naming;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
 use cmq_engine::catalogue::{Catalogue, CatalogueEvent, QueueEntry};
 use cmq_replication::runtime::{AdvanceError, NodeHandle, QUERIES_MAX, QueryError};
@@ -131,12 +133,15 @@ pub struct Service {
 struct Inner {
     node: NodeHandle,
     rules: Rules,
+    naming: OnceLock<Naming>,
     limiter: Limiter,
     quotas: quotas::Quotas,
     /// Places for walks over messages.
     walks: Semaphore,
     /// Looks at redrives that wait for the driver. Clients cause them too, and must leave places for metrics.
     redrive_looks: Semaphore,
+    /// Walks that sends with `cmq.completes` cause. They must leave places for operators.
+    size_checks: Semaphore,
     denied: grants::DenyList,
     grant_observer: OnceLock<Arc<dyn grants::GrantObserver>>,
     is_leaving: AtomicBool,
@@ -153,7 +158,9 @@ impl Service {
             node,
             rules,
             limiter,
+            naming: OnceLock::new(),
             quotas: quotas::Quotas::default(),
+            size_checks: Semaphore::new(1),
             walks,
             redrive_looks: Semaphore::new(QUERIES_MAX / 4),
             denied: grants::DenyList::default(),
@@ -273,6 +280,11 @@ impl Service {
     }
 
     fn known_queue(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
+        self.stored_queue(&self.stored_queue_name(name))
+    }
+
+    /// The queue of a stored name, if the caller has the right of its call on it.
+    fn stored_queue(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
         self.add_to_trail(Object::Queue(name));
         let entry = self.directory.find(name).ok_or_else(|| ServiceError::QueueMissing(name.into()))?;
         self.authorize(&entry)?;

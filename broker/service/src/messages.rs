@@ -225,7 +225,7 @@ fn received_message(handles: &Handles, received: Received) -> Option<ReceivedMes
 }
 
 /// Why a send beyond the memory budget is refused.
-pub(crate) const MEMORY_FULL: &str = "this queue, with its dead-letter queue, has used up its share of the memory that all queues have \
+pub(crate) const MEMORY_FULL: &str = "this queue, with its dead-letter queue or its namespace, has used up its share of the memory that all queues have \
     for delayed messages, message groups and deduplication ids (raise --state-memory, or the memory limit of the pods)";
 
 fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {

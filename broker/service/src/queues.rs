@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cmq_admin::names::split;
 use cmq_engine::attributes::{AttributesPatch, QueueAttributes, QueueId};
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Labels, PutMode, QueueEntry};
 use cmq_engine::codec::{Reader, Writer};
@@ -31,7 +32,7 @@ impl Service {
     ) -> Result<QueueId, ServiceError> {
         if !self.inner.rules.creates_queues {
             self.refresh().await?;
-            return Err(if self.directory.has_folded(name) {
+            return Err(if self.directory.has_folded(&self.stored_queue_name(name)) {
                 ServiceError::QueueExists(name.into())
             } else {
                 ServiceError::QueuesAreDeclared(name.into())
@@ -133,9 +134,14 @@ impl Service {
     /// Changes a queue, and then calls `log` with its name. Both go on when the caller leaves.
     pub(super) async fn change_and_log(
         &self,
-        command: CatalogueCommand,
+        mut command: CatalogueCommand,
         log: impl FnOnce(&str) + Send + 'static,
     ) -> Result<Option<QueueId>, ServiceError> {
+        if self.home().is_some() {
+            // Another broker may just have declared the queue that a short name means.
+            self.refresh().await?;
+            self.resolve_command(&mut command);
+        }
         let (service, queue) = (self.clone(), command.queue().unwrap_or_default().to_owned());
         let change = async move {
             let outcome = service.change_catalogue(command).await;
@@ -174,6 +180,7 @@ impl Service {
         // Apart, so that calls about messages do not hold what this needs.
         let command = Box::pin(self.confine(command)).await?;
         check_readable(&command)?;
+        let _reserved = self.reserve_for_queue(&command)?;
         match self.inner.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(Ok(id)) => Ok(id),
             Reply::Catalogue(Err(refusal)) => {
@@ -194,7 +201,7 @@ impl Service {
         limit: usize,
     ) -> Result<QueuePage, ServiceError> {
         self.refresh().await?;
-        Ok(self.directory.list(search, offset, limit))
+        Ok(self.with_local_names(self.directory.list(search, offset, limit)))
     }
 
     /// Lists the queues whose name contains `search` and whose dead-letter queue is `name`, in the order of names.
@@ -209,7 +216,14 @@ impl Service {
         limit: usize,
     ) -> Result<QueuePage, ServiceError> {
         let target = self.find_latest(name).await?.id;
-        Ok(self.directory.list_sources(target, search, offset, limit))
+        Ok(self.with_local_names(self.directory.list_sources(target, search, offset, limit)))
+    }
+
+    fn with_local_names(&self, mut page: QueuePage) -> QueuePage {
+        for queue in &mut page.queues {
+            queue.name = self.local_queue_name(&queue.name).into();
+        }
+        page
     }
 
     /// Names of up to `limit` queues that begin with `prefix` and come behind `after`, in their order; and whether there are more.
@@ -223,8 +237,13 @@ impl Service {
         limit: usize,
     ) -> Result<(Vec<String>, bool), ServiceError> {
         self.refresh().await?;
-        let (entries, has_more) =
-            self.directory.page_after(after, limit, |entry| entry.name.starts_with(prefix));
+        let home = self.home();
+        let matches = |entry: &QueueEntry| {
+            entry.name.starts_with(prefix)
+                || split(&entry.name)
+                    .is_some_and(|(namespace, short)| home == Some(namespace) && short.starts_with(prefix))
+        };
+        let (entries, has_more) = self.directory.page_after(after, limit, matches);
         Ok((names(&entries), has_more))
     }
 
@@ -254,7 +273,15 @@ impl Service {
             other => return Err(failure(other)),
         };
         let dead_letter = entry.attributes.dead_letter;
-        let dead_letter_queue = dead_letter.and_then(|policy| self.directory.find_id(policy.queue));
+        // A program repeats the redrive policy at its start, also without a grant on its namespace's dead-letter queue.
+        let is_own = |target: &Arc<QueueEntry>| {
+            self.identity().is_some_and(|identity| target.namespace() == Some(identity.parts().0))
+        };
+        let dead_letter_queue = dead_letter.and_then(|policy| {
+            self.directory
+                .find_id(policy.queue)
+                .or_else(|| self.directory.unscoped().find_id(policy.queue).filter(is_own))
+        });
         Ok(QueueDescription {
             id: entry.id,
             name: entry.name.to_string(),

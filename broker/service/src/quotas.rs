@@ -1,11 +1,13 @@
-//! Limits for each namespace: queues, send rate and stored bytes.
+//! Limits for each namespace: queues, send rate and stored bytes, and its share of the catalogue.
 //!
 //! Each broker enforces them for the calls that it receives, without coordination: its replicas count the bytes of all shards, and
 //! the rate is divided equally. Only new messages and new queues are refused, so a namespace can always get below its quota again.
 
 mod file;
+mod holdings;
 mod ledger;
 mod policy;
+mod shares;
 #[cfg(test)]
 mod tests;
 mod usage;
@@ -20,7 +22,9 @@ use crate::Service;
 use ledger::Ledger;
 
 pub use file::{QuotaFile, QuotaFileError};
+pub(crate) use holdings::Holdings;
 pub(crate) use policy::Policy;
+pub(crate) use shares::SETTINGS_SHARE_USED;
 
 /// Why a quota refuses a call.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -79,19 +83,27 @@ impl Service {
         ledger.take_rate(namespace, count, self.directory.wanted(), Instant::now())
     }
 
-    /// Charges a message that completes one of `source`. Within a namespace the backlog quota does not apply, or a pipeline at its
-    /// quota could never drain.
-    pub(crate) fn admit_successor(
+    /// Charges a message that completes one of `source`. A pipeline at its backlog quota must still drain, so within a namespace it may
+    /// go on to twice the quota. Beyond that it must be a message that `frees_as_much` as it takes.
+    pub(crate) async fn admit_successor(
         &self,
         source: Option<&QueueEntry>,
         target: &QueueEntry,
+        frees_as_much: impl Future<Output = bool>,
     ) -> Result<(), QuotaExceeded> {
-        if source.and_then(QueueEntry::namespace) != target.namespace() {
+        let Some(namespace) =
+            target.namespace().filter(|own| source.and_then(QueueEntry::namespace) == Some(own))
+        else {
             return self.admit_messages(target, 1);
-        }
-        let Some((namespace, mut ledger)) = target.namespace().zip(self.inner.quotas.ledger()) else {
-            return Ok(());
         };
-        ledger.take_rate(namespace, 1, self.directory.wanted(), Instant::now())
+        let quotas = &self.inner.quotas;
+        quotas.ledger().map_or(Ok(()), |mut ledger| {
+            ledger.take_rate(namespace, 1, self.directory.wanted(), Instant::now())
+        })?;
+        let is_far_over = quotas.ledger().is_some_and(|ledger| ledger.has_twice_its_backlog(namespace));
+        if !is_far_over || frees_as_much.await {
+            return Ok(());
+        }
+        quotas.ledger().map_or(Ok(()), |mut ledger| ledger.check_backlog(namespace))
     }
 }

@@ -90,17 +90,23 @@ impl Service {
 }
 
 /// Keeps the history of all queues, and the snapshot of them that all callers share.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Monitor {
     service: Service,
-    latest: tokio::sync::Mutex<Option<Arc<Snapshot>>>,
-    recorder: Mutex<Recorder>,
+    latest: Arc<tokio::sync::Mutex<Option<Arc<Snapshot>>>>,
+    recorder: Arc<Mutex<Recorder>>,
 }
 
 impl Monitor {
     /// A monitor without history.
     pub fn new(service: Service) -> Self {
-        Self { service, latest: Default::default(), recorder: Mutex::default() }
+        Self { service, latest: Default::default(), recorder: Arc::default() }
+    }
+
+    /// The same history, as if there were only the queues that `service` sees.
+    #[must_use]
+    pub fn within(&self, service: Service) -> Self {
+        Self { service, latest: Arc::default(), recorder: self.recorder.clone() }
     }
 
     /// Samples all queues every minute. Missed samples are made up for, so the history stays aligned with the clock.
@@ -122,6 +128,10 @@ impl Monitor {
 
     /// The last hour of a queue, or of all together.
     pub fn history(&self, queue: Option<QueueId>) -> History {
+        if queue.is_none() && self.service.directory.scope().is_some() {
+            let queues = self.service.queues();
+            return self.recorder().history_of_sum(queues.iter().map(|queue| queue.id));
+        }
         self.recorder().history(queue)
     }
 

@@ -21,12 +21,13 @@
 //! * **The status is replicated.** Once a second, a broker reports to the catalogue the subscriptions that began or ceased to fail, or gave up messages.
 //!   The latest observation wins, and counts add up. Reports make no revision, so shards do not hear of them.
 //! * **Between teams**, the fan-out runs outside the publisher's scope, by consent of both sides: the topic lists the subscription's namespace, and that
-//!   namespace owns the target queue. The first is checked at each publish, the second for each copy.
+//!   namespace owns the target queue. The first is checked at each publish, the second for each copy (`consent.rs`).
 
 mod activity;
 mod backlogs;
 mod bounds;
 mod confirm;
+mod consent;
 mod consumer;
 mod copy;
 pub(crate) mod declare;
@@ -53,6 +54,7 @@ mod parked;
 mod policy;
 mod publication;
 mod publish;
+mod regrant;
 mod removal;
 mod report;
 mod rights;
@@ -80,6 +82,7 @@ pub use cmq_admin::topics::{
     Target,
 };
 pub use confirm::CONFIRM_WITHIN;
+pub(crate) use consent::subscriber_namespace;
 pub use consumer::LEASE;
 pub(crate) use consumer::TRANSFER_MESSAGES_MAX;
 pub(crate) use copy::origin::take_origin;

@@ -205,7 +205,8 @@ pub enum ServiceError {
     TimeToLiveNotBelowRetention(String),
     /// The labels of the queue, or of all queues, would have more bytes than allowed.
     #[error(
-        "the tags and other texts of queue {0} are too long: a queue may have {own} KiB of them, and all queues {all} MiB",
+        "the tags and other texts of queue {0} are too long: a queue may have {own} KiB of them, and all queues {all} MiB, \
+         of which each namespace has a share",
         own = LABELS_BYTES_MAX >> 10,
         all = LABELS_ALL_BYTES_MAX >> 20
     )]

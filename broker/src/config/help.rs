@@ -1,8 +1,8 @@
 //! The layout of `--help` and `-h`.
 
-use clap::{Arg, Command, CommandFactory};
+use clap::{Arg, Args, Command, CommandFactory};
 
-use super::Cli;
+use super::{Cli, Options};
 
 /// Each heading with the prefixes of its flags. The first match wins.
 const GROUPS: &[(&str, &[&str])] = &[
@@ -14,7 +14,10 @@ const GROUPS: &[(&str, &[&str])] = &[
         &["access", "identity", "deny", "audit", "account", "clock-skew", "replay", "strict", "admin-bodies"],
     ),
     ("Cluster", &["peers", "join", "cluster", "upgrade", "force-new-cluster"]),
-    ("Queues", &["manifests", "api-queues", "queue", "quotas", "manage", "recreate", "purge", "clock"]),
+    (
+        "Queues",
+        &["manifests", "api-queues", "naming", "queue", "quotas", "manage", "recreate", "purge", "clock"],
+    ),
     ("Topics", &["topic", "api-topics", "push", "sns"]),
     ("Console", &["console", "name", "client-url"]),
     ("Monitoring", &["log", "metrics"]),
@@ -37,7 +40,12 @@ Examples:
 
 /// The command line of [`Cli`], with grouped flags, examples and a short `-h`.
 pub fn command() -> Command {
+    // Only the flags are taken, because `augment_args` would replace the description of the program too.
+    let options = Options::augment_args(Command::new("options"));
+    let naming = Vec::from_iter(options.get_arguments().filter(|flag| flag.get_id() == "naming").cloned());
     Cli::command()
+        .args(options.get_arguments())
+        .mut_subcommands(|tool| if tool.get_name() == "check" { tool.args(naming.clone()) } else { tool })
         .mut_args(arrange)
         .after_help(format!("{EXAMPLES}\n\n--help lists all flags and their environment variables."))
         .after_long_help(EXAMPLES)

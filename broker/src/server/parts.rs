@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_access::{self as access, Access};
+use cmq_admin::names::Naming;
 use cmq_api as api;
 use cmq_api::admin::{Console, ConsoleKey, ConsoleOptions, NotReady, Readiness, Settings, VolumeState};
 use cmq_metrics::Metrics;
@@ -37,7 +38,7 @@ use super::Inputs;
 use super::access::AccessFiles;
 use super::failure::Failure;
 use super::signals::Signals;
-use crate::config::{Config, Switch};
+use crate::config::{Config, Options, Switch};
 use crate::declare::{Declarer, Loaded};
 
 /// Pause before a newcomer asks the others again whether it has everything.
@@ -59,6 +60,7 @@ const PRESSURE_WITHIN: Duration = Duration::from_secs(5);
 /// What runs beside the node, and how it is told to end.
 pub(super) struct Parts {
     config: Config,
+    naming: Naming,
     /// Connections of clients that the process has descriptors for.
     connections: usize,
     metrics: Metrics,
@@ -77,13 +79,15 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    pub(super) fn new(config: Config, connections: usize, metrics: Metrics) -> Self {
+    pub(super) fn new(config: Config, options: &Options, connections: usize, metrics: Metrics) -> Self {
         let (stop, _) = watch::channel(false);
         let (is_over, _) = watch::channel(false);
         let (ready, _) = watch::channel(Err(NotReady::Starting));
         let is_local = config.is_alone() && config.client_addr.ip().is_loopback();
         Self {
-            pusher: Pusher::new(config.push.clone(), is_local),
+            pusher: Pusher::new(config.push.clone(), is_local)
+                .with_private_networks(options.private_networks.clone()),
+            naming: options.naming,
             config,
             connections,
             metrics,
@@ -164,6 +168,7 @@ impl Parts {
         let (budget, feed) = (memory(config), Feed::default());
         let (node, store) = node::start(&options, budget, peers, feed.clone(), recovered).await?;
         let service = Service::new(node.handle(), feed, config.rules()).with_account(config.account_id);
+        service.set_naming(self.naming);
         service.set_endpoints(Arc::new(self.pusher.clone()));
         if DiskStore::has_aside(&config.data_dir) {
             let forget = node::forget_replaced(node.handle(), config.data_dir.clone());
@@ -470,7 +475,7 @@ mod tests {
         let store = DiskStore::open(&options).unwrap();
         let console = Console::new(Settings::default());
         for (flags, has_recovered) in [(vec!["cmq-broker"], false), (vec!["cmq-broker", "--join"], true)] {
-            let parts = Parts::new(Cli::parse_from(flags).serve, 65_536, Metrics::new());
+            let parts = Parts::new(Cli::parse_from(flags).serve, &Default::default(), 65_536, Metrics::new());
             let recovered = watch::channel(has_recovered).1;
             let declared = parts.declare(None, &service, store.clone(), recovered, &console).await;
             assert!(declared.is_err(), "has recovered: {has_recovered}");

@@ -11,7 +11,7 @@
   verbs: [patch]
 # An owner reference that blocks deletion asks for this where the API server enforces it.
 - apiGroups: [cmq.dev]
-  resources: [brokers/finalizers, queues/finalizers]
+  resources: [brokers/finalizers, queues/finalizers, topics/finalizers]
   verbs: [update]
 - apiGroups: [apps]
   resources: [statefulsets]
@@ -60,6 +60,15 @@
 - apiGroups: [events.k8s.io]
   resources: [events]
   verbs: [create, patch]
+{{- if .Values.rbac.selfService }}
+# A Role lets teams forward a port to the pods of a Broker. Kubernetes lets the operator give only rights that it has.
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [roles, rolebindings]
+  verbs: [get, create, patch, delete]
+- apiGroups: [""]
+  resources: [pods/portforward]
+  verbs: [get, create]
+{{- end }}
 {{- end -}}
 
 {{/* What it reads of the cluster. It does without where it has Roles only. */}}

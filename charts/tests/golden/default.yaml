@@ -131,6 +131,7 @@ rules:
   resources:
   - brokers/finalizers
   - queues/finalizers
+  - topics/finalizers
   verbs:
   - update
 - apiGroups:

@@ -134,6 +134,7 @@ rules:
   resources:
   - brokers/finalizers
   - queues/finalizers
+  - topics/finalizers
   verbs:
   - update
 - apiGroups:
@@ -263,6 +264,23 @@ rules:
   verbs:
   - create
   - patch
+- apiGroups:
+  - rbac.authorization.k8s.io
+  resources:
+  - roles
+  - rolebindings
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - pods/portforward
+  verbs:
+  - get
+  - create
 - apiGroups:
   - ''
   resources:

@@ -444,6 +444,7 @@ rules:
   resources:
   - brokers/finalizers
   - queues/finalizers
+  - topics/finalizers
   verbs:
   - update
 - apiGroups:
@@ -785,6 +786,7 @@ rules:
   resources:
   - brokers/finalizers
   - queues/finalizers
+  - topics/finalizers
   verbs:
   - update
 - apiGroups:

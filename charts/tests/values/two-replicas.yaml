@@ -26,3 +26,4 @@ priorityClassName: system-cluster-critical
 listenAddress: "::"
 extraEnv: [{name: HTTPS_PROXY, value: "http://proxy.example:3128"}]
 extraArgs: [--help]
+rbac: {selfService: true}

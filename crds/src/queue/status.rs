@@ -5,7 +5,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::QueueSpec;
-use crate::bounds::{ADDRESS_LENGTH_MAX, OBJECT_NAME_LENGTH_MAX, WIRE_NAME_LENGTH_MAX};
+use crate::bounds::{ADDRESS_LENGTH_MAX, NAMESPACE_LENGTH_MAX, OBJECT_NAME_LENGTH_MAX, WIRE_NAME_LENGTH_MAX};
+
+/// Characters of `NAMESPACE__NAME`.
+const QUALIFIED_NAME_LENGTH_MAX: u32 = NAMESPACE_LENGTH_MAX + 2 + WIRE_NAME_LENGTH_MAX;
 
 /// The state of the queue.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -26,9 +29,9 @@ pub struct QueueStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ADDRESS_LENGTH_MAX))]
     pub address: Option<String>,
-    /// Name by which clients call the queue.
+    /// Name by which clients of any namespace call the queue.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = WIRE_NAME_LENGTH_MAX))]
+    #[schemars(length(max = QUALIFIED_NAME_LENGTH_MAX))]
     pub queue_name: Option<String>,
     /// The Secret of `spec.bindingSecretName`, as servicebinding.io looks for it.
     #[serde(skip_serializing_if = "Option::is_none")]

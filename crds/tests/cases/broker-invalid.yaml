@@ -130,3 +130,9 @@ apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: no-rate}
 spec: {quotas: [{namespace: shop, sendsPerSecond: 0}]}
+---
+# spec.selfService: needs access.serviceAccounts
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: self-service-without-tokens}
+spec: {selfService: true}

@@ -84,3 +84,8 @@ apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: behind-a-mesh}
 spec: {access: {serviceAccounts: {allowPlainHttp: true}, keysSecretRef: {name: a, key: b}}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: for-teams}
+spec: {naming: PerNamespace, selfService: true, tls: {client: {}}, access: {serviceAccounts: {}}}

@@ -592,3 +592,29 @@ apiVersion: cmq.dev/v1alpha1
 kind: Subscription
 metadata: {name: typo-corrected}
 spec: {topicRef: {name: letters}, queueRef: {name: letters}}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: naming-set}
+spec: {naming: Shared}
+status: {clusterId: "7"}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: naming-set}
+spec: {naming: PerNamespace}
+status: {clusterId: "7"}
+---
+# spec.naming: as before
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: naming-removed}
+spec: {naming: PerNamespace}
+status: {clusterId: "7"}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: naming-removed}
+spec: {}
+status: {clusterId: "7"}

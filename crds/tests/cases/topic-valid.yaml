@@ -19,3 +19,8 @@ apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: granted}
 spec: {brokerRef: {name: other}, grants: [{serviceAccount: web, rights: [send]}]}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: bound}
+spec: {brokerRef: {name: other}, bindingSecretName: bound, bindingCredentials: ServiceAccount}

@@ -241,7 +241,7 @@ class AccessTest(unittest.TestCase):
         self.assertCountEqual(
             [(line["action"], line.get("identity"), line["result"], *line.get("objects", [])) for line in lines],
             [
-                ("declareQueues", "anonymous", "OK"),
+                ("declareQueues", "anonymous", "OK", "queue/orders"),
                 ("SetGrants", None, "OK", "queue/orders"),
                 ("AssumeRoleWithWebIdentity", "billing/worker", "OK"),
                 ("AssumeRoleWithWebIdentity", "shop/web", "OK"),

@@ -4,13 +4,14 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use cmq_admin::names::DeclareReport;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use super::breaker::Breaker;
 use super::{
-    BrokerConnector, CallError, Change, DeclareAnswer, DeclareRequest, DeclaredQueue, PodAddress, Problem,
-    ProblemCode, Withdrawal, Withdrawn,
+    BrokerConnector, CallError, Change, DeclareRequest, DeclaredQueue, PodAddress, Problem, ProblemCode,
+    Withdrawal, Withdrawn,
 };
 use crate::wakes::Key;
 
@@ -81,7 +82,7 @@ enum Item {
 }
 
 enum Answer {
-    Declared(Declared),
+    Declared(Declared, Option<String>),
     Withdrawn(Withdrawn),
 }
 
@@ -96,8 +97,17 @@ impl Batcher {
     /// # Errors
     /// When no pod answers, or the call as a whole is refused.
     pub async fn declare(&self, pods: &[PodAddress], queue: DeclaredQueue) -> Result<Declared, CallError> {
+        Ok(self.declare_named(pods, queue).await?.0)
+    }
+
+    /// As [`declare`](Self::declare), with the queue's name on the broker if that is not the one of its spec.
+    pub(crate) async fn declare_named(
+        &self,
+        pods: &[PodAddress],
+        queue: DeclaredQueue,
+    ) -> Result<(Declared, Option<String>), CallError> {
         match self.request(pods, Item::Declare(Box::new(queue))).await? {
-            Answer::Declared(declared) => Ok(declared),
+            Answer::Declared(declared, name) => Ok((declared, name)),
             Answer::Withdrawn(_) => Err(mixed_up(pods)),
         }
     }
@@ -113,7 +123,7 @@ impl Batcher {
     ) -> Result<Withdrawn, CallError> {
         match self.request(pods, Item::Withdraw(withdrawal)).await? {
             Answer::Withdrawn(withdrawn) => Ok(withdrawn),
-            Answer::Declared(_) => Err(mixed_up(pods)),
+            Answer::Declared(..) => Err(mixed_up(pods)),
         }
     }
 
@@ -224,7 +234,7 @@ impl Inner {
     }
 
     /// Asks one pod after the other until one answers.
-    async fn ask(&self, key: &Key, batch: &[Request]) -> Result<DeclareAnswer, CallError> {
+    async fn ask(&self, key: &Key, batch: &[Request]) -> Result<DeclareReport, CallError> {
         let mut body = DeclareRequest::default();
         for request in batch {
             match &request.item {
@@ -257,20 +267,22 @@ impl Inner {
 
     /// A pod that does not answer may still carry out the call much later, when a new object has a queue of the same name. So
     /// withdrawals name the revision of now, which an empty call tells.
-    async fn ask_pod(&self, pod: &PodAddress, body: &mut DeclareRequest) -> Result<DeclareAnswer, CallError> {
+    async fn ask_pod(&self, pod: &PodAddress, body: &mut DeclareRequest) -> Result<DeclareReport, CallError> {
         if !body.withdraw.is_empty() {
             let revision = self.connector.declare(pod, &DeclareRequest::default()).await?.revision;
             for withdrawal in &mut body.withdraw {
                 withdrawal.revision = revision;
             }
         }
-        self.connector.declare(pod, body).await
+        self.connector.declare_queue_objects(pod, body).await
     }
 }
 
 /// Hands the parts of an answer to those who asked.
-fn settle(batch: Vec<Request>, answer: DeclareAnswer) {
+fn settle(batch: Vec<Request>, DeclareReport { base: answer, names, .. }: DeclareReport) {
     let key = |namespace: &str, name: &str| (namespace.to_owned(), name.to_owned());
+    let mut names: HashMap<_, _> =
+        names.into_iter().map(|stored| ((stored.namespace, stored.name), stored.queue_name)).collect();
     let mut problems: HashMap<_, _> = answer
         .problems
         .into_iter()
@@ -290,11 +302,12 @@ fn settle(batch: Vec<Request>, answer: DeclareAnswer) {
         let answer = match &request.item {
             Item::Declare(queue) => {
                 let key = key(&queue.namespace, &queue.name);
-                Ok(Answer::Declared(match (problems.remove(&key), changed.get(&key)) {
+                let declared = match (problems.remove(&key), changed.get(&key)) {
                     (Some(problem), _) => Declared::Refused(problem),
                     (None, Some(change)) => Declared::Changed(*change),
                     (None, None) => Declared::Unchanged,
-                }))
+                };
+                Ok(Answer::Declared(declared, names.remove(&key)))
             }
             Item::Withdraw(withdrawal) => {
                 let key = key(&withdrawal.namespace, &withdrawal.name);

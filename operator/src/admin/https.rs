@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cmq_admin::{ErrorAnswer, HandoverRequest, HandoverResponse, QUEUES_PAGE_MAX, topics};
+use cmq_admin::names::DeclareReport;
+use cmq_admin::{ErrorAnswer, GrantsRequest, HandoverRequest, HandoverResponse, QUEUES_PAGE_MAX, topics};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
@@ -180,6 +181,14 @@ where
         pod: &'a PodAddress,
         request: &'a DeclareRequest,
     ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>> {
+        async move { Ok(self.declare_queue_objects(pod, request).await?.base) }.boxed()
+    }
+
+    fn declare_queue_objects<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        request: &'a DeclareRequest,
+    ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
         let call = write("declare", Method::POST, "/api/v1/declare", request, DECLARE_TIME);
         self.call(pod, Call { queues: request.queues.len() + request.withdraw.len(), ..call }).boxed()
     }
@@ -232,6 +241,18 @@ where
         let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
         let call = read("subscriptions", format!("/api/v1/subscriptions?limit={SUBSCRIPTIONS_PAGE}{cursor}"));
         self.call(pod, Call { queues: SUBSCRIPTIONS_PAGE * QUEUES_PER_SUBSCRIPTION, ..call }).boxed()
+    }
+
+    fn set_grants<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        request: &'a GrantsRequest,
+    ) -> BoxFuture<'a, Result<HandoverResponse, CallError>> {
+        self.call(
+            pod,
+            write("set_grants", Method::POST, "/api/v1/declare/grants", request, DECLARE_TOPIC_TIME),
+        )
+        .boxed()
     }
 
     fn hand_over<'a>(

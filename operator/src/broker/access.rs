@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cmq_admin::access::{ISSUER_FILE, Issuer, SIGNING_KEY_BYTES, SIGNING_KEY_FILE};
+use cmq_admin::access::{
+    ISSUER_FILE, Issuer, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, TOKEN_POLICY_FILE, TokenPolicy,
+};
 use cmq_crds::broker::Broker;
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::Secret;
@@ -12,18 +14,19 @@ use super::Error;
 use super::build::policy::{self, DENY_FILE, QUOTAS_FILE};
 use super::model::Model;
 use super::refusal::Refusal;
+use crate::binding::access_keys;
 use crate::context::Context;
-use crate::names;
+use crate::issuer::unusable_key;
 use crate::pki::identity::text;
 use crate::pki::store::{self, Wanted};
-use crate::queue::binding::access_keys;
 use crate::reason::Reason;
+use crate::{names, sharing};
 
 /// The state of the issuer's public keys in the Secret.
 pub(super) enum IssuerKeys {
     /// Up to date, or not needed.
     Current,
-    /// The refresh failed. Pods work with the earlier keys.
+    /// The refresh failed, or found a key that brokers cannot use. Pods work with the keys that they have.
     Stale(Refusal),
     /// There are none, so no pod can start.
     Missing(Refusal),
@@ -45,15 +48,19 @@ pub(super) async fn ensure_secret(
     // Both stay when the spec drops `serviceAccounts`: pods of the previous revision need them to start.
     let mut signing_key = stored(SIGNING_KEY_FILE).filter(|key| key.len() >= SIGNING_KEY_BYTES);
     let mut issuer = stored(ISSUER_FILE).and_then(|json| serde_json::from_str::<Issuer>(&json).ok());
+    let mut tokens: TokenPolicy =
+        stored(TOKEN_POLICY_FILE).and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
+    tokens.self_service = sharing::of(broker).self_service;
     let mut state = IssuerKeys::Current;
     if spec.service_accounts().is_some() {
         signing_key.get_or_insert_with(new_signing_key);
-        state = refresh(context, model, &mut issuer).await;
+        state = refresh(context, model, &mut issuer, &mut tokens).await;
     }
     let deny = spec.access.as_ref().map(|access| access.deny.as_slice()).unwrap_or_default();
     let files = [
         (DENY_FILE, Some(json!(deny).to_string())),
         (QUOTAS_FILE, Some(json!(spec.quotas).to_string())),
+        (TOKEN_POLICY_FILE, issuer.is_some().then(|| json!(tokens).to_string())),
         (ISSUER_FILE, issuer.map(|issuer| json!(issuer).to_string())),
         (SIGNING_KEY_FILE, signing_key),
     ];
@@ -63,15 +70,28 @@ pub(super) async fn ensure_secret(
     Ok(state)
 }
 
-async fn refresh(context: &Context, model: &Model<'_>, issuer: &mut Option<Issuer>) -> IssuerKeys {
+async fn refresh(
+    context: &Context,
+    model: &Model<'_>,
+    issuer: &mut Option<Issuer>,
+    tokens: &mut TokenPolicy,
+) -> IssuerKeys {
     // Each Broker has its own audience, so that its owner cannot use the tokens of its clients anywhere else.
     let audience = names::client_host(model.name, model.namespace);
     let trusted = issuer.as_ref().map(|issuer| issuer.keys.clone()).unwrap_or_default();
     let unavailable = |message: String| Refusal::waiting(Reason::IssuerUnavailable, message);
     match context.issuer.get(&context.client, audience, trusted).await {
         Ok(current) => {
-            *issuer = Some(current);
-            IssuerKeys::Current
+            if let Some(previous) = issuer {
+                tokens.follow_issuer(
+                    &previous.issuer,
+                    &current.issuer,
+                    context.clock.now().as_second().unsigned_abs(),
+                );
+            }
+            unusable_key(&issuer.insert(current).keys)
+                .map(unavailable)
+                .map_or(IssuerKeys::Current, IssuerKeys::Stale)
         }
         Err(cause) if issuer.is_some() => {
             IssuerKeys::Stale(unavailable(format!("{cause}; pods use the keys that were read before")))

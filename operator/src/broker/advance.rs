@@ -15,7 +15,7 @@ use super::refusal::Refusal;
 use super::served::Served;
 use super::status::Outcome;
 use super::volumes::{self, ClaimView, Growth, Ownership};
-use super::{Error, backup, certificates, console, members, quorum, set, upgrade};
+use super::{Error, backup, certificates, console, members, quorum, self_service, set, upgrade};
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
 use crate::labels::{ADOPT, ADOPTED, BROKER_UID, VOLUME, is_on};
@@ -89,6 +89,7 @@ async fn maintain(
     let budget = apply::child(&context.client, broker, build::network::disruption_budget(model)).await;
     let secret = access::ensure_secret(context, broker, model).await;
     outcome.certificates = certificates::ensure(context, broker, model, &observed.loaded()).await?;
+    outcome.notes.extend(self_service::ensure(context, broker, model).await);
     budget?;
     secret.map(drop)
 }
@@ -225,7 +226,7 @@ async fn children(
     Ok(())
 }
 
-/// Applies or removes the CronJob, the PodMonitor and Certificates. What fails is noted, and holds up nothing else.
+/// Applies or removes the CronJob, the Role of teams, the PodMonitor and Certificates. What fails is noted, and holds up nothing else.
 async fn extras(
     context: &Context,
     broker: &Broker,
@@ -239,6 +240,7 @@ async fn extras(
         Ok(schedule) => outcome.schedule = Some(schedule),
         Err(error) => outcome.notes.push(note(error.into())),
     }
+    outcome.notes.extend(self_service::ensure(context, broker, model).await);
     let secrets = vec![
         names::tls_secret(model.name),
         names::operator_tls_secret(model.name),

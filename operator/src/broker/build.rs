@@ -18,9 +18,10 @@ pub mod monitor;
 pub mod network;
 pub mod overrides;
 pub mod pod;
-pub(super) mod policy;
+pub(crate) mod policy;
 pub(super) mod push;
 mod scheduling;
+pub(super) mod self_service;
 pub mod services;
 pub mod stateful_set;
 

@@ -56,11 +56,11 @@ pub(super) async fn read(context: &Context, broker: &Broker, observed: &Observed
     Ok(Served { pod, is_open: broker.spec.access.is_some() && lacks_keys })
 }
 
-/// Whether a rollback has left the pods without the ServiceAccounts, deny list, quotas or audit log of the spec. Pure.
+/// Whether a rollback has left the pods without the ServiceAccounts, deny list, quotas, naming or audit log of the spec. Pure.
 pub(super) fn lacks_policy(broker: &Broker, observed: &Observed) -> bool {
     let rolled_back = observed.set.as_ref().filter(|set| SetView::of(set).memory.refused.is_some());
     let pod = rolled_back.and_then(|set| set.spec.as_ref()?.template.spec.as_ref());
-    pod.is_some_and(|pod| !policy::is_enforced_by(&broker.spec, pod))
+    pod.is_some_and(|pod| !policy::is_enforced_by(broker, pod))
 }
 
 /// The Secrets by which pods know their clients, and clients the pods.
@@ -94,10 +94,7 @@ pub(crate) async fn former_secrets(context: &Context, broker: &Broker) -> kube::
     if !lags_behind_spec(broker) {
         return Ok(ClientSecrets::default());
     }
-    let namespace = broker.namespace().unwrap_or_default();
-    let set = context.api::<StatefulSet>(&namespace).get_opt(&names::child(&broker.name_any())).await?;
-    let current = set.map(|set| SetView::of(&set).current).unwrap_or_default();
-    let pod = set::revision(context, &namespace, &current).await?.and_then(|template| template.spec);
+    let pod = last_pod(context, broker).await?;
     let checks_tokens = pod.as_ref().is_some_and(policy::checks_tokens);
     let volumes = pod.and_then(|pod| pod.volumes).unwrap_or_default();
     let secret = |name: &str| volumes.iter().find(|volume| volume.name == name)?.secret.clone();
@@ -109,6 +106,14 @@ pub(crate) async fn former_secrets(context: &Context, broker: &Broker) -> kube::
         tls: secret(CLIENT_TLS_VOLUME).and_then(|tls| tls.secret_name),
         checks_tokens,
     })
+}
+
+/// The pod spec of the last revision that served.
+pub(crate) async fn last_pod(context: &Context, broker: &Broker) -> kube::Result<Option<PodSpec>> {
+    let namespace = broker.namespace().unwrap_or_default();
+    let set = context.api::<StatefulSet>(&namespace).get_opt(&names::child(&broker.name_any())).await?;
+    let current = set.map(|set| SetView::of(&set).current).unwrap_or_default();
+    Ok(set::revision(context, &namespace, &current).await?.and_then(|template| template.spec))
 }
 
 fn is_open(pod: &PodSpec) -> bool {

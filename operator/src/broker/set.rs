@@ -11,7 +11,7 @@ use kube::ResourceExt;
 use kube::api::ListParams;
 use kube::core::PartialObjectMeta;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::advance::{end_pod, restart_pods};
 use super::build::{pod, policy, stateful_set};
@@ -82,6 +82,7 @@ pub(super) async fn ensure(
         // Checked before: only a change of the operator itself could bring it here.
         kube::Error::Service(message.into())
     })?;
+    policy::add_naming(broker, &mut template);
     let mut wanted = digest(&template);
     let Some(set) = &observed.set else {
         if !may_start && observed.pods.is_empty() {
@@ -128,7 +129,7 @@ pub(super) async fn ensure(
     if pods == 0 && model.spec.image.is_none() && model.restore.is_none() && !view.memory.refuses(&wanted) {
         let current = revision(context, model.namespace, &view.current).await?.unwrap_or_else(|| live(set));
         // The former image may not know flags that it has never run with.
-        if current.spec.as_ref().is_some_and(|pod| policy::is_enforced_by(model.spec, pod)) {
+        if current.spec.as_ref().is_some_and(|pod| policy::is_enforced_by(broker, pod)) {
             keep_broker_image(&mut template, &current);
             wanted = digest(&template);
         }
@@ -305,7 +306,8 @@ impl Roller<'_> {
     /// Whether a person changed what the spec asks of the pods. The hash alone may also change with the version of the operator.
     fn spec_changes_pods(&self) -> bool {
         let memory = &self.view.memory;
-        memory.generation != generation(self.broker) && memory.pod_inputs != Some(pod_inputs(self.model))
+        memory.generation != generation(self.broker)
+            && memory.pod_inputs != Some(pod_inputs(self.model, &self.template))
     }
 
     /// Whether a change would come from a new version of the operator alone, and so has to wait for its turn.
@@ -364,7 +366,7 @@ impl Roller<'_> {
                     template: Some(self.wanted.clone()),
                     upgrade: self.is_upgrade() || is_retry,
                     generation: generation(broker),
-                    pod_inputs: Some(pod_inputs(model)),
+                    pod_inputs: Some(pod_inputs(model, &self.template)),
                     ..Memory::default()
                 };
                 form.template = self.template.clone();
@@ -393,7 +395,7 @@ impl Roller<'_> {
             Step::GoBack(trouble) => self.go_back(trouble, &mut form, memory).await?,
             Step::Settled if waits.is_none() && memory.refused.is_none() => {
                 (memory.generation, memory.upgrade) = (generation(broker), false);
-                memory.pod_inputs = Some(pod_inputs(model));
+                memory.pod_inputs = Some(pod_inputs(model, &self.template));
                 if was_rolling(broker) {
                     context.metrics.rollout("done");
                 }
@@ -452,8 +454,18 @@ fn generation(broker: &Broker) -> Option<String> {
 }
 
 /// Hash of what the spec asks of the pods.
-fn pod_inputs(model: &Model<'_>) -> String {
-    digest(&pod::inputs(model))
+fn pod_inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> String {
+    digest(&inputs(model, wanted))
+}
+
+/// [`pod::inputs`] and the naming. Brokers with shared names keep the hashes that earlier operators stored.
+fn inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> Value {
+    let inputs = pod::inputs(model);
+    if wanted.spec.as_ref().is_some_and(policy::qualifies_names) {
+        json!({ "perNamespace": inputs })
+    } else {
+        inputs
+    }
 }
 
 /// Takes the turn to change the pods as a new version of the operator wants them; else says that this Broker has to wait.
@@ -520,7 +532,7 @@ fn note<'a>(template: &'a PodTemplateSpec, key: &str) -> Option<&'a String> {
 
 /// Hash of what a person asks of the pods: by the spec, and by the last order to restart.
 fn asked(model: &Model<'_>, template: &PodTemplateSpec) -> String {
-    digest(&(pod::inputs(model), &model.spec.restore, note(template, RESTART_AT)))
+    digest(&(inputs(model, template), &model.spec.restore, note(template, RESTART_AT)))
 }
 
 fn broker_image(template: &PodTemplateSpec) -> Option<&String> {
@@ -573,7 +585,7 @@ async fn create(
         None => None,
     };
     // Pods that are there keep their revision; whatever else is wanted rolls afterwards.
-    let (generation, pod_inputs) = (generation(broker), Some(pod_inputs(model)));
+    let (generation, pod_inputs) = (generation(broker), Some(pod_inputs(model, &template)));
     let (template, memory) = match around {
         Some(found) => (found, Memory::default()),
         None => (template, Memory { template: Some(wanted), generation, pod_inputs, ..Memory::default() }),

@@ -13,7 +13,7 @@ const HARMLESS: &[(&str, &str)] = &[
         "access/keysSecretRef access/serviceAccounts/* allowedNamespaces allowedNamespaces/names allowedNamespaces/selector \
          networkPolicy/clients networkPolicy/clients/names networkPolicy/clients/selector networkPolicy/monitoring \
          networkPolicy/monitoring/names networkPolicy/monitoring/selector service push/allowedNetworks push/allowedNamespaces \
-         push/clusterDomain grants publishers subscribers bindingCredentials",
+         push/clusterDomain grants publishers subscribers bindingCredentials selfService",
     ),
     (
         "TLS stays on, with another certificate",
@@ -86,8 +86,8 @@ fn survives(kind: &str, spec: &Value, path: &str) -> bool {
 #[test]
 fn no_omission_opens_access_or_loses_messages_without_consent() {
     let mut production: Value = serde_saphyr::from_str(include_str!("production.yaml")).unwrap();
-    let own =
-        Vec::from_iter(production["Broker"].as_array().unwrap().iter().map(|spec| json!({ "broker": spec })));
+    let inline = production["Broker"].as_array().unwrap().iter().filter(|spec| spec["naming"].is_null());
+    let own = Vec::from_iter(inline.map(|spec| json!({ "broker": spec })));
     production["Queue"].as_array_mut().unwrap().extend(own);
     let mut problems = Vec::new();
     for definition in manifest::all() {

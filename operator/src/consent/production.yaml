@@ -65,6 +65,7 @@ Broker:
     backup: {volumeClaimName: backups}
     tls: {client: {issuerRef: {name: public}, dnsNames: [queues.example], omitServiceNames: true}}
     access: {keysSecretRef: {name: keys, key: keys}}
+  - {naming: PerNamespace, selfService: true, access: {serviceAccounts: {allowPlainHttp: true}}}
 Queue:
   - brokerRef: {name: bus, namespace: platform}
     queueName: Orders
@@ -95,6 +96,8 @@ Topic:
     publishers: [bank]
     subscribers: [bank]
     grants: [{serviceAccount: web, namespace: bank, rights: [send]}]
+    bindingSecretName: binding
+    bindingCredentials: ServiceAccount
     whenBacklogFull: Refuse
     deletionPolicy: DeleteIfEmpty
 Subscription:

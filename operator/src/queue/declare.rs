@@ -1,5 +1,6 @@
 //! Telling the broker what a queue should be.
 
+use cmq_admin::{GrantsRequest, HandoverKind};
 use cmq_crds::broker::Broker;
 use cmq_crds::queue::{DeadLetter, Queue, QueueSpec};
 use cmq_crds::reference::{BrokerRef, QueueRef};
@@ -10,10 +11,11 @@ use super::status;
 use super::validate::DeadLetters;
 use crate::admin::{Change, Declared, DeclaredQueue, Problem, ProblemCode};
 use crate::context::Context;
-use crate::labels;
+use crate::naming::Claim;
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
+use crate::{grants, labels};
 
 /// What came of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +32,9 @@ pub(super) struct Outcome {
 /// Why it cannot.
 pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
     let key = broker_of(queue);
-    if broker.metadata.deletion_timestamp.is_some() {
+    // A Broker serves on while its deletion waits for the Queues that refer to it.
+    let holds_deletion = status::was_declared(queue) && !queue.has_own_broker();
+    if broker.metadata.deletion_timestamp.is_some() && !holds_deletion {
         return Err(Verdict::waiting(Reason::BrokerDeleting, format!("Broker {key} is being deleted")));
     }
     if is_stopped(broker) {
@@ -46,6 +50,32 @@ pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
         return Err(Verdict::waiting(Reason::Scaling, detail));
     }
     Ok(())
+}
+
+/// Keeps a new Queue from the name of another namespace.
+pub(super) fn claim_name(context: &Context, queue: &Queue) -> Result<(), Verdict> {
+    if status::was_declared(queue) || queue.has_own_broker() {
+        return Ok(());
+    }
+    let (name, broker, namespace) = (queue.wire_name(), &broker_of(queue), Key::of(queue).namespace);
+    let is_taken = context.neighbours.of_wire_name(broker, name).iter().any(|(rival, facts)| {
+        rival.namespace != namespace
+            && (facts.declared || context.queues.get(rival).is_some_and(|rival| status::was_declared(&rival)))
+    });
+    let conditions = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
+    Claim { name, broker, is_taken, conditions, reason: Reason::OtherQueueDeclares }.check(context, queue)
+}
+
+/// Declares only the grants of a queue that drains, or whose spec is refused.
+pub(super) async fn enforce_grants(context: &Context, queue: &Queue, verdict: &mut Verdict) {
+    let (key, broker) = (Key::of(queue), broker_of(queue));
+    if status::was_declared(queue)
+        && context.brokers.get(&broker).is_some_and(|broker| broker.spec.access.is_some())
+    {
+        let request =
+            GrantsRequest::new(HandoverKind::Queue, &key.namespace, &key.name, queue.spec.grants.clone());
+        grants::enforce(context, &broker, &request, verdict).await;
+    }
 }
 
 /// Whether the pods of a Broker have fewer shards than its spec asks for.
@@ -101,11 +131,13 @@ fn fallback(whole: &DeclaredQueue, in_force: Option<&str>) -> DeclaredQueue {
 }
 
 /// Declares a queue. A missing dead-letter queue holds up no other change, and never removes a policy that works.
+/// If the broker accepts the queue, `stored_name` becomes its name there.
 pub(super) async fn declare(
     context: &Context,
     queue: &Queue,
     broker: &Broker,
     dead_letters: &DeadLetters,
+    stored_name: &mut String,
 ) -> Outcome {
     let may_adopt = may_adopt(queue, broker);
     let pods = match context.pods(&broker_of(queue)).await {
@@ -118,15 +150,21 @@ pub(super) async fn declare(
     };
     let (whole, in_force) = (request(queue, may_adopt), status::dead_letter_queue(queue));
     let first = if missing.is_none() { whole.clone() } else { fallback(&whole, in_force) };
-    let mut answer = context.batcher.declare(&pods, first).await;
+    let mut answer = context.batcher.declare_named(&pods, first).await;
     if missing.is_none()
-        && let Ok(Declared::Refused(Problem { code: ProblemCode::DeadLetterMissing, message, .. })) = &answer
+        && let Ok((Declared::Refused(Problem { code: ProblemCode::DeadLetterMissing, message, .. }), _)) =
+            &answer
     {
         missing = Some(message.clone());
-        answer = context.batcher.declare(&pods, fallback(&whole, in_force)).await;
+        answer = context.batcher.declare_named(&pods, fallback(&whole, in_force)).await;
     }
     match answer {
-        Ok(declared) => outcome(queue, may_adopt, missing, &declared),
+        Ok((declared, name)) => {
+            if !matches!(declared, Declared::Refused(_)) {
+                *stored_name = name.unwrap_or_else(|| queue.wire_name().to_owned());
+            }
+            outcome(queue, may_adopt, missing, &declared)
+        }
         Err(error) => {
             context.call_failed(&broker_of(queue), &error);
             Outcome { verdict: Verdict::of_call(&error), news: None }

@@ -10,8 +10,8 @@ use kube::{Client, ResourceExt};
 use super::neighbours::{Facts, broker_of};
 use super::status::was_declared;
 use crate::context::Context;
-use crate::namespaces;
 use crate::wakes::Key;
+use crate::{namespaces, naming};
 
 /// A Queue's surroundings.
 #[derive(Clone, Debug, Default)]
@@ -51,6 +51,10 @@ pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Resul
         .as_ref()
         .map(|rule| Key::new(key.namespace.clone(), rule.queue_ref.name.clone()));
     let others = |found: Vec<(Key, Facts)>| found.into_iter().filter(|(other, _)| *other != key).collect();
+    let mut rivals = context.neighbours.of_wire_name(&broker_key, queue.wire_name());
+    if broker.as_deref().is_some_and(naming::is_per_namespace) {
+        rivals.retain(|(rival, _)| rival.namespace == key.namespace);
+    }
     Ok(World {
         broker,
         broker_in_scope: context.settings.scope.covers(&broker_key.namespace),
@@ -59,7 +63,7 @@ pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Resul
         target: target.as_ref().and_then(|target| context.neighbours.get(target)),
         is_in_cycle: target.as_ref().is_some_and(|target| context.neighbours.leads_to(target, &key)),
         fellows: target.map(|target| others(context.neighbours.sources(&target))).unwrap_or_default(),
-        rivals: others(context.neighbours.of_wire_name(&broker_key, queue.wire_name())),
+        rivals: others(rivals),
     })
 }
 

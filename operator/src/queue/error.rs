@@ -1,10 +1,10 @@
-//! Failures in writing the children of a Queue.
+//! Failures in writing the children of a Queue or Topic.
 
 use crate::verdict::Verdict;
 
-/// Why a child of a Queue is not as it should be.
+/// Why a child of a Queue or Topic is not as it should be.
 #[derive(Debug)]
-pub(super) enum Error {
+pub(crate) enum Error {
     /// The status says why.
     Verdict(Verdict),
     /// The API server fails or refuses.
@@ -13,7 +13,7 @@ pub(super) enum Error {
 
 impl Error {
     /// Writing the child failed: a verdict if the API server refuses it.
-    pub(super) fn of_write(error: kube::Error) -> Self {
+    pub(crate) fn of_write(error: kube::Error) -> Self {
         Verdict::of_refusal(&error).map_or(Self::Api(error), Self::Verdict)
     }
 }

@@ -18,7 +18,7 @@ use crate::condition::{self, ConditionType};
 use crate::queue::{declare, status};
 use crate::reason::AnyReason;
 use crate::wakes::Key;
-use crate::{finalizer, labels};
+use crate::{finalizer, labels, naming};
 
 /// What neighbours need to know of a Queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,6 +114,7 @@ impl BrokerFacts {
             declare::lacks_shards(broker),
             broker.spec.replicas,
             broker.spec.allowed_namespaces,
+            naming::is_per_namespace(broker),
             broker.spec.tls.client,
             status.address,
             broker.spec.access,

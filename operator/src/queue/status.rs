@@ -8,15 +8,15 @@ use cmq_crds::queue::{Queue, QueueStatus};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::binding::Standing;
 use super::coarse::Coarse;
 use super::declare;
 use super::neighbours::broker_of;
+use crate::binding::{Standing, address};
 use crate::broker::backup_trouble;
 use crate::condition::{self, AnyFinding, ConditionType, State};
+use crate::consent;
 use crate::reason::AnyReason;
 use crate::verdict::{FORCE, Kind, Situation, Verdict, told, with_remedy};
-use crate::{consent, names};
 
 /// [`FORCE`] for a Queue whose Broker goes with it.
 const FORCE_OWN: &str = "To delete the Queue and its Broker anyway, set the annotation cmq.dev/force-delete to \"true\". The volumes \
@@ -35,6 +35,8 @@ pub(super) struct Found<'a> {
     pub broker: Option<&'a Broker>,
     /// The Secret for programs.
     pub binding: Standing,
+    /// The name of the queue on the broker.
+    pub stored_name: &'a str,
     /// What is in the queue, where that is known.
     pub coarse: Option<Coarse>,
 }
@@ -70,8 +72,8 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
         observed_generation: Some(generation),
         conditions: condition::merge_any(&before.conditions, findings, generation, now),
         broker: broker.map(|_| broker_of(queue).to_string()),
-        address: broker.map(|broker| address(broker, queue)),
-        queue_name: broker.map(|_| queue.wire_name().to_owned()),
+        address: broker.map(|broker| address(broker, &broker_of(queue))),
+        queue_name: (broker.is_some() || was_declared(queue)).then(|| found.stored_name.to_owned()),
         binding: found.binding.name.clone().map(|name| Binding { name }),
         attributes: attributes(queue, found.verdict).or(before.attributes),
         backlog: coarse.as_ref().filter(|_| broker.is_some()).map(|coarse| coarse.backlog),
@@ -152,11 +154,10 @@ fn serves(conditions: &[Condition]) -> bool {
     condition::is_true(conditions, ConditionType::Ready)
 }
 
-/// Where clients in the cluster connect: as the pods say, or as they will, before there are any.
-pub(super) fn address(broker: &Broker, queue: &Queue) -> String {
-    let key = broker_of(queue);
-    let said = broker.status.as_ref().and_then(|status| status.address.clone());
-    said.unwrap_or_else(|| names::client_address(&key.name, &key.namespace, broker.spec.tls.client.is_some()))
+/// The name that the broker gave to the queue; until it has, that of the spec.
+pub(super) fn stored_name(queue: &Queue) -> &str {
+    let declared = queue.status.as_ref().filter(|_| was_declared(queue));
+    declared.and_then(|status| status.queue_name.as_deref()).unwrap_or(queue.wire_name())
 }
 
 fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFinding> {
@@ -189,7 +190,9 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
         Kind::Settled => {
             let backups = found.broker.filter(|_| queue.has_own_broker()).and_then(backup_trouble);
             let backups = backups.map(|(reason, detail)| (reason.into(), detail));
-            if let Some((reason, detail)) = found.broker.and_then(volume_trouble).or(backups) {
+            let deleted = found.broker.filter(|broker| broker.metadata.deletion_timestamp.is_some());
+            let deleted = deleted.map(|_| (AnyReason::BrokerDeleting, AnyReason::BrokerDeleting.meaning()));
+            if let Some((reason, detail)) = found.broker.and_then(volume_trouble).or(backups).or(deleted) {
                 findings[0] = AnyFinding::new(
                     ConditionType::Ready,
                     State::True,
@@ -206,7 +209,7 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
         }
         _ => {}
     }
-    bind(found, &mut findings);
+    found.binding.amend(*kind, &mut findings);
     if findings[0].state == State::True
         && let Some((reason, message)) = found.broker.and_then(|broker| unenforced(queue, broker))
     {
@@ -227,24 +230,6 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
         None => {}
     }
     findings
-}
-
-/// Adds how the binding Secret stands: while a program waits for it, the queue is not ready.
-fn bind(found: &Found<'_>, findings: &mut Vec<AnyFinding>) {
-    let Standing { missing, trouble, .. } = &found.binding;
-    let ready = &mut findings[0];
-    if *missing && ready.state == State::True {
-        ready.state = State::False;
-    }
-    let Some(trouble) = trouble.as_ref().filter(|_| found.verdict.kind == Kind::Settled) else { return };
-    let message = told(trouble.reason, &trouble.detail);
-    // What is wrong with the Broker says more than what a Secret lacks that is there.
-    if *missing || ready.reason == AnyReason::Declared {
-        *ready = AnyFinding::new(ConditionType::Ready, ready.state, trouble.reason, message.clone());
-    }
-    findings.extend(
-        trouble.progress().map(|condition| AnyFinding::new(condition, State::True, trouble.reason, message)),
-    );
 }
 
 /// What is wrong with the volumes of a Broker that serves, if it concerns every queue on it.

@@ -53,6 +53,11 @@ impl<K: Declarable> Tracked<K> {
         verdict.map(|verdict| verdict.failing_for(&self.failures, &Key::of(object))).unwrap_or_default()
     }
 
+    pub(super) fn namespaces_on(&self, broker: &Key) -> Vec<String> {
+        let objects = self.view.filter(|object| object.bound_broker().as_ref() == Some(broker));
+        objects.iter().filter_map(|object| object.meta().namespace.clone()).collect()
+    }
+
     pub(super) fn has_finalizers_in(&self, namespace: &str) -> bool {
         self.view
             .any(|object| object.meta().namespace.as_deref() == Some(namespace) && finalizer::is_set(object))

@@ -63,8 +63,9 @@ async fn try_reconcile<K: Declarable>(cached: &K, context: &Context) -> kube::Re
     } else {
         object.declare(context).await.and_then(|row| consent::pending(&object).map_or(Ok(row), Err))
     };
-    write_status(&object, context, &object.next_status(context, &outcome)).await?;
-    Ok(Action::requeue(next_delay(&object, context, outcome.err())))
+    let binding = object.keep_binding(context, outcome.as_ref().ok()).await?;
+    write_status(&object, context, &object.next_status(context, &outcome, &binding)).await?;
+    Ok(Action::requeue(next_delay(&object, context, outcome.err().or(binding.trouble))))
 }
 
 /// Withdraws an object that is being deleted, and removes its finalizer.

@@ -32,6 +32,16 @@ pub(super) fn topic_key(subscription: &Subscription) -> Key {
     )
 }
 
+/// The name that the broker gave to a topic; until it has, that of the spec.
+pub(super) fn stored_name(topic: &Topic) -> &str {
+    topic.status.as_ref().and_then(|status| status.arn.as_deref()).map_or(topic.wire_name(), name_in)
+}
+
+/// The name in the ARN of a topic.
+pub(super) fn name_in(arn: &str) -> &str {
+    arn.rsplit_once(':').map_or(arn, |(_, name)| name)
+}
+
 /// The Broker, if `object` can be declared on it now.
 pub(super) async fn broker(
     context: &Context,

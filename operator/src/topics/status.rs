@@ -5,17 +5,18 @@ use std::time::Duration;
 
 use cmq_admin::topics::{self as admin, FailureCause, SubscriptionRow, TopicRow};
 use cmq_crds::broker::Broker;
-use cmq_crds::current::{Subscription, SubscriptionStatus, Topic};
-use cmq_crds::topic::TopicStatus;
+use cmq_crds::current::{Subscription, SubscriptionStatus, Topic, TopicStatus};
+use cmq_crds::queue::status::Binding;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::{Declarable, cleanup, is_deleting, references};
+use crate::binding::Standing;
 use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::queue::coarse::two_digits;
 use crate::queue::is_open;
 use crate::reason::AnyReason;
-use crate::verdict::{FORCE, Situation, Verdict, told, with_remedy};
+use crate::verdict::{FORCE, Kind, Situation, Verdict, told, with_remedy};
 
 /// Bytes of an error in a status.
 const DETAIL_BYTES_MAX: usize = 600;
@@ -36,11 +37,12 @@ pub(super) fn of_topic(
     topic: &Topic,
     outcome: &Result<TopicRow, Verdict>,
     broker: Option<&Broker>,
+    binding: &Standing,
     failing_for: Duration,
     now: Timestamp,
 ) -> TopicStatus {
     let mut status = topic.status.clone().unwrap_or_default();
-    let findings = match outcome {
+    let mut findings = match outcome {
         Ok(row) => {
             status.address = broker.and_then(references::address);
             status.arn = Some(row.arn.clone());
@@ -49,9 +51,12 @@ pub(super) fn of_topic(
         }
         Err(verdict) => blocked(topic, verdict, failing_for),
     };
+    binding.amend(outcome.as_ref().err().map_or(Kind::Settled, |verdict| verdict.kind), &mut findings);
+    status.binding = binding.name.clone().map(|name| Binding { name });
     let generation = topic.metadata.generation.unwrap_or_default();
-    let conditions = condition::merge_any(&status.conditions, findings, generation, now);
-    TopicStatus { observed_generation: Some(generation), conditions, ..status }
+    status.conditions = condition::merge_any(&status.conditions, findings, generation, now);
+    status.observed_generation = Some(generation);
+    status
 }
 
 /// `Ready` of a topic that the broker has accepted.

@@ -17,8 +17,9 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::controller::Tracked;
-use super::references::{self, broker_key, secret, topic_key};
+use super::references::{self, broker_key, secret, stored_name, topic_key};
 use super::{Declarable, calls, cleanup, is_deleting, object_name, status, twins};
+use crate::binding::Standing;
 use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
@@ -63,7 +64,7 @@ impl Declarable for Subscription {
     fn is_twin(&self, other: &Self, context: &Context) -> bool {
         let topic = |of: &Self| {
             let found = context.pubsub.topics.view().get(&topic_key(of)).ok_or_else(|| topic_key(of));
-            found.map(|topic| (broker_key(&topic), topic.wire_name().to_owned()))
+            found.map(|topic| (broker_key(&topic), topic_key(of).namespace, topic.wire_name().to_owned()))
         };
         let queue = |of: &Self| {
             let key = Key::new(Key::of(of).namespace, &*of.spec.queue_ref.as_ref()?.name);
@@ -126,6 +127,7 @@ impl Declarable for Subscription {
         &self,
         context: &Context,
         outcome: &Result<admin::SubscriptionStatus, Verdict>,
+        _: &Standing,
     ) -> SubscriptionStatus {
         let report = match outcome {
             Ok(row) => status::Report::Row(row.clone().into()),
@@ -133,7 +135,7 @@ impl Declarable for Subscription {
             Err(_) => context.pubsub.deliveries.last_report(self),
         };
         let (key, topic) = (Key::of(self), context.pubsub.topics.view().get(&topic_key(self)));
-        let topic = topic.as_deref().map_or(&*self.spec.topic_ref.name, |topic| topic.wire_name());
+        let topic = topic.as_deref().map_or(&*self.spec.topic_ref.name, stored_name);
         let path = match &report {
             // A subscription that was renamed or adopted keeps its name on the broker.
             status::Report::Row(status) => format!("{}/{}", status.row.topic, status.row.name),
@@ -169,7 +171,7 @@ fn check_same_topic(context: &Context, subscription: &Subscription, topic: &Topi
 /// Whether the broker has the subscription on the topic that this object declares, whatever `topicRef` says now.
 pub(super) fn is_subscribed(subscription: &Subscription, topic: &Topic) -> bool {
     topic.was_declared()
-        && subscribed_topic(subscription) == Some(topic.wire_name())
+        && subscribed_topic(subscription) == Some(stored_name(topic))
         && subscription.bound_broker() == Some(broker_key(topic))
 }
 

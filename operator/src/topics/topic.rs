@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use cmq_admin::HandoverKind;
 use cmq_admin::topics::{
     self as admin, Declarations, DeclaredTopic, SubscriptionDeletion, TopicDeclaration, TopicRow, Withdrawal,
 };
-use cmq_crds::current::{Subscription, Topic};
-use cmq_crds::topic::{FilterType, TopicStatus};
+use cmq_admin::{GrantsRequest, HandoverKind};
+use cmq_crds::current::{Subscription, Topic, TopicStatus};
+use cmq_crds::topic::FilterType;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::api::ListParams;
@@ -15,13 +15,16 @@ use kube::api::ListParams;
 use super::controller::Tracked;
 use super::references::{self, broker_key, topic_key};
 use super::subscription::is_subscribed;
-use super::{Declarable, calls, object_name, status};
+use super::{Declarable, binding, calls, object_name, status};
+use crate::binding::Standing;
 use crate::context::Context;
+use crate::naming::{self, Claim};
 use crate::queue::declare::lacks_shards;
-use crate::reason::AnyReason;
+use crate::queue::dereference::consents;
+use crate::reason::{AnyReason, Reason};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{finalizer, labels, watch};
+use crate::{finalizer, grants, labels, watch};
 
 impl Declarable for Topic {
     const LABEL: &str = "topic";
@@ -52,6 +55,7 @@ impl Declarable for Topic {
     fn is_twin(&self, other: &Self, _: &Context) -> bool {
         let fixed = |topic: &Self| {
             (
+                topic.namespace(),
                 broker_key(topic),
                 topic.spec.filter,
                 topic.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope),
@@ -86,19 +90,13 @@ impl Declarable for Topic {
     }
 
     async fn declare(&mut self, context: &Context) -> Result<TopicRow, Verdict> {
-        let key = broker_key(self);
-        let broker = references::broker(context, &key, self).await?;
-        // Message groups stay on the shards that exist when the topic is created.
-        if self.spec.fifo.is_some() && lacks_shards(&broker) && !self.was_declared() {
-            return Err(Verdict::waiting(
-                AnyReason::Scaling,
-                format!("Broker {key} does not have all its shards yet"),
-            ));
+        let mut outcome = declare_whole(context, self).await;
+        if let Err(verdict) = &mut outcome
+            && self.was_declared()
+        {
+            grants::enforce(context, &broker_key(self), &grants_request(self), verdict).await;
         }
-        finalizer::put(&context.api::<Self>(&Key::of(self).namespace), self).await?;
-        let mut request = Declarations::default();
-        request.topics.push(declaration(self));
-        calls::declare(context, &key, &request, |response| response.topics).await
+        outcome
     }
 
     fn withdrawal(item: Withdrawal) -> Declarations {
@@ -107,11 +105,69 @@ impl Declarable for Topic {
         request
     }
 
-    fn next_status(&self, context: &Context, outcome: &Result<TopicRow, Verdict>) -> TopicStatus {
+    async fn keep_binding(&self, context: &Context, row: Option<&TopicRow>) -> kube::Result<Standing> {
+        binding::keep(context, self, row).await
+    }
+
+    fn next_status(
+        &self,
+        context: &Context,
+        outcome: &Result<TopicRow, Verdict>,
+        binding: &Standing,
+    ) -> TopicStatus {
         let broker = context.brokers.get(&broker_key(self));
         let failing_for = Self::tracked(context).failing_for(self, outcome);
-        status::of_topic(self, outcome, broker.as_deref(), failing_for, context.clock.now())
+        status::of_topic(self, outcome, broker.as_deref(), binding, failing_for, context.clock.now())
     }
+}
+
+async fn declare_whole(context: &Context, topic: &Topic) -> Result<TopicRow, Verdict> {
+    let key = broker_key(topic);
+    if !topic.was_declared() {
+        claim_name(context, topic).await?;
+    }
+    let broker = references::broker(context, &key, topic).await?;
+    // Message groups stay on the shards that exist when the topic is created.
+    if topic.spec.fifo.is_some() && lacks_shards(&broker) && !topic.was_declared() {
+        return Err(Verdict::waiting(
+            AnyReason::Scaling,
+            format!("Broker {key} does not have all its shards yet"),
+        ));
+    }
+    if !topic.was_declared()
+        && let Some(verdict) = naming::pending_rollout(context, &broker).await?
+    {
+        return Err(verdict);
+    }
+    finalizer::put(&context.api::<Topic>(&Key::of(topic).namespace), topic).await?;
+    let mut request = Declarations::default();
+    request.topics.push(declaration(topic));
+    calls::declare(context, &key, &request, |response| response.topics).await
+}
+
+/// Keeps a new Topic from the name of another namespace.
+async fn claim_name(context: &Context, topic: &Topic) -> Result<(), Verdict> {
+    let (name, broker) = (topic.wire_name(), &broker_key(topic));
+    let has_name = |rival: &Topic| {
+        rival.wire_name() == name
+            && rival.was_declared()
+            && rival.namespace() != topic.namespace()
+            && broker_key(rival) == *broker
+    };
+    let is_taken = match context.brokers.get(broker).filter(|_| context.pubsub.topics.view().any(has_name)) {
+        // A namespace that the Broker does not serve learns nothing about its names.
+        Some(broker) => consents(&context.client, &broker, &Key::of(topic).namespace).await?,
+        None => false,
+    };
+    let conditions = topic.status.as_ref().map(Topic::conditions).unwrap_or_default();
+    Claim { name, broker, is_taken, conditions, reason: Reason::OtherTopicDeclares }.check(context, topic)
+}
+
+fn grants_request(topic: &Topic) -> GrantsRequest {
+    let (key, spec) = (Key::of(topic), &topic.spec);
+    let mut request = GrantsRequest::new(HandoverKind::Topic, &key.namespace, &key.name, spec.grants.clone());
+    (request.publishers, request.subscribers) = (spec.publishers.clone(), spec.subscribers.clone());
+    request
 }
 
 fn declaration(topic: &Topic) -> TopicDeclaration {

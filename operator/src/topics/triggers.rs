@@ -13,6 +13,7 @@ use tokio::time::sleep;
 
 use super::references::{self, broker_key, topic_key};
 use super::{Declarable, controller, is_deleting};
+use crate::broker::served;
 use crate::condition::{self, ConditionType};
 use crate::context::Context;
 use crate::queue::is_open;
@@ -30,6 +31,7 @@ pub(super) async fn run(context: &Context) {
         let subscribers = subscriber_counts(context);
         topics = requeue_changed(context, &topics, |topic: &Topic, hasher| {
             hash_broker(context, &broker_key(topic), hasher);
+            hash_binding(context, topic, hasher);
             subscribers.get(&Key::of(topic)).hash(hasher);
         });
         subscriptions = requeue_changed(context, &subscriptions, |subscription: &Subscription, hasher| {
@@ -76,6 +78,17 @@ fn hash_broker(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
     references::check_serving(&broker).is_ok().hash(hasher);
     is_open(&broker).hash(hasher);
     broker.status.as_ref().map(|status| (&status.address, &status.cluster_id, status.shards)).hash(hasher);
+}
+
+/// A binding Secret follows the keys and the CAs that the pods have.
+fn hash_binding(context: &Context, topic: &Topic, hasher: &mut DefaultHasher) {
+    if topic.spec.binding_secret_name.is_some()
+        && let Some(broker) = context.brokers.get(&broker_key(topic))
+        && let Some(status) = &broker.status
+    {
+        let certificates = condition::find(&status.conditions, ConditionType::CertificatesReady);
+        (served::lags_behind_spec(&broker), certificates.map(|found| &found.reason)).hash(hasher);
+    }
 }
 
 fn hash_topic(context: &Context, key: &Key, hasher: &mut DefaultHasher) {

@@ -3,7 +3,7 @@
 use cmq_admin::access::{Issuer, Jwk};
 use cmq_base::fuzzing::{Target, texts_as_seeds};
 
-use super::{Exchange, Session};
+use super::{Exchange, Holder, Session};
 
 pub(crate) const TOKEN: Target =
     Target { name: "identity_token", run: token, seeds: || texts_as_seeds(&TOKENS) };
@@ -28,7 +28,7 @@ fn token(input: &[u8]) {
     let exchange = exchange();
     assert!(exchange.verify(&String::from_utf8_lossy(input), NOW_S).is_err());
     if let Ok(holder) = exchange.check_claims(input, 0, NOW_S) {
-        let session = Session { holder, expires_s: NOW_S };
+        let session = Session { holder: Holder { token_id: None, ..holder }, expires_s: NOW_S };
         assert!(session.encode().bytes().all(|byte| byte.is_ascii_graphic()));
         assert_eq!(Session::decode(&session.encode()), Some(session));
     }

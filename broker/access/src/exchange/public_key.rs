@@ -30,16 +30,15 @@ enum Material {
 impl PublicKey {
     /// None: the key is malformed, or not for signatures of a supported algorithm.
     pub(super) fn from_jwk(jwk: &Jwk) -> Option<Self> {
-        let (algorithm, material) = match (jwk.kty.as_str(), jwk.crv.as_str()) {
-            ("RSA", _) => ("RS256", rsa(jwk)?),
-            ("EC", "P-256") => ("ES256", ecdsa(jwk, &ECDSA_P256_SHA256_FIXED, 32)?),
-            ("EC", "P-384") => ("ES384", ecdsa(jwk, &ECDSA_P384_SHA384_FIXED, 48)?),
+        let algorithm = jwk.usable_algorithm()?;
+        let material = match algorithm {
+            "RS256" => rsa(jwk)?,
+            "ES256" => ecdsa(jwk, &ECDSA_P256_SHA256_FIXED, 32)?,
+            "ES384" => ecdsa(jwk, &ECDSA_P384_SHA384_FIXED, 48)?,
             _ => return None,
         };
-        let is_usable =
-            !jwk.kid.is_empty() && ["", "sig"].contains(&&*jwk.usage) && ["", algorithm].contains(&&*jwk.alg);
         let fingerprint = xxh3_64([&*jwk.kid, &*jwk.n, &*jwk.x].join(" ").as_bytes());
-        is_usable.then(|| Self { id: jwk.kid.clone(), algorithm, material, fingerprint })
+        Some(Self { id: jwk.kid.clone(), algorithm, material, fingerprint })
     }
 
     pub(super) fn id(&self) -> &str {

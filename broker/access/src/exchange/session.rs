@@ -36,7 +36,7 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) fn encode(&self) -> String {
-        let Holder { identity, pod, verified_by } = &self.holder;
+        let Holder { identity, pod, verified_by, .. } = &self.holder;
         format!(
             "{VERSION}:{:x}:{verified_by:x}:{identity}:{}",
             self.expires_s,
@@ -52,6 +52,8 @@ impl Session {
             identity: identity.parse().ok()?,
             pod: (!pod.is_empty()).then(|| pod.to_owned()),
             verified_by: u64::from_str_radix(verified_by, 16).ok()?,
+            former_issuer: None,
+            token_id: None,
         };
         Some(Self { holder, expires_s: u64::from_str_radix(expires_s, 16).ok()? })
     }

@@ -112,3 +112,21 @@ fn an_altered_or_expired_key_is_refused_whether_cached_or_not() {
         assert!(broker.temporary_key(&id, &session_token, NOW_S).is_some());
     }
 }
+
+#[test]
+fn tokens_and_keys_outlast_a_renamed_issuer_for_the_given_time() {
+    let issuer = TestIssuer::es256("k");
+    let (before, token) = (exchange(&[&issuer], "broker", 1), issuer.token(CLAIMS));
+    let renamed = || Exchange { issuer: "renamed".into(), ..exchange(&[&issuer], "broker", 1) };
+    let policy = json!({"formerIssuers": [{"issuer": "cluster", "until": NOW_S + 1}]});
+    let after = renamed().with_policy(serde_json::from_value(policy).unwrap()).unwrap();
+    for (issuing, random) in [(&before, 1), (&after, 2)] {
+        let key = issuing.issue(issuing.verify(&token, NOW_S).unwrap(), NOW_S + 900, [random; 12]);
+        let works = |at: &Exchange, now_s| at.temporary_key(&key.id, &key.session_token, now_s).is_some();
+        assert!(works(&before, NOW_S) && works(&after, NOW_S));
+        assert!(!works(&after, NOW_S + 1) && !works(&renamed(), NOW_S));
+    }
+    assert!(after.verify(&issuer.token(&CLAIMS.replace("cluster", "renamed")), NOW_S + 1).is_ok());
+    assert!(matches!(after.verify(&token, NOW_S + 1), Err(TokenError::Issuer { .. })));
+    assert_eq!(after.verify(&TestIssuer::es256("k").token(CLAIMS), NOW_S), Err(TokenError::Signature));
+}

@@ -28,7 +28,8 @@ pub enum TokenError {
     )]
     Malformed,
     #[error(
-        "this broker does not know the key that signed the token; use a token of its own cluster, or retry in two minutes if the key is new"
+        "this broker does not know the key that signed the token; use a token of its own cluster, or retry in two minutes if the key is new. \
+         It verifies only RS256, ES256 and ES384"
     )]
     UnknownKey,
     #[error("the token's signature or algorithm is wrong; send the token as it was issued")]
@@ -62,6 +63,9 @@ struct Header {
 struct Claims {
     iss: String,
     sub: String,
+    /// Any type, because only the audit log reads it.
+    #[serde(default)]
+    jti: serde_json::Value,
     aud: Audiences,
     iat: u64,
     exp: u64,
@@ -116,7 +120,7 @@ impl Exchange {
     ) -> Result<Holder, TokenError> {
         let claims: Claims =
             serde_json::from_slice(json).map_err(|error| TokenError::Claims(error.to_string()))?;
-        if claims.iss != self.issuer {
+        if self.issuer_names(now_s).all(|(name, _)| name != claims.iss) {
             return Err(TokenError::Issuer { found: claims.iss, expected: self.issuer.clone() });
         }
         let audiences = match &claims.aud {
@@ -133,7 +137,13 @@ impl Exchange {
             .and_then(|(namespace, name)| format!("{namespace}/{name}").parse().ok())
             .ok_or_else(|| TokenError::Claims("sub must be system:serviceaccount:NAMESPACE:NAME".into()))?;
         let pod = claims.binding.and_then(|binding| binding.pod).map(|pod| pod.name);
-        Ok(Holder { identity, pod: pod.filter(|name| is_pod_name(name)), verified_by })
+        Ok(Holder {
+            identity,
+            pod: pod.filter(|name| is_pod_name(name)),
+            verified_by,
+            former_issuer: Some(claims.iss).filter(|name| *name != self.issuer),
+            token_id: claims.jti.as_str().map(str::to_owned),
+        })
     }
 }
 

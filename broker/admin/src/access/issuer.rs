@@ -53,3 +53,19 @@ pub struct Jwk {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub y: String,
 }
+
+impl Jwk {
+    /// The algorithm by which brokers verify the tokens of this key. None: they cannot use it, as with ES512.
+    pub fn usable_algorithm(&self) -> Option<&'static str> {
+        // A modulus of 2048 to 8192 bits, in Base64 and perhaps with a sign byte.
+        let has_usable_size = (342..=1_368).contains(&self.n.len());
+        let algorithm = match (self.kty.as_str(), self.crv.as_str()) {
+            ("RSA", _) if has_usable_size => "RS256",
+            ("EC", "P-256") => "ES256",
+            ("EC", "P-384") => "ES384",
+            _ => return None,
+        };
+        let is_for_it = ["", "sig"].contains(&&*self.usage) && ["", algorithm].contains(&&*self.alg);
+        (is_for_it && !self.kid.is_empty()).then_some(algorithm)
+    }
+}

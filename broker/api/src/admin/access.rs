@@ -1,13 +1,16 @@
 //! The calls that explain who may do what.
 
-use cmq_admin::access::{AccessInfo, Decision, Identity, Right};
+use cmq_admin::access::{AccessInfo, Decision, FormerIssuer, Identity, Right};
 use cmq_service::trail::Object;
 use cmq_service::types::NAME_BYTES_MAX;
 use hyper::StatusCode;
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use super::call::Call;
 use super::error::ApiError;
 use super::query::{Parameter, Values};
+use super::team;
 
 pub(super) const CAN_I: &[Parameter] = &[
     Parameter::new("identity", Values::Any, "Required: a ServiceAccount, as NAMESPACE/NAME."),
@@ -32,6 +35,13 @@ pub(super) async fn can_i(call: Call) -> Result<Decision, ApiError> {
             ));
         }
     };
+    // A team also sees the topics of others that admit it, but not whom else they admit.
+    if let Object::Topic(name) = object
+        && !call.acts_for(Some(identity.parts().0))
+        && !call.acts_for(call.service()?.topic(name).await?.owner.as_ref().map(|owner| &*owner.namespace))
+    {
+        return Err(team::not_for_teams());
+    }
     let decision = call.service()?.decide(&identity, right, object).await?;
     if call.console.options().access.is_open() {
         let reason = format!("this broker is open to anybody; if it enforced grants: {}", decision.reason);
@@ -40,18 +50,44 @@ pub(super) async fn can_i(call: Call) -> Result<Decision, ApiError> {
     Ok(decision)
 }
 
-pub(super) async fn info(call: Call) -> Result<AccessInfo, ApiError> {
+/// What one broker has loaded.
+#[derive(Default, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "AccessInfo")]
+pub(super) struct Info {
+    #[serde(flatten)]
+    base: AccessInfo,
+    /// The ids of the issuer's public keys whose tokens cannot be verified.
+    unusable_issuer_keys: Vec<String>,
+    /// Earlier names of the issuer.
+    former_issuers: Vec<FormerIssuer>,
+    /// Whether teams may use the console with a token.
+    self_service: bool,
+}
+
+pub(super) async fn info(call: Call) -> Result<Info, ApiError> {
     let Some((keys, _)) = call.console.options().access.keys() else {
-        return Ok(AccessInfo { open: true, ..AccessInfo::default() });
+        return Ok(Info { base: AccessInfo { open: true, ..AccessInfo::default() }, ..Info::default() });
     };
     let exchange = keys.exchange();
     let issuer_keys = exchange.iter().flat_map(|exchange| exchange.key_ids()).map(str::to_owned).collect();
-    Ok(AccessInfo {
+    let mut deny = call.service()?.denied();
+    deny.retain(|subject| call.acts_for(subject.split('/').next()));
+    let base = AccessInfo {
         open: false,
         static_keys: keys.count(),
         issuer: exchange.map(|exchange| exchange.issuer().to_owned()),
         audience: exchange.map(|exchange| exchange.audience().to_owned()),
         issuer_keys,
-        deny: call.service()?.denied(),
+        deny,
+    };
+    let policy = exchange.map(|exchange| exchange.policy().clone()).unwrap_or_default();
+    Ok(Info {
+        base,
+        unusable_issuer_keys: exchange
+            .map(|exchange| exchange.unusable_key_ids().to_vec())
+            .unwrap_or_default(),
+        former_issuers: policy.former_issuers,
+        self_service: policy.self_service,
     })
 }

@@ -32,6 +32,7 @@ pub(super) async fn apply(call: Call) -> Result<ApplyReport, ApiError> {
         ApplyRequest { accept_loss: true, .. } => ApplyMode::AcceptLoss,
         _ => ApplyMode::Lossless,
     };
+    let is_dry_run = request.dry_run;
     let lock = call.console.begin_declaring()?;
     service.catch_up().await?;
     // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
@@ -45,6 +46,11 @@ pub(super) async fn apply(call: Call) -> Result<ApplyReport, ApiError> {
         })
         .await??;
         let mut report = service.apply_wanted(&wanted, mode, accept_only.as_deref()).await?;
+        if !(report.applied || is_dry_run)
+            || report.objects.iter().any(|object| object.base.problem.is_some())
+        {
+            service.note_refusal();
+        }
         report.warnings.extend(warnings);
         Ok(report)
     });
@@ -61,7 +67,7 @@ fn read(request: &ApplyRequest, service: &Service) -> Result<Manifests, Manifest
     {
         return Err(error);
     }
-    let manifests = cmq_manifests::parse(&texts)?;
+    let manifests = cmq_manifests::parse_with(&texts, service.naming())?.with_names_of(service);
     manifests.check_against(&service.queues())?;
     Ok(manifests)
 }

@@ -3,13 +3,25 @@
 use cmq_admin::{BrokerInfo, BrokerStatus, BrokerTls, Cluster, EngineInfo, EngineWait, LoadedCertificate};
 use cmq_base::hex;
 use cmq_net::tls::Tls;
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use super::call::Call;
 use super::error::ApiError;
 
-pub(super) async fn status(call: Call) -> Result<BrokerStatus, ApiError> {
+/// A broker, and what the caller may do with it.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "BrokerStatus")]
+pub(super) struct Status {
+    #[serde(flatten)]
+    base: BrokerStatus,
+    /// The namespace to which the caller is confined.
+    namespace: Option<String>,
+}
+
+pub(super) async fn status(call: Call) -> Result<Status, ApiError> {
     let (service, options) = (call.service()?, call.console.options());
-    Ok(BrokerStatus {
+    let base = BrokerStatus {
         info: info(&call).await?,
         name: options.name.clone(),
         client_url: options.client_url.clone(),
@@ -17,9 +29,10 @@ pub(super) async fn status(call: Call) -> Result<BrokerStatus, ApiError> {
         signed: !options.access.is_open(),
         shows_bodies: call.shows_bodies(),
         allows_changes: call.may_change,
-        creates_queues: service.rules().creates_queues,
+        creates_queues: service.rules().creates_queues && call.namespace().is_none(),
         now_ms: service.clock().0,
-    })
+    };
+    Ok(Status { base, namespace: call.namespace().map(Into::into) })
 }
 
 pub(super) async fn cluster(call: Call) -> Result<Cluster, ApiError> {

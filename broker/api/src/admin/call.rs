@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cmq_net::http::Response;
 use cmq_net::http::callers::{Caller, Taken};
 use cmq_service::Service;
+use cmq_service::stats::Monitor;
 use hyper::StatusCode;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::de::{DeserializeOwned, Error};
@@ -15,6 +16,7 @@ use serde_json::Value;
 use super::Console;
 use super::backup::Body;
 use super::error::{ApiError, encode, json, shortened_to};
+use super::guard::Principal;
 use super::query::Query;
 use super::route::Matched;
 
@@ -25,6 +27,9 @@ const ERROR_CHARS_MAX: usize = 400;
 pub(super) struct Call {
     pub(super) console: Arc<Console>,
     pub(super) caller: Caller,
+    pub(super) principal: Principal,
+    /// Within the scope of the principal. An error until the broker is open.
+    pub(super) service: Result<Service, ApiError>,
     pub(super) matched: Matched,
     pub(super) query: Query,
     pub(super) body: Bytes,
@@ -36,7 +41,23 @@ pub(super) struct Call {
 
 impl Call {
     pub(super) fn service(&self) -> Result<&Service, ApiError> {
-        Ok(&self.console.opened()?.service)
+        self.service.as_ref().map_err(ApiError::clone)
+    }
+
+    /// The figures of the queues that the caller sees.
+    pub(super) fn monitor(&self) -> Result<Monitor, ApiError> {
+        let monitor = &self.console.opened()?.monitor;
+        Ok(if self.namespace().is_some() { monitor.within(self.service()?.clone()) } else { monitor.clone() })
+    }
+
+    /// The namespace to which the caller is confined.
+    pub(super) fn namespace(&self) -> Option<&str> {
+        Some(self.principal.identity()?.parts().0)
+    }
+
+    /// Whether the caller may know what is private to a namespace, or with None to the owner of the broker.
+    pub(super) fn acts_for(&self, namespace: Option<&str>) -> bool {
+        self.namespace().is_none_or(|own| Some(own) == namespace)
     }
 
     /// The part of the path that the route calls `{name}`.

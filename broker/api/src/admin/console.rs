@@ -13,6 +13,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce};
 
 use super::backup::Backups;
 use super::error::ApiError;
+use super::team::Shares;
 use super::{Assets, ConsoleKey, members};
 
 /// What the admin API works on, once the broker is open.
@@ -24,6 +25,7 @@ pub struct Console {
     members: OnceLock<members::Own>,
     declaring: Arc<Mutex<()>>,
     backups: Backups,
+    shares: Shares,
 }
 
 /// What the flags of the process say to the admin API.
@@ -116,6 +118,7 @@ impl Console {
             members: OnceLock::new(),
             declaring: Arc::default(),
             backups: Backups::default(),
+            shares: Shares::default(),
         }
     }
 
@@ -169,6 +172,10 @@ impl Console {
 
     pub(super) fn backups(&self) -> &Backups {
         &self.backups
+    }
+
+    pub(super) fn shares(&self) -> &Shares {
+        &self.shares
     }
 
     /// The lock of the one declare or apply call that may run: each plans by the queues that it found at its start.

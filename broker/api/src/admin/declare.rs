@@ -6,12 +6,14 @@ mod answer;
 
 use std::collections::{HashMap, HashSet};
 
-use cmq_admin::{DeclareAnswer, DeclareRequest, DeclaredQueue, ProblemCode};
+use cmq_admin::names::{DeclareReport, Naming, StoredName, qualify};
+use cmq_admin::{DeclareAnswer, DeclareRequest, DeclaredQueue, GrantsRequest, HandoverResponse, ProblemCode};
 use cmq_engine::attributes::{DeduplicationScope, QueueKind};
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use cmq_manifests::{Existing, Queue};
 use cmq_service::Service;
 use cmq_service::declare::{Leaving, Takeover, WantedQueue, Withdrawal};
+use cmq_service::names::declared_name;
 use serde_json::value::RawValue;
 
 use super::call::Call;
@@ -34,22 +36,35 @@ const REALM: Realm = Realm::Cluster;
 /// What is allowed as a body.
 const FORM: &str = "{\"queues\": [{\"namespace\", \"name\", \"adopt\", \"spec\"}], \"withdraw\": [{\"namespace\", \"name\", \"deletionPolicy\", \"revision\"}]}";
 
-pub(super) async fn declare(call: Call) -> Result<DeclareAnswer, ApiError> {
+pub(super) async fn declare(call: Call) -> Result<DeclareReport, ApiError> {
     let (service, lock) = (call.service()?.clone(), call.console.begin_declaring()?);
     // On a stale replica, a queue that exists may seem to be gone.
     service.catch_up().await?;
     // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
     let work = tokio::spawn(async move {
-        let (_lock, present) = (lock, service.queues());
+        let (_lock, present, naming) = (lock, service.queues(), service.naming());
         // Thousands of objects take a while, in which a worker would serve no client.
         let reading = tokio::task::spawn_blocking(move || {
-            let declaration = Declaration::read(&call.body, present.iter().map(AsRef::as_ref));
+            let declaration = Declaration::read_with(&call.body, present.iter().map(AsRef::as_ref), naming);
             drop(call);
             declaration
         });
         Ok(reading.await??.carry_out(&service).await)
     });
     work.await?
+}
+
+/// `POST /api/v1/declare/grants`.
+pub(super) async fn replace_grants(call: Call) -> Result<HandoverResponse, ApiError> {
+    let request: GrantsRequest =
+        call.json(r#"{"kind", "namespace", "name", "grants", "publishers", "subscribers"}"#)?;
+    let (service, lock) = (call.service()?.clone(), call.console.begin_declaring()?);
+    // The command repeats the settings of its queue, so no declaration may come between, even if the caller leaves.
+    let work = tokio::spawn(async move {
+        let _lock = lock;
+        service.replace_grants(&request).await
+    });
+    Ok(HandoverResponse::new(work.await??))
 }
 
 /// What is declared, and what is not any more.
@@ -59,16 +74,27 @@ pub(super) struct Declaration {
     withdrawals: Vec<Withdrawal>,
     /// What is known already.
     answer: DeclareAnswer,
+    naming: Naming,
+    names: Vec<StoredName>,
 }
 
 impl Declaration {
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub(super) fn read<'a>(
+        body: &[u8],
+        present: impl IntoIterator<Item = &'a QueueEntry>,
+    ) -> Result<Self, ApiError> {
+        Self::read_with(body, present, Naming::PerNamespace)
+    }
+
     /// Reads the body of a call; `present` are the queues that exist.
     ///
     /// # Errors
     /// The body as a whole is not what it may be. What is wrong with single objects is in the answer.
-    pub(super) fn read<'a>(
+    fn read_with<'a>(
         body: &[u8],
         present: impl IntoIterator<Item = &'a QueueEntry>,
+        naming: Naming,
     ) -> Result<Self, ApiError> {
         // A list would be taken for the fields in their order.
         if body.trim_ascii_start().first() != Some(&b'{') {
@@ -89,9 +115,14 @@ impl Declaration {
             check_name(list, "name", name, NAME_LENGTH_MAX)?;
         }
 
-        let by_owner: HashMap<&ObjectRef, &QueueEntry> =
-            present.into_iter().filter_map(|entry| Some((&entry.owner.as_ref()?.object, entry))).collect();
-        let mut declaration = Self::default();
+        let by_name: HashMap<&str, &QueueEntry> =
+            present.into_iter().map(|entry| (&*entry.name, entry)).collect();
+        let by_owner: HashMap<&ObjectRef, &QueueEntry> = by_name
+            .values()
+            .copied()
+            .filter_map(|entry| Some((&entry.owner.as_ref()?.object, entry)))
+            .collect();
+        let mut declaration = Self { naming, ..Self::default() };
         let leaving: HashSet<ObjectRef> =
             body.withdraw.iter().map(|item| REALM.object(&item.namespace, &item.name)).collect();
         // What is both declared and withdrawn is neither.
@@ -110,7 +141,7 @@ impl Declaration {
                 }
                 None => {
                     let has = by_owner.get(&object).copied();
-                    declaration.add(&item, object, has);
+                    declaration.add(&item, object, has, &by_name);
                 }
             }
         }
@@ -128,7 +159,13 @@ impl Declaration {
     }
 
     /// Takes one object up, or says why not. `has` is the queue that it declared before.
-    fn add(&mut self, item: &DeclaredQueue<&RawValue>, object: ObjectRef, has: Option<&QueueEntry>) {
+    fn add(
+        &mut self,
+        item: &DeclaredQueue<&RawValue>,
+        object: ObjectRef,
+        has: Option<&QueueEntry>,
+        by_name: &HashMap<&str, &QueueEntry>,
+    ) {
         let spec = item.spec.get();
         if spec.len() > SPEC_BYTES_MAX {
             let message = format!("spec has {} bytes", spec.len());
@@ -143,10 +180,20 @@ impl Declaration {
                 return self.refuse(object, ProblemCode::Invalid, &message, "the spec of a Queue");
             }
         };
-        let queue = match Queue::read_spec(&item.namespace, &item.name, spec) {
+        let mut queue = match Queue::read_spec(&item.namespace, &item.name, spec) {
             Ok(queue) => queue,
             Err(errors) => return self.refuse_fields(object, ProblemCode::Invalid, &errors),
         };
+        let stored = declared_name(self.naming, &item.namespace, queue.wire_name(), item.adopt, |name| {
+            by_name.get(name).copied()
+        });
+        if stored != queue.wire_name() {
+            self.names.push(StoredName::new(&item.namespace, &item.name, &stored));
+        }
+        // A team must be able to free the quota that its retained queue takes.
+        let is_own = self.naming == Naming::PerNamespace
+            && by_name.get(&*stored).is_some_and(|old| old.tenant() == Some(&*item.namespace));
+        queue.set_wire_name(stored);
         let existing = has.map(|entry| Existing { name: entry.name.clone(), kind: entry.attributes.kind });
         let changes = existing.map(|existing| queue.changes(&existing)).unwrap_or_default();
         if !changes.is_empty() {
@@ -158,7 +205,7 @@ impl Declaration {
             attributes: queue.attributes(),
             dead_letter: queue.dead_letter().map(|(name, rule)| (REALM.object(&item.namespace, name), rule)),
             grants: queue.grants(),
-            takeover: if item.adopt { Takeover::Undeclared } else { Takeover::Nothing },
+            takeover: if item.adopt || is_own { Takeover::Undeclared } else { Takeover::Nothing },
         });
     }
 
@@ -173,12 +220,15 @@ impl Declaration {
     }
 
     /// Makes the queues what is declared. It must not be cut off in the middle, nor may two run at once.
-    pub(super) async fn carry_out(mut self, service: &Service) -> DeclareAnswer {
+    pub(super) async fn carry_out(mut self, service: &Service) -> DeclareReport {
         let declared = service.declare(REALM, &self.wanted, Leaving::Named(&self.withdrawals)).await;
         self.add_outcome(declared);
+        if !self.answer.problems.is_empty() {
+            service.note_refusal();
+        }
         // Every later change gets a higher one.
         self.answer.revision = Some(service.queues().iter().map(|entry| entry.revision).max().unwrap_or(0));
-        self.answer
+        DeclareReport::new(self.answer, self.names)
     }
 }
 
@@ -188,11 +238,21 @@ pub fn declare_in_memory(
     broker: &mut cmq_service::declare::in_memory::InMemory,
     body: &[u8],
 ) -> DeclareAnswer {
+    declare_in_memory_with(broker, Naming::Shared, body).base
+}
+
+/// As [`declare_in_memory`], with the naming of the broker.
+#[cfg(any(test, feature = "test-support"))]
+pub fn declare_in_memory_with(
+    broker: &mut cmq_service::declare::in_memory::InMemory,
+    naming: Naming,
+    body: &[u8],
+) -> DeclareReport {
     let present = broker.catalogue.queues().map(AsRef::as_ref);
-    let mut declaration = Declaration::read(body, present).expect("the body is a valid request");
+    let mut declaration = Declaration::read_with(body, present, naming).expect("the body is a valid request");
     declaration.add_outcome(broker.declare(REALM, &declaration.wanted, &declaration.withdrawals));
     let revision = broker.catalogue.queues().map(|entry| entry.revision).max().unwrap_or(0);
-    DeclareAnswer { revision: Some(revision), ..declaration.answer }
+    DeclareReport::new(DeclareAnswer { revision: Some(revision), ..declaration.answer }, declaration.names)
 }
 
 /// Whether a queue differs from what the object wants in something that cannot be changed. Then that object never declared it.
@@ -206,7 +266,8 @@ fn is_of_former_object(queue: &QueueEntry, item: &cmq_admin::Withdrawal) -> bool
             Some(cmq_admin::DeduplicationScope::MessageGroup)
         }
     };
-    item.queue_name.as_ref().is_some_and(|name| **name != *queue.name || item.deduplication_scope != scope)
+    let is_its_name = |name: &str| *name == *queue.name || qualify(&item.namespace, name) == *queue.name;
+    item.queue_name.as_ref().is_some_and(|name| !is_its_name(name) || item.deduplication_scope != scope)
 }
 
 fn deletion(policy: cmq_admin::DeletionPolicy) -> DeletionPolicy {

@@ -12,7 +12,12 @@ const FORM: &str =
     r#"{"topics": […], "subscriptions": […], "withdrawTopics": […], "withdrawSubscriptions": […]}"#;
 
 pub(super) async fn declare(call: Call) -> Result<Outcomes, ApiError> {
-    Ok(call.service()?.declare_topic_objects(Realm::Cluster, &read_declaration(&call.body)?).await?)
+    let (service, request) = (call.service()?, read_declaration(&call.body)?);
+    let outcomes = service.declare_topic_objects(Realm::Cluster, &request).await?;
+    if outcomes.problems(&request).next().is_some() {
+        service.note_refusal();
+    }
+    Ok(outcomes)
 }
 
 pub(super) fn read_declaration(body: &[u8]) -> Result<Declarations, ApiError> {

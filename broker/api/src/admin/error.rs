@@ -159,6 +159,9 @@ impl From<ServiceError> for ApiError {
             ServiceError::Busy(_) | ServiceError::DiskFull | ServiceError::QueueRate => {
                 (StatusCode::SERVICE_UNAVAILABLE, "busy")
             }
+            ServiceError::AccessDenied(_) | ServiceError::OutOfScope(_) => {
+                (StatusCode::FORBIDDEN, "access_denied")
+            }
             ServiceError::QueueExists(_) => (StatusCode::CONFLICT, "queue_exists"),
             ServiceError::Unknown => (StatusCode::SERVICE_UNAVAILABLE, "unknown"),
             ServiceError::Stopping => (StatusCode::SERVICE_UNAVAILABLE, "stopping"),

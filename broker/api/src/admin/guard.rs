@@ -3,20 +3,24 @@
 //! A page of another site can make a browser send requests anywhere. So a call must have no foreign origin, a change needs a header
 //! that such a page cannot set, and a call without the key must name a host that no stranger can point here.
 
+use cmq_access::Access;
+use cmq_access::exchange::Holder;
+use cmq_admin::access::Identity;
 use cmq_net::tls::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates, Tls};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
 
-use super::ConsoleKey;
 use super::error::ApiError;
-use super::route::Need;
+use super::key::bearer_token;
+use super::route::{Need, Route};
+use super::{ConsoleKey, team};
 use crate::pages::{self, Foreign, LOCAL_HOSTS};
 
 /// The header that calls must have which change something; its value says who asks.
 pub(super) const REQUESTED_BY: &str = "x-requested-by";
 
 /// What a caller has proved.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) enum Principal {
     /// Nothing, on a listener that asks for nothing.
     Anonymous,
@@ -26,6 +30,14 @@ pub(super) enum Principal {
     Operator,
     /// It has a certificate for backups.
     Backup,
+    /// It has the token of a ServiceAccount.
+    Token(Holder),
+}
+
+impl Principal {
+    pub(super) fn identity(&self) -> Option<&Identity> {
+        if let Self::Token(holder) = self { Some(&holder.identity) } else { None }
+    }
 }
 
 /// The credentials that one listener accepts.
@@ -41,25 +53,41 @@ impl Guard {
         Self { tls, key, is_read_only }
     }
 
-    /// Authenticates and authorizes a call by its head.
-    pub(super) async fn admit(&self, head: &Parts, needs: Need) -> Result<Principal, ApiError> {
+    /// Finds out who makes a call, by its head.
+    pub(super) async fn authenticate(
+        &self,
+        head: &Parts,
+        needs: Need,
+        access: &Access,
+    ) -> Result<Principal, ApiError> {
         let certified = self.tls.as_ref().map(|tls| check_certificate(tls, head, needs));
         let principal = match (certified, &self.key) {
             (Some(Ok(principal)), _) => principal,
-            (_, Some(key)) => key.check(head).await.map(|()| Principal::Key)?,
+            (_, Some(key)) => match (key.check(head).await, bearer_token(head)) {
+                (Ok(()), _) => Principal::Key,
+                (Err(_), Some(token)) if team::is_token(token) => {
+                    Principal::Token(team::authenticate(access, token)?)
+                }
+                (Err(refusal), _) => return Err(refusal),
+            },
             (Some(Err(refusal)), None) => return Err(refusal),
             (None, None) => Principal::Anonymous,
         };
-        check_browser(head, principal)?;
-        self.authorize(principal, needs).map(|()| principal)
+        check_browser(head, &principal).map(|()| principal)
     }
 
-    pub(super) fn authorize(&self, principal: Principal, needs: Need) -> Result<(), ApiError> {
+    pub(super) fn authorize(&self, principal: &Principal, route: &Route) -> Result<(), ApiError> {
+        principal.identity().map_or(Ok(()), |identity| team::authorize(identity, route))?;
+        self.check_need(principal, route.needs)
+    }
+
+    pub(super) fn check_need(&self, principal: &Principal, needs: Need) -> Result<(), ApiError> {
         let refuse = |code, message: &str| Err(ApiError::new(StatusCode::FORBIDDEN, code, message));
         match (principal, needs) {
+            (Principal::Token(_), Need::Backup | Need::Operate) => Err(team::not_for_teams()),
             (Principal::Operator, _)
             | (_, Need::Backup)
-            | (Principal::Anonymous | Principal::Key, Need::Read) => Ok(()),
+            | (Principal::Anonymous | Principal::Key | Principal::Token(_), Need::Read) => Ok(()),
             (Principal::Backup, _) | (Principal::Key, Need::Operate) => refuse(
                 "operator_only",
                 "the console key does not allow this call: use the admin port, with --admin-tls or beside --console-addr",
@@ -67,7 +95,7 @@ impl Guard {
             _ if self.is_read_only => {
                 refuse("changes_off", "this console is read-only (--console-changes off)")
             }
-            (Principal::Anonymous, _) | (Principal::Key, Need::Change) => Ok(()),
+            (Principal::Anonymous, _) | (Principal::Key | Principal::Token(_), Need::Change) => Ok(()),
         }
     }
 }
@@ -90,9 +118,9 @@ fn check_certificate(tls: &Tls, head: &Parts, needs: Need) -> Result<Principal, 
 }
 
 /// Refuses what a page of another site may have sent.
-fn check_browser(head: &Parts, principal: Principal) -> Result<(), ApiError> {
+fn check_browser(head: &Parts, principal: &Principal) -> Result<(), ApiError> {
     // DNS rebinding gives a page no key, so a console with one may stand behind a proxy with a public name.
-    if principal != Principal::Key {
+    if !matches!(principal, Principal::Key | Principal::Token(_)) {
         pages::check_host(head)?;
     }
     pages::check_page(head)?;
@@ -133,7 +161,7 @@ mod tests {
             for (name, value) in headers {
                 request = request.header(*name, *value);
             }
-            check_browser(&request.body(()).unwrap().into_parts().0, Principal::Anonymous)
+            check_browser(&request.body(()).unwrap().into_parts().0, &Principal::Anonymous)
                 .err()
                 .map(|error| error.code)
         };

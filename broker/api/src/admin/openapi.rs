@@ -52,6 +52,7 @@ pub(super) fn document() -> Value {
             },
             "securitySchemes": {
                 "consoleKey": { "type": "http", "scheme": "bearer", "description": "With `--console-addr` or `--console-key`." },
+                "teamToken": { "type": "http", "scheme": "bearer", "description": "With self-service: a token of the ServiceAccount `cmq-console`, for its namespace." },
                 "certificate": { "type": "mutualTLS", "description": "With `--admin-tls`." },
             },
         },
@@ -87,6 +88,8 @@ fn operation(route: &Route, requests: &mut SchemaGenerator, responses: &mut Sche
     }
     if route.needs == Need::Operate {
         operation["security"] = json!([{}, { "certificate": [] }]);
+    } else if route.is_for_teams {
+        operation["security"] = json!([{}, { "consoleKey": [] }, { "certificate": [] }, { "teamToken": [] }]);
     }
     operation
 }

@@ -1,12 +1,13 @@
 //! What a listener does with a request: an API call, a probe, the metrics, or a file of the console.
 
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
-use cmq_access::audit::Event;
 use cmq_metrics::Metrics;
 use cmq_net::http::callers::{Caller, Resource};
 use cmq_net::http::limits::{ANSWER_ALWAYS_BYTES_MAX, BODY_WITHIN};
 use cmq_net::http::{Handler, Response, body, text};
+use cmq_service::Service;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue};
@@ -16,13 +17,14 @@ use prometheus::{TEXT_FORMAT, TextEncoder};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::audit::Audited;
 use super::backup::Body;
 use super::call::{Call, Reply};
 use super::error::ApiError;
 use super::guard::{Guard, Principal};
 use super::query::Query;
 use super::route::{self, Matched, Need};
-use super::{Console, ConsoleKey, ConsolePort, Readiness, assets, audit};
+use super::{Console, ConsoleKey, ConsolePort, Readiness, assets, team};
 use crate::pages;
 
 /// What the port serves, for callers who ask for something else.
@@ -40,6 +42,15 @@ pub(super) struct Port {
     ready: watch::Receiver<Readiness>,
 }
 
+/// What the head of a permitted call says.
+struct Admitted {
+    principal: Principal,
+    matched: Matched,
+    query: Query,
+    service: Result<Service, ApiError>,
+    share: Option<team::Share>,
+}
+
 impl Handler for Port {
     type Form = ();
     type Body = Body;
@@ -47,9 +58,9 @@ impl Handler for Port {
     async fn handle(self, caller: Caller, request: Request<Incoming>) -> hyper::Response<Body> {
         let (head, mut body) = request.into_parts();
         let reply = if head.uri.path().starts_with("/api/") {
-            let mut record = audit::begin(self.console.options().access.audit(), &head, caller.peer());
-            let reply = self.call(&head, &mut body, &caller, record.event()).await;
-            record.set_result(reply.as_ref().err().map(|error| error.code));
+            let mut audited = Audited::begin(self.console.options().access.audit(), &head, caller.peer());
+            let reply = self.call(&head, &mut body, &caller, &mut audited).await;
+            audited.finish(reply.as_ref().err().map(|error| error.code));
             reply
         } else {
             self.page(&head, &caller).await.map(Reply::Whole)
@@ -101,17 +112,16 @@ impl Port {
         head: &Parts,
         body: &mut Incoming,
         caller: &Caller,
-        event: &mut Event,
+        audited: &mut Audited,
     ) -> Result<Reply, ApiError> {
         let by = Instant::now() + BODY_WITHIN;
-        let (principal, matched, query) = match self.admit(head).await {
+        let Admitted { principal, matched, query, service, share } = match self.admit(head, audited).await {
             Ok(admitted) => admitted,
             Err(error) => {
                 body::drain(head, body, by, caller).await;
                 return Err(error);
             }
         };
-        event.identity = Some(audit::identity(principal).into());
         let route = matched.route;
         let (body, memory) = body::read(head, body, route.body_bytes_max, by, caller).await?;
         let call = Call {
@@ -121,19 +131,50 @@ impl Port {
             query,
             body,
             _memory: memory,
-            may_change: self.guard.authorize(principal, Need::Change).is_ok(),
+            may_change: self.guard.check_need(&principal, Need::Change).is_ok(),
+            principal,
+            service,
             is_ready: self.ready.borrow().is_ok(),
+        };
+        let _turn = match &share {
+            Some(share) if route.walks() => Some(share.lock().await),
+            _ => None,
         };
         route.serve(call).await
     }
 
-    async fn admit(&self, head: &Parts) -> Result<(Principal, Matched, Query), ApiError> {
+    async fn admit(&self, head: &Parts, audited: &mut Audited) -> Result<Admitted, ApiError> {
         let matched = route::find(&head.method, head.uri.path());
         let needs = matched.as_ref().map_or(Need::Read, |matched| matched.route.needs);
-        let principal = self.guard.admit(head, needs).await?;
+        let principal = self.guard.authenticate(head, needs, &self.console.options().access).await?;
+        audited.identify(&principal);
         let matched = matched?;
+        self.guard.authorize(&principal, matched.route)?;
         let query = Query::parse(head.uri.query().unwrap_or_default(), matched.route.parameters)?;
-        Ok((principal, matched, query))
+        let service = self.console.opened().map(|opened| audited.observe(&opened.service));
+        let (service, share) = match principal.identity() {
+            Some(identity) => (
+                Ok(team::confine(&service?, identity)?),
+                Some(self.console.shares().enter(identity.parts().0)?),
+            ),
+            None => (service, None),
+        };
+        Ok(Admitted { principal, matched, query, service, share })
+    }
+
+    /// Self-service lets teams forward any port, past a NetworkPolicy, and the metrics name the queues of all teams.
+    async fn admit_scrape(&self, head: &Parts, peer: IpAddr) -> Result<(), ApiError> {
+        pages::check(head, peer)?;
+        let access = &self.console.options().access;
+        // The sidecar of a service mesh connects from another loopback address.
+        let is_forwarded = peer.to_canonical() == Ipv4Addr::LOCALHOST || peer == Ipv6Addr::LOCALHOST;
+        if is_forwarded
+            && team::is_on(access)
+            && self.guard.authenticate(head, Need::Read, access).await?.identity().is_some()
+        {
+            return Err(team::not_for_teams());
+        }
+        Ok(())
     }
 
     async fn page(&self, head: &Parts, caller: &Caller) -> Result<Response, ApiError> {
@@ -148,7 +189,7 @@ impl Port {
             ("/livez", Some(_)) => text(StatusCode::OK, "ok\n"),
             ("/readyz", Some(_)) => self.readiness(),
             ("/metrics", Some(metrics)) => {
-                pages::check(head, caller.peer())?;
+                self.admit_scrape(head, caller.peer()).await?;
                 self.metrics_page(metrics.clone()).await?
             }
             (path, _)
@@ -200,8 +241,6 @@ async fn hold(response: Response, caller: &Caller) -> Response {
 
 #[cfg(test)]
 mod tests {
-    use std::net::Ipv4Addr;
-
     use cmq_net::http::callers::Callers;
     use prometheus::IntCounter;
 

@@ -44,12 +44,12 @@ pub(super) async fn list(call: Call) -> Result<QueueList, ApiError> {
         limit: call.query.limit(),
         with_history: call.query.flag("history"),
     };
-    let list = call.console.opened()?.monitor.list(&query).await?;
+    let list = call.monitor()?.list(&query).await?;
     Ok(QueueList { cursor: list.cursor.map(cursor_after), ..list })
 }
 
 pub(super) async fn totals(call: Call) -> Result<Totals, ApiError> {
-    Ok(call.console.opened()?.monitor.totals().await?)
+    Ok(call.monitor()?.totals().await?)
 }
 
 pub(super) async fn history(call: Call) -> Result<History, ApiError> {
@@ -57,7 +57,7 @@ pub(super) async fn history(call: Call) -> Result<History, ApiError> {
         Some(name) => Some(call.service()?.find(name).await?.id),
         None => None,
     };
-    Ok(call.console.opened()?.monitor.history(queue))
+    Ok(call.monitor()?.history(queue))
 }
 
 pub(super) async fn get(call: Call) -> Result<QueueDetails, ApiError> {

@@ -11,7 +11,7 @@ use super::call::{Call, Reply, Respond};
 use super::error::ApiError;
 use super::query::Parameter;
 use super::routes::ROUTES;
-use super::{BODY_BYTES_MAX, declare};
+use super::{BODY_BYTES_MAX, declare, messages};
 
 /// What all paths begin with.
 pub(super) const PREFIX: &str = "/api/v1";
@@ -39,6 +39,8 @@ pub(super) struct Route {
     /// The `operationId`.
     pub(super) id: &'static str,
     pub(super) needs: Need,
+    /// Whether a team may call it for its namespace. Its handler then has to show and change nothing but what `Call::service` sees.
+    pub(super) is_for_teams: bool,
     /// Its first sentence is the summary.
     pub(super) description: &'static str,
     pub(super) parameters: &'static [Parameter],
@@ -62,6 +64,7 @@ impl Route {
             path,
             id,
             needs,
+            is_for_teams: false,
             description: "",
             parameters: &[],
             request: None,
@@ -74,6 +77,10 @@ impl Route {
 
     pub(super) fn about(self, description: &'static str) -> Self {
         Self { description, ..self }
+    }
+
+    pub(super) fn for_teams(self) -> Self {
+        Self { is_for_teams: true, ..self }
     }
 
     pub(super) fn query(self, parameters: &'static [Parameter]) -> Self {
@@ -102,6 +109,11 @@ impl Route {
             .split('/')
             .zip(0..)
             .filter_map(|(segment, index)| Some((segment.strip_prefix('{')?.strip_suffix('}')?, index)))
+    }
+
+    /// Whether it may walk over the messages of a queue.
+    pub(super) fn walks(&self) -> bool {
+        self.path.contains("{ref}") || self.parameters.iter().any(|it| it.name == messages::CONTAINS.name)
     }
 
     fn has_path(&self, segments: &[String]) -> bool {

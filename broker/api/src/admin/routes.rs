@@ -19,9 +19,12 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
     vec![
         // Queues
         Route::new("GET /queues", "listQueues", Read, queues::list)
+            .for_teams()
             .query(queues::LIST)
             .about("List queues. The list needs no quorum, and may be a moment behind other brokers."),
-        Route::new("GET /queues/{queue}", "getQueue", Read, queues::get).about("Describe a queue."),
+        Route::new("GET /queues/{queue}", "getQueue", Read, queues::get)
+            .for_teams()
+            .about("Describe a queue."),
         Route::new("PUT /queues/{queue}", "createQueue", Change, queues::create)
             .optional_body::<Spec>()
             .about(
@@ -29,54 +32,71 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                  of a Queue's spec. A name that ends in `.fifo` makes a FIFO queue.",
             ),
         Route::new("GET /totals", "getTotals", Read, queues::totals)
+            .for_teams()
             .about("Sum up all queues. With more than 256 queues, the sums are up to two seconds old."),
         Route::new("GET /quotas", "listQuotas", Read, quotas::list)
+            .for_teams()
             .about("List the queues and bytes of each namespace, with its quota."),
         Route::new("GET /history", "getHistory", Read, queues::history)
+            .for_teams()
             .query(queues::HISTORY)
             .about("Get the last hour of one queue, or of all."),
         Route::new("POST /queues/{queue}/purge", "purgeQueue", Change, operations::purge)
+            .for_teams()
             .about("Delete all messages. A rewind does not bring them back."),
         Route::new("POST /queues/{queue}/rewind", "rewindQueue", Change, operations::rewind)
+            .for_teams()
             .body::<RewindRequest>()
             .about("Bring deleted messages back. The queue needs `rewindSeconds` above 0."),
         Route::new("GET /queues/{queue}/redrive", "getRedrive", Read, operations::redrive_progress)
+            .for_teams()
             .about("Get the progress of the latest redrive."),
         Route::new("POST /queues/{queue}/redrive", "startRedrive", Change, operations::start_redrive)
+            .for_teams()
             .optional_body::<RedriveRequest>()
             .about(
                 "Send dead letters back, in the background. Their receive count and retention start \
                  again.",
             ),
         Route::new("DELETE /queues/{queue}/redrive", "stopRedrive", Change, operations::stop_redrive)
+            .for_teams()
             .about("Stop a redrive."),
         // Messages
         Route::new("GET /queues/{queue}/messages", "listMessages", Read, messages::list)
+            .for_teams()
             .query(messages::LIST)
             .about("List messages without receiving them. Follow the cursors until one is null."),
         Route::new("POST /queues/{queue}/messages", "sendMessages", Change, traffic::send)
+            .for_teams()
             .large_body::<SendRequest>()
             .about("Send messages."),
         Route::new("POST /queues/{queue}/receive", "receiveMessages", Change, traffic::receive)
+            .for_teams()
             .optional_body::<ReceiveRequest>()
             .about("Receive messages."),
         Route::new("POST /queues/{queue}/acknowledge", "acknowledgeMessages", Change, traffic::acknowledge)
+            .for_teams()
             .body::<AcknowledgeRequest>()
             .about("Delete received messages."),
-        Route::new("GET /queues/{queue}/messages/{ref}", "getMessage", Read, messages::get).about(
-            "Get a whole message without receiving it. In all paths, `ref` may also be a message \
+        Route::new("GET /queues/{queue}/messages/{ref}", "getMessage", Read, messages::get)
+            .for_teams()
+            .about(
+                "Get a whole message without receiving it. In all paths, `ref` may also be a message \
                  id, which is searched among the first 65,536 messages and groups.",
-        ),
-        Route::new("DELETE /queues/{queue}/messages/{ref}", "deleteMessage", Change, messages::delete).about(
-            "Delete a message in any state. Its receipt handle becomes invalid. A rewind brings it \
+            ),
+        Route::new("DELETE /queues/{queue}/messages/{ref}", "deleteMessage", Change, messages::delete)
+            .for_teams()
+            .about(
+                "Delete a message in any state. Its receipt handle becomes invalid. A rewind brings it \
                  back, without its delay.",
-        ),
+            ),
         Route::new(
             "POST /queues/{queue}/messages/{ref}/return",
             "returnMessage",
             Change,
             messages::make_ready,
         )
+        .for_teams()
         .about(
             "Make a delayed or in-flight message ready. Its receive count stays. Only SQS clients \
                  of a standard queue can still use its receipt handle. Refused if the message was \
@@ -88,26 +108,37 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             messages::redrive,
         )
+        .for_teams()
         .optional_body::<RedriveRequest>()
         .about("Send one dead letter back. It must be ready."),
         // Topics
-        Route::new("GET /topics", "listTopics", Read, topics::list).query(topics::LIST).about("List topics."),
-        Route::new("GET /topics/{topic}", "getTopic", Read, topics::get).about("Describe a topic."),
+        Route::new("GET /topics", "listTopics", Read, topics::list)
+            .for_teams()
+            .query(topics::LIST)
+            .about("List topics."),
+        Route::new("GET /topics/{topic}", "getTopic", Read, topics::get)
+            .for_teams()
+            .about("Describe a topic."),
         Route::new("POST /topics/{topic}/messages", "publishMessage", Change, traffic::publish)
+            .for_teams()
             .large_body::<PublishRequest>()
             .about("Publish a message."),
         Route::new("GET /subscriptions", "listAllSubscriptions", Read, topics::all_subscriptions)
+            .for_teams()
             .query(topics::SUBSCRIPTIONS)
             .about("List the subscriptions of all topics."),
         Route::new("GET /topics/{topic}/subscriptions", "listSubscriptions", Read, topics::subscriptions)
+            .for_teams()
             .query(topics::SUBSCRIPTIONS)
             .about("List the subscriptions of a topic."),
         Route::new("GET /topics/{topic}/subscriptions/{name}", "getSubscription", Read, topics::subscription)
+            .for_teams()
             .about(
                 "Describe a subscription. Its status is replicated about a second late, so a broker \
                  that is killed loses its last second of counts.",
             ),
         Route::new("GET /topics/{topic}/subscriptions/{name}/messages", "listOutbox", Read, topics::outbox)
+            .for_teams()
             .query(messages::LIST)
             .about("List the messages that wait for delivery."),
         // Copies that subscriptions gave up
@@ -117,6 +148,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Read,
             copies::list_parked,
         )
+        .for_teams()
         .query(messages::LIST)
         .about("List the parked copies."),
         Route::new(
@@ -125,6 +157,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             copies::redrive_parked,
         )
+        .for_teams()
         .query(copies::SELECTION)
         .about(
             "Send parked copies again, to this subscriber alone. Each call does one step: repeat it \
@@ -136,6 +169,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             copies::purge_parked,
         )
+        .for_teams()
         .query(copies::SELECTION)
         .about("Delete parked copies. Repeat the call as for `redriveParked`."),
         Route::new(
@@ -144,15 +178,19 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             copies::redrive_dead_letters,
         )
+        .for_teams()
         .query(copies::SELECTION)
         .about("Send a subscription's dead letters again. Repeat the call as for `redriveParked`."),
         Route::new("POST /queues/{queue}/copies/redrive", "redriveCopies", Change, copies::redrive_queue)
+            .for_teams()
             .query(copies::SELECTION)
             .about("Send dead letters back to their subscriptions. Repeat the call as for `redriveParked`."),
         // Access
         Route::new("GET /access", "getAccess", Read, access::info)
+            .for_teams()
             .about("Get the issuer and the deny list that this broker has loaded."),
         Route::new("GET /can-i", "canI", Read, access::can_i)
+            .for_teams()
             .query(access::CAN_I)
             .about("Explain whether a ServiceAccount has a right on a queue or topic."),
         // Declarations
@@ -172,12 +210,18 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                 "Declare and withdraw Topic and Subscription objects. Each list may have 10,000. \
                  Withdrawals come first.",
             ),
+        Route::new("POST /declare/grants", "declareGrants", Operate, declare::replace_grants)
+            .large_body::<cmq_admin::GrantsRequest>()
+            .about("Replace only the grants of a Queue or Topic. It may be draining, or lack room."),
         Route::new("POST /handover", "handOver", Operate, handover::hand_over)
             .body::<cmq_admin::HandoverRequest>()
             .about("Make a renamed object the owner of what its predecessor declared. Nothing else changes."),
         // The broker and its cluster
-        Route::new("GET /broker", "getBroker", Read, broker::status).about("Describe this broker."),
+        Route::new("GET /broker", "getBroker", Read, broker::status)
+            .for_teams()
+            .about("Describe this broker."),
         Route::new("GET /cluster", "getCluster", Read, broker::cluster)
+            .for_teams()
             .about("Get the reachability, leadership and disk space of all members."),
         Route::new("GET /members", "getMembers", Read, members::get).about(
             "Get the membership. A broker with `--join` responds before it belongs to a cluster. \
@@ -195,6 +239,8 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("POST /clock", "advanceClock", Change, clock::advance)
             .query(clock::ADVANCE)
             .about("Advance the clock of `--clock manual`."),
-        Route::new("GET /openapi.json", "getOpenApi", Read, openapi::serve).about("Get this document."),
+        Route::new("GET /openapi.json", "getOpenApi", Read, openapi::serve)
+            .for_teams()
+            .about("Get this document."),
     ]
 });

@@ -5,6 +5,7 @@ mod apply;
 mod copies;
 mod lists;
 pub(super) mod openapi;
+mod teams;
 mod traffic;
 
 use serde_json::Value;

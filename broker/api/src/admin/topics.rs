@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cmq_admin::MessagePage;
 use cmq_admin::topics::{SubscriptionList, SubscriptionStatus, TopicPage, TopicRow};
-use cmq_service::topics::{Subscription, SubscriptionKey, TopicError};
+use cmq_service::topics::{Subscription, SubscriptionKey, Topic, TopicError};
 use hyper::StatusCode;
 
 use super::call::Call;
@@ -25,12 +25,22 @@ pub(super) const SUBSCRIPTIONS: &[Parameter] = &[
 pub(super) async fn list(call: Call) -> Result<TopicPage, ApiError> {
     let service = call.service()?;
     let (topics, cursor) = page(service.topics().await?, &call.query, |topic| topic.name.clone())?;
-    Ok(TopicPage { topics: service.topic_rows(&topics).await?, cursor })
+    Ok(TopicPage { topics: rows(&call, &topics).await?, cursor })
 }
 
 pub(super) async fn get(call: Call) -> Result<TopicRow, ApiError> {
     let service = call.service()?;
-    Ok(service.topic_rows(&[service.topic(call.path("topic")).await?]).await?.remove(0))
+    Ok(rows(&call, &[service.topic(call.path("topic")).await?]).await?.remove(0))
+}
+
+/// Of another team's topic, a team sees only the grants that it has itself.
+async fn rows(call: &Call, topics: &[Arc<Topic>]) -> Result<Vec<TopicRow>, ApiError> {
+    let mut rows = call.service()?.topic_rows(topics).await?;
+    for row in &mut rows {
+        let is_own = call.acts_for(row.declared_by.as_ref().map(|owner| &*owner.namespace));
+        row.grants.retain(|grant| is_own || call.acts_for(grant.namespace.as_deref()));
+    }
+    Ok(rows)
 }
 
 pub(super) async fn all_subscriptions(call: Call) -> Result<SubscriptionList, ApiError> {

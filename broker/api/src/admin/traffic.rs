@@ -55,6 +55,9 @@ pub(super) async fn send(call: Call) -> Result<SendResponse, ApiError> {
             break;
         }
     }
+    if stored.iter().any(Result::is_err) {
+        service.note_refusal();
+    }
     let results = stored.into_iter().map(|outcome| match outcome {
         Ok(id) => SendResult::Sent(Sent { id: id.0.to_string(), sqs_id: uuids.of(id) }),
         Err(error) => SendResult::Error(ApiError::from(error).detail()),
@@ -131,7 +134,11 @@ pub(super) async fn acknowledge(call: Call) -> Result<AcknowledgeResponse, ApiEr
         Ok(()) | Err(ServiceError::MessageGone) => None,
         Err(error) => Some(ApiError::from(error).detail()),
     });
-    Ok(AcknowledgeResponse { errors: errors.collect() })
+    let errors = Vec::from_iter(errors);
+    if errors.iter().any(Option::is_some) {
+        call.service()?.note_refusal();
+    }
+    Ok(AcknowledgeResponse { errors })
 }
 
 pub(super) async fn publish(call: Call) -> Result<PublishResponse, ApiError> {

@@ -62,6 +62,6 @@ impl Audited {
 
 impl Drop for Audited {
     fn drop(&mut self) {
-        self.record.event().objects = self.trail.take();
+        self.record.add_trail(&self.trail);
     }
 }

@@ -149,7 +149,12 @@ impl Call {
 /// The queue that a call is about: a letter, then letters, digits, `-` and `_`, at most 64.
 fn queue_name(parameters: &Parameters<'_>, named_by: &str) -> Result<String, Error> {
     let name = parameters.required_text(named_by)?;
-    if is_name(name) { Ok(name.to_owned()) } else { Err(Error::queue_name(NAME_CHARS_MAX)) }
+    if is_name_or_qualified(name) { Ok(name.to_owned()) } else { Err(Error::queue_name(NAME_CHARS_MAX)) }
+}
+
+/// A namespace may make a name longer than the rule allows, and may begin with a digit.
+pub(super) fn is_name_or_qualified(name: &str) -> bool {
+    is_name(name) || cmq_admin::names::split(name).is_some_and(|(_, short)| is_name(short))
 }
 
 /// The rule for the names of queues, topics and subscriptions.

@@ -3,16 +3,17 @@
 use std::time::Duration;
 
 use cmq_base::answers::AnswerShare;
-use cmq_engine::attributes::{AttributesPatch, DeadLetterChange};
+use cmq_engine::attributes::{AttributesPatch, DeadLetterChange, QueueId};
 use cmq_engine::catalogue::Labels;
 use cmq_engine::command::StaleHandle;
 use cmq_service::Service;
-use cmq_service::types::{IfInUse, ReceivedMessage, ServiceError};
+use cmq_service::types::{IfInUse, QueueDescription, ReceivedMessage, ServiceError};
 
 use super::answer::Outcome;
 use super::call::{Call, Page};
 use super::dead_letter::SOURCES_MAX;
 use super::error::Error;
+use crate::rules::Right;
 
 /// Does what a call asks.
 ///
@@ -33,8 +34,18 @@ pub(super) async fn execute(
         Call::ListQueue { page: Page { search, offset, limit } } => {
             Outcome::Queues(service.list_queues(&search, offset, limit).await?)
         }
-        Call::GetQueueAttributes { queue } => Outcome::Queue(Box::new(service.describe_queue(&queue).await?)),
+        Call::GetQueueAttributes { queue } => {
+            let mut described =
+                QueueDescription { name: queue.clone(), ..service.describe_queue(&queue).await? };
+            described.dead_letter_queue =
+                described.dead_letter_queue.map(|name| service.local_queue_name(&name).into());
+            Outcome::Queue(Box::new(described))
+        }
         Call::SetQueueAttributes { queue, changes } => {
+            // Boxed, so that a long poll does not hold the memory of this future.
+            if let Some(id) = Box::pin(declared_like(service, &queue, &changes)).await? {
+                return Ok(Outcome::QueueChanged(id, Box::new(changes)));
+            }
             let service = service.with_dead_letter_sources(SOURCES_MAX);
             if let DeadLetterChange::Bind { queue: target, .. } = &changes.dead_letter {
                 service.check_cmq_binding(&queue, target).await?;
@@ -93,6 +104,31 @@ pub(super) async fn execute(
         // Boxed, so that a long poll does not hold the memory of this future.
         Call::Topic(call) => Box::pin(call.execute(service)).await?,
     })
+}
+
+/// The queue, if it is declared and the changes only repeat that, as programs do at their start.
+async fn declared_like(
+    service: &Service,
+    queue: &str,
+    changes: &AttributesPatch,
+) -> Result<Option<QueueId>, ServiceError> {
+    let service = service.needing(Right::View);
+    if service.find_latest(queue).await?.owner.is_none() {
+        return Ok(None);
+    }
+    let queue = service.describe_queue(queue).await?;
+    let (mut attributes, present_rule) =
+        (queue.attributes.clone(), queue.attributes.dead_letter.map(|policy| policy.rule));
+    changes.apply(&mut attributes);
+    let keeps_policy = match &changes.dead_letter {
+        DeadLetterChange::Keep => true,
+        DeadLetterChange::Unbind => present_rule.is_none(),
+        DeadLetterChange::Bind { queue: target, rule } => {
+            queue.dead_letter_queue.as_deref().zip(present_rule)
+                == Some((&*service.stored_queue_name(target), *rule))
+        }
+    };
+    Ok((keeps_policy && attributes == queue.attributes).then_some(queue.id))
 }
 
 async fn receive(

@@ -180,7 +180,7 @@ async fn queues(caused: &mut Caused) {
     ] {
         caused.by(&broker, &format!("Action={form}"), row).await;
     }
-    let named = broker.said("Action=SetQueueAttributes&queueName=declared").await;
+    let named = broker.said("Action=SetQueueAttributes&queueName=declared&visibilityTimeout=1").await;
     assert!(named.contains("Queue default/declared"), "{named}");
     done(&broker, "Action=SetQueueAttributes&queueName=q&rewindSeconds=100").await;
     for start in [now - 1_000, now + 1_000] {

@@ -54,7 +54,7 @@ impl TopicCall {
             })
         };
         Ok(Some(match action {
-            Action::CreateTopic if !call::is_name(&topic()?) => {
+            Action::CreateTopic if !call::is_name_or_qualified(&topic()?) => {
                 return Err(Error::TOPIC_NAME.with_name_rule(NAME_CHARS_MAX));
             }
             Action::CreateTopic => Self::Create { topic: topic()?, settings: settings(parameters)? },
@@ -94,13 +94,16 @@ impl TopicCall {
             Self::List { page } => {
                 let mut topics = service.topics().await?;
                 topics.retain(|topic| topic.name.contains(&page.search));
-                let rows =
-                    rows(&topics, &page, |topic| json!({"topicId": id(topic), "topicName": topic.name}));
+                let rows = rows(
+                    &topics,
+                    &page,
+                    |topic| json!({"topicId": id(topic), "topicName": service.local_topic_name(&topic.name)}),
+                );
                 Outcome::Fields(json!({"totalCount": topics.len(), "topicList": rows}))
             }
             Self::GetAttributes { topic } => {
                 let topic = service.topic(&topic).await?;
-                Outcome::Fields(describe(&topic, service.topic_backlog(&topic).await?))
+                Outcome::Fields(describe(service, &topic, service.topic_backlog(&topic).await?))
             }
             Self::SetAttributes { topic, max_message_bytes } => {
                 let update = service.update_topic(&topic, |settings, _| {
@@ -122,7 +125,7 @@ impl TopicCall {
             Self::ListSubscriptions { topic, page } => {
                 let mut found = service.subscriptions(Some(&topic)).await?;
                 found.retain(|subscription| subscription.name.contains(&page.search));
-                let rows = rows(&found, &page, |subscription| subscriptions::summary(subscription));
+                let rows = rows(&found, &page, |subscription| subscriptions::summary(service, subscription));
                 Outcome::Fields(json!({"totalCount": found.len(), "subscriptionList": rows}))
             }
             Self::Subscription { topic, name, call } => call.execute(service, &topic, &name).await?,
@@ -163,10 +166,10 @@ fn id(topic: &Topic) -> String {
     format!("topic-{:08x}", topic.id.0)
 }
 
-fn describe(topic: &Topic, backlog: u64) -> Value {
+fn describe(service: &Service, topic: &Topic, backlog: u64) -> Value {
     json!({
         "topicId": id(topic),
-        "topicName": topic.name,
+        "topicName": service.local_topic_name(&topic.name),
         "msgCount": backlog,
         "maxMsgSize": topic.settings.max_message_bytes,
         "msgRetentionSeconds": RETENTION_SECONDS,

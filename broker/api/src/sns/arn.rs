@@ -33,12 +33,16 @@ impl Parameters {
 }
 
 impl Context {
+    pub(super) fn topic_arn(&self, topic: &str) -> String {
+        self.origin.topic_arn(self.service.local_topic_name(topic))
+    }
+
     pub(super) fn subscription_arn(&self, subscription: &Subscription) -> String {
-        format!("{}:{}", self.origin.topic_arn(&subscription.topic_name), subscription.uuid)
+        format!("{}:{}", self.topic_arn(&subscription.topic_name), subscription.uuid)
     }
 
     pub(super) fn queue_arn(&self, queue: &str) -> String {
-        self.service.account().arn("sqs", &self.origin.region, queue)
+        self.service.account().arn("sqs", &self.origin.region, self.service.local_queue_name(queue))
     }
 
     /// The ARN of the root user of an account.

@@ -29,7 +29,7 @@ pub(super) fn policy(context: &Context, topic: &str, labels: &Labels) -> String 
         "Effect": "Allow",
         "Principal": {"AWS": "*"},
         "Action": DEFAULT_ACTIONS.map(|action| format!("SNS:{action}")),
-        "Resource": context.origin.topic_arn(topic),
+        "Resource": context.topic_arn(topic),
         "Condition": {"StringEquals": {"AWS:SourceOwner": context.origin.account}},
     });
     json!({"Version": "2008-10-17", "Id": "__default_policy_ID", "Statement": [statement]}).to_string()

@@ -43,7 +43,11 @@ pub(super) async fn batch(context: &Context, mut parameters: Parameters) -> Resu
             "The length of all the messages put together is more than the limit.",
         )
     };
-    batch_result(ids, publish(context, &topic, messages, too_long).await?)
+    let outcomes = publish(context, &topic, messages, too_long).await?;
+    if outcomes.iter().any(Result::is_err) {
+        context.service.note_refusal();
+    }
+    batch_result(ids, outcomes)
 }
 
 fn batch_result(ids: Vec<String>, outcomes: Vec<Result<Value, Error>>) -> Result<Value, Error> {

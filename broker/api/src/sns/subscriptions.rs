@@ -32,7 +32,7 @@ pub(super) async fn subscribe(context: &Context, mut parameters: Parameters) -> 
 
     let Subscribed { subscription, is_new } =
         context.service.subscribe(&topic, None, settings, labels).await?;
-    if !is_new && !attributes::are_in_force(&subscription, &given) {
+    if !is_new && !attributes::are_in_force(context, &subscription, &given) {
         return Err(Error::invalid(
             "Attributes Reason: Subscription already exists with different attributes",
         ));

@@ -62,8 +62,7 @@ pub(super) async fn delete(context: &Context, mut parameters: Parameters) -> Res
 pub(super) async fn list(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let topics = context.service.topics().await?;
     let (page, next_token) = page::select(&topics, |topic| vec![topic.name.clone()], &mut parameters)?;
-    let page: Value =
-        page.iter().map(|topic| json!({"TopicArn": context.origin.topic_arn(&topic.name)})).collect();
+    let page: Value = page.iter().map(|topic| json!({"TopicArn": context.topic_arn(&topic.name)})).collect();
     Ok(json!({"Topics": page, "NextToken": next_token}))
 }
 

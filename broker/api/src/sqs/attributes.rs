@@ -5,6 +5,7 @@ mod read;
 use std::collections::BTreeMap;
 
 use cmq_engine::attributes::{DeadLetterRule, DeduplicationScope, QueueKind};
+use cmq_service::Service;
 use cmq_service::types::{QueueDescription, ServiceError};
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,7 @@ use super::few::{Few, FewByName};
 use super::names::{self, Names};
 use super::redrive::RedrivePolicy;
 use super::{Context, permissions};
+use crate::rules::Right;
 
 pub(super) use read::Changes;
 
@@ -106,7 +108,10 @@ impl GetQueueAttributes {
         if wanted.is_empty() {
             return Ok(Attributes { attributes: BTreeMap::new() });
         }
-        let queue = context.service.describe_queue(&queue.name).await?;
+        let mut queue = context.service.describe_queue(&queue.name).await?;
+        for name in [&mut queue.name].into_iter().chain(&mut queue.dead_letter_queue) {
+            *name = context.service.local_queue_name(name).into();
+        }
         let mut attributes = shown(&queue, &context.client.names);
         attributes.retain(|name, _| wanted.iter().any(|wanted| wanted == "All" || wanted == name));
         Ok(Attributes { attributes })
@@ -115,7 +120,7 @@ impl GetQueueAttributes {
 
 impl SetQueueAttributes {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<(), Error> {
-        let queue = context.latest_queue(self.queue_url.as_deref()).await?;
+        let queue = context.queue_to_repeat(self.queue_url.as_deref()).await?;
         let given = self.attributes.ok_or_else(|| Error::lacking("Attributes"))?.of_queue()?;
         let mut changes = Changes::read(&given, queue.attributes.kind != QueueKind::Standard)?;
         let throughput = given.get(THROUGHPUT).map(String::as_str).or(queue.labels.get(THROUGHPUT));
@@ -130,9 +135,13 @@ impl SetQueueAttributes {
         match context.service.change_queue(&queue.name, changes.patch.clone(), changes.labels.clone()).await {
             Ok(_) => Ok(()),
             // Frameworks write their settings at every start.
-            Err(refusal @ (ServiceError::Declared(..) | ServiceError::DeadLetterQueueMissing(_))) => {
-                let queue = context.service.describe_queue(&queue.name).await?;
-                if changes.are_in_force(&queue) { Ok(()) } else { Err(refusal.into()) }
+            Err(
+                refusal @ (ServiceError::Declared(..)
+                | ServiceError::AccessDenied(_)
+                | ServiceError::DeadLetterQueueMissing(_)),
+            ) => {
+                let queue = context.service.needing(Right::View).describe_queue(&queue.name).await?;
+                if changes.are_in_force(context.service, &queue) { Ok(()) } else { Err(refusal.into()) }
             }
             Err(ServiceError::KindIsFixed(_)) => {
                 let text = "DeduplicationScope cannot change before the upgrade from 0.1 is finished, or if the message groups of the \
@@ -203,13 +212,14 @@ fn shown(queue: &QueueDescription, names: &Names) -> BTreeMap<&'static str, Stri
 /// # Errors
 /// See [`Changes::read`].
 pub(super) fn find_difference<'a>(
+    service: &Service,
     queue: &QueueDescription,
     given: &'a Texts,
 ) -> Result<Option<&'a str>, Error> {
     let is_fifo = queue.attributes.kind != QueueKind::Standard;
     for (name, value) in given {
         let one = Texts::from([(name.clone(), value.clone())]);
-        if !Changes::read(&one, is_fifo)?.are_in_force(queue) {
+        if !Changes::read(&one, is_fifo)?.are_in_force(service, queue) {
             return Ok(Some(name));
         }
     }

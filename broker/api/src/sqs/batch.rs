@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use cmq_service::Service;
 use cmq_service::types::ServiceError;
 use serde::Serialize;
 
@@ -24,6 +25,16 @@ pub(super) struct BatchAnswer<T> {
     successful: Vec<Successful<T>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     failed: Vec<Failed>,
+}
+
+impl<T> BatchAnswer<T> {
+    /// Tells the audit log of failed entries, which the status of the response does not show.
+    pub(super) fn audited(self, service: &Service) -> Self {
+        if !self.failed.is_empty() {
+            service.note_refusal();
+        }
+        self
+    }
 }
 
 #[derive(Debug, Serialize)]

@@ -43,6 +43,7 @@ impl DeleteMessageBatch {
         let (read, handles) = batch::read(entries, handle);
         let outcomes = delete_all(context, &queue, &handles).await?;
         read.answer(outcomes.into_iter().map(|outcome| outcome.map(|()| Done {})))
+            .map(|answer| answer.audited(context.service))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Making, finding and removing queues.
 
+use cmq_admin::names::{Naming, split};
 use cmq_engine::attributes::DeadLetterChange;
 use cmq_engine::catalogue::Labels;
 use cmq_service::types::{IfInUse, ServiceError};
@@ -89,7 +90,9 @@ impl CreateQueue {
         let name = self.queue_name.ok_or_else(|| Error::lacking("QueueName"))?;
         let given = self.attributes.map_or(Ok(Texts::new()), GivenAttributes::of_queue)?;
         let is_fifo = given.get("FifoQueue").is_some_and(|value| value.eq_ignore_ascii_case("true"));
-        check_name(&name, is_fifo)?;
+        // The qualified name of a declared queue may be longer than a client could choose.
+        let short = split(&name).filter(|_| context.service.naming() == Naming::PerNamespace);
+        check_name(short.map_or(&*name, |(_, short)| short), is_fifo)?;
         let (changes, attributes) = Changes::of_new_queue(&given, is_fifo)?;
         changes.check_dead_letter_queue(context, &name).await?;
         let dead_letter_queue = match &changes.patch.dead_letter {
@@ -112,7 +115,7 @@ impl CreateQueue {
                     queue => queue?,
                 };
                 // Programs create their queues whenever they start.
-                if let Some(attribute) = find_difference(&queue, &given)? {
+                if let Some(attribute) = find_difference(context.service, &queue, &given)? {
                     let text = format!(
                         "A queue already exists with the same name and a different value for attribute {attribute}"
                     );
@@ -128,8 +131,8 @@ impl CreateQueue {
 impl GetQueueUrl {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Url, Error> {
         let name = self.queue_name.ok_or_else(|| Error::lacking("QueueName"))?;
-        let queue = context.service.find(&name).await?;
-        Ok(Url { queue_url: context.client.names.url(&queue.name) })
+        context.service.find(&name).await?;
+        Ok(Url { queue_url: context.client.names.url(&name) })
     }
 }
 
@@ -153,7 +156,7 @@ impl ListQueues {
         let prefix = self.queue_name_prefix.unwrap_or_default();
         let (names, has_more) =
             context.service.list_names(&prefix, page.after.as_deref(), page.limit).await?;
-        let (queue_urls, next_token) = page.answer(names, has_more, context);
+        let (queue_urls, next_token) = page.answer(names, has_more, &prefix, context);
         Ok(Urls { queue_urls, next_token })
     }
 }
@@ -163,7 +166,7 @@ impl ListDeadLetterSourceQueues {
         let queue = context.queue(self.queue_url.as_deref()).await?;
         let page = Page::read(self.max_results, self.next_token)?;
         let names = context.service.list_source_names(queue.id, page.after.as_deref(), page.limit).await?;
-        let (queue_urls, next_token) = page.answer(names.0, names.1, context);
+        let (queue_urls, next_token) = page.answer(names.0, names.1, "", context);
         Ok(Sources { queue_urls, next_token })
     }
 }
@@ -193,10 +196,15 @@ impl Page {
         &self,
         names: Vec<String>,
         has_more: bool,
+        prefix: &str,
         context: &Context<'_>,
     ) -> (Vec<String>, Option<String>) {
         let next = names.last().cloned().filter(|_| has_more && self.is_limited);
-        (names.iter().map(|name| context.client.names.url(name)).collect(), next)
+        let url = |stored: &String| {
+            let local = context.service.local_queue_name(stored);
+            context.client.names.url(if local.starts_with(prefix) { local } else { stored })
+        };
+        (names.iter().map(url).collect(), next)
     }
 }
 

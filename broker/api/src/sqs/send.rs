@@ -190,7 +190,7 @@ impl SendMessageBatch {
                 let message = stored.map_err(of_entry)?;
                 Ok(Sent::new(body_digest, digests, message, &uuids, &queue))
             });
-        read.answer(sent)
+        read.answer(sent).map(|answer| answer.audited(context.service))
     }
 }
 

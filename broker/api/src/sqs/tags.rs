@@ -48,7 +48,7 @@ pub(super) struct Tags {
 
 impl TagQueue {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<(), Error> {
-        let queue = context.latest_queue(self.queue_url.as_deref()).await?;
+        let queue = context.queue_to_repeat(self.queue_url.as_deref()).await?;
         let changes = labels(self.tags.ok_or_else(|| Error::lacking("Tags"))?)?;
         let after = queue.labels.with(&changes);
         // Setting equal tags succeeds even on a declared queue.

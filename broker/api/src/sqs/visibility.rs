@@ -60,6 +60,7 @@ impl ChangeMessageVisibilityBatch {
         let (read, changes) = batch::read(entries, ChangeMessageVisibility::read);
         let outcomes = change_all(context, &queue, &changes).await?;
         read.answer(outcomes.into_iter().map(|outcome| outcome.map(|()| Done {})))
+            .map(|answer| answer.audited(context.service))
     }
 }
 

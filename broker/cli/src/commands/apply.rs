@@ -11,7 +11,6 @@ use cmq_admin::{ApplyAction, ApplyCall, ApplyReport, ApplyRequest, ManifestFile,
 use super::Outcome;
 use crate::client::Path;
 use crate::input;
-use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::format::{count, word};
 use crate::terminal::{Terminal, note, progress, table};
@@ -38,7 +37,7 @@ impl Apply {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         ensure!(!target.is_kubernetes(), "in Kubernetes the operator declares queues: use `kubectl apply`");
         let files = read_files(self.files)?;
-        let client = target.connect(Subject::Broker).await?;
+        let client = target.connect().await?;
         let submit = async |call: &ApplyCall| {
             let _progress = progress("applying");
             client.post::<ApplyReport>(&Path::new(["apply"]), call).await

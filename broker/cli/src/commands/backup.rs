@@ -15,7 +15,6 @@ use tempfile::NamedTempFile;
 
 use super::Outcome;
 use crate::client::{Client, Path};
-use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::{self, Terminal, progress};
 use crate::transport::next_chunk;
@@ -34,7 +33,7 @@ impl Backup {
             !file.starts_with("s3:"),
             "to write to S3, use `cmq-broker backup`, or pipe `--to -` to an S3 client"
         );
-        let client = target.connect(Subject::Broker).await?;
+        let client = target.connect().await?;
         let broker = client.broker().await?;
         if file.as_os_str() == "-" {
             ensure!(!stdout().is_terminal(), "a backup is binary: redirect standard output, or name a file");

@@ -6,7 +6,6 @@ use cmq_admin::access::{Decision, Right};
 
 use super::Outcome;
 use crate::client::Path;
-use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::Terminal;
 
@@ -24,14 +23,15 @@ pub(crate) struct CanI {
 impl CanI {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         let (kind, name) = self.resource.split_once('/').unwrap_or(("queue", &self.resource));
-        let subject = match kind {
-            "queue" => Subject::Queue(name),
-            "topic" => Subject::Topic(name),
+        let mut name = name.to_owned();
+        let client = match kind {
+            "queue" => target.connect_to_queue(&mut name).await?,
+            "topic" => target.connect_to_topic(&mut name).await?,
             _ => bail!("unknown kind `{kind}`; expected NAME, queue/NAME or topic/NAME"),
         };
         let path =
             Path::new(["can-i"]).with("identity", self.identity).with("right", self.right).with(kind, name);
-        let decision: Decision = target.connect(subject).await?.get(&path).await?;
+        let decision: Decision = client.get(&path).await?;
         let answer = if decision.allowed { "yes" } else { "no" };
         terminal.show(&decision, [format!("{answer}: {}", decision.reason)])?;
         Ok(Outcome::success_if(decision.allowed))

@@ -18,14 +18,21 @@ pub(crate) struct Console {
 
 impl Console {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let client = target.connect_through(self.port.unwrap_or(0), Subject::Broker).await?;
-        let (broker, url) = (client.broker().await?.name, client.console_url());
-        terminal.show(&json!({ "broker": broker, "url": url }), [&url])?;
+        let mut client = target.connect_through(self.port.unwrap_or(0), Subject::Broker).await?;
+        let broker = client.broker().await?.name;
+        let show = |url: String| terminal.show(&json!({ "broker": broker, "url": url }), [&url]);
+        show(client.console_url())?;
         if target.is_kubernetes() {
             note(format_args!(
                 "Forwarding to {broker} until Ctrl-C. The link contains the key: do not share it."
             ));
-            tokio::signal::ctrl_c().await?;
+            loop {
+                tokio::select! {
+                    interrupt = tokio::signal::ctrl_c() => break interrupt?,
+                    true = client.link_changes() => note("The token in the link lasts an hour. This link has a new one:"),
+                }
+                show(client.console_url())?;
+            }
         }
         Ok(Outcome::Success)
     }

@@ -50,8 +50,8 @@ pub(crate) struct Peek {
 }
 
 impl Peek {
-    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let (client, subscription) = subscription::connect(target, &self.queue).await?;
+    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let (client, subscription) = subscription::connect(target, &mut self.queue).await?;
         let path = match &subscription {
             Some(subscription) => subscription.path(if self.backlog { "messages" } else { "parked" }),
             None if self.backlog => bail!("--backlog needs TOPIC/SUBSCRIPTION; leave it out for a queue"),

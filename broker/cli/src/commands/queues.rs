@@ -8,7 +8,6 @@ use cmq_admin::{QueueDetails, QueueList, QueueSummary};
 
 use super::Outcome;
 use crate::client::Path;
-use crate::kubernetes::Subject;
 use crate::quorum::Freshness;
 use crate::target::Target;
 use crate::terminal::format::{age, cell, labels};
@@ -35,16 +34,18 @@ enum Sort {
 }
 
 impl Queues {
-    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let client = target.connect(self.queue.as_deref().map_or(Subject::Broker, Subject::Queue)).await?;
-        if let Some(queue) = &self.queue {
+    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        if let Some(queue) = &mut self.queue {
+            let client = target.connect_to_queue(queue).await?;
             let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
             terminal.show(&details, serde_saphyr::to_string(&details)?.lines())?;
             return Ok(Outcome::Success);
         }
+        let client = target.connect().await?;
         // Pages are fetched by name and sorted here: in any other order, a queue could move between pages and be missed.
         let path = Path::new(["queues"]).with_optional("search", self.search);
         let mut queues = client.list(path, |page: QueueList| (page.queues, page.cursor)).await?;
+        queues.retain(|queue| client.lists(queue.row.declared_by.as_ref()));
         queues.sort_by_key(|queue| {
             let counts = &queue.row.counts;
             Reverse(match self.sort {

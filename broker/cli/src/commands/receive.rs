@@ -6,7 +6,6 @@ use cmq_admin::{AcknowledgeRequest, AcknowledgeResponse, ReceiveRequest, Receive
 
 use super::Outcome;
 use crate::client::{ApiError, Path};
-use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::format::time;
 use crate::terminal::{Terminal, message, note};
@@ -30,8 +29,8 @@ pub(crate) struct Receive {
 }
 
 impl Receive {
-    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let client = target.connect(Subject::Queue(&self.queue)).await?;
+    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let client = target.connect_to_queue(&mut self.queue).await?;
         let path = |action| Path::new(["queues", &self.queue, action]);
         let request = ReceiveRequest {
             max: Some(self.limit),

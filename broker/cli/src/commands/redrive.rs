@@ -42,8 +42,8 @@ pub(crate) struct Redrive {
 }
 
 impl Redrive {
-    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        match subscription::connect(target, &self.queue).await? {
+    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        match subscription::connect(target, &mut self.queue).await? {
             (client, Some(subscription)) => self.redrive_subscription(&client, &subscription, terminal).await,
             (client, None) => self.redrive_queue(&client, target, terminal).await,
         }
@@ -82,11 +82,19 @@ impl Redrive {
         Ok(Outcome::success_if(kept == 0 && (moved > 0 || self.selection.is_all())))
     }
 
-    async fn redrive_queue(self, client: &Client, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+    async fn redrive_queue(
+        mut self,
+        client: &Client,
+        target: &Target,
+        terminal: &Terminal,
+    ) -> Result<Outcome> {
         ensure!(
             self.selection.contains.is_none(),
             "--contains needs TOPIC/SUBSCRIPTION; use --id for a queue"
         );
+        if let Some(to) = &mut self.to {
+            client.resolve_queue(to).await?;
+        }
         let request = RedriveRequest { to: self.to };
         let (queue, path) = (&self.queue, Path::new(["queues", &self.queue, "redrive"]));
         if let Some(file) = &self.ids {

@@ -1,4 +1,4 @@
-//! `cmq delete` and `cmq purge`. Their questions name the broker, so that nobody empties the wrong cluster.
+//! `cmq delete` and `cmq purge`. Their questions name the broker and the owner, so that nobody empties the wrong queue.
 
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -9,11 +9,10 @@ use serde_json::json;
 use super::Outcome;
 use super::peek::find_reference;
 use crate::client::{Client, Path};
-use crate::kubernetes::Subject;
 use crate::subscription::{self, Selection, Subscription};
 use crate::target::Target;
 use crate::terminal::Terminal;
-use crate::terminal::format::count;
+use crate::terminal::format::{count, place};
 
 #[derive(Args)]
 pub(crate) struct Delete {
@@ -24,11 +23,12 @@ pub(crate) struct Delete {
 }
 
 impl Delete {
-    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let client = target.connect_to_queue(&mut self.queue).await?;
         let Self { queue, id } = &self;
-        let client = target.connect(Subject::Queue(queue)).await?;
-        terminal
-            .confirm(format!("This deletes 1 message from {queue} on {}.", client.broker().await?.name))?;
+        let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
+        let broker = place(&client.broker().await?.name, details.declared_by.as_ref());
+        terminal.confirm(format!("This deletes 1 message from {queue} on {broker}."))?;
         // A `ref` changes when the message is received, so it is looked up after the question.
         let path = Path::new(["queues", queue, "messages", &find_reference(&client, queue, id).await?]);
         let done: MessageDone = client.call(Method::DELETE, &path).await?;
@@ -46,8 +46,8 @@ pub(crate) struct Purge {
 }
 
 impl Purge {
-    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        match subscription::connect(target, &self.queue).await? {
+    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        match subscription::connect(target, &mut self.queue).await? {
             (client, Some(subscription)) => self.purge_parked(&client, &subscription, terminal).await,
             (client, None) => self.purge_queue(&client, terminal).await,
         }
@@ -64,7 +64,7 @@ impl Purge {
         let parked = count(status.parked, "parked message");
         terminal.confirm(format!(
             "This deletes {extent}{parked} of {subscription} on {}. It cannot be undone.",
-            broker.name
+            place(&broker.name, status.row.declared_by.as_ref())
         ))?;
         // The answer does not cover what was parked while the question was open.
         let before_ms = Some(broker.now_ms + 1);
@@ -87,7 +87,7 @@ impl Purge {
         let messages = count(ready + in_flight + delayed, "message");
         let history =
             if rewindable > 0 { format!(", and {rewindable} kept for a rewind") } else { String::new() };
-        let broker = client.broker().await?.name;
+        let broker = place(&client.broker().await?.name, details.declared_by.as_ref());
         terminal.confirm(format!(
             "This deletes {messages} ({in_flight} in flight) from {queue} on {broker}{history}. It cannot be undone."
         ))?;

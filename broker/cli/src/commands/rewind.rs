@@ -7,10 +7,9 @@ use jiff::{Span, SpanRelativeTo, Timestamp};
 
 use super::Outcome;
 use crate::client::Path;
-use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::Terminal;
-use crate::terminal::format::{count, time};
+use crate::terminal::format::{count, place, time};
 
 #[derive(Args)]
 pub(crate) struct Rewind {
@@ -22,9 +21,9 @@ pub(crate) struct Rewind {
 }
 
 impl Rewind {
-    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let client = target.connect_to_queue(&mut self.queue).await?;
         let queue = &self.queue;
-        let client = target.connect(Subject::Queue(queue)).await?;
         let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
         ensure!(
             details.attributes.settings.rewind_seconds > 0,
@@ -38,7 +37,7 @@ impl Rewind {
         let (messages, since) = (count(details.counts.rewindable, "deleted message"), time(start * 1_000));
         terminal.confirm(format!(
             "This redelivers up to {messages} of {queue} on {}: those sent since {since}.",
-            broker.name
+            place(&broker.name, details.declared_by.as_ref())
         ))?;
         let done: QueueDone =
             client.post(&Path::new(["queues", queue, "rewind"]), &RewindRequest { start }).await?;

@@ -11,7 +11,6 @@ use cmq_admin::{
 use super::Outcome;
 use crate::client::{ApiError, Client, Path};
 use crate::input::{self, Lines};
-use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::format::count;
 use crate::terminal::{Terminal, note};
@@ -53,8 +52,8 @@ pub(crate) struct SendMessages {
 }
 
 impl SendMessages {
-    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let client = target.connect(Subject::Queue(&self.queue)).await?;
+    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let client = target.connect_to_queue(&mut self.queue).await?;
         if !self.lines {
             self.send(&client, terminal, vec![self.content.read_body()?]).await?;
             return Ok(Outcome::Success);
@@ -115,8 +114,8 @@ pub(crate) struct Publish {
 
 impl Publish {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let Self { topic, content, subject, tags, routing_key } = self;
-        let client = target.connect(Subject::Topic(&topic)).await?;
+        let Self { mut topic, content, subject, tags, routing_key } = self;
+        let client = target.connect_to_topic(&mut topic).await?;
         let body = content.read_body()?;
         let Content { attributes, group, deduplication_id, .. } = content;
         let request =

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::Outcome;
 use crate::client::Path;
-use crate::kubernetes::{self, Subject};
+use crate::kubernetes;
 use crate::target::Target;
 use crate::terminal::format::{age, cell, count, labels};
 use crate::terminal::{Terminal, note, table};
@@ -55,7 +55,7 @@ struct Report {
 
 impl Report {
     async fn fetch(target: &Target) -> Result<Self> {
-        let client = target.connect(Subject::Broker).await?;
+        let client = target.connect().await?;
         // This list needs a quorum, and may wait for one. The cluster is read after it, in case the quorum was lost just now.
         let subscriptions = match quorum::problem(&client.cluster().await?) {
             None => subscription::list(&client, Path::new(["subscriptions"])).await,

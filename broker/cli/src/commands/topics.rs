@@ -9,7 +9,6 @@ use serde::Serialize;
 
 use super::Outcome;
 use crate::client::Path;
-use crate::kubernetes::Subject;
 use crate::quorum::Freshness;
 use crate::subscription;
 use crate::target::Target;
@@ -34,7 +33,7 @@ struct TopicEntry {
 
 impl Topics {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        match &self.topic {
+        match self.topic {
             Some(name) => show_one(target, terminal, name).await?,
             None => show_all(target, terminal, self.search).await?,
         }
@@ -42,11 +41,11 @@ impl Topics {
     }
 }
 
-async fn show_one(target: &Target, terminal: &Terminal, name: &str) -> Result<()> {
-    let client = target.connect(Subject::Topic(name)).await?;
+async fn show_one(target: &Target, terminal: &Terminal, mut name: String) -> Result<()> {
+    let client = target.connect_to_topic(&mut name).await?;
     let entry = TopicEntry {
-        topic: client.get(&Path::new(["topics", name])).await?,
-        subscriptions: subscription::list(&client, Path::new(["topics", name, "subscriptions"])).await?,
+        topic: client.get(&Path::new(["topics", &name])).await?,
+        subscriptions: subscription::list(&client, Path::new(["topics", &name, "subscriptions"])).await?,
     };
     let header = ["SUBSCRIPTION", "TARGET", "BACKLOG", "PARKED", "STATE", "LAST ERROR"];
     let freshness = Freshness::check(&client).await?;
@@ -55,7 +54,7 @@ async fn show_one(target: &Target, terminal: &Terminal, name: &str) -> Result<()
 }
 
 async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) -> Result<()> {
-    let client = target.connect(Subject::Broker).await?;
+    let client = target.connect().await?;
     let path = Path::new(["topics"]).with_optional("search", search);
     let topics = client.list(path, |page: TopicPage| (page.topics, page.cursor)).await?;
     let mut by_topic = HashMap::<_, Vec<_>>::new();
@@ -66,7 +65,11 @@ async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) 
         subscriptions: by_topic.remove(&topic.name).unwrap_or_default(),
         topic,
     };
-    let entries = Vec::from_iter(topics.into_iter().map(entry));
+    let mut entries = Vec::from_iter(topics.into_iter().map(entry));
+    entries.retain(|entry| {
+        let subscribers = entry.subscriptions.iter().map(|status| &status.row.declared_by);
+        subscribers.chain([&entry.topic.declared_by]).any(|owner| client.lists(owner.as_ref()))
+    });
     let header = ["TOPIC", "SUBSCRIPTION", "TARGET", "BACKLOG", "STATE"];
     let freshness = Freshness::check(&client).await?;
     let rows = entries.iter().flat_map(|entry| topic_rows(entry, freshness));

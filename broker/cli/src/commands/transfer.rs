@@ -22,9 +22,8 @@ use super::Outcome;
 use crate::aws::sqs::{self, Sqs};
 use crate::aws::{self, Attributes};
 use crate::client::Path;
-use crate::kubernetes::Subject;
 use crate::target::Target;
-use crate::terminal::format::count;
+use crate::terminal::format::{count, place};
 use crate::terminal::{Terminal, note, progress};
 use crate::transport::parse_url;
 use destination::Destination;
@@ -50,9 +49,9 @@ pub(crate) struct Move {
 }
 
 impl Move {
-    pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+    pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let client = target.connect_to_queue(&mut self.queue).await?;
         let (source_url, queue) = (self.from.to_string(), self.queue.as_str());
-        let client = target.connect(Subject::Queue(queue)).await?;
         let destination: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
         let source = Sqs::of_queue(&self.from, &self.aws)?;
         let attributes = source.attributes(&source_url).await?;
@@ -67,7 +66,8 @@ impl Move {
             );
         }
         let total = backlog(&attributes)?;
-        let (messages, broker) = (count(total, "message"), client.broker().await?.name);
+        let (messages, broker) =
+            (count(total, "message"), place(&client.broker().await?.name, destination.declared_by.as_ref()));
         terminal.confirm(format!(
             "This moves about {messages} to {queue} on {broker}, and deletes them from {source_url}."
         ))?;

@@ -6,7 +6,6 @@ use http::Method;
 
 use super::Outcome;
 use crate::client::Path;
-use crate::kubernetes::Subject;
 use crate::target::Target;
 use crate::terminal::Terminal;
 
@@ -18,7 +17,7 @@ pub(crate) enum Upgrade {
 
 impl Upgrade {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let client = target.connect(Subject::Broker).await?;
+        let client = target.connect().await?;
         let broker = client.broker().await?;
         let (name, mut engine) = (broker.name, broker.info.engine);
         if let Some(next) = engine.waits_for.as_ref().map(|wait| wait.version) {

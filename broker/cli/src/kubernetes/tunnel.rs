@@ -4,12 +4,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use cmq_crds::bounds::REPLICAS;
 use cmq_crds::console::PORT;
+use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 
 use super::{BrokerId, conditions, explain};
 use crate::terminal;
@@ -17,9 +20,17 @@ use crate::terminal;
 /// Wait after a failed accept, which usually means that file descriptors have run out.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// Whose rights the tunnel uses.
+#[derive(Clone)]
+pub(super) enum Rights {
+    User(Client),
+    /// Those of a team's ServiceAccount, which cover only the Broker's pods, by their names.
+    Team(watch::Receiver<Client>),
+}
+
 /// Listens on loopback. The tunnel adds no key, so other users of this machine gain nothing by it.
-pub(super) async fn listen(client: &Client, broker: &BrokerId, port: u16) -> Result<SocketAddr> {
-    let tunnel = Tunnel { pods: Api::namespaced(client.clone(), &broker.namespace), broker: broker.clone() };
+pub(super) async fn listen(rights: Rights, broker: &BrokerId, port: u16) -> Result<SocketAddr> {
+    let tunnel = Tunnel { rights, broker: broker.clone() };
     // A wrong name or a stopped Broker fails here, with a better error than a closed connection.
     tunnel.choose_pod().await?;
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
@@ -38,7 +49,7 @@ pub(super) async fn listen(client: &Client, broker: &BrokerId, port: u16) -> Res
 
 #[derive(Clone)]
 struct Tunnel {
-    pods: Api<Pod>,
+    rights: Rights,
     broker: BrokerId,
 }
 
@@ -52,7 +63,7 @@ impl Tunnel {
     async fn relay(&self, local: &mut TcpStream) -> Result<()> {
         local.set_nodelay(true)?;
         let mut forwarder =
-            self.pods.portforward(&self.choose_pod().await?, &[PORT]).await.map_err(explain)?;
+            self.pods().portforward(&self.choose_pod().await?, &[PORT]).await.map_err(explain)?;
         let mut remote = forwarder.take_stream(PORT).expect("this port was requested");
         // Browsers reset idle connections, and the HTTP client reports a break that matters.
         _ = copy_bidirectional(local, &mut remote).await;
@@ -60,16 +71,44 @@ impl Tunnel {
         Ok(())
     }
 
+    fn pods(&self) -> Api<Pod> {
+        let client = match &self.rights {
+            Rights::User(client) => client.clone(),
+            Rights::Team(latest) => latest.borrow().clone(),
+        };
+        Api::namespaced(client, &self.broker.namespace)
+    }
+
+    async fn pods_by_name(&self) -> Result<Vec<Pod>> {
+        let (api, broker) = (&self.pods(), &self.broker);
+        let get = |ordinal| async move { api.get_opt(&format!("{}-cmq-{ordinal}", broker.name)).await };
+        let mut found = join_all((0..REPLICAS.max).map(get)).await;
+        found.retain(|pod| !matches!(pod, Err(kube::Error::Api(status)) if status.is_forbidden()));
+        if found.is_empty() {
+            bail!(
+                "Broker {broker} offers this namespace no self-service. Ask its owner to set spec.selfService, or for the chart's \
+                 role cmq-on-call in namespace {}.",
+                broker.namespace
+            );
+        }
+        found.into_iter().filter_map(|pod| pod.map_err(explain).transpose()).collect()
+    }
+
     /// Prefers a ready pod. Without a quorum none is ready, and a running one can tell why.
     async fn choose_pod(&self) -> Result<String> {
         let BrokerId { namespace, name } = &self.broker;
         let selector = format!("app.kubernetes.io/name=cmq-broker,app.kubernetes.io/instance={name}");
-        let pods = self.pods.list(&ListParams::default().labels(&selector)).await.map_err(explain)?;
+        let pods = match self.rights {
+            Rights::User(_) => {
+                self.pods().list(&ListParams::default().labels(&selector)).await.map_err(explain)?.items
+            }
+            Rights::Team(_) => self.pods_by_name().await?,
+        };
         let best = pods.iter().filter_map(|pod| Some((rank(pod)?, pod.name_any()))).min();
         if let Some((_, pod)) = best {
             return Ok(pod);
         }
-        let condition = conditions::of_broker(self.pods.clone().into_client(), &self.broker).await;
+        let condition = conditions::of_broker(self.pods().into_client(), &self.broker).await;
         bail!(
             "Broker {namespace}/{name} has no running pod; see `kubectl -n {namespace} describe broker {name}`\n{}",
             condition.unwrap_or_default()

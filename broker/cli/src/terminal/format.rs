@@ -1,5 +1,6 @@
 //! Numbers, times and enumerations as people read them.
 
+use cmq_admin::DeclaredBy;
 use indicatif::HumanCount;
 use jiff::Timestamp;
 use serde::Serialize;
@@ -37,6 +38,11 @@ pub(crate) fn cell(value: Option<impl ToString>) -> String {
 pub(crate) fn labels<const N: usize>(labels: [(bool, &str); N]) -> Option<String> {
     let holding = Vec::from_iter(labels.into_iter().filter_map(|(holds, label)| holds.then_some(label)));
     (!holding.is_empty()).then(|| holding.join(", "))
+}
+
+/// Where a queue or subscription is, and whose it is, for a question.
+pub(crate) fn place(broker: &str, owner: Option<&DeclaredBy>) -> String {
+    owner.map_or_else(|| broker.into(), |owner| format!("{broker} (owned by namespace {})", owner.namespace))
 }
 
 #[cfg(test)]

@@ -89,13 +89,15 @@ export class AccessPage {
 }
 
 /** @param {Access} access */
-function authentication({ open, staticKeys, issuer, audience, deny }) {
+function authentication({ open, staticKeys, issuer, audience, unusableIssuerKeys, deny }) {
+  const unusable = `Tokens of the issuer's keys ${unusableIssuerKeys.join(", ")} are refused: use RS256, ES256 or ES384.`;
   return html`<div class="stack padded">
     ${
       open
         ? notice("warning", "This broker is open: anyone who reaches its client port may do everything.")
         : notice("good", "Every call must be signed.")
     }
+    ${when(unusableIssuerKeys.length > 0, () => notice("warning", unusable))}
     ${facts({
       "Static keys": staticKeys,
       "Token issuer": issuer ?? "None",

@@ -34,6 +34,7 @@ function topBar(visit) {
       ><img src="src/logo.svg" alt="CMQ" width="26" height="26" /><span>${broker?.name ?? "CMQ"}</span></a
     >
     ${health(visit)} ${when(broker && !broker.allowsChanges, () => badge("Read-only"))}
+    ${when(broker?.namespace, (namespace) => badge(`Namespace ${namespace}`))}
     <nav aria-label="Sections">${links}</nav>
     <div class="actions">
       ${when(broker, (broker) => button([icon("code"), "Connect"], () => openConnect(broker, visit.page.queue)))}

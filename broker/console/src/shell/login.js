@@ -12,7 +12,7 @@ export function login() {
         In Kubernetes, <code>kubectl cmq console</code> signs you in. Elsewhere, the key is in the broker's
         <code>--console-key</code> file, or in <code>console.key</code> in its data directory.
       </p>
-      ${when(currentKey(), () => notice("bad", "This key is wrong, or has been replaced."))}
+      ${when(currentKey(), () => notice("bad", "This key is wrong, has expired, or has been replaced."))}
       ${field("Console key", "key", { type: "password", required: true })}<button class="primary">Sign in</button>
     </form>
   </main>`;

@@ -2,7 +2,7 @@
 
 use std::iter::successors;
 
-use super::Catalogue;
+use super::{Catalogue, Realm};
 use crate::attributes::{AttributesPatch, DEAD_LETTER_SOURCES_MAX, DeadLetterChange, QueueId};
 
 impl Catalogue {
@@ -40,12 +40,15 @@ impl Catalogue {
         let waiting =
             self.detached.range((Box::from(target), QueueId(0))..=(Box::from(target), QueueId(u32::MAX)));
         let sources = Vec::from_iter(waiting.map(|(_, id)| self.queues[&self.names[id]].clone()));
+        let owner = self.queues.get(target).and_then(|queue| queue.owner.clone());
+        let team = owner.filter(|owner| self.engine.has_tenants() && owner.object.realm == Realm::Cluster);
         for source in &sources {
             let Some((_, rule)) = source.labels.detached_dead_letter() else { continue };
+            // Any team can declare a freed name, and must not get the dead letters of others by that.
+            let may_bind = team.as_ref().is_none_or(|team| source.tenant() == Some(&*team.object.namespace));
+            let bind = may_bind.then(|| DeadLetterChange::Bind { queue: target.into(), rule });
             // A policy that the new queue cannot serve is removed, so that it does not read as being in force.
-            for dead_letter in
-                [DeadLetterChange::Bind { queue: target.into(), rule }, DeadLetterChange::Unbind]
-            {
+            for dead_letter in bind.into_iter().chain([DeadLetterChange::Unbind]) {
                 let patch = AttributesPatch { dead_letter, ..AttributesPatch::default() };
                 if self.patch(&source.name, &patch, &[], DEAD_LETTER_SOURCES_MAX).is_ok() {
                     break;

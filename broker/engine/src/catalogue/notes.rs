@@ -11,6 +11,7 @@ use crate::limits::REDRIVES_MAX;
 const DETACHED: &str = "engine:detached-dead-letter";
 const GRANTS: &str = "engine:grants";
 const PINNED: &str = "engine:pinned";
+const RETAINED_BY: &str = "engine:retained-by";
 
 impl Labels {
     /// The labels that clients have set.
@@ -50,6 +51,15 @@ impl Labels {
 
     pub(super) fn without_detached_dead_letter(&self) -> Self {
         self.with(&[(DETACHED.into(), None)])
+    }
+
+    /// The namespace that left the queue behind by `Retain`.
+    pub(super) fn retained_by(&self) -> Option<&str> {
+        self.get(RETAINED_BY)
+    }
+
+    pub(super) fn with_retained_by(&self, namespace: Option<&str>) -> Self {
+        self.with(&[(RETAINED_BY.into(), namespace.map(Into::into))])
     }
 
     /// Whether a FIFO queue keeps all message groups on one shard, whatever its deduplication scope.

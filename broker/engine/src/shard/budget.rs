@@ -108,6 +108,11 @@ impl Shard {
         in_flight.is_none_or(|in_flight| in_flight as usize + claimed < allowed)
     }
 
+    /// The memory that sends have caused for a queue on this shard.
+    pub fn sent_memory_bytes(&self, id: QueueId) -> usize {
+        self.queues.get(&id).map_or(0, |queue| queue.sizes().sent_memory_bytes)
+    }
+
     /// Dead letters are never refused, so their memory counts for the queue that makes them.
     fn sizes_with_dead_letters(&self, id: QueueId) -> impl Iterator<Item = Sizes> {
         let chain =

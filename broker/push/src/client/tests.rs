@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 
 use super::*;
-use crate::resolver::Resolver;
+use crate::resolver::{Host, Resolver};
 use crate::{PushOptions, Pusher};
 
 const OK: &str = "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
@@ -26,7 +26,7 @@ fn pusher() -> Pusher {
             "rebinding.test" => REBINDING.swap(2, Ordering::Relaxed),
             _ => 1,
         };
-        Ok(vec![[127, 0, 0, last].into()])
+        Ok(Host { canonical_name: host.into(), addresses: vec![[127, 0, 0, last].into()] })
     });
     Pusher { resolver, ..Pusher::new(PushOptions::from_flags("--push-allowed-networks 127.0.0.1"), false) }
 }

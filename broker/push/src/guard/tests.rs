@@ -69,3 +69,44 @@ fn services_are_reached_by_namespace() {
     assert!(guard.check("web.shop.svc", [169, 254, 169, 254].into(), None).is_err());
     assert_eq!(guard.check_host("web.bank.svc", None), Err(Blocked::Namespace("bank".into())));
 }
+
+#[test]
+fn an_alias_reaches_no_more_than_its_canonical_name() {
+    let guard = guard("--push-allowed-networks 10.9.0.0/16").at(Site::parse(
+        "",
+        "",
+        "search a.svc.k8s.test svc.k8s.test",
+    ));
+    for (host, canonical_name, address, is_allowed) in [
+        ("web.shop.svc", "web.shop.svc.cluster.local", "10.0.0.1", true),
+        ("web.shop.svc", "other.shop.svc.k8s.test", "10.0.0.1", true),
+        ("web.shop.svc", "web.shop.svc.cluster.local", "2a00::1", true),
+        ("web.shop.svc", "hooks.test", "11.0.0.1", true),
+        ("web.shop.svc", "intranet.test", "10.9.0.1", true),
+        ("web.shop.svc", "intranet.test", "10.0.0.1", false),
+        ("web.shop.svc", "web.shop.svc.other.test", "10.0.0.1", false),
+        ("web.shop.svc", "web.bank.svc.cluster.local", "10.0.0.1", false),
+        ("web.shop.svc", "10-0-0-1.shop.pod.cluster.local", "10.0.0.1", false),
+        ("web.shop.svc", "2a00--1.shop.pod.cluster.local", "2a00::1", false),
+        ("web.bank", "web.bank.svc.k8s.test", "2a00::1", false),
+        ("hooks.test", "web.shop.svc.cluster.local", "10.0.0.1", false),
+    ] {
+        let judged = guard.check_resolved(host, canonical_name, address.parse().unwrap(), Some("shop"));
+        assert_eq!(judged.is_ok(), is_allowed, "{host} {canonical_name} {address}");
+    }
+}
+
+#[test]
+fn global_addresses_of_the_cluster_are_private() {
+    let interfaces = "00000000000000000000000000000001 01 80 10 80 lo\n2a000001000200030000000000000009 02 80 00 80 eth0\n";
+    let mut guard =
+        guard("--push-allowed-networks 2a00:1:2:7::/64").at(Site::parse("2a00:5::1", interfaces, ""));
+    guard.add_private_networks(vec!["11.1.0.0/16".parse().unwrap()]);
+    for address in ["2a00:1:2:ff::1", "2a00:5::a", "11.1.0.1", "64:ff9b::11.1.0.1"] {
+        assert!(!allows(&guard, address) && guard.check_host(address, Some("shop")).is_err(), "{address}");
+        assert_eq!(guard.check("web.shop.svc", address.parse().unwrap(), Some("shop")), Ok(()));
+    }
+    for address in ["2a00:1:3::1", "2a00:1:2:7::1", "11.2.0.1", "::ffff:11.2.0.1"] {
+        assert!(allows(&guard, address), "{address}");
+    }
+}

@@ -1,14 +1,18 @@
 //! The memory budget for delays, message groups and deduplication ids. The node that takes a send or receive checks it, before the log.
 
+mod tenants;
+
 use cmq_engine::attributes::QueueId;
 use cmq_engine::command::NewMessage;
-use cmq_engine::limits::SHARED_LANES;
+use cmq_engine::limits::{SHARED_LANES, tenant_share};
 use cmq_engine::outcome::Refusal;
 use cmq_engine::shard::{Admission, Shard};
 use cmq_engine::shared_lanes;
 
 use super::Driver;
 use crate::{GroupId, Token};
+
+pub(super) use tenants::TenantMemory;
 
 impl<T: Token> Driver<T> {
     /// The smallest budget of all members, because each of them holds the state of every shard.
@@ -29,22 +33,54 @@ impl<T: Token> Driver<T> {
         queue: QueueId,
         messages: &mut [NewMessage],
     ) -> Result<(), Refusal> {
+        let (pending, budget) = (self.admitted_bytes, self.state_budget());
+        let has_share_left = self.has_share_left(queue, budget);
         let Some(shard) = self.groups.get(usize::from(shard.0)).and_then(|group| group.machine().shard())
         else {
             return Ok(());
         };
-        let (pending, budget) = (self.admitted_bytes, self.state_budget());
+        if !has_share_left {
+            // To this namespace the whole budget counts as taken.
+            match shard.admission(queue, messages, self.shard_machines(), budget, budget) {
+                Admission::Fits(_) => {}
+                Admission::InSharedLanes => share_lanes(messages, shared_lanes::COUNT_MIN),
+                Admission::Refused => return Err(Refusal::MemoryFull),
+            }
+            return Ok(());
+        }
         if messages.iter().any(|message| message.group.is_some())
             && let Some(lanes) = shard.lanes_to_share(queue, self.shard_machines(), pending, budget)
         {
             share_lanes(messages, lanes);
         }
         match shard.admission(queue, messages, self.shard_machines(), pending, budget) {
-            Admission::Fits(bytes) => self.admitted_bytes += bytes,
+            Admission::Fits(bytes) => {
+                self.admitted_bytes += bytes;
+                self.tenant_memory.add(queue, bytes);
+            }
             Admission::InSharedLanes => share_lanes(messages, SHARED_LANES),
             Admission::Refused => return Err(Refusal::MemoryFull),
         }
         Ok(())
+    }
+
+    /// Whether the namespace of a queue is below its share of the budget.
+    fn has_share_left(&mut self, queue: QueueId, budget: usize) -> bool {
+        let all = self.admitted_bytes
+            + self.shard_machines().map(|shard| shard.sizes().sent_memory_bytes).sum::<usize>();
+        // No namespace is beyond its share while all together are within that of one.
+        if all < tenant_share(budget, 0, 1) {
+            return true;
+        }
+        let now_ms = self.shared.now_ms();
+        if let Some(catalogue) = self.catalogue()
+            && self.tenant_memory.is_stale(queue, now_ms)
+            && catalogue.has(queue)
+        {
+            let bytes = |id| self.shard_machines().map(|shard| shard.sent_memory_bytes(id)).sum();
+            self.tenant_memory = TenantMemory::measure(catalogue, bytes, now_ms);
+        }
+        self.tenant_memory.has_share_left(queue, budget)
     }
 }
 

@@ -54,11 +54,12 @@ impl Service {
             subscriptions.iter().zip(statuses).map(|(it, has)| (it.id, has.row.backlog + has.parked));
         let refused_endpoints = wanted.topics.subscriptions.iter().filter_map(|item| {
             let (object, target) = (&item.base.object, &item.base.target);
-            let old = index.subscription_declared_by(&REALM.object(&object.namespace, &object.name));
+            let owner = REALM.object(&object.namespace, &object.name);
+            let old = index.subscription_declared_by(&owner);
             if old.is_some_and(|old| old.settings.target == *target) {
                 return None;
             }
-            Some((object.clone(), self.check_target(target, Some(&object.namespace)).err()?.to_string()))
+            Some((object.clone(), self.check_target(target, Some(&owner)).err()?.to_string()))
         });
         let (copies, refused_endpoints) = (copies.collect(), refused_endpoints.collect());
         let (has_topics, account) = (self.has_topics().await?, self.account());

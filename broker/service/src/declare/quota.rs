@@ -13,10 +13,10 @@ impl Service {
         let mut admit = |step: &Step| -> Result<(), ServiceError> {
             let Step::Put { queue, owner, .. } = step else { return Ok(()) };
             let namespace = &*owner.object.namespace;
-            if self.directory.find(queue).is_some_and(|existing| existing.namespace() == Some(namespace)) {
+            if self.directory.find(queue).is_some_and(|existing| existing.tenant() == Some(namespace)) {
                 return Ok(());
             }
-            let count = counts.entry(namespace.into()).or_insert_with(|| self.queues_declared_in(namespace));
+            let count = counts.entry(namespace.into()).or_insert_with(|| self.queues_charged_to(namespace));
             self.inner.quotas.admit_queue(namespace, *count)?;
             *count += 1;
             Ok(())
@@ -31,7 +31,7 @@ impl Service {
         refused
     }
 
-    fn queues_declared_in(&self, namespace: &str) -> u64 {
-        self.queues().iter().filter(|queue| queue.namespace() == Some(namespace)).count() as u64
+    fn queues_charged_to(&self, namespace: &str) -> u64 {
+        self.queues().iter().filter(|queue| queue.tenant() == Some(namespace)).count() as u64
     }
 }

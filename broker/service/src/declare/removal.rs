@@ -69,6 +69,9 @@ impl Service {
     }
 
     async fn carry_out_all(&self, steps: Vec<Step>) -> Vec<(Step, Result<(), ServiceError>)> {
+        if !steps.is_empty() {
+            self.note_queue_owners().await;
+        }
         let done = in_parallel(steps, |step: Step| {
             let service = self.clone();
             async move {

@@ -42,7 +42,11 @@ impl Service {
         let entry = match object {
             Object::Queue(name) => self.find_latest(name).await?,
             Object::Topic(name) if right == Right::Receive => {
-                return Ok(decide_subscriptions(&*self.topic(name).await?, identity.parts().0));
+                let (topic, (namespace, _)) = (self.topic(name).await?, identity.parts());
+                if !self.inner.denied.has_namespace(namespace) {
+                    return Ok(decide_subscriptions(&topic, namespace));
+                }
+                topic.entry().clone()
             }
             Object::Topic(name) => self.topic(name).await?.entry().clone(),
         };

@@ -12,13 +12,30 @@ use crate::types::ServiceError;
 #[derive(Debug, Default)]
 pub(crate) struct DenyList(RwLock<BTreeSet<String>>);
 
+impl DenyList {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).is_empty()
+    }
+
+    /// Whether it names this identity itself.
+    pub(crate) fn has(&self, identity: &str) -> bool {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).contains(identity)
+    }
+
+    /// Whether it names all of a namespace.
+    pub(crate) fn has_namespace(&self, namespace: &str) -> bool {
+        self.has(&format!("{namespace}/"))
+    }
+}
+
 impl Service {
-    /// Replaces the deny list, and ends the long polls of those on it.
+    /// Replaces the deny list, and ends the long polls and the deliveries of those on it.
     pub fn deny(&self, subjects: &[Subject]) {
         let entries =
             subjects.iter().map(|subject| subject.as_str().trim_end_matches('*').to_owned()).collect();
         *self.inner.denied.0.write().unwrap_or_else(PoisonError::into_inner) = entries;
         self.directory.announce_rights_change();
+        self.directory.topics().announce_change();
     }
 
     /// The deny list, sorted.

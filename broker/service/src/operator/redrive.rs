@@ -9,7 +9,7 @@ use cmq_replication::Request;
 use cmq_replication::driver::Driver;
 use cmq_replication::runtime::{QueryError, Token};
 
-use super::{Cursor, MessageName, MessageQuery, OperatorError};
+use super::{BodyPart, Cursor, MessageName, MessageQuery, OperatorError};
 use crate::Service;
 use crate::reference::MessageRef;
 use crate::types::ServiceError;
@@ -50,6 +50,9 @@ impl Service {
             return Err(OperatorError::RedriveRunning);
         }
         let id = self.find(queue).await?.id;
+        if to.is_none() {
+            self.add_sources_to_trail(id);
+        }
         let counts = self.look_for_redrive(move |driver| driver.counts_by_shard(id));
         let counts = counts.await.map_err(ServiceError::from)?;
         let shards = counts.iter().filter(|(_, counts)| counts.active > 0).count().max(1) as u16;
@@ -156,6 +159,10 @@ impl Service {
             None => None,
         };
         let found = self.locate(queue, name).await?;
+        if target.is_none() {
+            self.add_sources_to_trail(found.delivery.queue.queue);
+            self.check_source_in_scope(queue, found).await?;
+        }
         let target = target.map(|entry| entry.id);
         let request = Request::Redrive { shard: found.shard, message: found.delivery, target };
         let to = to.map(str::to_owned);
@@ -168,6 +175,19 @@ impl Service {
             }
             Err(OperatorError::WrongState) => Err(OperatorError::CannotGo),
             other => other.map(|()| found),
+        }
+    }
+
+    /// The queue that gave a dead letter up may belong to another team by now.
+    async fn check_source_in_scope(&self, queue: &str, found: MessageRef) -> Result<(), OperatorError> {
+        if self.directory.scope().is_none() {
+            return Ok(());
+        }
+        let message = self.message(queue, MessageName::Reference(found), BodyPart::None).await?;
+        if message.given_up.is_some_and(|given_up| given_up.by.is_none()) {
+            Err(OperatorError::CannotGo)
+        } else {
+            Ok(())
         }
     }
 

@@ -74,6 +74,11 @@ impl Ledger {
         Err(QuotaExceeded::Backlog(namespace.into(), limit))
     }
 
+    pub(super) fn has_twice_its_backlog(&self, namespace: &str) -> bool {
+        let (limit, account) = (self.policy.limits(namespace).backlog_bytes, self.accounts.get(namespace));
+        limit.zip(account).is_some_and(|(limit, account)| account.footprint.bytes / 2 >= limit)
+    }
+
     /// Takes tokens from the share of one of `brokers`. A full bucket admits a batch of any size, and goes into debt for it.
     pub(super) fn take_rate(
         &mut self,

@@ -5,7 +5,6 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use cmq_admin::quotas::{NamespaceUsage, QuotaList, Usage};
-use cmq_engine::catalogue::Role;
 use cmq_replication::runtime::{HANGS_AFTER, QueryError};
 use tokio::time::timeout;
 
@@ -18,7 +17,7 @@ use crate::types::ServiceError;
 const COUNTS_PER_QUERY: usize = 1_024;
 
 impl Service {
-    /// Usage and quota of each namespace.
+    /// Usage and quota of each namespace in the caller's scope.
     ///
     /// # Errors
     /// The broker cannot take the call now.
@@ -33,7 +32,11 @@ impl Service {
                 sends_per_second: limits.sends_per_second.map(NonZeroU32::get),
             }
         };
-        let footprints = self.measure(&policy, |_| true).await?;
+        let is_visible = |namespace: &str| {
+            self.directory.scope().is_none_or(|scope| scope.namespaces().iter().any(|own| own == namespace))
+        };
+        let mut footprints = self.measure(&policy, is_visible).await?;
+        footprints.retain(|namespace, _| is_visible(namespace));
         Ok(QuotaList { namespaces: footprints.into_iter().map(row).collect() })
     }
 
@@ -59,12 +62,15 @@ impl Service {
         let mut footprints =
             BTreeMap::from_iter(policy.namespaces().map(|name| (name.to_owned(), Footprint::default())));
         let mut charged = self.directory.topics().charged_queues();
-        charged.extend(self.queues().into_iter().map(|queue| (queue.id, queue)));
+        for queue in self.directory.unscoped().all() {
+            let Some(namespace) = queue.tenant() else { continue };
+            footprints.entry(namespace.to_owned()).or_default().queues += 1;
+            charged.push((queue.id, Some(namespace.to_owned())));
+        }
         let mut to_measure = Vec::new();
         for (id, payer) in &charged {
-            let Some(namespace) = payer.namespace() else { continue };
-            footprints.entry(namespace.to_owned()).or_default().queues +=
-                u64::from(payer.role == Role::Queue);
+            let Some(namespace) = payer else { continue };
+            footprints.entry(namespace.clone()).or_default();
             to_measure.extend(needs_bytes(namespace).then_some((*id, namespace)));
         }
         for page in to_measure.chunks(COUNTS_PER_QUERY.div_ceil(self.shards().max(1).into())) {

@@ -36,6 +36,16 @@ impl Point {
             deleted: narrow(stats.totals.deleted.saturating_sub(before.deleted)),
         }
     }
+
+    fn plus(self, other: &Self) -> Self {
+        Self {
+            backlog: self.backlog.saturating_add(other.backlog),
+            oldest_age_seconds: self.oldest_age_seconds.max(other.oldest_age_seconds),
+            sent: self.sent.saturating_add(other.sent),
+            received: self.received.saturating_add(other.received),
+            deleted: self.deleted.saturating_add(other.deleted),
+        }
+    }
 }
 
 /// The newest points. Zeros before the first activity are implied, so an idle queue stores none.
@@ -91,11 +101,20 @@ impl Recorder {
     }
 
     pub(super) fn history(&self, queue: Option<QueueId>) -> History {
-        let idle = Series::default();
-        let Series(points) = match queue {
-            Some(queue) => self.queues.get(&queue).map_or(&idle, |(_, series)| series),
-            None => &self.all,
-        };
+        queue.map_or_else(|| self.show(&self.all), |queue| self.history_of_sum([queue]))
+    }
+
+    pub(super) fn history_of_sum(&self, queues: impl IntoIterator<Item = QueueId>) -> History {
+        let mut sums = VecDeque::from(vec![Point::default(); self.points]);
+        for (_, Series(points)) in queues.into_iter().filter_map(|queue| self.queues.get(&queue)) {
+            for (sum, point) in sums.iter_mut().rev().zip(points.iter().rev()) {
+                *sum = sum.plus(point);
+            }
+        }
+        self.show(&Series(sums))
+    }
+
+    fn show(&self, Series(points): &Series) -> History {
         let column = |field: fn(&Point) -> u32| {
             repeat_n(0, self.points - points.len()).chain(points.iter().map(field)).collect()
         };
@@ -129,6 +148,8 @@ mod tests {
         assert!(recorder.history(None).sent.is_empty());
         recorder.add([queue(1, 103)], 60_000, 1);
         recorder.add([queue(1, 103), queue(2, 5)], 120_000, 2);
+        let sum = recorder.history_of_sum([1, 2].map(QueueId));
+        assert_eq!((sum.backlog, sum.oldest_age_seconds), (vec![103, 108], vec![60, 120]));
         recorder.add([queue(2, 7)], 180_000, 3);
         let all = recorder.history(None);
         assert_eq!((all.sent, all.backlog, all.end_ms), (vec![3, 5, 2], vec![103, 108, 7], 3));

@@ -65,9 +65,9 @@ impl Service {
         topic: &str,
         token: &str,
     ) -> Result<Arc<Subscription>, TopicError> {
-        self.topic(topic).await?;
+        let topic = &self.topic(topic).await?.name.clone();
         let named = self.tokens()?.verify(token, self.clock().0).and_then(|id| self.index().subscription(id));
-        let named = named.filter(|named| named.topic_name == topic).ok_or(TopicError::TokenInvalid)?;
+        let named = named.filter(|named| named.topic_name == *topic).ok_or(TopicError::TokenInvalid)?;
         let key = SubscriptionKey::Uuid(&named.uuid);
         self.update_subscription::<TopicError>(topic, key, |settings, _| {
             settings.is_pending = false;
@@ -99,7 +99,7 @@ impl Service {
         if subscription.settings.dialect == Dialect::Sns
             && !subscription.settings.is_pending
             && let Some(endpoints) = self.inner.topics.endpoints.get()
-            && let Some(settings) = PushSettings::of(topic, subscription)
+            && let Some(settings) = PushSettings::of(self, topic, subscription)
             && let Ok(message) = self.confirmation(subscription, ConfirmationKind::Unsubscribe)
         {
             endpoints.push_once(settings, message);

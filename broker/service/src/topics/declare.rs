@@ -18,6 +18,7 @@ use futures_util::future::join_all;
 use super::entry::Draft;
 use super::manage::{CONTENDED, Commit};
 use super::{Subscription, Topic, TopicError, policy, validate};
+use crate::quotas::SETTINGS_SHARE_USED;
 use crate::trail::Object;
 use crate::types::ServiceError;
 use crate::{Service, grants};
@@ -43,6 +44,8 @@ impl Service {
         request: &Declarations,
     ) -> Result<Outcomes, ServiceError> {
         self.refresh().await?;
+        let mut request = request.clone();
+        self.resolve_declarations(realm, &mut request);
         let call = Declaration::begin(self, realm).await?;
         let unsubscribed = each(
             &request.withdraw_subscriptions,
@@ -116,7 +119,11 @@ impl<'a> Declaration<'a> {
         let labels = policy::with_backlog_policy(&labels, item.when_backlog_full);
         let labels = policy::with_deletion_policy(&labels, item.deletion_policy);
         let draft = Draft { settings: spec::topic_settings(wanted), labels, owner: Some(owner) };
-        committed(self.service.put_topic(name, old.as_deref(), draft).await?)?;
+        let outcome = self.service.put_topic(name, old.as_deref(), draft.clone()).await;
+        if let Some(old) = &old {
+            self.service.revoke_without_room(outcome.as_ref().err(), old, &draft).await?;
+        }
+        committed(outcome?)?;
         let topic = self.service.index().topic(name).ok_or(CONTENDED)?;
         self.service.report_grants(
             Object::Topic(name),
@@ -161,6 +168,11 @@ impl<'a> Declaration<'a> {
         let topic = index
             .topic_declared_by(&self.owner(&wanted.topic))
             .ok_or_else(|| topic_missing(&wanted.topic))?;
+        if old.is_none() && self.service.inner.denied.has_namespace(&owner.namespace) {
+            let message =
+                format!("namespace {} is on the deny list of this broker; ask its owner", owner.namespace);
+            return Err(Problem { code: ProblemCode::NamespaceNotAllowed, message });
+        }
         if !topic.admits(Some(&owner.namespace)) {
             let message = format!(
                 "topic {} does not list namespace {} among its subscribers",
@@ -285,6 +297,7 @@ impl From<TopicError> for Problem {
             TopicError::TooManyTopics | TopicError::TooManySubscriptions => ProblemCode::Limit,
             TopicError::Service(ServiceError::Internal(_)) => ProblemCode::Internal,
             TopicError::Service(_) => ProblemCode::Busy,
+            _ if error == SETTINGS_SHARE_USED => ProblemCode::Limit,
             _ => ProblemCode::Invalid,
         };
         Self { code, message: error.to_string() }

@@ -196,7 +196,9 @@ pub(super) fn queue_missing(subscription: &Subscription) -> String {
         Some(namespace) => {
             format!("queue {name} is not declared in namespace {namespace}, or is being deleted")
         }
-        None => format!("queue {name} does not exist, or is being deleted"),
+        None => format!(
+            "queue {name} does not exist, or is being deleted; if it has a new owner, subscribe it again"
+        ),
     }
 }
 

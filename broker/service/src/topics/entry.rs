@@ -85,7 +85,7 @@ struct StoredSubscription {
 }
 
 /// What a topic or a subscription is to be; `S` is its kind of settings.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct Draft<S> {
     pub(super) settings: S,
     pub(super) labels: Labels,

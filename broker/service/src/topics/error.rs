@@ -30,12 +30,12 @@ pub enum TopicError {
     #[error("the subscription does not exist")]
     SubscriptionMissing,
     /// As many topics as a Broker takes.
-    #[error("the limit of {TOPICS_MAX} topics is reached")]
+    #[error("the limit of {TOPICS_MAX} topics is reached, or the namespace's share of it; delete a topic")]
     TooManyTopics,
     /// As many subscriptions as the topic or the Broker takes.
     #[error(
         "too many subscriptions: a broker takes {SUBSCRIPTIONS_MAX} and a topic {TOPIC_SUBSCRIPTIONS_MAX}, and their number times the \
-         topic's message size limit may be {mib} MiB",
+         topic's message size limit may be {mib} MiB. Each namespace has a share of these; delete a subscription",
         mib = FAN_OUT_BYTES_MAX >> 20
     )]
     TooManySubscriptions,

@@ -168,6 +168,10 @@ impl FifoTopic {
             let is_stored = !waits && service.store_in_outbox(&subscription, &copies(messages)).await.is_ok();
             return if is_stored { messages.len() } else { 0 };
         }
+        // Without an outbox, its full queue would hold up the topic for good.
+        if service.is_revoked(&topic, &subscription) {
+            return messages.len();
+        }
         for run in runs(messages) {
             if !service.deliver_directly(&subscription, copies(&messages[run.clone()])).await {
                 return run.start;

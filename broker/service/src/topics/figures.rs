@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::shard::Counts;
 use cmq_metrics::delivery::DeliveryFigures;
+use cmq_metrics::owners::Owners;
 use cmq_metrics::topics::{SubscriptionFigures, TopicsFigures};
 
 use super::backlogs::Backlogs;
@@ -18,6 +19,7 @@ impl Service {
         &self,
         counts: HashMap<QueueId, Counts>,
         shown_max: usize,
+        owners: &mut Owners,
     ) -> (TopicsFigures, DeliveryFigures) {
         let backlogs = Backlogs(counts);
         let mut topics = self.index().topics();
@@ -28,6 +30,15 @@ impl Service {
         ranked.sort_by_cached_key(|(status, one)| {
             (Reverse((status.row.failure.is_some(), status.row.backlog + status.parked)), one.id)
         });
+        topics.iter().take(shown_max).for_each(|topic| owners.add_topic(&topic.name, topic.namespace()));
+        for (_, one) in ranked.iter().take(shown_max) {
+            let topic = self.index().topic_of(one);
+            owners.add_subscription(
+                &one.topic_name,
+                &one.name,
+                one.tenant().or_else(|| topic.as_ref()?.namespace()),
+            );
+        }
         let shown = ranked.iter().take(shown_max).map(|(status, subscription)| SubscriptionFigures {
             row: status.row.clone(),
             totals: subscription.activity.totals(),

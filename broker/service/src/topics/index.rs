@@ -112,19 +112,24 @@ impl Index {
         self.changes.subscribe()
     }
 
+    /// Has the dispatchers look at their jobs again.
+    pub(crate) fn announce_change(&self) {
+        self.changes.send_replace(());
+    }
+
     /// What this broker has done since its start, also for topics that are gone.
     pub(super) fn totals(&self) -> &Counters {
         &self.totals
     }
 
-    /// Each hidden queue, with the entry whose namespace is charged for it. A topic pays for its undeclared subscriptions. What a
+    /// Each hidden queue, with the namespace that is charged for it. A topic pays for the subscriptions that have none. What a
     /// pool bounds is charged to nobody.
-    pub(crate) fn charged_queues(&self) -> Vec<(QueueId, Arc<QueueEntry>)> {
+    pub(crate) fn charged_queues(&self) -> Vec<(QueueId, Option<String>)> {
         let (tables, mut charged) = (self.read(), Vec::new());
         for topic in tables.topics.values() {
-            charged.push((topic.id, topic.entry.clone()));
+            charged.push((topic.id, topic.namespace().map(str::to_owned)));
             for subscription in tables.by_topic.get(&topic.id).into_iter().flat_map(BTreeMap::values) {
-                let payer = if subscription.owner.is_some() { &subscription.entry } else { &topic.entry };
+                let payer = subscription.tenant().or(topic.namespace()).map(str::to_owned);
                 let (_, allowance) = subscription.activity.measurement();
                 let outbox = Some(subscription.id).filter(|_| allowance.backlog_bytes.is_none());
                 let parked = subscription.parked_queue().filter(|_| allowance.parked_bytes.is_none());
@@ -144,7 +149,7 @@ impl Index {
         self.read().tokens.clone()
     }
 
-    pub(super) fn topic(&self, name: &str) -> Option<Arc<Topic>> {
+    pub(crate) fn topic(&self, name: &str) -> Option<Arc<Topic>> {
         let tables = self.read();
         tables.topics.get(tables.topic_ids.get(name)?).cloned()
     }

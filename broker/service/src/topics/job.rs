@@ -35,7 +35,7 @@ pub struct PushSettings {
     pub content_type: Option<String>,
     /// Whether the subscription names a queue for what is given up.
     pub has_dead_letter_queue: bool,
-    /// That of a declared subscription.
+    /// That of a subscription which the operator or `--manifests` declares.
     pub namespace: Option<String>,
     /// ARN of the topic.
     pub topic_arn: String,
@@ -45,7 +45,7 @@ pub struct PushSettings {
 
 impl PushSettings {
     /// None: the target is a queue.
-    pub(super) fn of(topic: &Topic, subscription: &Subscription) -> Option<Self> {
+    pub(super) fn of(service: &Service, topic: &Topic, subscription: &Subscription) -> Option<Self> {
         let settings = &subscription.settings;
         let Target::Http(target) = &settings.target else { return None };
         let delivery = settings.effective_delivery(&topic.settings);
@@ -61,7 +61,7 @@ impl PushSettings {
             max_per_second: delivery.max_per_second,
             content_type: delivery.content_type,
             has_dead_letter_queue: settings.dead_letter_queue.is_some(),
-            namespace: subscription.namespace().map(Into::into),
+            namespace: service.push_reach(subscription.owner.as_ref()).map(Into::into),
             topic_arn: subscription.topic_arn(),
             subscription_arn: subscription.arn(),
         })
@@ -84,12 +84,15 @@ impl Service {
     }
 
     pub(super) fn job_of(&self, subscription: &Subscription) -> Option<Job> {
-        if subscription.is_fifo() && !subscription.has_relays() || subscription.settings.is_paused {
+        if subscription.is_fifo() && !subscription.has_relays()
+            || subscription.settings.is_paused
+            || self.is_denied(subscription)
+        {
             return None;
         }
         let topic = self.index().topic_of(subscription)?;
         Some(
-            PushSettings::of(&topic, subscription)
+            PushSettings::of(self, &topic, subscription)
                 .map_or(Job::Forward, |settings| Job::Push(Arc::new(settings))),
         )
     }

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use cmq_admin::access::Right;
 use cmq_engine::catalogue::{
     CatalogueCommand, CatalogueRefusal, Labels, ObjectRef, QueueEntry, TOPICS_ENGINE_VERSION, TopicCommand,
     TopicPut, TopicRefusal,
@@ -54,7 +55,13 @@ impl Service {
         self.known_topic(name)
     }
 
+    /// The topic for a call that needs its right only if it changes something. Frameworks repeat what is declared at each start.
+    pub(super) async fn topic_to_repeat(&self, name: &str) -> Result<Arc<Topic>, TopicError> {
+        self.needing(Right::View).topic(name).await
+    }
+
     pub(super) fn known_topic(&self, name: &str) -> Result<Arc<Topic>, TopicError> {
+        let name = &*self.stored_topic_name(name);
         self.add_to_trail(Object::Topic(name));
         let topic = self.index().topic(name).filter(|topic| self.sees(topic));
         let topic = topic.ok_or_else(|| TopicError::TopicMissing(name.into()))?;
@@ -109,13 +116,15 @@ impl Service {
         edit: impl Fn(&mut TopicSettings, &mut Labels) -> Result<(), E>,
     ) -> Result<(), E> {
         for _ in 0..TRIES_MAX {
-            let topic = self.topic(name).await?;
+            let topic = self.topic_to_repeat(name).await?;
             let mut draft = topic.draft();
             edit(&mut draft.settings, &mut draft.labels)?;
-            if draft != topic.draft() {
-                check_undeclared("Topic", topic.owner.as_ref())?;
+            if topic.owner.is_some() && draft == topic.draft() {
+                return Ok(());
             }
-            if self.put_topic(name, Some(&topic), draft).await? == Commit::Done {
+            self.authorize(&topic.entry).map_err(TopicError::from)?;
+            check_undeclared("Topic", topic.owner.as_ref())?;
+            if self.put_topic(&topic.name, Some(&topic), draft).await? == Commit::Done {
                 return Ok(());
             }
         }
@@ -173,7 +182,17 @@ impl Service {
             None => {}
         }
         validate::topic(name, &draft.settings)?;
-        self.put_entry(draft.into_put(name, old)).await
+        self.put_within_share(draft.into_put(name, old), old.map(|old| &*old.entry)).await
+    }
+
+    /// As [`Service::put_entry`], unless a namespace would exceed its share. The steps of a removal must not come this way.
+    pub(super) async fn put_within_share(
+        &self,
+        put: TopicPut,
+        old: Option<&QueueEntry>,
+    ) -> Result<Commit, TopicError> {
+        let _reserved = self.reserve_for_topic(&put, old)?;
+        self.put_entry(put).await
     }
 
     pub(super) async fn put_entry(&self, put: TopicPut) -> Result<Commit, TopicError> {
@@ -255,7 +274,7 @@ fn refused(refusal: &CatalogueRefusal, name: &str) -> TopicError {
     }
 }
 
-fn texts_too_long() -> TopicError {
+pub(super) fn texts_too_long() -> TopicError {
     TopicError::Invalid(format!(
         "filter, tags and other texts are too long: a topic or subscription may have {} KiB of them, and a broker {} MiB",
         LABELS_BYTES_MAX >> 10,

@@ -135,6 +135,7 @@ impl Service {
                 progress.kept += copies.len() as u64;
                 continue;
             };
+            self.add_to_trail(format_args!("subscription/{topic}/{name}"));
             let (usage, allowance) = subscription.activity.measurement();
             if usage.backlog_excess(&allowance) > 0 {
                 return Err(ServiceError::Busy(

@@ -77,7 +77,7 @@ impl Service {
         subscriptions.retain(|subscription| {
             !subscription.settings.is_pending
                 && !subscription.is_draining()
-                && topic.admits(subscription.namespace())
+                && !self.is_revoked(&topic, subscription)
         });
         let service = Self { directory: self.directory.unscoped(), ..self.clone() };
         Ok(Publisher { service, topic, subscriptions })

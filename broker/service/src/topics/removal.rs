@@ -146,6 +146,7 @@ impl Service {
         let is_forwarding = |one: &Arc<Subscription>| {
             backlogs.messages(one.id) > 0
                 && service.target_queue(one).is_some()
+                && !service.is_denied(one)
                 && (cause(one).is_none() || topic.seen.elapsed() < FAILURE_CONFIRMED_AFTER)
         };
         let blocks_fan_out =

@@ -1,14 +1,11 @@
 //! What a caller may do with topics and subscriptions: an identity by its grants, any other key by its namespaces.
 
 use cmq_admin::access::Right;
-use cmq_engine::catalogue::QueueEntry;
 
+use super::consent::AUTHORIZED_QUEUES;
 use super::entry::Draft;
 use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError};
 use crate::{Service, grants};
-
-/// The label of a subscription that an identity made: a line `QUEUE NAMESPACE` for each queue on which it had `send`.
-const AUTHORIZED_QUEUES: &str = "authorized-queues";
 
 impl Service {
     /// Whether the caller's key has a namespace. A key without a scope has all, and what nobody declares.
@@ -45,7 +42,7 @@ impl Service {
     }
 
     /// Checks that an identity may send to the queues of a subscription, and notes their namespaces in it.
-    pub(super) async fn authorize_targets(
+    pub(super) fn authorize_targets(
         &self,
         draft: &mut Draft<SubscriptionSettings>,
     ) -> Result<(), TopicError> {
@@ -60,26 +57,29 @@ impl Service {
         };
         let (sender, mut authorized) = (self.needing(Right::Send), String::new());
         for name in std::iter::once(target).chain(&draft.settings.dead_letter_queue) {
-            let queue = sender.find(name).await?;
+            let queue = sender.stored_queue(name)?;
             authorized += &format!("{name} {}\n", queue.namespace().unwrap_or_default());
         }
         draft.labels = draft.labels.with(&[(AUTHORIZED_QUEUES.into(), Some(authorized.into()))]);
         Ok(())
     }
-}
 
-impl Subscription {
-    /// Whether a queue belongs to the namespace that agreed to this subscription. Its name may have passed to another team since.
-    pub(super) fn may_send_to(&self, queue: &QueueEntry) -> bool {
-        let agreed = self.namespace().or_else(|| self.authorized_namespace(&queue.name));
-        agreed.is_none_or(|namespace| queue.namespace() == Some(namespace))
-    }
-
-    /// The namespace that a queue had when an identity subscribed it.
-    pub(super) fn authorized_namespace(&self, queue: &str) -> Option<&str> {
-        self.labels
-            .get(AUTHORIZED_QUEUES)?
-            .lines()
-            .find_map(|line| line.strip_prefix(queue)?.strip_prefix(' '))
+    /// Checks that an identity may change or delete a subscription: it needs `send` on each of its queues. What no longer delivers
+    /// may be cleared away by the namespace of the topic or of the subscriber.
+    pub(super) fn authorize_change(
+        &self,
+        topic: &Topic,
+        subscription: &Subscription,
+    ) -> Result<(), TopicError> {
+        let Some(identity) = self.identity() else { return Ok(()) };
+        let may_change = subscription.settings.queues().all(|name| {
+            let parties = [topic.namespace(), subscription.tenant(), subscription.authorized_namespace(name)];
+            let queue = self.any_queue(name).filter(|queue| subscription.may_send_to(queue));
+            let is_dead = queue.is_none() || self.is_revoked(topic, subscription);
+            queue.is_some_and(|queue| grants::allow(&queue, identity, Right::Send))
+                || is_dead && parties.contains(&Some(identity.parts().0))
+        });
+        may_change.then_some(()).ok_or(TopicError::Forbidden(
+"changing or deleting a subscription needs the right send on its queues; ask their owner for a grant"))
     }
 }

@@ -113,6 +113,12 @@ impl SubscriptionSettings {
         }
     }
 
+    /// The names of its target queue and its dead-letter queue.
+    pub(super) fn queues(&self) -> impl Iterator<Item = &str> {
+        let target = matches!(self.target, Target::Queue(_)).then(|| self.target.endpoint());
+        target.into_iter().chain(self.dead_letter_queue.as_deref())
+    }
+
     /// The name of a subscription that was given none. It depends on the target alone, so concurrent calls create one subscription.
     pub(super) fn default_name(&self) -> String {
         format!("sns-{}", hex::encode(&Sha256::digest(self.target.endpoint())[..16]))

@@ -182,9 +182,12 @@ impl Service {
     /// What the catalogue and the counts show goes before what dispatchers have reported: it is true without any traffic.
     pub(super) fn failure_of(&self, subscription: &Subscription, backlogs: &Backlogs) -> Option<Failure> {
         let topic = self.index().topic_of(subscription)?;
-        if !topic.admits(subscription.namespace()) {
-            let last_error =
-                format!("topic {} does not list this namespace among its subscribers", topic.name);
+        if self.is_revoked(&topic, subscription) {
+            let last_error = if topic.admits_subscriber(subscription) {
+                "its subscriber is on the deny list of this broker".into()
+            } else {
+                format!("topic {} does not list this namespace among its subscribers", topic.name)
+            };
             return Some(Failure {
                 cause: FailureCause::NamespaceNotAllowed,
                 failing_since_ms: topic.modified_ms,

@@ -1,10 +1,13 @@
 //! Creating, changing and deleting subscriptions.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cmq_admin::topics::SubscriptionDeletion;
-use cmq_engine::catalogue::Labels;
+use cmq_engine::catalogue::{Labels, ObjectRef, Realm};
+use cmq_engine::limits::{FAN_OUT_BYTES_MAX, TOPIC_SUBSCRIPTIONS_MAX, tenant_share};
 
+use super::consent::subscriber_namespace;
 use super::entry::Draft;
 use super::manage::{CONTENDED, Commit, TRIES_MAX, check_undeclared};
 use super::removal::Removal;
@@ -64,9 +67,11 @@ impl Service {
         &self,
         topic: &str,
         name: Option<&str>,
-        settings: SubscriptionSettings,
+        mut settings: SubscriptionSettings,
         labels: Labels,
     ) -> Result<Subscribed, TopicError> {
+        self.refresh().await?;
+        self.resolve_destinations(&mut settings, None);
         let is_wanted = |subscription: &Arc<Subscription>| match name {
             Some(name) if subscription.owner.is_none() || subscription.name == name => {
                 subscription.name == name
@@ -81,24 +86,55 @@ impl Service {
         validate::name("subscription", &name)?;
         let mut is_new = false;
         for _ in 0..TRIES_MAX {
-            let topic = self.topic(topic).await?;
+            let topic = self.topic_to_repeat(topic).await?;
             topic.check_not_draining()?;
-            let found = self.visible_subscriptions(&topic).into_iter().find(is_wanted);
+            let found = self
+                .visible_subscriptions(&topic)
+                .into_iter()
+                .find(is_wanted)
+                .or_else(|| self.declared_at_home(&topic, &settings.target));
+            if found.as_ref().is_none_or(|found| found.owner.is_none()) {
+                self.authorize(&topic.entry)?;
+            }
             if let Some(subscription) = found {
+                if subscription.settings.target == settings.target
+                    && self.renew(&topic, &subscription).await? == Commit::Conflict
+                {
+                    continue;
+                }
                 if subscription.settings.is_pending {
                     self.request_confirmation(&subscription).await?;
                 }
                 return Ok(Subscribed { subscription, is_new });
             }
             match self.identity() {
-                // The lookup of the topic has checked its grant.
                 Some(_) => self.check_calls_may_create()?,
                 None => self.check_may_create()?,
             }
-            let draft = Draft { settings: settings.clone(), labels: labels.clone(), owner: None };
+            let draft =
+                Draft { settings: settings.clone(), labels: self.subscribed_by_caller(&labels), owner: None };
             is_new = self.put_subscription(&topic, &name, None, draft).await? == Commit::Done;
         }
         Err(CONTENDED)
+    }
+
+    /// The subscription that an identity's namespace declares for a target. Whoever names a URL may learn that it is subscribed.
+    fn declared_at_home(&self, topic: &Topic, target: &Target) -> Option<Arc<Subscription>> {
+        let (home, _) = self.identity()?.parts();
+        self.index().subscriptions_of(topic).into_iter().find(|it| {
+            it.namespace() == Some(home)
+                && !it.is_draining()
+                && it.settings.target.endpoint() == target.endpoint()
+        })
+    }
+
+    /// Gives the caller's consent to a client's subscription that has lost it. Otherwise `Subscribe` would succeed, and nothing arrive.
+    async fn renew(&self, topic: &Topic, old: &Subscription) -> Result<Commit, TopicError> {
+        if old.owner.is_some() || !self.lacks_consent(topic, old) {
+            return Ok(Commit::Done);
+        }
+        let draft = Draft { labels: self.subscribed_by_caller(&old.labels), ..old.draft() };
+        self.put_subscription(topic, &old.name, Some(old), draft).await
     }
 
     /// Changes a subscription. `edit` is called again if somebody else changed it meanwhile.
@@ -112,13 +148,20 @@ impl Service {
         edit: impl Fn(&mut SubscriptionSettings, &mut Labels) -> Result<(), E>,
     ) -> Result<(), E> {
         for _ in 0..TRIES_MAX {
-            let topic = self.topic(topic).await?;
-            let old = self.known_subscription(&topic, key)?;
+            let topic = self.topic_to_repeat(topic).await?;
+            let authorized = self.authorize(&topic.entry).map_err(TopicError::from);
+            let old = self
+                .known_subscription(&topic, key)
+                .map_err(|missing| authorized.clone().err().unwrap_or(missing))?;
             let mut draft = old.draft();
             edit(&mut draft.settings, &mut draft.labels)?;
-            if draft != old.draft() {
-                check_undeclared("Subscription", old.owner.as_ref())?;
+            self.resolve_destinations(&mut draft.settings, Some(&old.settings));
+            // The labels hold only how a client spelled the settings.
+            if old.owner.is_some() && draft.settings == old.settings {
+                return Ok(());
             }
+            authorized?;
+            check_undeclared("Subscription", old.owner.as_ref())?;
             if self.put_subscription(&topic, &old.name, Some(&old), draft).await? == Commit::Done {
                 return Ok(());
             }
@@ -135,6 +178,7 @@ impl Service {
             let topic = self.topic(topic).await?;
             let subscription = self.known_subscription(&topic, key)?;
             check_undeclared("Subscription", subscription.owner.as_ref())?;
+            self.authorize_change(&topic, &subscription)?;
             if self.remove_subscription(&subscription, SubscriptionDeletion::Delete).await?
                 != Removal::Conflict
             {
@@ -156,24 +200,63 @@ impl Service {
         if old.is_some_and(|old| old.draft() == draft) {
             return Ok(Commit::Done);
         }
+        self.add_destinations_to_trail(&draft.settings);
         validate::subscription(&topic.settings, &draft.settings)?;
-        self.authorize_targets(&mut draft).await?;
+        match old {
+            Some(old) => self.authorize_change(topic, old)?,
+            None => self.check_share_of_topic(topic, &draft)?,
+        }
+        self.authorize_targets(&mut draft)?;
+        if draft.owner.is_none() {
+            draft.labels = self.with_queue_owners(&draft.labels, &draft.settings);
+        }
         let has_new_target = old.is_none_or(|old| old.settings.target != draft.settings.target);
         if has_new_target {
-            self.check_target(&draft.settings.target, draft.owner.as_ref().map(|owner| &*owner.namespace))?;
+            self.check_target(&draft.settings.target, draft.owner.as_ref())?;
         }
-        let commit = self.put_entry(draft.into_put(topic, name, old)).await?;
+        let commit =
+            self.put_within_share(draft.into_put(topic, name, old), old.map(|old| &*old.entry)).await?;
         if let Some(old) = old.filter(|_| has_new_target && commit == Commit::Done) {
             old.activity.clear_failure(self.clock().0);
         }
         Ok(commit)
     }
 
-    /// Refuses an endpoint that the subscriptions of a namespace may not push to.
-    pub(crate) fn check_target(&self, target: &Target, namespace: Option<&str>) -> Result<(), TopicError> {
+    /// Keeps a namespace from taking all subscriptions of another's topic.
+    fn check_share_of_topic(
+        &self,
+        topic: &Topic,
+        new: &Draft<SubscriptionSettings>,
+    ) -> Result<(), TopicError> {
+        let tenant =
+            new.owner.as_ref().map(|owner| &*owner.namespace).or_else(|| subscriber_namespace(&new.labels));
+        if tenant.is_none() || tenant == topic.namespace() {
+            return Ok(());
+        }
+        let capacity = TOPIC_SUBSCRIPTIONS_MAX
+            .min((FAN_OUT_BYTES_MAX / u64::from(topic.settings.max_message_bytes)) as usize);
+        let all = self.index().subscriptions_of(topic);
+        let own = all.iter().filter(|it| it.tenant() == tenant).count();
+        let tenants = BTreeSet::from_iter(all.iter().map(|it| it.tenant())).len();
+        if own < tenant_share(capacity, all.len() - own, tenants).max(1) {
+            Ok(())
+        } else {
+            Err(TopicError::TooManySubscriptions)
+        }
+    }
+
+    /// The namespace whose Services the subscription of an owner may reach. Whoever may call `apply` can claim any namespace.
+    pub(super) fn push_reach<'a>(&self, owner: Option<&'a ObjectRef>) -> Option<&'a str> {
+        owner
+            .filter(|owner| owner.realm == Realm::Cluster || self.inner.rules.has_manifests)
+            .map(|owner| &*owner.namespace)
+    }
+
+    /// Refuses an endpoint that the subscription of an owner may not push to.
+    pub(crate) fn check_target(&self, target: &Target, owner: Option<&ObjectRef>) -> Result<(), TopicError> {
         match (target, self.inner.topics.endpoints.get()) {
             (Target::Http(http), Some(endpoints)) => {
-                endpoints.check(http, namespace).map_err(TopicError::Endpoint)
+                endpoints.check(http, self.push_reach(owner)).map_err(TopicError::Endpoint)
             }
             _ => Ok(()),
         }

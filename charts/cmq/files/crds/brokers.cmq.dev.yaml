@@ -69,7 +69,7 @@ spec:
 
           cmq.dev/force-delete ("true"): deletes the object at once, even if a queue is not empty, a Broker has queues, or pods do not answer; what cannot be deleted stays.
 
-          cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created.
+          cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created; also takes a name that another namespace has given up.
 
           cmq.dev/may-adopt (namespaces with queue names, such as "team-a/orders,team-a/bills"): lets a Queue of that namespace take over the queue of that name on this Broker, with cmq.dev/adopt.
 
@@ -371,6 +371,12 @@ spec:
                 description: "Memory for the broker's buffers and caches. Default: half of the memory limit, at most 512 MiB."
                 maxLength: 16
                 pattern: ^[1-9][0-9]{0,14}(Ki|Mi|Gi|Ti|k|M|G|T)?$
+                type: string
+              naming:
+                description: "Where the name of a queue or topic is unique. `Shared`, the default: on the whole Broker. `PerNamespace`: in its namespace, and others call it `NAMESPACE__NAME`. Setting it restarts the pods, renames nothing, and cannot be undone. Not in the `spec.broker` of a Queue."
+                enum:
+                - Shared
+                - PerNamespace
                 type: string
               networkPolicy:
                 description: "Allows connections to the pods only from what is named here. Default: no NetworkPolicy is created."
@@ -1929,6 +1935,12 @@ spec:
                 - message: backups are either in volumeClaimName or in s3
                   reason: FieldValueInvalid
                   rule: has(self.volumeClaimName) != has(self.s3)
+              selfService:
+                description: >-
+                  Lets those who may edit a namespace use `kubectl cmq` and the console for its
+                  queues and topics. Needs `access.serviceAccounts`, and the chart's value
+                  `rbac.selfService`. Not in the `spec.broker` of a Queue.
+                type: boolean
               service:
                 description: "How clients reach the pods. Default: from inside the cluster only."
                 properties:
@@ -2395,6 +2407,14 @@ spec:
           message: "this Broker has data already: a backup is restored into a new Broker"
           reason: FieldValueInvalid
           rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || !has(self.spec.restore) || (has(oldSelf.spec.restore) && self.spec.restore == oldSelf.spec.restore)"
+        - fieldPath: .spec.naming
+          message: naming stays PerNamespace, because queues and topics keep their qualified names
+          reason: FieldValueInvalid
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterId) || (!has(oldSelf.spec.naming) || oldSelf.spec.naming == 'Shared' || (has(self.spec.naming) && self.spec.naming == oldSelf.spec.naming))"
+        - fieldPath: .spec.selfService
+          message: selfService needs access.serviceAccounts
+          reason: FieldValueInvalid
+          rule: "!has(self.spec.selfService) || !self.spec.selfService || (has(self.spec.access) && has(self.spec.access.serviceAccounts))"
     served: true
     storage: true
     subresources:

@@ -53,7 +53,7 @@ spec:
 
           cmq.dev/force-delete ("true"): deletes the object at once, even if a queue is not empty, a Broker has queues, or pods do not answer; what cannot be deleted stays.
 
-          cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created.
+          cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created; also takes a name that another namespace has given up.
 
           cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force.
         properties:
@@ -66,6 +66,18 @@ spec:
           spec:
             description: The attributes of a topic, and the Broker that it is on.
             properties:
+              bindingCredentials:
+                description: "How programs authenticate with the Secret of `bindingSecretName`. `AccessKey`: it holds a key. `ServiceAccount`: it holds nothing secret, and SDKs use the pod's token. Default: `AccessKey`, unless the Broker has only `access.serviceAccounts`."
+                enum:
+                - AccessKey
+                - ServiceAccount
+                type: string
+              bindingSecretName:
+                description: "Name of a Secret that the operator creates in this namespace, with all that a program needs to publish: name it in `envFrom`. It is deleted with this field, or with this object. Default: none is created. A broker that runs alone ignores it."
+                maxLength: 253
+                minLength: 1
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                type: string
               brokerRef:
                 description: >-
                   The Broker that serves this topic and the queues that subscribe to it. Fixed
@@ -240,6 +252,14 @@ spec:
                 description: The `TopicArn` for SNS clients. Set once the broker has accepted the topic.
                 maxLength: 1024
                 type: string
+              binding:
+                description: The Secret of `spec.bindingSecretName`, as servicebinding.io looks for it.
+                properties:
+                  name:
+                    description: "`metadata.name` of the Secret."
+                    maxLength: 253
+                    type: string
+                type: object
               conditions:
                 description: "`Ready` says whether the spec is in force. `Reconciling` and `Stalled` are there while they are true."
                 items:
@@ -343,6 +363,10 @@ spec:
           message: filter cannot be changed
           reason: FieldValueInvalid
           rule: "!has(oldSelf.status) || !has(oldSelf.status.arn) || (has(self.spec.filter) == has(oldSelf.spec.filter) && (!has(self.spec.filter) || self.spec.filter == oldSelf.spec.filter))"
+        - fieldPath: .spec.bindingCredentials
+          message: bindingCredentials needs bindingSecretName
+          reason: FieldValueInvalid
+          rule: "!has(self.spec.bindingCredentials) || has(self.spec.bindingSecretName)"
     selectableFields:
     - jsonPath: .spec.brokerRef.name
     served: true

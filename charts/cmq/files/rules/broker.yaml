@@ -1,6 +1,9 @@
 # Alerts for brokers. Each has a runbook in docs/metrics.md under its name. Thresholds are starting points.
 #
 # `job` is the Broker: a series that all its pods show is summed over them, for each pod shows the shards that it leads.
+#
+# `tenant` is the namespace that owns a queue or subscription. Each join adds it by multiplying with 1: the series of the owner, which all
+# pods show, or else a series without `tenant`, so that what has no owner still alerts.
 groups:
   - name: cmq-broker
     rules:
@@ -89,9 +92,13 @@ groups:
 
       # Messages are meant to lie in dead-letter queues: names that end like theirs are left out.
       - alert: CmqQueueOldestMessage
-        expr: >-
+        expr: |-
           max by (namespace, job, queue)
-          (cmq_queue_oldest_message_age_seconds{queue!~".*-(dead|dlq|dead-letter)([.]fifo)?"}) > 3600
+          (cmq_queue_oldest_message_age_seconds{queue!~".*-(dead|dlq|dead-letter)([.]fifo)?"})
+          * on (namespace, job, queue) group_left (tenant) (
+            topk by (namespace, job, queue) (1, cmq_queue_owner)
+            or on (namespace, job, queue) group by (namespace, job, queue) (cmq_queue_oldest_message_age_seconds)
+          ) > 3600
         for: 5m
         labels:
           severity: warning
@@ -105,10 +112,16 @@ groups:
       # Its lows and its highs must both rise. That holds for a backlog that grows in steps, and not for one large batch.
       - alert: CmqQueueBacklogGrowing
         expr: |-
-          min_over_time(sum by (namespace, job, queue) (cmq_queue_messages{state="active"})[20m:1m])
-          > 1000 + min_over_time(sum by (namespace, job, queue) (cmq_queue_messages{state="active"})[20m:1m] offset 20m)
-          and max_over_time(sum by (namespace, job, queue) (cmq_queue_messages{state="active"})[20m:1m])
-          > 1000 + max_over_time(sum by (namespace, job, queue) (cmq_queue_messages{state="active"})[20m:1m] offset 20m)
+          (
+            min_over_time(sum by (namespace, job, queue) (cmq_queue_messages{state="active"})[20m:1m])
+            > 1000 + min_over_time(sum by (namespace, job, queue) (cmq_queue_messages{state="active"})[20m:1m] offset 20m)
+            and max_over_time(sum by (namespace, job, queue) (cmq_queue_messages{state="active"})[20m:1m])
+            > 1000 + max_over_time(sum by (namespace, job, queue) (cmq_queue_messages{state="active"})[20m:1m] offset 20m)
+          )
+          * on (namespace, job, queue) group_left (tenant) (
+            topk by (namespace, job, queue) (1, last_over_time(cmq_queue_owner[20m]))
+            or on (namespace, job, queue) group by (namespace, job, queue) (last_over_time(cmq_queue_messages[20m]))
+          )
         for: 10m
         labels:
           severity: warning
@@ -120,7 +133,12 @@ groups:
           runbook_url: docs/metrics.md#cmqqueuebackloggrowing
 
       - alert: CmqConsumersLate
-        expr: max by (namespace, job, queue) (cmq_queue_late_work_seconds) > 0
+        expr: |-
+          max by (namespace, job, queue) (cmq_queue_late_work_seconds)
+          * on (namespace, job, queue) group_left (tenant) (
+            topk by (namespace, job, queue) (1, cmq_queue_owner)
+            or on (namespace, job, queue) group by (namespace, job, queue) (cmq_queue_late_work_seconds)
+          ) > 0
         for: 15m
         labels:
           severity: warning
@@ -138,6 +156,10 @@ groups:
           sum by (namespace, job, queue) (
             (cmq_queue_dead_lettered_messages_total > 0 and ignoring (queue) time() - process_start_time_seconds < 900)
             or increase(cmq_queue_dead_lettered_messages_total[15m])
+          )
+          * on (namespace, job, queue) group_left (tenant) (
+            topk by (namespace, job, queue) (1, last_over_time(cmq_queue_owner[15m]))
+            or on (namespace, job, queue) group by (namespace, job, queue) (last_over_time(cmq_queue_dead_lettered_messages_total[15m]))
           ) > 0
           or on (namespace, job) (
             sum by (namespace, job) (
@@ -161,6 +183,10 @@ groups:
           sum by (namespace, job, queue) (
             (cmq_queue_expired_messages_total > 0 and ignoring (queue) time() - process_start_time_seconds < 900)
             or increase(cmq_queue_expired_messages_total[15m])
+          )
+          * on (namespace, job, queue) group_left (tenant) (
+            topk by (namespace, job, queue) (1, last_over_time(cmq_queue_owner[15m]))
+            or on (namespace, job, queue) group by (namespace, job, queue) (last_over_time(cmq_queue_expired_messages_total[15m]))
           ) > 0
           or on (namespace, job) (
             sum by (namespace, job) (
@@ -179,7 +205,12 @@ groups:
           runbook_url: docs/metrics.md#cmqmessagesexpired
 
       - alert: CmqSubscriptionFailing
-        expr: max by (namespace, job, topic, subscription) (cmq_subscription_failing) > 0
+        expr: |-
+          max by (namespace, job, topic, subscription) (cmq_subscription_failing)
+          * on (namespace, job, topic, subscription) group_left (tenant) (
+            topk by (namespace, job, topic, subscription) (1, cmq_subscription_owner)
+            or on (namespace, job, topic, subscription) group by (namespace, job, topic, subscription) (cmq_subscription_failing)
+          ) > 0
         for: 10m
         labels:
           severity: warning
@@ -189,7 +220,12 @@ groups:
           runbook_url: docs/metrics.md#cmqsubscriptionfailing
 
       - alert: CmqSubscriptionBacklog
-        expr: max by (namespace, job, topic, subscription) (cmq_subscription_backlog_messages) > 500000
+        expr: |-
+          max by (namespace, job, topic, subscription) (cmq_subscription_backlog_messages)
+          * on (namespace, job, topic, subscription) group_left (tenant) (
+            topk by (namespace, job, topic, subscription) (1, cmq_subscription_owner)
+            or on (namespace, job, topic, subscription) group by (namespace, job, topic, subscription) (cmq_subscription_backlog_messages)
+          ) > 500000
         for: 5m
         labels:
           severity: critical
@@ -201,7 +237,11 @@ groups:
       # In these five, the value of all subscriptions stands in for those without series (--metrics-queues).
       - alert: CmqSubscriptionBacklogFilling
         expr: |-
-          max by (namespace, job, topic, subscription) (cmq_subscription_backlog_usage_ratio) > 0.5
+          max by (namespace, job, topic, subscription) (cmq_subscription_backlog_usage_ratio)
+          * on (namespace, job, topic, subscription) group_left (tenant) (
+            topk by (namespace, job, topic, subscription) (1, cmq_subscription_owner)
+            or on (namespace, job, topic, subscription) group by (namespace, job, topic, subscription) (cmq_subscription_backlog_usage_ratio)
+          ) > 0.5
           or on (namespace, job) max by (namespace, job) (cmq_subscriptions_max_backlog_usage_ratio) > 0.5
         for: 1m
         labels:
@@ -215,7 +255,11 @@ groups:
 
       - alert: CmqSubscriptionBacklogOld
         expr: |-
-          max by (namespace, job, topic, subscription) (cmq_subscription_oldest_message_age_seconds) > 7 * 86400
+          max by (namespace, job, topic, subscription) (cmq_subscription_oldest_message_age_seconds)
+          * on (namespace, job, topic, subscription) group_left (tenant) (
+            topk by (namespace, job, topic, subscription) (1, cmq_subscription_owner)
+            or on (namespace, job, topic, subscription) group by (namespace, job, topic, subscription) (cmq_subscription_oldest_message_age_seconds)
+          ) > 7 * 86400
           or on (namespace, job) max by (namespace, job) (cmq_subscriptions_oldest_message_age_seconds) > 7 * 86400
         for: 1m
         labels:
@@ -229,7 +273,11 @@ groups:
 
       - alert: CmqSubscriptionParked
         expr: |-
-          max by (namespace, job, topic, subscription) (cmq_subscription_parked_messages) > 0
+          max by (namespace, job, topic, subscription) (cmq_subscription_parked_messages)
+          * on (namespace, job, topic, subscription) group_left (tenant) (
+            topk by (namespace, job, topic, subscription) (1, cmq_subscription_owner)
+            or on (namespace, job, topic, subscription) group by (namespace, job, topic, subscription) (cmq_subscription_parked_messages)
+          ) > 0
           or on (namespace, job) max by (namespace, job) (cmq_parked_messages) > 0
         for: 1m
         labels:
@@ -243,8 +291,16 @@ groups:
 
       - alert: CmqSubscriptionParkedAtRisk
         expr: |-
-          max by (namespace, job, topic, subscription) (cmq_subscription_parked_usage_ratio) > 0.5
-          or max by (namespace, job, topic, subscription) (cmq_subscription_oldest_parked_age_seconds) > 7 * 86400
+          max by (namespace, job, topic, subscription) (cmq_subscription_parked_usage_ratio)
+          * on (namespace, job, topic, subscription) group_left (tenant) (
+            topk by (namespace, job, topic, subscription) (1, cmq_subscription_owner)
+            or on (namespace, job, topic, subscription) group by (namespace, job, topic, subscription) (cmq_subscription_parked_usage_ratio)
+          ) > 0.5
+          or max by (namespace, job, topic, subscription) (cmq_subscription_oldest_parked_age_seconds)
+          * on (namespace, job, topic, subscription) group_left (tenant) (
+            topk by (namespace, job, topic, subscription) (1, cmq_subscription_owner)
+            or on (namespace, job, topic, subscription) group by (namespace, job, topic, subscription) (cmq_subscription_oldest_parked_age_seconds)
+          ) > 7 * 86400
           or on (namespace, job) max by (namespace, job) (cmq_subscriptions_max_parked_usage_ratio) > 0.5
           or on (namespace, job) max by (namespace, job) (cmq_subscriptions_oldest_parked_age_seconds) > 7 * 86400
         labels:
@@ -258,7 +314,11 @@ groups:
 
       - alert: CmqSubscriptionSuspended
         expr: |-
-          max by (namespace, job, topic, subscription) (cmq_subscription_suspended) > 0
+          max by (namespace, job, topic, subscription) (cmq_subscription_suspended)
+          * on (namespace, job, topic, subscription) group_left (tenant) (
+            topk by (namespace, job, topic, subscription) (1, cmq_subscription_owner)
+            or on (namespace, job, topic, subscription) group by (namespace, job, topic, subscription) (cmq_subscription_suspended)
+          ) > 0
           or on (namespace, job) max by (namespace, job) (cmq_subscriptions_suspended) > 0
         labels:
           severity: critical
@@ -492,6 +552,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          tenant: "{{ $labels.object_namespace }}"
         annotations:
           summary: Queue {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
           description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe cq {{ $labels.name }}` says why, and what to do.
@@ -502,6 +563,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          tenant: "{{ $labels.object_namespace }}"
         annotations:
           summary: Topic {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
           description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe ctopic {{ $labels.name }}` says why, and what to do.
@@ -512,6 +574,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          tenant: "{{ $labels.object_namespace }}"
         annotations:
           summary: Subscription {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
           description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe csub {{ $labels.name }}` says why, and what to do.

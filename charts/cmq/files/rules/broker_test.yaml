@@ -996,7 +996,7 @@ tests:
       - eval_time: 16m
         alertname: CmqQueueNotReconciled
         exp_alerts:
-          - exp_labels: {severity: warning, object_namespace: shop, name: orders}
+          - exp_labels: {severity: warning, tenant: shop, object_namespace: shop, name: orders}
             exp_annotations:
               summary: Queue shop/orders is not ready, or its spec is not in force.
               description: It has been so for 15 minutes. `kubectl -n shop describe cq orders` says why, and what to do.
@@ -1004,7 +1004,7 @@ tests:
       - eval_time: 16m
         alertname: CmqTopicNotReconciled
         exp_alerts:
-          - exp_labels: {severity: warning, object_namespace: shop, name: orders}
+          - exp_labels: {severity: warning, tenant: shop, object_namespace: shop, name: orders}
             exp_annotations:
               summary: Topic shop/orders is not ready, or its spec is not in force.
               description: It has been so for 15 minutes. `kubectl -n shop describe ctopic orders` says why, and what to do.
@@ -1012,7 +1012,7 @@ tests:
       - eval_time: 16m
         alertname: CmqSubscriptionNotReconciled
         exp_alerts:
-          - exp_labels: {severity: warning, object_namespace: shop, name: orders}
+          - exp_labels: {severity: warning, tenant: shop, object_namespace: shop, name: orders}
             exp_annotations:
               summary: Subscription shop/orders is not ready, or its spec is not in force.
               description: It has been so for 15 minutes. `kubectl -n shop describe csub orders` says why, and what to do.
@@ -1083,3 +1083,65 @@ tests:
       - expr: count(ALERTS{alertname="CmqStorageFillingUp", alertstate="firing"})
         eval_time: 8h
         exp_samples: [{labels: "{}", value: 1}]
+
+  - name: each alert about a queue names its owner, also while two pods report it
+    interval: 1m
+    input_series:
+      - series: cmq_queue_owner{job="cmq", queue="shop__jobs", tenant="shop", instance="a"}
+        values: 1x70
+      - series: cmq_queue_owner{job="cmq", queue="shop__jobs", tenant="shop", instance="b"}
+        values: 1x70
+      - series: cmq_queue_oldest_message_age_seconds{job="cmq", queue="shop__jobs", instance="a"}
+        values: 4000x70
+      - series: cmq_queue_messages{job="cmq", queue="shop__jobs", instance="a", state="active"}
+        values: 0+1000x70
+      - series: cmq_queue_late_work_seconds{job="cmq", queue="shop__jobs", instance="a"}
+        values: 40x70
+      - series: cmq_queue_dead_lettered_messages_total{job="cmq", queue="shop__jobs", instance="a"}
+        values: 0+1x70
+      - series: cmq_queue_expired_messages_total{job="cmq", queue="shop__jobs", instance="a"}
+        values: 0+1x70
+    promql_expr_test:
+      - expr: count by (alertname, tenant) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="CmqQueueOldestMessage", tenant="shop"}', value: 1}
+          - {labels: '{alertname="CmqQueueBacklogGrowing", tenant="shop"}', value: 1}
+          - {labels: '{alertname="CmqConsumersLate", tenant="shop"}', value: 1}
+          - {labels: '{alertname="CmqDeadLetterGrowing", tenant="shop"}', value: 1}
+          - {labels: '{alertname="CmqMessagesExpired", tenant="shop"}', value: 1}
+
+  - name: each alert about a subscription names its owner, also while two pods report it
+    interval: 1m
+    input_series:
+      - series: cmq_subscription_owner{job="cmq", topic="bank__events", subscription="shop.all", tenant="shop", instance="a"}
+        values: 1x70
+      - series: cmq_subscription_owner{job="cmq", topic="bank__events", subscription="shop.all", tenant="shop", instance="b"}
+        values: 1x70
+      - series: cmq_subscription_failing{job="cmq", topic="bank__events", subscription="shop.all", instance="a"}
+        values: 1x70
+      - series: cmq_subscription_backlog_messages{job="cmq", topic="bank__events", subscription="shop.all", instance="a"}
+        values: 600000x70
+      - series: cmq_subscription_backlog_usage_ratio{job="cmq", topic="bank__events", subscription="shop.all", instance="a"}
+        values: 0.6x70
+      - series: cmq_subscription_oldest_message_age_seconds{job="cmq", topic="bank__events", subscription="shop.all", instance="a"}
+        values: 700000x70
+      - series: cmq_subscription_parked_messages{job="cmq", topic="bank__events", subscription="shop.all", instance="a"}
+        values: 1x70
+      - series: cmq_subscription_parked_usage_ratio{job="cmq", topic="bank__events", subscription="shop.all", instance="a"}
+        values: 0.6x70
+      - series: cmq_subscription_oldest_parked_age_seconds{job="cmq", topic="bank__events", subscription="shop.all", instance="a"}
+        values: 700000x70
+      - series: cmq_subscription_suspended{job="cmq", topic="bank__events", subscription="shop.all", instance="a"}
+        values: 1x70
+    promql_expr_test:
+      - expr: count by (alertname, tenant) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="CmqSubscriptionFailing", tenant="shop"}', value: 1}
+          - {labels: '{alertname="CmqSubscriptionBacklog", tenant="shop"}', value: 1}
+          - {labels: '{alertname="CmqSubscriptionBacklogFilling", tenant="shop"}', value: 1}
+          - {labels: '{alertname="CmqSubscriptionBacklogOld", tenant="shop"}', value: 1}
+          - {labels: '{alertname="CmqSubscriptionParked", tenant="shop"}', value: 1}
+          - {labels: '{alertname="CmqSubscriptionParkedAtRisk", tenant="shop"}', value: 1}
+          - {labels: '{alertname="CmqSubscriptionSuspended", tenant="shop"}', value: 1}

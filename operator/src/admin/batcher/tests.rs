@@ -8,7 +8,8 @@ use futures_util::future::{BoxFuture, join, join_all};
 
 use super::*;
 use crate::admin::{
-    BrokerInfo, ChangedQueue, Identity, MembersAnswer, MembersRequest, ProblemCode, QueuePage, WithdrawnState,
+    BrokerInfo, ChangedQueue, DeclareAnswer, Identity, MembersAnswer, MembersRequest, ProblemCode, QueuePage,
+    WithdrawnState,
 };
 
 /// Answers after a second, and remembers what it was asked.

@@ -1,17 +1,19 @@
-//! ServiceAccounts, the deny list, quotas and the audit log, as flags of the broker.
+//! ServiceAccounts, the deny list, quotas, naming and the audit log, as flags of the broker.
 //!
 //! An older image would ignore environment variables, and serve everybody. With a flag that it does not know, it exits.
 
-use cmq_crds::broker::BrokerSpec;
 use cmq_crds::broker::security::Audit;
-use k8s_openapi::api::core::v1::PodSpec;
+use cmq_crds::broker::{Broker, BrokerSpec};
+use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
 
 use super::pod::{CONFIG_DIR, broker_of};
+use crate::{names, naming};
 
 /// The volume of [`crate::names::access_secret`].
 pub(super) const VOLUME: &str = "cmq-policy";
 pub(crate) const DENY_FILE: &str = "deny.yaml";
 pub(crate) const QUOTAS_FILE: &str = "quotas.yaml";
+const NAMING_FLAG: &str = "--naming=per-namespace";
 
 /// Empty for a spec that uses none of these features, whose pod template therefore stays the same.
 pub(crate) fn flags(spec: &BrokerSpec) -> Vec<String> {
@@ -27,14 +29,30 @@ pub(crate) fn flags(spec: &BrokerSpec) -> Vec<String> {
     flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).collect()
 }
 
+/// Adds the flag of `spec.naming`, which a [`BrokerSpec`] does not hold.
+pub(crate) fn add_naming(broker: &Broker, template: &mut PodTemplateSpec) {
+    let mut containers = template.spec.iter_mut().flat_map(|pod| &mut pod.containers);
+    if naming::is_per_namespace(broker)
+        && let Some(container) = containers.find(|container| container.name == names::CONTAINER)
+    {
+        container.args.get_or_insert_default().push(NAMING_FLAG.into());
+    }
+}
+
+/// Whether a pod gives each namespace its own names.
+pub(crate) fn qualifies_names(pod: &PodSpec) -> bool {
+    has_flag(pod, NAMING_FLAG)
+}
+
 /// Whether the pods mount [`VOLUME`].
 pub(crate) fn needs_secret(spec: &BrokerSpec) -> bool {
     has_deny_file(spec) || !spec.quotas.is_empty()
 }
 
 /// Whether a pod has all flags that the spec asks for.
-pub(crate) fn is_enforced_by(spec: &BrokerSpec, pod: &PodSpec) -> bool {
-    flags(spec).iter().all(|flag| has_flag(pod, flag))
+pub(crate) fn is_enforced_by(broker: &Broker, pod: &PodSpec) -> bool {
+    flags(&broker.spec).iter().all(|flag| has_flag(pod, flag))
+        && (qualifies_names(pod) || !naming::is_per_namespace(broker))
 }
 
 /// Whether a pod exchanges ServiceAccount tokens.

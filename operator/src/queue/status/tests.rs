@@ -13,6 +13,7 @@ fn at(second: i64) -> Timestamp {
 fn found<'a>(verdict: &'a Verdict, broker: &'a Broker) -> Found<'a> {
     let binding = Standing::default();
     Found {
+        stored_name: "orders",
         verdict,
         failing_for: Duration::ZERO,
         deleting: false,

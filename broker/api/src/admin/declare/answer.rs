@@ -123,10 +123,9 @@ fn problem(dead_letter_queue: Option<&str>, problem: declare::Problem) -> Proble
         ),
         E::KindIsFixed(_) => (P::Immutable, Some("fifo as it was when the queue was created".into())),
         E::GrantsNeedUpgrade => (P::EngineWaits, None),
-        E::LabelsTooLarge(_) => (P::Invalid, None),
         E::RecreatedTooSoon(_) => (P::Wait, None),
         E::TooManyQueues(_) => (P::TooManyQueues, None),
-        E::Quota(_) => (P::QuotaExceeded, None),
+        E::Quota(_) | E::LabelsTooLarge(_) => (P::QuotaExceeded, None),
         E::RewindAboveRetention(_) | E::RewindFifo(_) | E::TimeToLiveNotBelowRetention(_) => {
             (P::Invalid, None)
         }

@@ -65,7 +65,7 @@ async fn the_consoles_port_needs_the_key_for_every_call_and_leaves_some_to_the_o
     assert_eq!(routes_with("key_wrong", address, &WITH_KEY.replace("def", "de")).await.len(), ROUTES.len());
     assert_eq!(
         routes_with("operator_only", address, WITH_KEY).await,
-        ["declareQueues", "declareTopics", "handOver", "setMembers"]
+        ["declareQueues", "declareTopics", "declareGrants", "handOver", "setMembers"]
     );
     let proxied = format!("{WITH_KEY}host: console.example\r\n");
     assert_eq!(outcome(address, "GET /api/v1/queues", &proxied).await, "starting");

@@ -33,7 +33,7 @@ fn refusals_have_the_codes_of_the_protocol() {
         (
             R::LabelsTooLarge(name()),
             "4000 (10110)request parameters error: the tags and other texts of queue orders are too long: \
-             a queue may have 48 KiB of them, and all queues 32 MiB",
+             a queue may have 48 KiB of them, and all queues 32 MiB, of which each namespace has a share",
         ),
         (
             R::DeadLetterKind(name()),

@@ -10,8 +10,9 @@ use hyper::Uri;
 use serde_json::{Value, json};
 
 use crate::cmq::answer::Outcome;
-use crate::cmq::call::{NAME_CHARS_MAX, is_name};
+use crate::cmq::call::{NAME_CHARS_MAX, is_name, is_name_or_qualified};
 use crate::cmq::{Error, Parameters};
+use crate::rules::Right;
 
 const URL_CHARS_MAX: usize = 500;
 const BACKOFF: &str = "BACKOFF_RETRY";
@@ -46,11 +47,11 @@ impl SubscriptionCall {
             Self::GetAttributes => {
                 let subscription = service.subscription(topic, key).await?;
                 let backlog = service.subscription_backlog(&subscription).await?;
-                return Ok(Outcome::Fields(describe(&subscription, backlog)));
+                return Ok(Outcome::Fields(describe(service, &subscription, backlog)));
             }
             Self::Unsubscribe => service.unsubscribe(topic, key).await?,
             Self::SetAttributes(changes) => {
-                let filter_type = service.topic(topic).await?.settings.filter_type;
+                let filter_type = service.needing(Right::View).topic(topic).await?.settings.filter_type;
                 service
                     .update_subscription(topic, key, |settings, _| changes.apply(filter_type, settings))
                     .await?;
@@ -76,7 +77,7 @@ async fn create(
     target: Target,
     changes: &Changes,
 ) -> Result<Outcome, Error> {
-    let filter_type = service.topic(topic).await?.settings.filter_type;
+    let filter_type = service.needing(Right::View).topic(topic).await?.settings.filter_type;
     if filter_type == FilterType::RoutingKey && changes.binding_keys.is_empty() {
         return Err(Error::BINDING_KEY_LACKING);
     }
@@ -97,7 +98,7 @@ fn target(protocol: &str, endpoint: &str) -> Result<Target, Error> {
     let is_url = endpoint.len() <= URL_CHARS_MAX
         && endpoint.parse::<Uri>().is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")));
     match protocol.to_ascii_lowercase().as_str() {
-        "queue" if is_name(endpoint) => Ok(Target::Queue(endpoint.to_owned())),
+        "queue" if is_name_or_qualified(endpoint) => Ok(Target::Queue(endpoint.to_owned())),
         "queue" => Err(Error::ENDPOINT_FORMAT.because(&"expected the name of a queue")),
         "http" | "https" if endpoint.contains(char::is_whitespace) => Err(Error::ENDPOINT_BLANK),
         "http" | "https" if is_url => {
@@ -170,16 +171,16 @@ fn protocol(target: &Target) -> &'static str {
     }
 }
 
-pub(super) fn summary(subscription: &Subscription) -> Value {
+pub(super) fn summary(service: &Service, subscription: &Subscription) -> Value {
     json!({
         "subscriptionId": id(subscription),
         "subscriptionName": subscription.name,
         "protocol": protocol(&subscription.settings.target),
-        "endpoint": subscription.settings.target.endpoint(),
+        "endpoint": service.local_queue_name(subscription.settings.target.endpoint()),
     })
 }
 
-fn describe(subscription: &Subscription, backlog: u64) -> Value {
+fn describe(service: &Service, subscription: &Subscription, backlog: u64) -> Value {
     let settings = &subscription.settings;
     let (tags, binding_keys): (&[String], &[String]) = match &settings.filter {
         MessageFilter::Tags(tags) => (tags, &[]),
@@ -194,7 +195,7 @@ fn describe(subscription: &Subscription, backlog: u64) -> Value {
         "topicOwner": settings.origin.account,
         "msgCount": backlog,
         "protocol": protocol(&settings.target),
-        "endpoint": settings.target.endpoint(),
+        "endpoint": service.local_queue_name(settings.target.endpoint()),
         "notifyStrategy": strategy,
         "notifyContentFormat": if settings.format == Format::Raw { "SIMPLIFIED" } else { "JSON" },
         "createTime": subscription.created_ms / 1_000,

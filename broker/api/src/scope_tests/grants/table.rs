@@ -34,11 +34,9 @@ const TABLE: &[(Right, Option<&str>, &str)] = &[
     (View, Some("4460"), "cmq:CreateQueue cmq:CreateTopic"),
     (View, Some("TCP"), "QueryQueueRoute QueryTopicRoute"),
     (Manage, None, "PurgeQueue ClearQueue RewindQueue StartMessageMoveTask"),
-    (
-        Manage,
-        None,
-        "Subscribe Unsubscribe SetSubscriptionAttributes ClearSubscriptionFilterTags sns:UntagResource",
-    ),
+    (Manage, None, "Subscribe Unsubscribe SetSubscriptionAttributes ClearSubscriptionFilterTags"),
+    // The declared topic has no such tag, so the call changes nothing.
+    (View, None, "sns:UntagResource"),
     (Manage, Some("Task does not exist"), "CancelMessageMoveTask"),
     (Manage, Some("token is invalid"), "ConfirmSubscription"),
     (Manage, Some("can't find label"), "sqs:RemovePermission"),

@@ -124,10 +124,12 @@ fn dead_letter_queue(policy: &str) -> Result<Option<String>, Error> {
 }
 
 /// Whether setting the `given` attributes would leave the behaviour of `subscription` unchanged.
-pub(super) fn are_in_force(subscription: &Subscription, given: &Attributes) -> bool {
+pub(super) fn are_in_force(context: &Context, subscription: &Subscription, given: &Attributes) -> bool {
     let (mut settings, mut labels) = (subscription.settings.clone(), subscription.labels.clone());
     let mut editor = Editor { topic: &subscription.topic_name, settings: &mut settings, labels: &mut labels };
-    editor.set_all(given).is_ok() && settings == subscription.settings
+    let is_valid = editor.set_all(given).is_ok();
+    context.service.resolve_destinations(&mut settings, Some(&subscription.settings));
+    is_valid && settings == subscription.settings
 }
 
 /// The attributes that lists show too. An ARN reads back as it was set, unless a declaration has changed the queue since.
@@ -145,7 +147,7 @@ pub(super) fn summary(context: &Context, subscription: &Subscription) -> Value {
     };
     json!({
         "SubscriptionArn": context.subscription_arn(subscription),
-        "TopicArn": context.origin.topic_arn(&subscription.topic_name),
+        "TopicArn": context.topic_arn(&subscription.topic_name),
         "Owner": context.origin.account,
         "Protocol": protocol,
         "Endpoint": endpoint,

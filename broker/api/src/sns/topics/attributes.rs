@@ -135,7 +135,7 @@ pub(super) fn show(context: &Context, topic: &Topic, subscriptions: &[Arc<Subscr
     let Topic { name, settings, labels, .. } = topic;
     let pending = subscriptions.iter().filter(|subscription| subscription.settings.is_pending).count();
     let mut shown = json!({
-        "TopicArn": context.origin.topic_arn(name),
+        "TopicArn": context.topic_arn(name),
         "Owner": context.origin.account,
         "DisplayName": "",
         "Policy": permissions::policy(context, name, labels),

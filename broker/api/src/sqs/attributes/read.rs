@@ -7,6 +7,7 @@ use cmq_engine::attributes::{
     QueueId, QueueKind, check_delay,
 };
 use cmq_engine::catalogue::LabelChange;
+use cmq_service::Service;
 use cmq_service::types::{QueueDescription, ServiceError};
 use serde_json::Value;
 
@@ -17,6 +18,7 @@ use super::{
     ALLOW_POLICY, KMS_KEY, KMS_REUSE, KMS_REUSE_DEFAULT, SSE, TARGET_ARN, THROUGHPUT, Texts, VALUE_BYTES_MAX,
     dead_letter, unknown_attribute,
 };
+use crate::rules::Right;
 
 /// A FIFO queue as it is where nothing else is said.
 const FIFO: QueueKind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
@@ -95,13 +97,15 @@ impl Changes {
     }
 
     /// Whether a queue is so already.
-    pub(super) fn are_in_force(&self, queue: &QueueDescription) -> bool {
+    pub(super) fn are_in_force(&self, service: &Service, queue: &QueueDescription) -> bool {
         let mut attributes = queue.attributes.clone();
         self.patch.apply(&mut attributes);
         let is_bound = match &self.patch.dead_letter {
             DeadLetterChange::Keep => true,
             DeadLetterChange::Unbind => attributes.dead_letter.is_none() && dead_letter(queue).is_none(),
-            DeadLetterChange::Bind { queue: name, rule } => dead_letter(queue) == Some((&**name, *rule)),
+            DeadLetterChange::Bind { queue: name, rule } => {
+                dead_letter(queue) == Some((&*service.stored_queue_name(name), *rule))
+            }
         };
         // Policies may be written in several ways.
         let parsed = |text: &str| serde_json::from_str::<Value>(text).ok();
@@ -126,7 +130,8 @@ impl Changes {
         source: &str,
     ) -> Result<(), Error> {
         let DeadLetterChange::Bind { queue: name, .. } = &self.patch.dead_letter else { return Ok(()) };
-        let queue = match context.service.find_latest(name).await {
+        let service = context.service.needing(Right::View);
+        let queue = match service.find_latest(name).await {
             // It is refused where the change is made.
             Err(ServiceError::QueueMissing(_)) => return Ok(()),
             queue => queue?,
@@ -135,7 +140,7 @@ impl Changes {
         if policy.is_none_or(|policy| policy.allows(source)) {
             return Ok(());
         }
-        match context.service.find_latest(source).await {
+        match service.find_latest(source).await {
             // A policy decides about new sources only.
             Ok(source) if source.is_source_of(queue.id) => Ok(()),
             Ok(_) | Err(ServiceError::QueueMissing(_)) => {

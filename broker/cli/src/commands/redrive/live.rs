@@ -6,7 +6,7 @@ use cmq_admin::{QueueKind, QueueList, QueueSummary};
 use super::ids::{IDS_MAX, Ids};
 use crate::client::{Client, Path};
 use crate::target::Target;
-use crate::terminal::format::count;
+use crate::terminal::format::{count, place};
 use crate::terminal::{Terminal, note};
 
 /// A redrive from a queue that is no dead-letter queue, or into the queue's own dead-letter queue.
@@ -76,7 +76,7 @@ impl<'a> LiveRedrive<'a> {
 
     async fn consequence(&self, messages: u64) -> Result<String> {
         let (queue, messages) = (&self.source.row.name, count(messages, "message"));
-        let broker = self.client.broker().await?.name;
+        let broker = place(&self.client.broker().await?.name, self.source.row.declared_by.as_ref());
         Ok(match self.to {
             Some(to) if self.is_reversed() => format!(
                 "{to} is the dead-letter queue of {queue}: the names may be swapped. This moves {messages} from {queue} to {to} on {broker}."

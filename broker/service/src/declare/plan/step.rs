@@ -40,7 +40,11 @@ impl Step {
     }
 
     pub(in super::super) fn has_grants(&self) -> bool {
-        matches!(self, Self::Put { grants: Some(_), .. })
+        self.grants().is_some()
+    }
+
+    pub(in super::super) fn grants(&self) -> Option<&str> {
+        if let Self::Put { grants, .. } = self { grants.as_deref() } else { None }
     }
 
     fn owner(&self) -> &Owner {

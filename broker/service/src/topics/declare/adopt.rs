@@ -34,6 +34,8 @@ impl Subscription {
         let authorized = self.authorized_namespace(self.settings.target.endpoint());
         let teams = [authorized, queue.and_then(QueueEntry::namespace)];
         self.owner.is_none()
+            && (by.realm == Realm::Manifests
+                || queue.is_none_or(|queue| queue.owner.is_none() || self.may_send_to(queue)))
             && match teams {
                 // Knowing a URL gives no right to its backlog. Whoever writes manifests runs the broker.
                 [None, None] => by.realm == Realm::Manifests || topic.namespace() == Some(&*by.namespace),

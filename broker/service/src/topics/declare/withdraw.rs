@@ -42,7 +42,10 @@ impl Declaration<'_> {
     pub(crate) async fn drain_topic(&self, topic: &Topic) -> Result<(), Problem> {
         let mut draft = topic.draft();
         draft.labels = policy::draining(&draft.labels);
-        committed(self.service.put_topic(&topic.name, Some(topic), draft).await?)
+        if topic.is_draining() && !topic.is_closed() {
+            return Ok(());
+        }
+        committed(self.service.put_entry(draft.into_put(&topic.name, Some(topic))).await?)
     }
 
     pub(super) async fn withdraw_topic(&self, item: &Withdrawal) -> Result<Withdrawn, Problem> {

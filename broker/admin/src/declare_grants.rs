@@ -1,0 +1,36 @@
+//! `POST /api/v1/declare/grants`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::HandoverKind;
+use crate::access::Grant;
+
+/// Who may use the queue or topic of an object from now on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct GrantsRequest {
+    /// `Queue` or `Topic`.
+    pub kind: HandoverKind,
+    /// Namespace of the object.
+    pub namespace: String,
+    /// Name of the object.
+    pub name: String,
+    /// The rights of ServiceAccounts.
+    pub grants: Vec<Grant>,
+    /// For a Topic: other namespaces whose keys may publish.
+    #[serde(default)]
+    pub publishers: Vec<String>,
+    /// For a Topic: other namespaces that may declare subscriptions.
+    #[serde(default)]
+    pub subscribers: Vec<String>,
+}
+
+impl GrantsRequest {
+    /// A request without publishers and subscribers.
+    pub fn new(kind: HandoverKind, namespace: &str, name: &str, grants: Vec<Grant>) -> Self {
+        let (namespace, name) = (namespace.into(), name.into());
+        Self { kind, namespace, name, grants, publishers: Vec::new(), subscribers: Vec::new() }
+    }
+}

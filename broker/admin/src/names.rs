@@ -1,0 +1,109 @@
+//! The names of queues and topics on a broker that gives each namespace its own.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::DeclareAnswer;
+
+/// Every protocol allows underscores in a name, and Kubernetes allows none in a namespace.
+const SEPARATOR: &str = "__";
+const NAMESPACE_CHARS_MAX: usize = 63;
+
+/// Where the name of a declared queue or topic is unique.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum Naming {
+    /// On the whole broker.
+    #[default]
+    Shared,
+    /// In its namespace. Other namespaces call it `NAMESPACE__NAME`.
+    PerNamespace,
+}
+
+impl Naming {
+    /// The name that a new queue or topic of a namespace gets.
+    pub fn new_name(self, namespace: &str, name: &str) -> String {
+        match self {
+            Self::Shared => name.to_owned(),
+            Self::PerNamespace => qualify(namespace, name),
+        }
+    }
+}
+
+/// `NAMESPACE__NAME`, unless the name has that prefix already.
+pub fn qualify(namespace: &str, name: &str) -> String {
+    match split(name) {
+        Some((prefix, _)) if prefix == namespace => name.to_owned(),
+        _ => [namespace, SEPARATOR, name].concat(),
+    }
+}
+
+/// The namespace and the short name, if a name has the qualified form. The form alone proves no owner.
+pub fn split(name: &str) -> Option<(&str, &str)> {
+    let (namespace, short) = name.split_once(SEPARATOR)?;
+    let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    let is_namespace =
+        (1..=NAMESPACE_CHARS_MAX).contains(&namespace.len()) && namespace.bytes().all(is_plain);
+    (is_namespace && !short.is_empty()).then_some((namespace, short))
+}
+
+/// The response of `POST /api/v1/declare`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "DeclareAnswer")]
+#[non_exhaustive]
+pub struct DeclareReport {
+    /// What became of the objects.
+    #[serde(flatten)]
+    pub base: DeclareAnswer,
+    /// The objects of the call whose queue has another name on the broker than in their spec.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<StoredName>,
+}
+
+impl DeclareReport {
+    /// A report with these parts.
+    pub fn new(base: DeclareAnswer, names: Vec<StoredName>) -> Self {
+        Self { base, names }
+    }
+
+    /// The name of an object's queue on the broker. None: it is that of the spec.
+    pub fn queue_name(&self, namespace: &str, name: &str) -> Option<&str> {
+        let found = self.names.iter().find(|it| it.namespace == namespace && it.name == name);
+        found.map(|it| &*it.queue_name)
+    }
+}
+
+/// The name that the queue of an object has on the broker.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct StoredName {
+    /// Namespace of the object.
+    pub namespace: String,
+    /// Name of the object.
+    pub name: String,
+    /// The name by which every caller reaches the queue.
+    pub queue_name: String,
+}
+
+impl StoredName {
+    /// The entry for one object.
+    pub fn new(namespace: &str, name: &str, queue_name: &str) -> Self {
+        Self { namespace: namespace.into(), name: name.into(), queue_name: queue_name.into() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_name_leads_out_of_its_namespace() {
+        for name in ["jobs", "jobs.fifo", "_jobs", "__", "staging__jobs", "prod__jobs", "prod__"] {
+            let qualified = qualify("prod", name);
+            assert_eq!(split(&qualified).unwrap().0, "prod", "{name}");
+            assert_eq!(qualify("prod", &qualified), qualified);
+        }
+        assert_eq!(["jobs", "__jobs", "a_b__jobs", "App__jobs"].map(split), [None; 4]);
+    }
+}

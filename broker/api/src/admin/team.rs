@@ -1,0 +1,96 @@
+//! Self-service: a token of the ServiceAccount `cmq-console` opens the console for what its namespace declares.
+//!
+//! Such a call gets a service with the scope of that namespace, as the key of a team does on the client port. Grants would add no
+//! protection: whoever may request the token may also edit them.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use cmq_access::Access;
+use cmq_access::exchange::Holder;
+use cmq_admin::access::{CONSOLE_ACCOUNT, Identity};
+use cmq_base::wall_clock;
+use cmq_service::{Scope, Service};
+use hyper::StatusCode;
+
+use super::error::ApiError;
+use super::route::Route;
+
+/// Calls of one namespace at once. `cmq redrive` makes 16.
+const TEAM_CALLS_MAX: usize = 20;
+
+/// Whether a bearer token is a JWT, and so was not meant as the console key.
+pub(super) fn is_token(bearer: &str) -> bool {
+    bearer.starts_with("eyJ") && bearer.split('.').count() == 3
+}
+
+pub(super) fn is_on(access: &Access) -> bool {
+    access.keys().is_some_and(|(keys, _)| keys.exchange().is_some_and(|it| it.policy().self_service))
+}
+
+pub(super) fn authenticate(access: &Access, token: &str) -> Result<Holder, ApiError> {
+    let refused = |message: String| ApiError::new(StatusCode::UNAUTHORIZED, "token_refused", message);
+    let keys = access.keys();
+    let exchange = keys.as_ref().and_then(|(keys, _)| keys.exchange()).filter(|it| it.policy().self_service);
+    let exchange = exchange.ok_or_else(|| {
+        refused("this console takes no tokens; set spec.selfService of the Broker, or selfService in tokens.yaml of --identity".into())
+    })?;
+    exchange.verify(token, wall_clock::now().as_secs()).map_err(|error| refused(error.to_string()))
+}
+
+pub(super) fn authorize(identity: &Identity, route: &Route) -> Result<(), ApiError> {
+    let (namespace, name) = identity.parts();
+    if name != CONSOLE_ACCOUNT {
+        let message =
+            format!("{identity} may not use the console; use a token of {namespace}/{CONSOLE_ACCOUNT}");
+        return Err(ApiError::new(StatusCode::FORBIDDEN, "access_denied", message));
+    }
+    if route.is_for_teams { Ok(()) } else { Err(not_for_teams()) }
+}
+
+pub(super) fn not_for_teams() -> ApiError {
+    let message = "this call reaches beyond one namespace; declare objects with kubectl, or ask the owner of the Broker";
+    ApiError::new(StatusCode::FORBIDDEN, "not_for_teams", message)
+}
+
+/// The same service, with only what the namespace of `identity` may see.
+pub(super) fn confine(service: &Service, identity: &Identity) -> Result<Service, ApiError> {
+    service.check_not_denied(identity)?;
+    Ok(service.within(Arc::new(Scope::new(vec![identity.parts().0.into()]))))
+}
+
+/// Held by each call of a namespace, and locked while it walks over messages: a broker has few places for walks.
+pub(super) type Share = Arc<tokio::sync::Mutex<()>>;
+
+/// The namespaces that have calls in progress.
+#[derive(Default)]
+pub(super) struct Shares(Mutex<HashMap<String, Share>>);
+
+impl Shares {
+    pub(super) fn enter(&self, namespace: &str) -> Result<Share, ApiError> {
+        let calls = |share: &Share| Arc::strong_count(share) - 1;
+        let mut shares = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        shares.retain(|_, share| calls(share) > 0);
+        let share = shares.entry(namespace.into()).or_default();
+        if calls(share) >= TEAM_CALLS_MAX {
+            return Err(ApiError::busy("this namespace has too many calls at once; retry"));
+        }
+        Ok(share.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_namespace_uses_up_only_its_own_calls() {
+        let shares = Shares::default();
+        let calls = Vec::from_iter((0..100).filter_map(|_| shares.enter("shop").ok()));
+        assert_eq!(calls.len(), TEAM_CALLS_MAX);
+        assert!(shares.enter("bank").is_ok());
+        drop(calls);
+        assert!(shares.enter("shop").is_ok());
+        assert_eq!(shares.0.lock().unwrap().len(), 1);
+    }
+}

@@ -1,0 +1,252 @@
+//! Whatever `staging` does, `prod` gets the same responses as on a broker where `staging` does nothing.
+
+use std::time::Duration;
+
+use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, QUEUES_MAX, SUBSCRIPTIONS_MAX, TOPICS_MAX};
+use proptest::collection::vec;
+use proptest::prelude::{Strategy, any};
+use proptest::strategy::ValueTree;
+use proptest::test_runner::{RngAlgorithm, TestRng, TestRunner};
+use uuid::Uuid;
+
+use super::*;
+use crate::scope_tests::actions::{cmq_row, sqs_row};
+use crate::scope_tests::topics::is_topic_action;
+use crate::{cmq, sns, sqs};
+
+const STEPS: usize = 150;
+/// `prod` uses the first two.
+const QUEUES: [&str; 5] = ["jobs", "extra", "dead", "prod__jobs", "prod__extra"];
+const TOPICS: [&str; 4] = ["events", "news", "prod__events", "prod__news"];
+const FILTER_BYTES: usize = 46_000;
+
+/// The random choices of one step.
+struct Dice(std::vec::IntoIter<u16>);
+
+impl Dice {
+    fn below(&mut self, bound: usize) -> usize {
+        usize::from(self.0.next().unwrap()) % bound
+    }
+
+    fn pick<T: Copy>(&mut self, items: &[T]) -> T {
+        items[self.below(items.len())]
+    }
+}
+
+/// One declaration or withdrawal. Only `staging` refers to the other team.
+async fn declare(site: &Site, team: &str, (queue, topic): (&str, &str), dice: &mut Dice) -> Value {
+    let (name, topic_object) = (queue.replace("__", "-"), object(team, &topic.replace("__", "-")));
+    let grants = json!([grant(dice.pick(&[team, team, "prod"]), dice.pick(&[ALL, ALL, "send"]))]);
+    let (path, request) = match dice.below(9) {
+        0..=2 => {
+            let spec = json!({"queueName": queue, "grants": grants});
+            (
+                "declare",
+                json!({"queues": [{"namespace": team, "name": name, "adopt": dice.pick(&[true, false]), "spec": spec}]}),
+            )
+        }
+        3 => return site.withdraw(team, &name, dice.pick(&["Retain", "Delete", "DeleteIfEmpty"])).await,
+        4 => ("declare/grants", json!({"kind": "Queue", "namespace": team, "name": name, "grants": grants})),
+        5 | 6 => (
+            "declare/topics",
+            json!({"topics": [{"object": topic_object, "topicName": topic, "grants": grants}]}),
+        ),
+        7 => {
+            let topic = object(dice.pick(&[team, "prod"]), "events");
+            (
+                "declare/topics",
+                json!({"subscriptions": [{"object": object(team, &name), "topic": topic, "target": {"queue": queue}}]}),
+            )
+        }
+        _ => (
+            "declare/topics",
+            json!({"withdrawSubscriptions": [{"namespace": team, "name": name, "deletionPolicy": "Delete"}]}),
+        ),
+    };
+    let it = site.post(path, request).await;
+    assert!(it["error"].is_null(), "{it}");
+    json!([
+        it["changed"],
+        it["problems"],
+        it["names"],
+        it["topics"],
+        it["subscriptions"][0]["problem"],
+        it["withdrawSubscriptions"]
+    ])
+}
+
+/// Any declaration, or any action of any protocol. `staging` even knows a receipt handle and a subscription of `prod`.
+async fn disturb(site: &Site, handle: &str, dice: &mut Dice) -> Result<Value, String> {
+    let (key, queue, topic) = (dice.pick(&["staging", "stagingkey"]), dice.pick(&QUEUES), dice.pick(&TOPICS));
+    match dice.below(4) {
+        0 => Ok(declare(site, "staging", (queue, topic), dice).await),
+        1 => {
+            let action = dice.pick(sqs::ACTIONS);
+            site.teams.sqs(key, action, sqs_row(action, queue, handle, Uuid::nil()).0).await
+        }
+        2 => {
+            let (action, name) = dice.pick(&cmq::SERVED);
+            let form = match is_topic_action(name) {
+                true => format!(
+                    "topicName={topic}&subscriptionName=s&protocol=queue&endpoint={queue}&msgBody=m&filterTag.1=a"
+                ),
+                false => cmq_row(action, queue, handle, site.service.clock().0 / 1_000).0,
+            };
+            site.teams.cmq(key, name, &form).await
+        }
+        _ => {
+            let known = site.service.subscriptions(Some("prod__events")).await.unwrap();
+            let uuid = known.last().map_or("", |it| &it.uuid);
+            let rest = format!(
+                "SubscriptionArn=arn:aws:sns:r:0:{topic}:{uuid}&Message=m&Protocol=sqs&Endpoint={}\
+                 &AttributeName=RawMessageDelivery&AttributeValue=false",
+                arn(queue)
+            );
+            site.sns(key, dice.pick(sns::ACTIONS), topic, &rest).await
+        }
+    }
+}
+
+/// One step of `prod`, and what it learns, without ids and times.
+async fn work(site: &Site, body: &str, dice: &mut Dice) -> Result<Value, String> {
+    let (key, queue, topic) =
+        (dice.pick(&["prod", "prodkey"]), dice.pick(&QUEUES[..2]), dice.pick(&TOPICS[..2]));
+    let (teams, done) = (&site.teams, |_: Value| Value::Null);
+    match dice.below(12) {
+        0..=2 => Ok(declare(site, "prod", (queue, topic), dice).await),
+        3 => site.send(key, queue, body).await.map(done),
+        4 => teams.cmq(key, "SendMessage", &format!("queueName={queue}&msgBody={body}")).await.map(done),
+        5 | 6 => site.sns(key, "Publish", topic, &format!("Message={body}")).await.map(done),
+        7 => teams
+            .cmq(
+                key,
+                "Subscribe",
+                &format!("topicName={topic}&subscriptionName=s&protocol=queue&endpoint={queue}"),
+            )
+            .await
+            .map(done),
+        8 => teams.sqs(key, "ListQueues", json!({"QueueNamePrefix": queue})).await,
+        9 => {
+            let names = [
+                "ApproximateNumberOfMessages",
+                "ApproximateNumberOfMessagesNotVisible",
+                "QueueArn",
+                "RedrivePolicy",
+            ];
+            teams.sqs(key, "GetQueueAttributes", json!({"QueueUrl": queue, "AttributeNames": names})).await
+        }
+        _ => {
+            let receive = json!({"QueueUrl": queue, "VisibilityTimeout": 3_600});
+            teams.sqs(key, "ReceiveMessage", receive).await.map(|it| it["Messages"][0]["Body"].clone())
+        }
+    }
+}
+
+#[tokio::test]
+async fn one_team_changes_nothing_that_the_other_sees() {
+    for seed in 0..std::env::var("CMQ_TEST_SEEDS").map_or(2_u8, |seeds| seeds.parse().unwrap()) {
+        let mut runner = TestRunner::new_with_rng(
+            Default::default(),
+            TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]),
+        );
+        let mut roll = || vec(any::<u16>(), 10).new_tree(&mut runner).unwrap().current();
+        let (alone, shared) = (Site::of_one_base(ALL).await, Site::of_one_base(ALL).await);
+        let (_, handle) = tokio::join!(alone.teams.fill("prod__jobs", 3), shared.teams.fill("prod__jobs", 3));
+        let (mut disturbances, mut successes) = (0, 0);
+        for step in 0..STEPS {
+            for _ in 0..3 {
+                let response = disturb(&shared, &handle, &mut Dice(roll().into_iter())).await;
+                assert!(
+                    !format!("{response:?}").contains("private"),
+                    "seed {seed}, step {step}: {response:?}"
+                );
+                disturbances += usize::from(response.is_ok());
+            }
+            let (choices, body) = (roll().into_iter(), format!("private{step}"));
+            let expected = work(&alone, &body, &mut Dice(choices.clone())).await;
+            assert_eq!(work(&shared, &body, &mut Dice(choices)).await, expected, "seed {seed}, step {step}");
+            successes += usize::from(expected.is_ok());
+        }
+        assert!(
+            disturbances > STEPS / 2 && successes > STEPS / 3,
+            "seed {seed}: {disturbances}, {successes}"
+        );
+        for queue in shared.service.queues() {
+            let left = bodies(&shared.service, &queue.name, 0).await;
+            if queue.tenant() == Some("prod") {
+                assert_eq!(left, bodies(&alone.service, &queue.name, 0).await, "seed {seed}");
+            } else {
+                assert!(!left.concat().contains("private"), "seed {seed}: {}", queue.name);
+            }
+        }
+        tokio::join!(alone.end(), shared.end());
+    }
+}
+
+fn filter() -> Value {
+    json!({"attributePolicy": json!({"k": ["x".repeat(FILTER_BYTES)]}).to_string()})
+}
+
+/// Sends delayed messages until the state memory refuses them, and counts them.
+async fn delay_all(service: &Service, queue: &str) -> usize {
+    let (message, mut sent) = (Outgoing { delay: Some(Duration::from_secs(900)), ..Outgoing::text("m") }, 0);
+    while service.send(queue, vec![message.clone(); 16]).await.is_ok() {
+        sent += 16;
+    }
+    sent
+}
+
+#[tokio::test]
+async fn a_team_that_takes_all_it_can_leaves_room() {
+    let site = Site::of_one_base(ALL).await;
+    let service = &site.service;
+    for number in 0..6 {
+        site.queue("staging", &format!("late{number}"), json!({})).await;
+        delay_all(service, &format!("staging__late{number}")).await;
+    }
+    assert!(delay_all(service, "prod__jobs").await >= 64);
+
+    let queues = Vec::from_iter((0..QUEUES_MAX).map(|number| WantedQueue {
+        name: format!("staging__q{number}").into(),
+        owner: Owner {
+            object: Realm::Cluster.object("staging", &format!("q{number}")),
+            deletion: DeletionPolicy::Delete,
+        },
+        attributes: QueueAttributes::default(),
+        dead_letter: None,
+        takeover: Takeover::Nothing,
+        grants: Vec::new(),
+    }));
+    assert!(!service.declare(Realm::Cluster, &queues, Leaving::Named(&[])).await.problems.is_empty());
+    let named = |number: usize| object("staging", &format!("n{number}"));
+    let topic = |number| json!({"object": named(number), "topicName": format!("n{number}")});
+    let small =
+        |number| json!({"object": named(number), "topic": named(number / 10), "target": {"queue": "jobs"}});
+    let large = |number| {
+        let mut item = small(number);
+        item["filter"] = filter();
+        item
+    };
+    for request in [
+        json!({"topics": Value::from_iter((0..TOPICS_MAX).map(topic))}),
+        json!({"subscriptions": Value::from_iter((0..SUBSCRIPTIONS_MAX).map(small))}),
+        json!({"subscriptions": Value::from_iter((0..LABELS_ALL_BYTES_MAX / FILTER_BYTES).map(large))}),
+    ] {
+        let request = serde_json::from_value(request).unwrap();
+        let outcomes = service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
+        assert!(outcomes.problems(&request).next().is_some());
+    }
+
+    assert_eq!(
+        site.queue("prod", "extra", json!({"grants": [grant("prod", ALL)]})).await["problems"],
+        json!([])
+    );
+    assert!(site.topic("prod", "news", json!({})).await["done"].is_object());
+    let subscribe =
+        async |team| site.subscription(team, "extra", (team, "events"), json!({"filter": filter()})).await;
+    assert!(subscribe("prod").await["done"].is_object());
+    assert_eq!(subscribe("staging").await["problem"]["code"], "limit");
+    site.post("declare/topics", json!({"withdrawTopics": [named(0)]})).await;
+    assert!(subscribe("staging").await["done"].is_object(), "a topic frees the share of its subscriptions");
+    site.end().await;
+}

@@ -1,0 +1,74 @@
+//! Changes only who may use a queue or topic. That works where a declaration does not: while it drains, or its spec is refused.
+
+use std::sync::Arc;
+
+use cmq_admin::access::GRANTS_MAX;
+use cmq_admin::{GrantsRequest, HandoverKind};
+use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, Realm};
+
+use super::{encode, narrowed};
+use crate::Service;
+use crate::handover::redeclaration;
+use crate::topics::TopicError;
+use crate::trail::Object;
+use crate::types::ServiceError;
+
+/// The command that carries out a request on one of `queues`. None: its object declares none of them, or nothing changes.
+pub fn queue_command(queues: &[Arc<QueueEntry>], request: &GrantsRequest) -> Option<CatalogueCommand> {
+    let object = Realm::Cluster.object(&request.namespace, &request.name);
+    let queue =
+        queues.iter().find(|queue| queue.owner.as_ref().is_some_and(|owner| owner.object == object))?;
+    with_grants(queue, encode(&request.grants, &request.namespace).as_deref(), queues)
+}
+
+fn with_grants(
+    queue: &QueueEntry,
+    grants: Option<&str>,
+    queues: &[Arc<QueueEntry>],
+) -> Option<CatalogueCommand> {
+    let changed = QueueEntry { labels: queue.labels.with_grants(grants), ..queue.clone() };
+    (queue.labels.grants() != grants).then(|| redeclaration(&changed, queues))
+}
+
+impl Service {
+    /// Replaces the rights on what an object of the operator declares, and says whether they changed.
+    ///
+    /// # Errors
+    /// The request is invalid, the broker cannot take it now, or there is no room. In the last case its revocations are in force.
+    pub async fn replace_grants(&self, request: &GrantsRequest) -> Result<bool, TopicError> {
+        if request.grants.len() > GRANTS_MAX {
+            return Err(TopicError::Invalid(format!("an object may have {GRANTS_MAX} grants")));
+        }
+        self.refresh().await?;
+        match request.kind {
+            HandoverKind::Queue => {
+                let Some(command) = queue_command(&self.queues(), request) else { return Ok(false) };
+                self.check_engine_has_grants().await?;
+                self.change_declared_queue(command, encode(&request.grants, &request.namespace).as_deref())
+                    .await?;
+                Ok(true)
+            }
+            HandoverKind::Topic => self.replace_topic_rights(request).await,
+            other => Err(TopicError::Invalid(format!("a {other:?} has no grants; name a Queue or a Topic"))),
+        }
+    }
+
+    /// Carries out a command that leaves a queue with `grants`. If they have no room, the rights that they lack still end.
+    pub(crate) async fn change_declared_queue(
+        &self,
+        command: CatalogueCommand,
+        grants: Option<&str>,
+    ) -> Result<(), ServiceError> {
+        let name = command.queue().unwrap_or_default().to_owned();
+        let before = self.directory.find(&name);
+        let outcome = self.change_catalogue(command).await;
+        if let (Err(ServiceError::LabelsTooLarge(_)), Some(old)) = (&outcome, &before)
+            && let Some(revocation) =
+                with_grants(old, narrowed(old.labels.grants(), grants).as_deref(), &self.queues())
+        {
+            self.change_catalogue(revocation).await?;
+        }
+        self.report_grants(Object::Queue(&name), before.as_deref(), self.directory.find(&name).as_deref());
+        outcome.map(drop)
+    }
+}

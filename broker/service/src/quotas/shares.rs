@@ -1,0 +1,77 @@
+//! Holds each namespace to its share of the catalogue. Only growth is refused.
+
+use cmq_admin::names::Naming;
+use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, TopicPut};
+
+use super::QuotaExceeded;
+use super::holdings::{Charge, Reservation, Resource};
+use crate::Service;
+use crate::topics::{TopicError, subscriber_namespace};
+use crate::types::ServiceError;
+
+pub(crate) const SETTINGS_SHARE_USED: TopicError = TopicError::Forbidden(
+    "the namespace has used up its share of this broker's room for filters, grants and other settings; shorten or delete some",
+);
+
+impl Service {
+    /// Reserves what a command adds to a declared queue. None: it can add nothing.
+    pub(crate) fn reserve_for_queue(
+        &self,
+        command: &CatalogueCommand,
+    ) -> Result<Option<Reservation<'_>>, ServiceError> {
+        let name = command.queue().unwrap_or_default();
+        let old = self.any_queue(name);
+        let kept = old.as_ref().map(|old| old.labels.clone()).unwrap_or_default();
+        let (tenant, labels) = match (command, old.as_ref().and_then(|old| old.namespace())) {
+            (CatalogueCommand::IfOwned { command, .. }, _) => return self.reserve_for_queue(command),
+            (CatalogueCommand::Put { owner: Some(owner), labels, .. }, _) => {
+                (&*owner.object.namespace, kept.with_grants(labels.grants()))
+            }
+            (CatalogueCommand::Patch { labels, .. }, Some(namespace)) => (namespace, kept.with(labels)),
+            _ => return Ok(None),
+        };
+        match self.reserve(tenant, Resource::Queues, labels.bytes(), old.as_deref()) {
+            Ok(reservation) => Ok(Some(reservation)),
+            Err((Resource::Queues, share)) => Err(QuotaExceeded::Queues(tenant.into(), share as u32).into()),
+            Err(_) => Err(ServiceError::LabelsTooLarge(name.into())),
+        }
+    }
+
+    /// Reserves what a topic or subscription adds to `old`. None: no namespace is charged for it.
+    pub(crate) fn reserve_for_topic(
+        &self,
+        put: &TopicPut,
+        old: Option<&QueueEntry>,
+    ) -> Result<Option<Reservation<'_>>, TopicError> {
+        let declarer = put.owner.as_ref().map(|owner| &*owner.object.namespace);
+        let Some(tenant) = declarer.or_else(|| subscriber_namespace(&put.labels)) else { return Ok(None) };
+        let kind = if put.topic.is_some() { Resource::Subscriptions } else { Resource::Topics };
+        match self.reserve(tenant, kind, put.labels.bytes() + put.settings.0.len(), old) {
+            Ok(reservation) => Ok(Some(reservation)),
+            Err((Resource::Topics, _)) => Err(TopicError::TooManyTopics),
+            Err((Resource::Subscriptions, _)) => Err(TopicError::TooManySubscriptions),
+            Err(_) => Err(SETTINGS_SHARE_USED),
+        }
+    }
+
+    fn reserve(
+        &self,
+        tenant: &str,
+        kind: Resource,
+        bytes: usize,
+        old: Option<&QueueEntry>,
+    ) -> Result<Reservation<'_>, (Resource, usize)> {
+        let (holdings, limits) = (
+            self.directory.holdings(),
+            self.inner.quotas.ledger().map(|ledger| ledger.policy().limits(tenant)),
+        );
+        // Quotas and names for each namespace announce other teams before they are there.
+        let is_shared =
+            limits.is_some() || self.naming() == Naming::PerNamespace || holdings.has_others(tenant);
+        let has_quota =
+            |resource| resource == Resource::Queues && limits.is_some_and(|limits| limits.queues.is_some());
+        holdings.reserve(Charge::new(Some(tenant), kind, bytes).beyond(old), |resource| {
+            is_shared && !has_quota(resource)
+        })
+    }
+}

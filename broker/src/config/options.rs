@@ -1,0 +1,24 @@
+//! The flags that [`Config`](super::Config), which is released, cannot take.
+
+use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use cmq_admin::names::Naming;
+
+/// How the broker serves, beside its [`Config`](super::Config).
+#[derive(Clone, Debug, Default, Args)]
+#[non_exhaustive]
+pub struct Options {
+    /// Where the name of a declared queue or topic is unique. With per-namespace, new ones are called NAMESPACE__NAME, and their own
+    /// namespace may use the short name. Give all brokers the same, and do not go back.
+    #[arg(long, env = "CMQ_NAMING", default_value = "shared", value_parser = naming())]
+    pub naming: Naming,
+
+    /// Public networks that pushes treat as private.
+    #[command(flatten)]
+    pub private_networks: cmq_push::PrivateNetworks,
+}
+
+fn naming() -> impl TypedValueParser<Value = Naming> {
+    PossibleValuesParser::new(["shared", "per-namespace"])
+        .map(|value| if value == "shared" { Naming::Shared } else { Naming::PerNamespace })
+}

@@ -1,0 +1,44 @@
+//! What a Broker offers to the teams that share it.
+
+pub use cmq_admin::names::Naming;
+use kube::core::Rule;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::rule::{once_declared, rule};
+
+/// The fields of a Broker that the `spec.broker` of a Queue does not have.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct Sharing {
+    /// Where the name of a queue or topic is unique. `Shared`, the default: on the whole Broker. `PerNamespace`: in its namespace,
+    /// and others call it `NAMESPACE__NAME`. Setting it restarts the pods, renames nothing, and cannot be undone. Not in the
+    /// `spec.broker` of a Queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Naming")]
+    pub naming: Option<Naming>,
+    /// Lets those who may edit a namespace use `kubectl cmq` and the console for its queues and topics. Needs
+    /// `access.serviceAccounts`, and the chart's value `rbac.selfService`. Not in the `spec.broker` of a Queue.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub self_service: bool,
+}
+
+pub(crate) fn naming_kept() -> Rule {
+    once_declared(
+        "clusterId",
+        "!has(oldSelf.spec.naming) || oldSelf.spec.naming == 'Shared' || \
+         (has(self.spec.naming) && self.spec.naming == oldSelf.spec.naming)",
+        "naming stays PerNamespace, because queues and topics keep their qualified names",
+    )
+    .field_path(".spec.naming")
+}
+
+pub(crate) fn self_service_has_tokens() -> Rule {
+    rule(
+        "!has(self.spec.selfService) || !self.spec.selfService || \
+         (has(self.spec.access) && has(self.spec.access.serviceAccounts))",
+        "selfService needs access.serviceAccounts",
+    )
+    .field_path(".spec.selfService")
+}

@@ -1,0 +1,116 @@
+//! The entries of a binding Secret. Pure.
+
+use std::collections::BTreeMap;
+
+use cmq_admin::AccessKey;
+use cmq_crds::broker::Broker;
+
+use crate::names;
+use crate::wakes::Key;
+
+/// Any region will do for a broker, but SDKs do not start without one.
+const REGION: &str = "us-east-1";
+/// The account in the URLs of queues, unless the Broker has `spec.accountId`.
+const DEFAULT_ACCOUNT: &str = "000000000000";
+/// Where pods mount their token and the CA certificates.
+const MOUNT_PATH: &str = "/var/run/secrets/cmq.dev";
+
+/// What a binding leads to.
+pub(crate) struct Target<'a> {
+    pub(crate) broker: &'a Broker,
+    /// Namespace and name of the Broker.
+    pub(crate) at: Key,
+    pub(crate) destination: Destination<'a>,
+}
+
+/// A queue or topic, as its broker names it.
+#[derive(Clone, Copy)]
+pub(crate) enum Destination<'a> {
+    Queue { name: &'a str },
+    Topic { name: &'a str, arn: &'a str },
+}
+
+impl Target<'_> {
+    /// Type of the Secret, as servicebinding.io wants it: the entry `type` is its end. Cannot be changed.
+    pub(super) fn secret_type(&self) -> &'static str {
+        match self.destination {
+            Destination::Queue { .. } => "servicebinding.io/sqs",
+            Destination::Topic { .. } => "servicebinding.io/sns",
+        }
+    }
+
+    /// What the Secret holds: variables that SDKs read, and the entries of servicebinding.io. Each name can be that of a variable, or
+    /// `envFrom` would leave it out.
+    pub(crate) fn entries(
+        &self,
+        key: Option<&AccessKey>,
+        authorities: Option<String>,
+    ) -> BTreeMap<String, String> {
+        let Self { broker, at, destination } = self;
+        let address = address(broker, at);
+        let external = broker.spec.tls.external_host().map(str::to_owned);
+        let mut entries = vec![
+            ("AWS_REGION", REGION.to_owned()),
+            ("AWS_DEFAULT_REGION", REGION.into()),
+            ("provider", "cmq".into()),
+            ("host", external.unwrap_or_else(|| names::client_host(&at.name, &at.namespace))),
+            ("port", names::CLIENT_PORT.to_string()),
+        ];
+        entries.extend(match *destination {
+            Destination::Queue { name } => {
+                let url = format!("{address}/{}/{name}", account(broker));
+                [
+                    ("AWS_ENDPOINT_URL_SQS", address),
+                    ("QUEUE_NAME", name.into()),
+                    ("QUEUE_URL", url.clone()),
+                    ("type", "sqs".into()),
+                    ("uri", url),
+                ]
+            }
+            Destination::Topic { name, arn } => [
+                ("AWS_ENDPOINT_URL_SNS", address.clone()),
+                ("TOPIC_NAME", name.into()),
+                ("TOPIC_ARN", arn.into()),
+                ("type", "sns".into()),
+                ("uri", address),
+            ],
+        });
+        if let Some(AccessKey { id, secret, .. }) = key {
+            entries.extend([("AWS_ACCESS_KEY_ID", id.clone()), ("AWS_SECRET_ACCESS_KEY", secret.clone())]);
+            entries.extend([("username", id.clone()), ("password", secret.clone())]);
+        }
+        entries.extend(authorities.map(|text| ("ca.crt", text)));
+        entries.into_iter().map(|(name, text)| (name.to_owned(), text)).collect()
+    }
+
+    /// The entries for programs that authenticate with their ServiceAccount token. There is no placeholder key: SDKs would prefer it.
+    pub(crate) fn token_entries(&self, authorities: Option<String>) -> BTreeMap<String, String> {
+        let address = address(self.broker, &self.at);
+        let mut variables = vec![
+            ("AWS_ENDPOINT_URL_SQS", address.clone()),
+            ("AWS_ENDPOINT_URL_STS", address.clone()),
+            ("AWS_ENDPOINT_URL_SNS", address),
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", format!("{MOUNT_PATH}/token")),
+            // SDKs require a role, and the broker ignores it.
+            ("AWS_ROLE_ARN", format!("arn:aws:iam::{}:role/cmq", account(self.broker))),
+        ];
+        if authorities.is_some() {
+            variables.extend(
+                ["AWS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"].map(|name| (name, format!("{MOUNT_PATH}/ca.crt"))),
+            );
+        }
+        let mut entries = self.entries(None, authorities);
+        entries.extend(variables.into_iter().map(|(name, value)| (name.to_owned(), value)));
+        entries
+    }
+}
+
+/// Where clients in the cluster connect: as the pods say, or as they will, before there are any.
+pub(crate) fn address(broker: &Broker, at: &Key) -> String {
+    let said = broker.status.as_ref().and_then(|status| status.address.clone());
+    said.unwrap_or_else(|| names::client_address(&at.name, &at.namespace, broker.spec.tls.client.is_some()))
+}
+
+fn account(broker: &Broker) -> &str {
+    broker.spec.account_id.as_deref().unwrap_or(DEFAULT_ACCOUNT)
+}

@@ -1,0 +1,47 @@
+//! The Role by which `kubectl cmq` reaches the console of a Broker for a team, and its binding.
+
+use cmq_admin::access::CONSOLE_ACCOUNT;
+use cmq_crds::bounds::REPLICAS;
+use k8s_openapi::api::rbac::v1::{PolicyRule, Role, RoleBinding, RoleRef, Subject};
+
+use super::meta;
+use crate::broker::model::Model;
+use crate::names;
+
+/// The name of both objects.
+pub(crate) fn name(model: &Model<'_>) -> String {
+    format!("{}-self-service", names::child(model.name))
+}
+
+/// Names every pod that the Broker can have, so that a missing one is not reported as forbidden.
+pub(crate) fn role(model: &Model<'_>) -> Role {
+    let pods = Vec::from_iter((0..REPLICAS.max).map(|ordinal| names::pod(model.name, ordinal)));
+    let rule = |resource: &str, verbs: &[&str]| PolicyRule {
+        api_groups: Some(vec![String::new()]),
+        resources: Some(vec![resource.into()]),
+        resource_names: Some(pods.clone()),
+        verbs: verbs.iter().map(ToString::to_string).collect(),
+        ..PolicyRule::default()
+    };
+    // A port forward over WebSocket needs both verbs.
+    let rules = vec![rule("pods", &["get"]), rule("pods/portforward", &["get", "create"])];
+    Role { metadata: meta(model, name(model)), rules: Some(rules) }
+}
+
+pub(crate) fn binding(model: &Model<'_>, namespaces: Vec<String>) -> RoleBinding {
+    let account = |namespace| Subject {
+        kind: "ServiceAccount".into(),
+        name: CONSOLE_ACCOUNT.into(),
+        namespace: Some(namespace),
+        api_group: None,
+    };
+    RoleBinding {
+        metadata: meta(model, name(model)),
+        role_ref: RoleRef {
+            api_group: "rbac.authorization.k8s.io".into(),
+            kind: "Role".into(),
+            name: name(model),
+        },
+        subjects: (!namespaces.is_empty()).then(|| namespaces.into_iter().map(account).collect()),
+    }
+}

@@ -1,0 +1,41 @@
+//! Grants follow the spec of a declared Queue or Topic even when the rest of it cannot, so that nothing holds up a revocation.
+
+use cmq_admin::GrantsRequest;
+
+use crate::admin::CallError;
+use crate::context::Context;
+use crate::queue::declare::{is_stopped, serves};
+use crate::reason::AnyReason;
+use crate::verdict::{Kind, Verdict};
+use crate::wakes::Key;
+
+/// Sets the grants of an object that `verdict` keeps from being declared. If that fails too, the verdict says so.
+pub(crate) async fn enforce(context: &Context, broker: &Key, request: &GrantsRequest, verdict: &mut Verdict) {
+    let responds = !matches!(verdict.reason, AnyReason::BrokerBusy | AnyReason::BrokerUnreachable)
+        && context.brokers.get(broker).is_some_and(|broker| serves(&broker) && !is_stopped(&broker));
+    if !responds {
+        return;
+    }
+    let cause = match send(context, broker, request).await {
+        Ok(()) => return,
+        Err(CallError::Refused { status: 404, .. }) => "that needs a broker of 0.3.0 or later".to_owned(),
+        Err(error) => {
+            // A user error is retried too seldom for a revocation.
+            if verdict.kind == Kind::UserError {
+                verdict.kind = Kind::Waiting;
+            }
+            error.to_string()
+        }
+    };
+    verdict.detail = format!("{}; changes of grants may not be in force: {cause}", verdict.detail);
+}
+
+async fn send(context: &Context, broker: &Key, request: &GrantsRequest) -> Result<(), CallError> {
+    let mut result = Ok(());
+    for pod in context.pods(broker).await? {
+        result = context.connector.set_grants(&pod, request).await.map(drop);
+        let Err(error) = &result else { break };
+        context.call_failed(broker, error);
+    }
+    result
+}
