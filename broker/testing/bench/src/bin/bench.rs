@@ -118,7 +118,7 @@ enum Command {
     Cluster,
     /// Temporary keys and grants against a static key
     Access,
-    /// The p99 of a team beside one that is over its rate quota
+    /// The p99 of a team beside one that is over its rate quota, and of 99 teams beside one at all its limits
     Quota,
     /// Beside Redis and RabbitMQ, which it starts from the PATH: one server each, then three
     Peers {
@@ -253,7 +253,10 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
         }
         Command::Production => peers::production(bench).await?.iter().for_each(show),
         Command::Access => show(&access::measure(bench).await?),
-        Command::Quota => show(&over_quota::measure(bench).await?),
+        Command::Quota => {
+            show(&over_quota::measure(bench).await?);
+            show(&over_quota::measure_many_teams(bench).await?)
+        }
         Command::Protocols => show(&protocols::measure(bench).await?),
         Command::Topics { aims } => {
             show(&topics::measure_aims(bench, options.last_release.as_deref()).await?);

@@ -1,5 +1,7 @@
 //! What a team that exceeds its rate quota adds to the latency of another team.
 
+mod many_teams;
+
 use std::cell::Cell;
 use std::fs;
 use std::path::Path;
@@ -19,6 +21,8 @@ use crate::report::{Bound, Section, grouped, spread};
 use crate::signer::{Credentials, Payload, Signer};
 use crate::stats::Series;
 use crate::work::Work;
+
+pub use many_teams::measure_many_teams;
 
 /// The team whose latency is measured. A team's namespace, queue and key have its name.
 const QUIET: &str = "quiet";
@@ -168,12 +172,20 @@ fn write_files(dir: &Path) -> Result<Vec<String>> {
         });
         queue.to_string()
     });
+    write_flags(
+        dir,
+        &[
+            ("access-keys", json!(keys).to_string()),
+            ("manifests", queues.join("\n---\n")),
+            ("quotas", json!([{"namespace": NOISY, "sendsPerSecond": QUOTA}]).to_string()),
+        ],
+    )
+}
+
+/// Writes a file for each flag, and returns the flags with their paths.
+fn write_flags(dir: &Path, files: &[(&str, String)]) -> Result<Vec<String>> {
     let mut flags = Vec::new();
-    for (flag, text) in [
-        ("access-keys", json!(keys).to_string()),
-        ("manifests", queues.join("\n---\n")),
-        ("quotas", json!([{"namespace": NOISY, "sendsPerSecond": QUOTA}]).to_string()),
-    ] {
+    for (flag, text) in files {
         let path = dir.join(format!("over-quota-{flag}.yaml"));
         fs::write(&path, text).map_err(Error::io(format!("cannot write {}", path.display())))?;
         flags.push(format!("--{flag}={}", path.display()));
