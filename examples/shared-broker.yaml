@@ -23,7 +23,7 @@ kind: Queue
 metadata: {name: mails, namespace: shop}
 spec:
   brokerRef: {name: shared, namespace: platform}
-  # The name that clients use must be unique on the Broker, across all teams.
+  # The name that clients use is unique across all teams, unless the Broker has `naming: PerNamespace`.
   queueName: shop-mails
   # The operator puts the address and the team's key into this Secret.
   bindingSecretName: mails-binding

@@ -20,6 +20,7 @@ mod roll;
 mod service_accounts;
 mod slips;
 mod smoke;
+mod teams;
 mod three_pods;
 mod topics;
 pub(crate) mod uninstall;
@@ -84,6 +85,12 @@ pub(crate) const AREAS: &[Area] = &[
         "three pods go from access keys to ServiceAccounts under load: no failed call",
         true,
         service_accounts::migrate,
+    ),
+    area(
+        "teams",
+        "one base in two namespaces: boto3 with short names, and `kubectl cmq` for a user with `edit` in one",
+        true,
+        teams::run,
     ),
     area("client-tls", "clients over TLS, and their certificate replaced", false, certificates::client),
     area("volume-grown", "a volume grows under load; one that cannot says so", true, volumes::grown)

@@ -59,7 +59,7 @@ impl Sdk {
         Ok(sdk)
     }
 
-    /// Calls a method of boto3. SQS calls go to the queue of the binding unless they name another.
+    /// Calls a method of boto3. Calls go to the queue or topic of the binding unless they name another.
     pub(crate) fn call(&mut self, service: &str, method: &str, parameters: Value) -> Result<Outcome> {
         self.write(&json!([service, method, parameters]))?;
         let mut line = String::new();

@@ -23,7 +23,7 @@ def enter(pod, folder):
         Path(folder, name).write_text(text)
     os.environ.clear()
     for line in pod["environment"].splitlines():
-        if line.startswith(("AWS_", "QUEUE_")):
+        if line.startswith(("AWS_", "QUEUE_", "TOPIC_")):
             name, value = line.split("=", 1)
             os.environ[name] = value.replace(pod["mountPath"], folder)
     os.environ.update(HOME=folder, AWS_EC2_METADATA_DISABLED="true")
@@ -49,7 +49,9 @@ def serve():
             ahead = timedelta(minutes=command["minutesAhead"])
             continue
         service, method, parameters = command
-        if service == "sqs":
+        if service == "sns" and "TOPIC_ARN" in os.environ:
+            parameters.setdefault("TopicArn", os.environ["TOPIC_ARN"])
+        if service == "sqs" and "QueueName" not in parameters:
             parameters.setdefault("QueueUrl", os.environ["QUEUE_URL"])
         started = time.monotonic()
         try:

@@ -80,7 +80,7 @@ fn use_console(scene: &Scene<'_>, link: &str) -> Result<()> {
     )
 }
 
-fn fails_with(result: Result<String>, reason: &str) -> Result<()> {
+pub(super) fn fails_with(result: Result<String>, reason: &str) -> Result<()> {
     let is_expected = result.as_ref().is_err_and(|failure| failure.to_string().contains(reason));
     check::that(is_expected, format!("expected an error with `{reason}`, found {result:?}"))
 }

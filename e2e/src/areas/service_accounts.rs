@@ -66,13 +66,13 @@ fn grant(account: &str, rights: &[&str]) -> Value {
     json!([{ "serviceAccount": account, "rights": rights }])
 }
 
-fn change(scene: &Scene<'_>, kind: &str, name: &str, spec: Value) -> Result<()> {
+pub(super) fn change(scene: &Scene<'_>, kind: &str, name: &str, spec: Value) -> Result<()> {
     scene.kubectl.patch(kind, name, &json!({ "spec": spec }))?;
     scene.settle(kind, name, WAIT_SECONDS).map(drop)
 }
 
 /// Starts the example's pod for a ServiceAccount of `team`, and boto3 with its credentials.
-fn start_pod(owner: &Scene<'_>, team: &Scene<'_>, account: &str, binding: &str) -> Result<Sdk> {
+pub(super) fn start_pod(owner: &Scene<'_>, team: &Scene<'_>, account: &str, binding: &str) -> Result<Sdk> {
     let domain = format!("{}.svc", owner.kubectl.namespace());
     let yaml = example().1.replace("web", account).replace(QUEUE, binding).replace("default.svc", &domain);
     let convert = [

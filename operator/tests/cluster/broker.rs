@@ -4,10 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_admin::EngineInfo;
-use cmq_admin::{HandoverKind, HandoverRequest, HandoverResponse};
-use cmq_operator::admin::{
-    BrokerInfo, BrokerTls, CallError, DeclareAnswer, DeclareRequest, PodAddress, QueuePage,
-};
+use cmq_admin::names::{DeclareReport, Naming};
+use cmq_admin::{GrantsRequest, HandoverKind, HandoverRequest, HandoverResponse};
+use cmq_operator::admin::{BrokerInfo, BrokerTls, CallError, DeclareRequest, PodAddress, QueuePage};
 use serde_json::{Map, Value};
 
 mod contract;
@@ -288,14 +287,28 @@ impl Brokers {
         &mut self,
         address: &PodAddress,
         request: &DeclareRequest,
-    ) -> Result<DeclareAnswer, CallError> {
-        let (_, id) = self.serving(address)?;
+    ) -> Result<DeclareReport, CallError> {
+        let (process, id) = self.serving(address)?;
         let queues = &mut self.clusters.get_mut(&id).expect("it serves").queues;
         let before = queues.0.catalogue.revision();
         queues.0.queues_max = self.queues_max;
-        let answer = queues.declare(request, &mut self.lost);
+        let answer = queues.declare(request, process.naming(), &mut self.lost);
         self.revision += u64::from(queues.0.catalogue.revision() != before);
         Ok(answer)
+    }
+
+    pub(crate) fn set_grants(
+        &mut self,
+        address: &PodAddress,
+        request: &GrantsRequest,
+    ) -> Result<HandoverResponse, CallError> {
+        let (_, id) = self.serving(address)?;
+        let changed = match request.kind {
+            HandoverKind::Queue => self.clusters.get_mut(&id).expect("it serves").queues.set_grants(request),
+            _ => self.topics.entry(address.broker.clone()).or_default().set_grants(request),
+        };
+        self.revision += u64::from(changed);
+        Ok(HandoverResponse::new(changed))
     }
 
     pub(crate) fn hand_over(
@@ -327,6 +340,13 @@ impl Brokers {
 }
 
 impl Process {
+    fn naming(&self) -> Naming {
+        match self.environment.get("CMQ_NAMING").and_then(Value::as_str) {
+            Some("per-namespace") => Naming::PerNamespace,
+            _ => Naming::Shared,
+        }
+    }
+
     fn refuses(&self, status: u16, code: &str) -> CallError {
         let message = code.replace('_', " ");
         CallError::Refused { pod: self.pod.clone(), status, code: code.into(), message }

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cmq_admin::{HandoverRequest, HandoverResponse, MembersAnswer, MembersRequest, topics};
+use cmq_admin::names::DeclareReport;
+use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse, MembersAnswer, MembersRequest, topics};
 use cmq_operator::admin::{
     BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, PodAddress, QueuePage,
 };
@@ -311,6 +312,14 @@ impl BrokerConnector for Life {
         pod: &'a PodAddress,
         request: &'a DeclareRequest,
     ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>> {
+        async move { Ok(self.declare_queue_objects(pod, request).await?.base) }.boxed()
+    }
+
+    fn declare_queue_objects<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        request: &'a DeclareRequest,
+    ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
         let write = format!("declare {}/{}", pod.namespace, pod.broker);
         self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.declare(pod, request)).boxed()
     }
@@ -344,6 +353,15 @@ impl BrokerConnector for Life {
         cursor: Option<&'a str>,
     ) -> BoxFuture<'a, Result<topics::SubscriptionList, CallError>> {
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.subscriptions(pod, cursor)).boxed()
+    }
+
+    fn set_grants<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        request: &'a GrantsRequest,
+    ) -> BoxFuture<'a, Result<HandoverResponse, CallError>> {
+        let write = format!("set grants of {}", request.name);
+        self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.set_grants(pod, request)).boxed()
     }
 
     fn hand_over<'a>(

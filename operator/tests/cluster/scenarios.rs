@@ -28,6 +28,7 @@ mod shape;
 mod slips;
 mod specs;
 mod storage;
+mod teams;
 pub(crate) mod topics;
 mod trust;
 mod upgrade;
@@ -50,6 +51,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         topics::SCENARIOS,
         topics::undelivered::SCENARIOS,
         trust::SCENARIOS,
+        teams::SCENARIOS,
         access::SCENARIOS,
         bindings::SCENARIOS,
         children::SCENARIOS,

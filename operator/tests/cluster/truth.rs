@@ -155,7 +155,11 @@ fn queue(world: &World, object: &Value) -> Vec<String> {
     let is_its = |found: &HeldQueue| found.is_declared_by(&namespace, &name);
     let held =
         world.brokers().contents().into_iter().map(|(_, queues)| queues).find(|all| all.values().any(is_its));
-    match held.iter().find_map(|all| Some((all, all.get(queue.wire_name()).filter(|found| is_its(found))?))) {
+    let stored = object["status"]["queueName"].as_str().unwrap_or_default();
+    if stored != queue.wire_name() && stored != format!("{namespace}__{}", queue.wire_name()) {
+        lies.push(format!("its name is {stored}"));
+    }
+    match held.iter().find_map(|all| Some((all, all.get(stored).filter(|found| is_its(found))?))) {
         None => lies.push("no broker has it".into()),
         Some((all, found)) => {
             let has_target = match (&spec.dead_letter, &found.dead_letter) {

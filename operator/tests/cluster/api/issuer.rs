@@ -6,15 +6,17 @@ use super::kinds::named;
 use super::store::Store;
 use crate::scenarios::SHOP;
 
-/// The ConfigMap whose entry `kid` is the issuer's only key. Without it, the server has no issuer.
+/// The ConfigMap whose entry `kid` is the issuer's only key; `name` and `curve` are optional. Without it, the server has no issuer.
 pub(crate) const ISSUER: &str = "issuer";
 
 /// The issuer's document at a path, if there is one.
 pub(super) fn document(path: &str, store: &Store) -> Option<Value> {
-    let kid = || store.get(named("ConfigMap"), SHOP, ISSUER).map(|map| map["data"]["kid"].clone());
+    let data = &store.get(named("ConfigMap"), SHOP, ISSUER)?["data"];
+    let (name, curve) =
+        (data["name"].as_str().unwrap_or("https://cluster.test"), data["curve"].as_str().unwrap_or("P-256"));
     match path {
-        "/.well-known/openid-configuration" => kid().map(|_| json!({ "issuer": "https://cluster.test" })),
-        "/openid/v1/jwks" => kid().map(|kid| json!({ "keys": [{ "kid": kid, "kty": "RSA" }] })),
+        "/.well-known/openid-configuration" => Some(json!({ "issuer": name })),
+        "/openid/v1/jwks" => Some(json!({ "keys": [{ "kid": data["kid"], "kty": "EC", "crv": curve }] })),
         _ => None,
     }
 }

@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use k8s_openapi::api::rbac::v1::RoleBinding;
+use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use k8s_openapi::api::storage::v1::StorageClass;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -73,6 +73,7 @@ pub(crate) static KINDS: &[Kind] = &[
     kind("batch", "v1", "Job", "jobs", typed::<Job>).with_status(),
     kind("networking.k8s.io", "v1", "NetworkPolicy", "networkpolicies", typed::<NetworkPolicy>),
     kind("coordination.k8s.io", "v1", "Lease", "leases", typed::<Lease>),
+    kind("rbac.authorization.k8s.io", "v1", "Role", "roles", typed::<Role>),
     kind("rbac.authorization.k8s.io", "v1", "RoleBinding", "rolebindings", typed::<RoleBinding>),
     kind("events.k8s.io", "v1", "Event", "events", typed::<Event>),
     kind("storage.k8s.io", "v1", "StorageClass", "storageclasses", typed::<StorageClass>).cluster_wide(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use cmq_admin::names::Naming;
 use cmq_admin::{DeclareAnswer, QueuePage, WaitReason};
 use cmq_broker::service::types::IfInUse;
 use cmq_broker::testing::SOON;
@@ -185,7 +186,10 @@ impl Both {
             request
         });
         let revision = self.revisions.len() as u64;
-        let (memory, real) = (self.memory.declare(&to_memory, &mut Vec::new()), self.ask_real(to_real).await);
+        let (memory, real) = (
+            self.memory.declare(&to_memory, Naming::Shared, &mut Vec::new()).base,
+            self.ask_real(to_real).await,
+        );
         println!("call {revision}: {:?}", essence(&real));
         assert_eq!(essence(&memory), essence(&real), "in memory, and in fact: {}", json!(to_memory));
         self.revisions.push([real.revision, memory.revision]);

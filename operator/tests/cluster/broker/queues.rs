@@ -2,13 +2,17 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use cmq_admin::{DeclaredBy, HandoverRequest, MessageCounts, QUEUES_PAGE_MAX, QueueKind, QueueRow, Realm};
-use cmq_broker::api::admin::testing::declare_in_memory;
+use cmq_admin::names::{DeclareReport, Naming};
+use cmq_admin::{
+    DeclaredBy, GrantsRequest, HandoverRequest, MessageCounts, QUEUES_PAGE_MAX, QueueKind, QueueRow, Realm,
+};
+use cmq_broker::api::admin::testing::declare_in_memory_with;
 use cmq_broker::service::declare::in_memory::InMemory;
+use cmq_broker::service::grants;
 use cmq_broker::service::handover::queue_command;
 use cmq_engine::attributes::{self, DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
-use cmq_operator::admin::{DeclareAnswer, DeclareRequest, QueuePage};
+use cmq_operator::admin::{DeclareRequest, QueuePage};
 
 #[derive(Clone, Default)]
 pub(super) struct Queues(pub(super) InMemory);
@@ -23,7 +27,7 @@ pub(crate) struct Queue {
     pub(crate) dead_letter: Option<String>,
     dead_letter_rule: Option<DeadLetterRule>,
     /// These hold the grants.
-    labels: Labels,
+    pub(crate) labels: Labels,
     pub(crate) messages: u64,
 }
 
@@ -37,19 +41,30 @@ impl Queue {
 
 impl Queues {
     /// `POST /api/v1/declare`. `lost` gets the queues that went with messages although they were not declared with `Delete`.
-    pub(super) fn declare(&mut self, request: &DeclareRequest, lost: &mut Vec<String>) -> DeclareAnswer {
+    pub(super) fn declare(
+        &mut self,
+        request: &DeclareRequest,
+        naming: Naming,
+        lost: &mut Vec<String>,
+    ) -> DeclareReport {
         let is_explicit =
             request.withdraw.iter().all(|it| it.revision.is_some() && it.deletion_policy.is_some());
         assert!(is_explicit, "the operator names revision and policy of each withdrawal");
         let with_messages =
             Vec::from_iter(self.0.catalogue.queues().filter(|queue| self.0.count(queue) > 0).cloned());
-        let response = declare_in_memory(&mut self.0, &serde_json::to_vec(request).unwrap());
+        let response = declare_in_memory_with(&mut self.0, naming, &serde_json::to_vec(request).unwrap());
         for queue in with_messages.iter().filter(|queue| !self.0.catalogue.has(queue.id)) {
             if queue.owner.as_ref().is_none_or(|owner| owner.deletion != DeletionPolicy::Delete) {
                 lost.push(format!("queue {} with {} messages", queue.name, self.0.count(queue)));
             }
         }
         response
+    }
+
+    /// `POST /api/v1/declare/grants`.
+    pub(super) fn set_grants(&mut self, request: &GrantsRequest) -> bool {
+        let command = grants::queue_command(&Vec::from_iter(self.0.catalogue.queues().cloned()), request);
+        command.inspect(|command| self.0.apply(command).unwrap()).is_some()
     }
 
     /// `POST /api/v1/handover`.

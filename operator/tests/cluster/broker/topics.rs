@@ -7,7 +7,7 @@ use cmq_admin::topics::{
     SubscriptionDeclaration, SubscriptionDeletion, SubscriptionList, SubscriptionRow, SubscriptionStatus,
     TopicDeclaration, TopicRow, Withdrawal,
 };
-use cmq_admin::{DeclaredBy, HandoverKind, HandoverRequest, Realm};
+use cmq_admin::{DeclaredBy, GrantsRequest, HandoverKind, HandoverRequest, Realm};
 use cmq_operator::admin::{CallError, PodAddress};
 use serde_json::{from_value, json};
 
@@ -33,7 +33,7 @@ impl Brokers {
         address: &PodAddress,
         request: &Declarations,
     ) -> Result<Outcomes, CallError> {
-        self.serving(address)?;
+        let naming = self.serving(address)?.0.naming();
         let topics = self.topics.entry(address.broker.clone()).or_default();
         if topics.is_old
             && let Err(error) = from_value::<DeclareRequest>(json!(request))
@@ -42,7 +42,14 @@ impl Brokers {
             return Err(CallError::Refused { pod, status: 400, code, message });
         }
         let before = topics.clone();
-        let response = topics.apply(request);
+        let mut request = request.clone();
+        for topic in request.topics.iter_mut().map(|topic| &mut topic.base) {
+            if topics.topics.get(&topic.object).is_none_or(|known| known.base.topic_name != topic.topic_name)
+            {
+                topic.topic_name = naming.new_name(&topic.object.namespace, &topic.topic_name);
+            }
+        }
+        let response = topics.apply(&request);
         self.revision += u64::from(*topics != before);
         Ok(response)
     }
@@ -81,6 +88,15 @@ impl Topics {
         response.subscriptions =
             request.subscriptions.iter().map(|wanted| self.put_subscription(wanted)).collect();
         response
+    }
+
+    pub(super) fn set_grants(&mut self, request: &GrantsRequest) -> bool {
+        let GrantsRequest { namespace, name, grants, publishers, subscribers, .. } = request.clone();
+        let Some(topic) = self.topics.get_mut(&ObjectName { namespace, name }) else { return false };
+        let before = topic.clone();
+        (topic.base.grants, topic.base.publishers, topic.base.subscribers) =
+            (grants, publishers, subscribers);
+        *topic != before
     }
 
     pub(super) fn hand_over(&mut self, request: &HandoverRequest) -> bool {

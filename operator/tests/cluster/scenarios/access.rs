@@ -10,7 +10,7 @@ use crate::api::issuer::ISSUER;
 use crate::scenario::Scenario;
 use crate::world::World;
 
-const OLD_IMAGE: &str = "registry.test/cmq-broker:0.1.0";
+pub(super) const OLD_IMAGE: &str = "registry.test/cmq-broker:0.1.0";
 
 fn publish_issuer(world: &World) {
     let metadata = json!({ "name": ISSUER, "namespace": SHOP });
@@ -33,7 +33,7 @@ fn accept_tokens(world: &World) {
     set(world, "Broker", "bus", "/spec/access/serviceAccounts", json!({ "allowPlainHttp": true }));
 }
 
-fn with_tokens(world: &World) {
+pub(super) fn with_tokens(world: &World) {
     publish_issuer(world);
     open(world);
     accept_tokens(world);
@@ -55,7 +55,7 @@ fn binding(world: &World, name: &str) -> String {
     decoded(&get(world, "Secret", "work")["data"][name])
 }
 
-fn file(world: &World, name: &str) -> String {
+pub(super) fn file(world: &World, name: &str) -> String {
     decoded(&get(world, "Secret", "bus-cmq-access")["data"][name])
 }
 

@@ -1,0 +1,250 @@
+//! Two teams on one Broker: names, revocation, self-service, the issuer, and the binding of a Topic.
+
+use serde_json::{Value, json};
+
+use super::access::{OLD_IMAGE, file, with_tokens};
+use super::{
+    SHOP, annotate, apply, apply_in, broker, condition, decoded, delete, get, messages, queue, ready, says,
+    set, text,
+};
+use crate::api::issuer::ISSUER;
+use crate::api::kinds::named;
+use crate::api::store::Deletion;
+use crate::scenario::{Act, Scenario};
+use crate::world::World;
+
+/// The namespace of the other team.
+const BANK: &str = "bank";
+const ROLE: &str = "bus-cmq-self-service";
+const NAMED: [(&str, &str); 2] = [("Queue", "jobs"), ("Topic", "events")];
+const BANK_IS_FIRST: &[Act] = &[shared, |world| base(world, BANK)];
+const SHOP_ALONE: &[Act] = &[shared, |world| base(world, SHOP)];
+
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario::new("teams: a name that becomes free is taken only on request", FREED_NAME, is_ready)
+        .after(BANK_IS_FIRST),
+    Scenario::new("teams: each namespace gets its own names, and old ones stay", OWN_NAMES, |world| {
+        assert_eq!([messages(world, "jobs"), messages(world, "shop__jobs")], [Some(0), None]);
+    })
+    .after(BANK_IS_FIRST),
+    Scenario::new("teams: nothing gets a shared name from an old image", OLD_PODS, has_qualified_names)
+        .after(&[|world| broker(world, "bus", json!({ "image": OLD_IMAGE })), name_per_namespace]),
+    Scenario::new("teams: grants end on a Queue and a Topic whose deletion waits", DRAINING, |world| {
+        assert_eq!(grants(world), [false; 2]);
+        assert_eq!(condition(world, "Queue", "jobs", "DeletionBlocked"), "True NotEmpty");
+        assert_eq!(condition(world, "Topic", "events", "DeletionBlocked"), "True InUse");
+        assert!(world.brokers().contents()[0].1["jobs"].attributes.closed);
+    })
+    .after(SHOP_ALONE),
+    Scenario::new(
+        "teams: grants end on a Broker whose deletion waits",
+        &[|world| delete(world, "Broker", "bus"), |world| revoke(world, SHOP)],
+        |world| {
+            assert_eq!(grants(world), [false; 2]);
+            assert_eq!(condition(world, "Queue", "jobs", "Ready"), "True BrokerDeleting");
+        },
+    )
+    .after(SHOP_ALONE),
+    Scenario::new(
+        "teams: grants end in a namespace that is no longer served",
+        &[shut_out, |world| revoke(world, BANK)],
+        |world| {
+            assert_eq!(grants(world), [false; 2]);
+            assert_eq!(of_bank(world, "Queue", "jobs")["conditions"][0]["reason"], "NamespaceNotAllowed");
+        },
+    )
+    .after(BANK_IS_FIRST),
+    Scenario::new("teams: self-service follows who is let in", SELF_SERVICE, |world| {
+        assert!(get(world, "Role", ROLE).is_null() && get(world, "RoleBinding", ROLE).is_null());
+        assert_eq!(token_policy(world)["selfService"], false);
+    })
+    .after(BANK_IS_FIRST),
+    Scenario::new("teams: the issuer is renamed, and gets an ES512 key", NEW_ISSUER, |world| {
+        assert_eq!(condition(world, "Broker", "bus", "Ready"), "True IssuerUnavailable");
+        says(world, "Broker", "bus", "cannot verify tokens of the issuer's key first");
+        let issuer = file(world, "issuer.yaml");
+        assert!(issuer.contains("renamed.test") && issuer.contains("P-256"), "{issuer}");
+        assert_eq!(token_policy(world)["formerIssuers"][0]["issuer"], "https://cluster.test");
+    })
+    .after(&[with_tokens]),
+    Scenario::new("teams: the binding of a Topic follows its spec and its Broker", TOPIC_BINDING, |world| {
+        ready(world, "Topic", &["events"]);
+        assert!(get(world, "Topic", "events")["status"]["binding"].is_null());
+        assert_eq!(entry(world, "jobs", "type"), "sqs");
+    })
+    .after(&[|world| broker(world, "bus", json!({}))]),
+];
+
+const FREED_NAME: &[Act] = &[
+    |world| base(world, SHOP),
+    |world| {
+        for (kind, name) in NAMED {
+            world.server.write(|store| store.delete(named(kind), BANK, name, &Deletion::default())).unwrap();
+        }
+    },
+    // A change of the common base is no request.
+    |world| declare(world, SHOP, &json!([])),
+    |world| {
+        assert!(messages(world, "jobs").is_none() && world.brokers().topics["bus"].topics.is_empty());
+        for (kind, name) in NAMED {
+            says(world, kind, name, "another namespace had the name");
+            assert!(get(world, "Secret", name).is_null());
+            annotate(world, kind, name, "cmq.dev/adopt", json!("true"));
+        }
+    },
+];
+
+const OWN_NAMES: &[Act] = &[
+    |world| {
+        base(world, SHOP);
+        subscribe(world);
+    },
+    name_per_namespace,
+    |world| {
+        has_qualified_names(world);
+        ready(world, "Subscription", &["all"]);
+        assert_eq!(of_bank(world, "Queue", "jobs")["queueName"], "jobs");
+        assert_eq!(of_bank(world, "Topic", "events")["arn"], "arn:events");
+        delete(world, "Subscription", "all");
+    },
+    |world| delete(world, "Queue", "jobs"),
+];
+
+const OLD_PODS: &[Act] = &[
+    |world| declare(world, SHOP, &json!([])),
+    |world| {
+        assert_eq!(condition(world, "Broker", "bus", "Ready"), "False PolicyNotEnforced");
+        NAMED.iter().for_each(|(kind, name)| says(world, kind, name, "run with spec.naming"));
+        set(world, "Broker", "bus", "/spec/image", Value::Null);
+    },
+];
+
+const DRAINING: &[Act] = &[
+    |world| {
+        subscribe(world);
+        world.brokers().put_messages("jobs", 7);
+    },
+    |world| NAMED.iter().for_each(|(kind, name)| delete(world, kind, name)),
+    |world| revoke(world, SHOP),
+];
+
+const SELF_SERVICE: &[Act] = &[
+    |world| {
+        queue(world, "mails", json!({ "brokerRef": { "name": "bus" } }));
+        set(world, "Broker", "bus", "/spec/selfService", json!(true));
+    },
+    |world| {
+        assert_eq!(subjects(world), ["bank/cmq-console", "shop/cmq-console"]);
+        assert_eq!(get(world, "Role", ROLE)["rules"][1]["resourceNames"][0], "bus-cmq-0");
+        assert_eq!(token_policy(world)["selfService"], true);
+        set(world, "Broker", "bus", "/spec/access/deny", json!(["shop/*", "bank/web"]));
+    },
+    |world| {
+        assert_eq!(subjects(world), ["bank/cmq-console"]);
+        shut_out(world);
+    },
+    |world| {
+        assert_eq!(subjects(world), [""; 0]);
+        // This waits for consent, which must not keep self-service on.
+        set(world, "Broker", "bus", "/spec/access/deny", Value::Null);
+        set(world, "Broker", "bus", "/spec/selfService", Value::Null);
+    },
+];
+
+const NEW_ISSUER: &[Act] = &[
+    |world| set(world, "ConfigMap", ISSUER, "/data/name", json!("https://renamed.test")),
+    |world| set(world, "ConfigMap", ISSUER, "/data/curve", json!("P-521")),
+];
+
+const TOPIC_BINDING: &[Act] = &[
+    |world| declare(world, SHOP, &json!([])),
+    |world| {
+        is_ready(world);
+        assert_eq!(get(world, "Secret", "events")["type"], "servicebinding.io/sns");
+        assert_eq!(entry(world, "events", "AWS_ACCESS_KEY_ID"), "any");
+        set(world, "Broker", "bus", "/spec/tls/client", json!({}));
+    },
+    |world| {
+        assert_eq!(entry(world, "events", "AWS_ENDPOINT_URL_SNS"), "https://bus-cmq.shop.svc:9324");
+        assert!(entry(world, "events", "ca.crt").contains("CERTIFICATE"));
+        set(world, "Topic", "events", "/spec/bindingSecretName", json!("jobs"));
+    },
+    |world| {
+        assert_eq!(condition(world, "Topic", "events", "Ready"), "False NameConflict");
+        assert!(get(world, "Secret", "events").is_null());
+        set(world, "Topic", "events", "/spec/bindingSecretName", Value::Null);
+    },
+];
+
+fn shared(world: &World) {
+    world.server.write(|store| store.create_namespace(BANK));
+    with_tokens(world);
+    set(world, "Broker", "bus", "/spec/allowedNamespaces", json!({ "names": [BANK] }));
+}
+
+fn shut_out(world: &World) {
+    set(world, "Broker", "bus", "/spec/allowedNamespaces", Value::Null);
+}
+
+fn name_per_namespace(world: &World) {
+    set(world, "Broker", "bus", "/spec/naming", json!("PerNamespace"));
+}
+
+/// What both teams apply.
+fn base(world: &World, namespace: &str) {
+    declare(world, namespace, &json!([{ "serviceAccount": "web", "rights": ["send"] }]));
+}
+
+fn revoke(world: &World, namespace: &str) {
+    assert_eq!(grants(world), [true; 2]);
+    declare(world, namespace, &json!([]));
+}
+
+fn declare(world: &World, namespace: &str, grants: &Value) {
+    let bus = json!({ "name": "bus", "namespace": SHOP });
+    for (kind, name) in NAMED {
+        let spec = json!({ "brokerRef": bus, "bindingSecretName": name, "grants": grants });
+        apply_in(world, namespace, kind, name, spec);
+    }
+}
+
+fn subscribe(world: &World) {
+    let spec = json!({ "topicRef": { "name": "events" }, "queueRef": { "name": "jobs" } });
+    apply(world, "Subscription", "all", spec);
+}
+
+fn is_ready(world: &World) {
+    NAMED.iter().for_each(|(kind, name)| ready(world, kind, &[name]));
+}
+
+fn has_qualified_names(world: &World) {
+    is_ready(world);
+    assert_eq!(get(world, "Queue", "jobs")["status"]["queueName"], "shop__jobs");
+    assert_eq!(entry(world, "jobs", "QUEUE_URL"), "http://bus-cmq.shop.svc:9324/000000000000/shop__jobs");
+    assert_eq!(entry(world, "events", "TOPIC_ARN"), "arn:shop__events");
+}
+
+/// Whether the broker has a grant on the queue, and on the topic.
+fn grants(world: &World) -> [bool; 2] {
+    let brokers = world.brokers();
+    let on_queue = format!("{:?}", brokers.contents()[0].1["jobs"].labels).contains("web");
+    [on_queue, brokers.topics["bus"].topics.values().any(|topic| !topic.base.grants.is_empty())]
+}
+
+fn subjects(world: &World) -> Vec<String> {
+    let identity = |subject: &Value| format!("{}/{}", text(&subject["namespace"]), text(&subject["name"]));
+    get(world, "RoleBinding", ROLE)["subjects"].as_array().into_iter().flatten().map(identity).collect()
+}
+
+fn token_policy(world: &World) -> Value {
+    serde_json::from_str(&file(world, "tokens.yaml")).unwrap()
+}
+
+fn entry(world: &World, secret: &str, name: &str) -> String {
+    decoded(&get(world, "Secret", secret)["data"][name])
+}
+
+/// The status of an object of the other team.
+fn of_bank(world: &World, kind: &str, name: &str) -> Value {
+    world.server.read().get(named(kind), BANK, name).unwrap()["status"].clone()
+}
