@@ -4,7 +4,7 @@
 //! fence in the catalogue, catches up, captures, and lifts the fence. A transfer passes the fence between its send and its delete: either
 //! before it is raised, so that the send is captured, or after it is lifted, so that the delete is not.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueId;
@@ -12,7 +12,7 @@ use cmq_engine::catalogue::{
     CatalogueCommand, CatalogueRefusal, FENCE_NAME, Labels, QueueEntry, Settings, TopicCommand, TopicPut,
 };
 use cmq_replication::{Reply, Request};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use super::entry::hidden_queue;
 use crate::types::ServiceError;
@@ -20,7 +20,21 @@ use crate::{Service, failure};
 
 /// The age at which anybody may lift a fence, because its backup has probably died. A backup that still runs then fails.
 const FENCE_AGE_MAX: Duration = Duration::from_secs(15);
+/// How many concurrent backups one backup waits for.
+const RAISE_ATTEMPTS: usize = 10;
 const FENCE_LOST: ServiceError = ServiceError::Busy("its shards could not be captured at one moment");
+
+/// Measures the age of a fence by this broker's monotonic clock, so that clock skew between brokers lifts none early.
+#[derive(Debug, Default)]
+pub(super) struct FenceTimer(Mutex<Option<(QueueId, Instant)>>);
+
+impl FenceTimer {
+    fn first_seen(&self, fence: QueueId) -> Instant {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        seen.take_if(|(id, _)| *id != fence);
+        seen.get_or_insert_with(|| (fence, Instant::now())).1
+    }
+}
 
 impl Service {
     /// Runs `capture` while no transfer between shards completes.
@@ -41,10 +55,10 @@ impl Service {
     pub(super) async fn pass_fence(&self) -> Result<(), ServiceError> {
         self.refresh().await?;
         let Some(fence) = self.index().fence() else { return Ok(()) };
-        let age = Duration::from_millis(self.clock().0.saturating_sub(fence.created_ms));
+        let deadline = self.index().fence_timer().first_seen(fence.id) + FENCE_AGE_MAX;
         let mut changes = self.index().changes();
         let lifted = async { while self.index().has(fence.id) && changes.changed().await.is_ok() {} };
-        if timeout(FENCE_AGE_MAX.saturating_sub(age), lifted).await.is_err() {
+        if timeout_at(deadline, lifted).await.is_err() {
             self.lift_fence(&fence).await?;
         }
         Ok(())
@@ -60,12 +74,13 @@ impl Service {
             labels: Labels::default(),
             owner: None,
         }));
-        loop {
+        for _ in 0..RAISE_ATTEMPTS {
             match self.change_fence(put.clone()).await? {
                 Some(id) => return self.index().fence().filter(|fence| fence.id == id).ok_or(FENCE_LOST),
                 None => self.pass_fence().await?,
             }
         }
+        Err(ServiceError::Busy("other backups are being made"))
     }
 
     /// Returns whether the fence was still there.

@@ -9,6 +9,7 @@ use tokio::sync::watch;
 
 use super::activity::{Activity, Counters, Subject};
 use super::confirm::Tokens;
+use super::fence::FenceTimer;
 use super::{Subscription, Topic};
 
 /// All topics and subscriptions, whatever the caller's scope.
@@ -17,6 +18,7 @@ pub(crate) struct Index {
     tables: RwLock<Tables>,
     changes: watch::Sender<()>,
     totals: Arc<Counters>,
+    fence_timer: FenceTimer,
 }
 
 #[derive(Debug, Default)]
@@ -143,6 +145,10 @@ impl Index {
 
     pub(super) fn fence(&self) -> Option<Arc<QueueEntry>> {
         self.read().fence.clone()
+    }
+
+    pub(super) fn fence_timer(&self) -> &FenceTimer {
+        &self.fence_timer
     }
 
     pub(super) fn tokens(&self) -> Option<Tokens> {

@@ -33,6 +33,11 @@ async fn a_backup_that_stalls_fails_and_stops_no_transfer() {
     let (service, _node) = start_with_distant_target().await;
     let stall = async {
         service.advance_clock(Duration::from_secs(60)).await.unwrap();
+        let passed = tokio::time::timeout(Duration::from_millis(200), service.pass_fence()).await;
+        assert!(passed.is_err(), "a wall clock that is ahead lifts no fence");
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(15)).await;
+        tokio::time::resume();
         service.pass_fence().await
     };
     assert!(matches!(service.fenced(stall).await, Err(ServiceError::Busy(_))));
