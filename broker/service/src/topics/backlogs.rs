@@ -4,9 +4,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cmq_admin::topics::WhenBacklogFull;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::shard::Counts;
 use cmq_replication::figures::SURVEY_QUEUES;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::bounds::{Bounds, Intake, Usage, stored};
 use super::{Subscription, Target, Topic};
@@ -121,8 +123,15 @@ impl Service {
         let is_pushed = matches!(settings.target, Target::Http(_)) && !settings.is_paused;
         let has_default_retry =
             topic.as_ref().is_some_and(|topic| settings.effective_delivery(&topic.settings).retry.is_none());
+        let tenant = subscription.recipient().or_else(|| topic.as_ref()?.namespace());
+        let yields = topic.as_ref().is_some_and(|topic| self.yields_to_publisher(topic, subscription));
         Usage {
-            policy: topic.and_then(|topic| topic.when_backlog_full()),
+            tenant: tenant.filter(|_| self.has_shares()).map(|namespace| xxh3_64(namespace.as_bytes())),
+            policy: if yields {
+                Some(WhenBacklogFull::Suspend)
+            } else {
+                topic.and_then(|topic| topic.when_backlog_full())
+            },
             backlog,
             parked: backlogs.parked_by(subscription),
             age: backlog.oldest_ms.map(since).unwrap_or_default(),

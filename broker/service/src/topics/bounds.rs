@@ -3,6 +3,7 @@
 //! Frameworks delete temporary queues and leave their subscriptions behind. Such an *abandoned* backlog, like parked copies, must never
 //! fail a publish or fill a volume. So each of the two kinds has a pool of bytes, which its subscriptions share.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cmq_admin::topics::WhenBacklogFull;
@@ -42,20 +43,44 @@ impl Bounds {
         let least =
             self.pool_bytes / LEAST_PART.max(backlogs.clone().filter(|bytes| *bytes > 0).count() as u64);
         let backlogs: u64 = backlogs.sum();
-        let parked = all.iter().filter(|one| !one.is_strict()).map(|one| one.parked.bytes);
-        let (parking, parked) =
-            (parked.clone().filter(|bytes| *bytes > 0).count() as u64, parked.sum::<u64>());
+        let mut by_tenant: BTreeMap<_, PoolUse> = BTreeMap::new();
+        for one in all.iter().filter(|one| !one.is_strict()) {
+            by_tenant.entry(one.tenant).or_default().add(one.parked.bytes);
+        }
+        let mut tenants = PoolUse::default();
+        by_tenant.values().for_each(|tenant| tenants.add(tenant.bytes));
         let retrying: u64 = all.iter().map(|one| one.backlog.in_flight).sum();
         let left_by_others = move |all: u64, own: u64| self.pool_bytes.saturating_sub(all - own);
         all.iter().map(move |one| Allowance {
             messages: self.messages,
             backlog_bytes: one.is_pooled().then(|| (left_by_others(backlogs, pooled(one)) / 2).max(least)),
-            // Nothing is dropped until the pool is full, and then only from those above an equal part.
-            parked_bytes: (!one.is_strict())
-                .then(|| left_by_others(parked, one.parked.bytes).max(self.pool_bytes / parking.max(1))),
+            // Tenants come first, or one with many subscriptions would shrink the parts of all others.
+            parked_bytes: by_tenant
+                .get(&one.tenant)
+                .filter(|_| !one.is_strict())
+                .map(|tenant| tenant.part(tenants.part(self.pool_bytes, tenant.bytes), one.parked.bytes)),
             may_lease: one.backlog.in_flight
                 < RETRYING_MAX.saturating_sub(retrying).max(OUTBOX_IN_FLIGHT_MAX.into()),
         })
+    }
+}
+
+/// What the users of a pool hold together.
+#[derive(Default)]
+struct PoolUse {
+    users: u64,
+    bytes: u64,
+}
+
+impl PoolUse {
+    fn add(&mut self, bytes: u64) {
+        self.users += u64::from(bytes > 0);
+        self.bytes += bytes;
+    }
+
+    /// What a user that holds `own` may keep. Nothing is dropped until the pool is full, and then only from those above an equal part.
+    fn part(&self, pool_bytes: u64, own: u64) -> u64 {
+        pool_bytes.saturating_sub(self.bytes - own).max(pool_bytes / self.users.max(1))
     }
 }
 
@@ -92,6 +117,8 @@ pub(super) enum Intake {
 /// What one subscription holds, and how it is doing.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Usage {
+    /// The hash of the namespace that answers for it. None: there is none, or the broker has no shares.
+    pub(super) tenant: Option<u64>,
     pub(super) policy: Option<WhenBacklogFull>,
     pub(super) backlog: Counts,
     pub(super) parked: Counts,
@@ -245,6 +272,17 @@ mod tests {
         let parked = |count: u64| Usage { parked: counts(count, count * 1_000), ..Usage::default() };
         assert_eq!(each(&[24, 1].map(parked), Usage::parked_excess), [0, 0]);
         assert_eq!(each(&[24, 5].map(parked), Usage::parked_excess), [4, 0]);
+    }
+
+    #[test]
+    fn a_tenant_with_many_subscriptions_evicts_only_its_own_parked_copies() {
+        let parked = |(tenant, count)| Usage {
+            tenant: Some(tenant),
+            parked: counts(count, count * 1_000),
+            ..Usage::default()
+        };
+        let all = [(1, 12), (2, 5), (2, 5), (2, 5), (2, 5)].map(parked);
+        assert_eq!(each(&all, Usage::parked_excess), [0, 2, 2, 2, 2]);
     }
 
     #[test]

@@ -65,9 +65,9 @@ impl Service {
         topic: &str,
         token: &str,
     ) -> Result<Arc<Subscription>, TopicError> {
-        let topic = &self.topic(topic).await?.name.clone();
+        let stored = self.topic(topic).await?;
         let named = self.tokens()?.verify(token, self.clock().0).and_then(|id| self.index().subscription(id));
-        let named = named.filter(|named| named.topic_name == *topic).ok_or(TopicError::TokenInvalid)?;
+        let named = named.filter(|named| named.topic_name == stored.name).ok_or(TopicError::TokenInvalid)?;
         let key = SubscriptionKey::Uuid(&named.uuid);
         self.update_subscription::<TopicError>(topic, key, |settings, _| {
             settings.is_pending = false;

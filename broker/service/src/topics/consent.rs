@@ -2,7 +2,11 @@
 //!
 //! A declared subscription has its namespace for both. One that a call made keeps notes in its labels.
 
-use cmq_engine::catalogue::{Labels, QueueEntry, Realm};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cmq_admin::names::{Naming, qualify};
+use cmq_engine::catalogue::{Labels, ObjectRef, QueueEntry, Realm};
 use futures_util::future::join_all;
 
 use super::declare::ITEMS_AT_ONCE;
@@ -16,6 +20,9 @@ const SUBSCRIBER: &str = "engine:subscriber";
 pub(super) const AUTHORIZED_QUEUES: &str = "authorized-queues";
 /// A line `QUEUE MARK` for each queue that has existed. See [`mark`].
 const QUEUE_OWNERS: &str = "engine:queue-owners";
+/// On a declared subscription that stays within its realm, because `apply` can claim any namespace. One that 0.2.0 stored lacks it, and
+/// keeps its reach until its target changes.
+const CONFINED: &str = "engine:confined";
 
 /// The namespace of the identity that made a subscription with these labels.
 pub(crate) fn subscriber_namespace(labels: &Labels) -> Option<&str> {
@@ -47,18 +54,57 @@ fn note<'a>(labels: &'a Labels, label: &str, queue: &str) -> Option<&'a str> {
     labels.get(label)?.lines().find_map(|line| line.strip_prefix(queue)?.strip_prefix(' '))
 }
 
+/// Labels with a mark for each queue of the settings. `find` gets its name and its present mark, which stays if nothing is found.
+fn with_marks(
+    topic: &Topic,
+    labels: &Labels,
+    settings: &SubscriptionSettings,
+    find: impl Fn(&str, Option<&str>) -> Option<Arc<QueueEntry>>,
+) -> Labels {
+    // Before engine version 3 a member may run 0.2.0, which would let the marks go stale.
+    if !topic.entry.attributes.is_relay() {
+        return labels.clone();
+    }
+    let lines = String::from_iter(settings.queues().filter_map(|name| {
+        let old = note(labels, QUEUE_OWNERS, name);
+        // A namespace keeps its claim while its queue is undeclared.
+        let queue = find(name, old)
+            .filter(|queue| queue.owner.is_some() || old.is_none_or(|old| old.starts_with('#')));
+        Some(format!("{name} {}\n", queue.as_deref().map(mark).as_deref().or(old)?))
+    }));
+    labels.with(&[(QUEUE_OWNERS.into(), (!lines.is_empty()).then(|| lines.into()))])
+}
+
 impl Subscription {
-    /// Whether a queue belongs to the owner that agreed to this subscription. Its name may have passed to another team since.
-    pub(super) fn may_send_to(&self, queue: &QueueEntry) -> bool {
+    /// Whether a queue belongs to the owner that agreed to be sent to as `name`. That name may have passed to another team since.
+    pub(super) fn may_send_to(&self, name: &str, queue: &QueueEntry) -> bool {
         if let Some(own) = &self.owner {
-            // A manifest can claim any namespace.
-            return queue
-                .owner
-                .as_ref()
-                .is_some_and(|it| (it.object.realm, &it.object.namespace) == (own.realm, &own.namespace));
+            return queue.owner.as_ref().is_some_and(|it| {
+                it.object.namespace == own.namespace && (it.object.realm == own.realm || !self.is_confined())
+            });
         }
-        self.authorized_namespace(&queue.name).is_none_or(|agreed| queue.namespace() == Some(agreed))
-            && note(&self.labels, QUEUE_OWNERS, &queue.name).is_none_or(|mark| succeeds(queue, mark))
+        self.authorized_namespace(name).is_none_or(|agreed| queue.namespace() == Some(agreed))
+            && note(&self.labels, QUEUE_OWNERS, name).is_none_or(|mark| succeeds(queue, mark))
+    }
+
+    pub(super) fn is_confined(&self) -> bool {
+        self.labels.get(CONFINED).is_some()
+    }
+
+    /// Whether an identity subscribed under 0.2.0, which did not record who it was.
+    pub(super) fn has_unknown_subscriber(&self) -> bool {
+        self.labels.get(AUTHORIZED_QUEUES).is_some() && self.labels.get(SUBSCRIBER).is_none()
+    }
+
+    /// The namespace for which a call subscribed a queue.
+    fn queue_namespace(&self, name: &str) -> Option<&str> {
+        self.authorized_namespace(name)
+            .or_else(|| Some(note(&self.labels, QUEUE_OWNERS, name)?.split_once('/')?.1))
+    }
+
+    /// The namespace that answers for its backlog: its tenant, or else that of its queue.
+    pub(super) fn recipient(&self) -> Option<&str> {
+        self.tenant().or_else(|| self.queue_namespace(self.settings.target.endpoint()))
     }
 
     /// The namespace that a queue had when an identity subscribed it.
@@ -82,6 +128,65 @@ impl Topic {
 }
 
 impl Service {
+    /// The queue that a subscription means by a name, if it may send there.
+    pub(super) fn agreed_queue(&self, subscription: &Subscription, name: &str) -> Option<Arc<QueueEntry>> {
+        let is_agreed = |queue: &Arc<QueueEntry>| subscription.may_send_to(name, queue);
+        self.any_queue(name).filter(is_agreed).or_else(|| {
+            self.qualified_successor(subscription, subscription.queue_namespace(name)?, name)
+                .filter(is_agreed)
+        })
+    }
+
+    /// `NAMESPACE__NAME`, if the namespace has declared it since the subscription was made.
+    fn qualified_successor(
+        &self,
+        subscription: &Subscription,
+        namespace: &str,
+        name: &str,
+    ) -> Option<Arc<QueueEntry>> {
+        self.any_queue(&qualify(namespace, name)).filter(|queue| {
+            self.naming() == Naming::PerNamespace
+                && queue.namespace() == Some(namespace)
+                && queue.id > subscription.id
+        })
+    }
+
+    /// Whether a subscription has this endpoint, also under a former name. A second one would double each message.
+    pub(crate) fn leads_to(&self, subscription: &Subscription, endpoint: &str) -> bool {
+        let own = subscription.settings.target.endpoint();
+        own == endpoint || self.agreed_queue(subscription, own).is_some_and(|queue| *queue.name == *endpoint)
+    }
+
+    /// Labels a declared subscription with a new endpoint as [`CONFINED`]. Those of `--manifests` are exempt: their author runs the broker.
+    pub(super) fn confine_to_realm(
+        &self,
+        draft: &mut Draft<SubscriptionSettings>,
+        old: Option<&Subscription>,
+    ) {
+        let Some(owner) = &draft.owner else { return };
+        let kept = old.filter(|old| {
+            old.namespace() == Some(&*owner.namespace)
+                && old.settings.target.endpoint() == draft.settings.target.endpoint()
+        });
+        if kept.map_or(
+            owner.realm == Realm::Cluster || !self.inner.rules.has_manifests,
+            Subscription::is_confined,
+        ) {
+            draft.labels = draft.labels.with(&[(CONFINED.into(), Some(Box::default()))]);
+        }
+    }
+
+    /// The namespace whose Services an owner may push to. `same` is its subscription, if that has the endpoint already.
+    pub(super) fn push_reach<'a>(
+        &self,
+        owner: Option<&'a ObjectRef>,
+        same: Option<&Subscription>,
+    ) -> Option<&'a str> {
+        let namespace = &*owner?.namespace;
+        let has_reach = same.is_some_and(|it| it.namespace() == Some(namespace) && !it.is_confined());
+        (has_reach || owner?.realm == Realm::Cluster || self.inner.rules.has_manifests).then_some(namespace)
+    }
+
     /// Whether a subscription may get no new copies.
     pub(super) fn is_revoked(&self, topic: &Topic, subscription: &Subscription) -> bool {
         !topic.admits_subscriber(subscription) || self.is_denied(subscription)
@@ -90,21 +195,26 @@ impl Service {
     /// Whether the deny list has whoever made a subscription, or the namespace of its queue. Its backlog waits then.
     pub(super) fn is_denied(&self, subscription: &Subscription) -> bool {
         let denied = &self.inner.denied;
-        if denied.is_empty() {
-            return false;
-        }
-        let queue = self
-            .any_queue(subscription.settings.target.endpoint())
-            .filter(|queue| subscription.may_send_to(queue));
-        let namespaces = [subscription.tenant(), queue.as_deref().and_then(QueueEntry::namespace)];
-        namespaces.into_iter().flatten().any(|namespace| denied.has_namespace(namespace))
-            || subscription.labels.get(SUBSCRIBER).is_some_and(|identity| denied.has(identity))
+        !denied.is_empty()
+            && (subscription.tenant().is_some_and(|namespace| denied.has_namespace(namespace))
+                || subscription.labels.get(SUBSCRIBER).is_some_and(|identity| denied.has(identity))
+                || self.has_denied_queue(subscription))
+    }
+
+    /// Whether the deny list has the namespace of the target queue. For an unknown subscriber nothing else can be judged: any namespace
+    /// may have had `send` on that queue.
+    pub(super) fn has_denied_queue(&self, subscription: &Subscription) -> bool {
+        let name = subscription.settings.target.endpoint();
+        let queue = self.agreed_queue(subscription, name);
+        let namespace = queue.as_deref().map_or(subscription.queue_namespace(name), QueueEntry::namespace);
+        namespace.is_some_and(|namespace| self.inner.denied.has_namespace(namespace))
     }
 
     /// Whether one side no longer agrees to a subscription.
     pub(super) fn lacks_consent(&self, topic: &Topic, subscription: &Subscription) -> bool {
-        let queue = self.any_queue(subscription.settings.target.endpoint());
-        self.is_revoked(topic, subscription) || queue.is_some_and(|queue| !subscription.may_send_to(&queue))
+        let name = subscription.settings.target.endpoint();
+        self.is_revoked(topic, subscription)
+            || self.any_queue(name).is_some() && self.agreed_queue(subscription, name).is_none()
     }
 
     /// The labels of a subscription that the caller makes, or makes its own.
@@ -117,26 +227,53 @@ impl Service {
         ])
     }
 
-    /// The labels of a client's subscription, with the marks of the queues that rightly have its names now.
-    pub(super) fn with_queue_owners(&self, labels: &Labels, settings: &SubscriptionSettings) -> Labels {
-        let lines = String::from_iter(settings.queues().filter_map(|name| {
-            let old = note(labels, QUEUE_OWNERS, name);
-            // A namespace keeps its claim while its queue is undeclared.
-            let replaces = |queue: &QueueEntry, old: &str| {
-                succeeds(queue, old) && (queue.owner.is_some() || old.starts_with('#'))
-            };
-            let queue = self.any_queue(name).filter(|queue| old.is_none_or(|old| replaces(queue, old)));
-            Some(format!("{name} {}\n", queue.as_deref().map(mark).as_deref().or(old)?))
-        }));
-        labels.with(&[(QUEUE_OWNERS.into(), (!lines.is_empty()).then(|| lines.into()))])
+    /// The labels of a client's subscription that replaces `old`, with the marks of the queues that rightly have its names now.
+    pub(super) fn with_queue_owners(
+        &self,
+        topic: &Topic,
+        draft: &Draft<SubscriptionSettings>,
+        old: Option<&Subscription>,
+    ) -> Labels {
+        with_marks(topic, &draft.labels, &draft.settings, |name, noted| {
+            let queue = old.and_then(|old| self.agreed_queue(old, name)).or_else(|| self.any_queue(name));
+            queue.filter(|queue| noted.is_none_or(|noted| succeeds(queue, noted)))
+        })
     }
 
-    /// Brings the marks up to date before owners change. A subscription has none if it is older than its queue, or than this release.
+    /// The queue with which `heir` replaces an undeclared one.
+    fn inherited_queue(
+        &self,
+        subscription: &Subscription,
+        heir: &str,
+        name: &str,
+    ) -> Option<Arc<QueueEntry>> {
+        if subscription.queue_namespace(name).is_some() {
+            return None;
+        }
+        let same_name = self.any_queue(name).filter(|queue| queue.namespace() == Some(heir));
+        same_name.or_else(|| self.qualified_successor(subscription, heir, name))
+    }
+
+    /// None: no namespace has queues or topics, or several have.
+    fn only_namespace(&self) -> Option<String> {
+        let (queues, topics) = (self.directory.unscoped().all(), self.index().topics());
+        let entries = queues.iter().chain(topics.iter().map(|topic| &topic.entry));
+        let all = BTreeSet::from_iter(entries.filter_map(|entry| entry.tenant()));
+        all.first().filter(|_| all.len() == 1).map(|only| (*only).to_owned())
+    }
+
+    /// Brings the marks up to date, before and after owners change. A subscription has none if it is older than its queue, or than this release.
+    ///
+    /// The mark of an undeclared queue passes to the namespace of the topic, or to the only one: neither gains another team's messages.
     pub(crate) async fn note_queue_owners(&self) {
-        let mut puts = Vec::new();
+        let (mut puts, mut only) = (Vec::new(), None);
         for old in self.index().subscriptions().iter().filter(|it| it.owner.is_none()) {
-            let labels = self.with_queue_owners(&old.labels, &old.settings);
-            if let Some(topic) = self.index().topic_of(old).filter(|_| labels != old.labels) {
+            let Some(topic) = self.index().topic_of(old) else { continue };
+            let heir = topic.namespace().or(only.get_or_insert_with(|| self.only_namespace()).as_deref());
+            let labels = with_marks(&topic, &old.labels, &old.settings, |name, _| {
+                self.agreed_queue(old, name).or_else(|| self.inherited_queue(old, heir?, name))
+            });
+            if labels != old.labels {
                 puts.push(Draft { labels, ..old.draft() }.into_put(&topic, &old.name, Some(old)));
             }
         }

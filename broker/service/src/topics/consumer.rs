@@ -58,7 +58,7 @@ impl Consumer {
         let topic_id = subscription.as_ref().and_then(|one| one.entry.role.topic()).unwrap_or(queue);
         let topic = service.index().topic_by_id(topic_id);
         let namespace =
-            subscription.as_ref().and_then(|one| one.namespace()).or_else(|| topic.as_ref()?.namespace());
+            subscription.as_ref().and_then(|one| one.tenant()).or_else(|| topic.as_ref()?.namespace());
         let (pool, message_bytes_min) = match job {
             Job::Push(_) => (&service.inner.topics.push_memory, PUSH_BYTES_MIN),
             Job::FanOut | Job::Forward => (&service.inner.topics.queue_memory, 0),

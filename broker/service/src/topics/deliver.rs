@@ -128,10 +128,14 @@ impl Service {
 
     /// The queue of a name, if a subscription may send to it. Owners change, so this is asked for each copy.
     fn usable_queue(&self, subscription: &Subscription, name: &str) -> Option<Arc<QueueEntry>> {
-        self.directory.find(name).filter(|queue| {
-            let is_own = subscription.may_send_to(queue);
+        let found = if Fault::ForeignQueue.is_active() {
+            self.any_queue(name)
+        } else {
+            self.agreed_queue(subscription, name)
+        };
+        found.filter(|queue| {
             let suits = subscription.is_fifo() || queue.attributes.kind == QueueKind::Standard;
-            (is_own || Fault::ForeignQueue.is_active()) && suits && !queue.attributes.closed
+            suits && !queue.attributes.closed
         })
     }
 

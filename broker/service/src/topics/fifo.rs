@@ -168,12 +168,9 @@ impl FifoTopic {
             let is_stored = !waits && service.store_in_outbox(&subscription, &copies(messages)).await.is_ok();
             return if is_stored { messages.len() } else { 0 };
         }
-        // Without an outbox, its full queue would hold up the topic for good.
-        if service.is_revoked(&topic, &subscription) {
-            return messages.len();
-        }
+        let is_revoked = service.is_revoked(&topic, &subscription);
         for run in runs(messages) {
-            if !service.deliver_directly(&subscription, copies(&messages[run.clone()])).await {
+            if !service.deliver_directly(&subscription, copies(&messages[run.clone()]), is_revoked).await {
                 return run.start;
             }
         }

@@ -131,8 +131,11 @@ impl Index {
         for topic in tables.topics.values() {
             charged.push((topic.id, topic.namespace().map(str::to_owned)));
             for subscription in tables.by_topic.get(&topic.id).into_iter().flat_map(BTreeMap::values) {
-                let payer = subscription.tenant().or(topic.namespace()).map(str::to_owned);
-                let (_, allowance) = subscription.activity.measurement();
+                let (usage, allowance) = subscription.activity.measurement();
+                // With shares, a team that leaves its queue full must not use up the publisher's quota.
+                let payer =
+                    if usage.tenant.is_some() { subscription.recipient() } else { subscription.tenant() };
+                let payer = payer.or(topic.namespace()).map(str::to_owned);
                 let outbox = Some(subscription.id).filter(|_| allowance.backlog_bytes.is_none());
                 let parked = subscription.parked_queue().filter(|_| allowance.parked_bytes.is_none());
                 charged.extend(

@@ -61,7 +61,7 @@ impl PushSettings {
             max_per_second: delivery.max_per_second,
             content_type: delivery.content_type,
             has_dead_letter_queue: settings.dead_letter_queue.is_some(),
-            namespace: service.push_reach(subscription.owner.as_ref()).map(Into::into),
+            namespace: service.push_reach(subscription.owner.as_ref(), Some(subscription)).map(Into::into),
             topic_arn: subscription.topic_arn(),
             subscription_arn: subscription.arn(),
         })

@@ -5,6 +5,7 @@ use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
 use cmq_engine::catalogue::Labels;
 
 use super::{Dialect, Subscription, Topic, TopicError, validate};
+use crate::Service;
 
 const WHEN_BACKLOG_FULL: &str = "engine:when-backlog-full";
 const DROPS_BACKLOG: &str = "engine:deletion-drops-backlog";
@@ -90,5 +91,14 @@ impl Subscription {
     /// Whether an SNS client created it. Such a client expects what the hosted service does.
     pub(super) fn is_of_sns_client(&self) -> bool {
         self.owner.is_none() && self.settings.dialect == Dialect::Sns
+    }
+}
+
+impl Service {
+    /// Whether a subscription misses what it cannot take, because it is another team's. Only the topic's owner can let it fail a publish.
+    pub(super) fn yields_to_publisher(&self, topic: &Topic, subscription: &Subscription) -> bool {
+        self.has_shares()
+            && topic.when_backlog_full() != Some(WhenBacklogFull::Refuse)
+            && subscription.recipient().is_some_and(|namespace| topic.namespace() != Some(namespace))
     }
 }

@@ -34,6 +34,8 @@ pub struct Publisher {
     service: Service,
     topic: Arc<Topic>,
     subscriptions: Vec<Arc<Subscription>>,
+    /// These get nothing, and count what they miss.
+    revoked: Vec<Arc<Subscription>>,
 }
 
 /// A message with the subscriptions that get it.
@@ -74,13 +76,11 @@ impl Service {
             return Err(ServiceError::QueueRate.into());
         }
         let mut subscriptions = self.index().subscriptions_of(&topic);
-        subscriptions.retain(|subscription| {
-            !subscription.settings.is_pending
-                && !subscription.is_draining()
-                && !self.is_revoked(&topic, subscription)
-        });
+        subscriptions.retain(|subscription| !subscription.settings.is_pending && !subscription.is_draining());
+        let revoked =
+            subscriptions.extract_if(.., |subscription| self.is_revoked(&topic, subscription)).collect();
         let service = Self { directory: self.directory.unscoped(), ..self.clone() };
-        Ok(Publisher { service, topic, subscriptions })
+        Ok(Publisher { service, topic, subscriptions, revoked })
     }
 }
 
@@ -106,9 +106,14 @@ impl Publisher {
     ) -> Result<Vec<Result<Published, ServiceError>>, TopicError> {
         require(messages.len() <= BATCH_MESSAGES_MAX, "a batch has too many messages")?;
         self.service.admit_messages(&self.topic.entry, messages.len()).map_err(ServiceError::Quota)?;
-        let mut routed =
-            messages.into_iter().map(|message| self.route(message)).collect::<Result<Vec<_>, _>>()?;
-        let Some(missed) = self.admit(&mut routed) else { return Ok(vec![Err(NO_ROOM); routed.len()]) };
+        let (mut routed, mut missed) = (Vec::new(), Vec::new());
+        for (at, message) in messages.into_iter().enumerate() {
+            let original = self.original(message)?;
+            let subscriptions = self.matching(&original, |subscription| missed.push((at, subscription)))?;
+            routed.push(Routed { original, subscriptions });
+        }
+        let Some(suspended) = self.admit(&mut routed) else { return Ok(vec![Err(NO_ROOM); routed.len()]) };
+        missed.extend(suspended);
         let outcomes = match self.topic.settings.fifo {
             Some(_) => self.service.append_to_fifo(&self.topic, &routed).await?,
             None => self.fan_out(&routed).await,
@@ -142,27 +147,34 @@ impl Publisher {
         Some(missed)
     }
 
-    fn route(&self, mut message: Publication) -> Result<Routed, TopicError> {
+    fn original(&self, mut message: Publication) -> Result<Original, TopicError> {
         if self.topic.settings.content_based_deduplication && message.deduplication_id.is_none() {
             message.deduplication_id = Some(content_id(&message.body).into());
         }
         self.check(&message)?;
         // A FIFO message has no number yet. Any other makes an envelope of the same size.
         let source = self.topic.settings.fifo.map(|_| Source::unordered(self.topic.id, MessageId(0)));
-        let original = Original::new(PublishId::random(), message, self.service.clock().0, source);
-        let subscriptions = self.matching(&original)?;
-        Ok(Routed { original, subscriptions })
+        Ok(Original::new(PublishId::random(), message, self.service.clock().0, source))
     }
 
-    fn matching(&self, original: &Original) -> Result<Vec<QueueId>, TopicError> {
+    /// The subscriptions that get a message. `miss` is told of those that match it, and cannot have it.
+    fn matching<'a>(
+        &'a self,
+        original: &Original,
+        mut miss: impl FnMut(&'a Subscription),
+    ) -> Result<Vec<QueueId>, TopicError> {
         let Publication { body, attributes, tags, routing_key, .. } = &original.message;
         let candidate = Candidate::new(body, attributes, tags, routing_key);
         let mut ids = Vec::new();
         for subscription in self.subscriptions.iter().filter(|subscription| subscription.matches(&candidate))
         {
-            original.check_size(&self.topic, subscription, self.service.signer())?;
-            ids.push(subscription.id);
+            match original.check_size(&self.topic, subscription, self.service.signer()) {
+                Ok(()) => ids.push(subscription.id),
+                Err(_) if self.service.yields_to_publisher(&self.topic, subscription) => miss(subscription),
+                Err(error) => return Err(error),
+            }
         }
+        self.revoked.iter().map(Arc::as_ref).filter(|it| it.matches(&candidate)).for_each(miss);
         ids.sort_unstable();
         Ok(ids)
     }

@@ -28,12 +28,24 @@ impl Service {
         self.is_granted(topic, Right::View)
             || self.may_publish(topic)
             || topic.settings.subscribers.iter().any(|namespace| self.has_namespace(Some(namespace)))
+            || self.subscribes_by_grant(topic)
+    }
+
+    /// Whether a namespace of the caller has a subscription that the topic admits. Its team must reach it to look after its copies.
+    fn subscribes_by_grant(&self, topic: &Topic) -> bool {
+        self.identity().is_none()
+            && topic.labels.grants().is_some()
+            && self
+                .index()
+                .subscriptions_of(topic)
+                .iter()
+                .any(|it| self.has_namespace(it.tenant()) && topic.admits_subscriber(it))
     }
 
     /// An endpoint's URL may be a secret, so an identity sees only subscriptions of queues: those that its namespace declares, and with
     /// `manage` those that calls have made.
     pub(super) fn sees_subscription(&self, topic: &Topic, subscription: &Subscription) -> bool {
-        let Some(identity) = self.identity() else { return self.has_namespace(subscription.namespace()) };
+        let Some(identity) = self.identity() else { return self.has_namespace(subscription.tenant()) };
         matches!(subscription.settings.target, Target::Queue(_))
             && match subscription.namespace() {
                 Some(namespace) => namespace == identity.parts().0,
@@ -45,6 +57,7 @@ impl Service {
     pub(super) fn authorize_targets(
         &self,
         draft: &mut Draft<SubscriptionSettings>,
+        old: Option<&Subscription>,
     ) -> Result<(), TopicError> {
         if self.identity().is_none() {
             return Ok(());
@@ -57,7 +70,8 @@ impl Service {
         };
         let (sender, mut authorized) = (self.needing(Right::Send), String::new());
         for name in std::iter::once(target).chain(&draft.settings.dead_letter_queue) {
-            let queue = sender.stored_queue(name)?;
+            let agreed = old.and_then(|old| self.agreed_queue(old, name));
+            let queue = sender.stored_queue(agreed.as_ref().map_or(name.as_str(), |queue| &queue.name))?;
             authorized += &format!("{name} {}\n", queue.namespace().unwrap_or_default());
         }
         draft.labels = draft.labels.with(&[(AUTHORIZED_QUEUES.into(), Some(authorized.into()))]);
@@ -71,10 +85,14 @@ impl Service {
         topic: &Topic,
         subscription: &Subscription,
     ) -> Result<(), TopicError> {
-        let Some(identity) = self.identity() else { return Ok(()) };
+        let Some(identity) = self.identity() else {
+            // A team sees what its ServiceAccounts subscribed, but has none of their grants.
+            return self.has_namespace(None).then_some(()).ok_or(TopicError::Forbidden(
+"a key with namespaces changes no subscription; call as a ServiceAccount with the right manage"));
+        };
         let may_change = subscription.settings.queues().all(|name| {
             let parties = [topic.namespace(), subscription.tenant(), subscription.authorized_namespace(name)];
-            let queue = self.any_queue(name).filter(|queue| subscription.may_send_to(queue));
+            let queue = self.agreed_queue(subscription, name);
             let is_dead = queue.is_none() || self.is_revoked(topic, subscription);
             queue.is_some_and(|queue| grants::allow(&queue, identity, Right::Send))
                 || is_dead && parties.contains(&Some(identity.parts().0))

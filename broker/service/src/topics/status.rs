@@ -111,7 +111,7 @@ impl Service {
     /// The queues that take the dead letters of subscriptions.
     pub(crate) fn subscription_dead_letter_queues(&self) -> impl Iterator<Item = QueueId> {
         self.index().subscriptions().into_iter().filter_map(|subscription| {
-            Some(self.directory.find(subscription.settings.dead_letter_queue.as_ref()?)?.id)
+            Some(self.agreed_queue(&subscription, subscription.settings.dead_letter_queue.as_ref()?)?.id)
         })
     }
 
@@ -140,6 +140,7 @@ impl Service {
         let (usage, (_, allowance)) =
             (self.usage(subscription, backlogs), subscription.activity.measurement());
         let mut status = SubscriptionStatus::from(self.subscription_row(subscription, backlogs));
+        status.tenant = subscription.tenant().map(Into::into);
         status.parked = stored(&usage.parked);
         status.oldest_parked_age_ms =
             usage.parked.oldest_ms.map(|parked_ms| self.clock().0.saturating_sub(parked_ms));
@@ -183,11 +184,14 @@ impl Service {
     pub(super) fn failure_of(&self, subscription: &Subscription, backlogs: &Backlogs) -> Option<Failure> {
         let topic = self.index().topic_of(subscription)?;
         if self.is_revoked(&topic, subscription) {
-            let last_error = if topic.admits_subscriber(subscription) {
+            let mut last_error: String = if topic.admits_subscriber(subscription) {
                 "its subscriber is on the deny list of this broker".into()
             } else {
                 format!("topic {} does not list this namespace among its subscribers", topic.name)
             };
+            if subscription.owner.is_none() && !self.has_denied_queue(subscription) {
+                last_error += "; subscribe again as a ServiceAccount that is allowed";
+            }
             return Some(Failure {
                 cause: FailureCause::NamespaceNotAllowed,
                 failing_since_ms: topic.modified_ms,

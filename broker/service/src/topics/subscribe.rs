@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cmq_admin::topics::SubscriptionDeletion;
-use cmq_engine::catalogue::{Labels, ObjectRef, Realm};
+use cmq_engine::catalogue::{Labels, ObjectRef};
 use cmq_engine::limits::{FAN_OUT_BYTES_MAX, TOPIC_SUBSCRIPTIONS_MAX, tenant_share};
 
 use super::consent::subscriber_namespace;
@@ -77,10 +77,7 @@ impl Service {
                 subscription.name == name
             }
             // Unless it was adopted, a declared subscription has no name that a client could choose.
-            _ => {
-                !subscription.is_draining()
-                    && subscription.settings.target.endpoint() == settings.target.endpoint()
-            }
+            _ => !subscription.is_draining() && self.leads_to(subscription, settings.target.endpoint()),
         };
         let name = name.map_or_else(|| settings.default_name(), str::to_owned);
         validate::name("subscription", &name)?;
@@ -88,6 +85,9 @@ impl Service {
         for _ in 0..TRIES_MAX {
             let topic = self.topic_to_repeat(topic).await?;
             topic.check_not_draining()?;
+            if self.restore_credentials(&topic, &name, &settings.target).await? == Commit::Conflict {
+                continue;
+            }
             let found = self
                 .visible_subscriptions(&topic)
                 .into_iter()
@@ -97,7 +97,7 @@ impl Service {
                 self.authorize(&topic.entry)?;
             }
             if let Some(subscription) = found {
-                if subscription.settings.target == settings.target
+                if self.leads_to(&subscription, settings.target.endpoint())
                     && self.renew(&topic, &subscription).await? == Commit::Conflict
                 {
                     continue;
@@ -118,6 +118,26 @@ impl Service {
         Err(CONTENDED)
     }
 
+    /// Completes a client's subscription from a backup that omitted the credentials of this target.
+    async fn restore_credentials(
+        &self,
+        topic: &Topic,
+        name: &str,
+        target: &Target,
+    ) -> Result<Commit, TopicError> {
+        if let Target::Http(http) = target
+            && let Ok(old) = self.known_subscription(topic, SubscriptionKey::Name(name))
+            && old.owner.is_none()
+            && http.without_credentials().map(Target::Http).as_ref() == Some(&old.settings.target)
+        {
+            self.authorize(&topic.entry)?;
+            let mut draft = old.draft();
+            draft.settings.target = target.clone();
+            return self.put_subscription(topic, name, Some(&old), draft).await;
+        }
+        Ok(Commit::Done)
+    }
+
     /// The subscription that an identity's namespace declares for a target. Whoever names a URL may learn that it is subscribed.
     fn declared_at_home(&self, topic: &Topic, target: &Target) -> Option<Arc<Subscription>> {
         let (home, _) = self.identity()?.parts();
@@ -129,12 +149,17 @@ impl Service {
     }
 
     /// Gives the caller's consent to a client's subscription that has lost it. Otherwise `Subscribe` would succeed, and nothing arrive.
+    /// It also records an identity that 0.2.0 did not, so that it can be revoked.
     async fn renew(&self, topic: &Topic, old: &Subscription) -> Result<Commit, TopicError> {
-        if old.owner.is_some() || !self.lacks_consent(topic, old) {
+        let lacks_consent = self.lacks_consent(topic, old);
+        let names_subscriber = self.identity().is_some() && old.has_unknown_subscriber();
+        if old.owner.is_some() || !(lacks_consent || names_subscriber) {
             return Ok(Commit::Done);
         }
         let draft = Draft { labels: self.subscribed_by_caller(&old.labels), ..old.draft() };
-        self.put_subscription(topic, &old.name, Some(old), draft).await
+        let outcome = self.put_subscription(topic, &old.name, Some(old), draft).await;
+        // Repeating a subscription that delivers needs neither `send` on its queues nor room.
+        if lacks_consent { outcome } else { outcome.or(Ok(Commit::Done)) }
     }
 
     /// Changes a subscription. `edit` is called again if somebody else changed it meanwhile.
@@ -197,6 +222,7 @@ impl Service {
         old: Option<&Subscription>,
         mut draft: Draft<SubscriptionSettings>,
     ) -> Result<Commit, TopicError> {
+        self.confine_to_realm(&mut draft, old);
         if old.is_some_and(|old| old.draft() == draft) {
             return Ok(Commit::Done);
         }
@@ -206,9 +232,9 @@ impl Service {
             Some(old) => self.authorize_change(topic, old)?,
             None => self.check_share_of_topic(topic, &draft)?,
         }
-        self.authorize_targets(&mut draft)?;
+        self.authorize_targets(&mut draft, old)?;
         if draft.owner.is_none() {
-            draft.labels = self.with_queue_owners(&draft.labels, &draft.settings);
+            draft.labels = self.with_queue_owners(topic, &draft, old);
         }
         let has_new_target = old.is_none_or(|old| old.settings.target != draft.settings.target);
         if has_new_target {
@@ -230,7 +256,7 @@ impl Service {
     ) -> Result<(), TopicError> {
         let tenant =
             new.owner.as_ref().map(|owner| &*owner.namespace).or_else(|| subscriber_namespace(&new.labels));
-        if tenant.is_none() || tenant == topic.namespace() {
+        if !self.has_shares() || tenant.is_none() || tenant == topic.namespace() {
             return Ok(());
         }
         let capacity = TOPIC_SUBSCRIPTIONS_MAX
@@ -245,18 +271,13 @@ impl Service {
         }
     }
 
-    /// The namespace whose Services the subscription of an owner may reach. Whoever may call `apply` can claim any namespace.
-    pub(super) fn push_reach<'a>(&self, owner: Option<&'a ObjectRef>) -> Option<&'a str> {
-        owner
-            .filter(|owner| owner.realm == Realm::Cluster || self.inner.rules.has_manifests)
-            .map(|owner| &*owner.namespace)
-    }
-
     /// Refuses an endpoint that the subscription of an owner may not push to.
     pub(crate) fn check_target(&self, target: &Target, owner: Option<&ObjectRef>) -> Result<(), TopicError> {
         match (target, self.inner.topics.endpoints.get()) {
             (Target::Http(http), Some(endpoints)) => {
-                endpoints.check(http, self.push_reach(owner)).map_err(TopicError::Endpoint)
+                let old = owner.and_then(|owner| self.index().subscription_declared_by(owner));
+                let same = old.as_deref().filter(|old| old.settings.target.endpoint() == http.url);
+                endpoints.check(http, self.push_reach(owner, same)).map_err(TopicError::Endpoint)
             }
             _ => Ok(()),
         }

@@ -8,6 +8,7 @@ mod ordering;
 mod outboxes;
 mod parking;
 mod publishing;
+mod sharing;
 
 use std::time::Duration;
 

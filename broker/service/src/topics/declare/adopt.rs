@@ -19,7 +19,7 @@ impl Declaration<'_> {
         let has_name =
             |old: &Subscription| old.owner.as_ref().is_some_and(|former| former.name == owner.name);
         let mut candidates = index.subscriptions_of(&topic);
-        candidates.retain(|old| has_name(old) || old.settings.target.endpoint() == wanted.target.endpoint());
+        candidates.retain(|old| has_name(old) || self.service.leads_to(old, wanted.target.endpoint()));
         candidates.retain(|old| match &old.owner {
             Some(former) => !self.is_alive(former) && former.namespace == owner.namespace,
             None => old.may_be_adopted(&owner, &topic, queue.as_deref()),
@@ -31,11 +31,12 @@ impl Declaration<'_> {
 impl Subscription {
     /// Whether a client made it, and no other team has a claim to it. `queue` is its target, if that exists.
     pub(crate) fn may_be_adopted(&self, by: &ObjectRef, topic: &Topic, queue: Option<&QueueEntry>) -> bool {
-        let authorized = self.authorized_namespace(self.settings.target.endpoint());
+        let name = self.settings.target.endpoint();
+        let authorized = self.authorized_namespace(name);
         let teams = [authorized, queue.and_then(QueueEntry::namespace)];
         self.owner.is_none()
             && (by.realm == Realm::Manifests
-                || queue.is_none_or(|queue| queue.owner.is_none() || self.may_send_to(queue)))
+                || queue.is_none_or(|queue| queue.owner.is_none() || self.may_send_to(name, queue)))
             && match teams {
                 // Knowing a URL gives no right to its backlog. Whoever writes manifests runs the broker.
                 [None, None] => by.realm == Realm::Manifests || topic.namespace() == Some(&*by.namespace),

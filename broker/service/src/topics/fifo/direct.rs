@@ -4,7 +4,8 @@
 use crate::Service;
 use crate::topics::copy::MessageCopy;
 use crate::topics::deliver::Rejection;
-use crate::topics::{GiveUpReason, Subscription};
+use crate::topics::{GiveUpReason, Subscription, TopicError};
+use crate::types::ServiceError;
 
 impl Service {
     /// Returns whether the subscription is through with the copies.
@@ -12,6 +13,7 @@ impl Service {
         &self,
         subscription: &Subscription,
         mut copies: Vec<MessageCopy>,
+        is_revoked: bool,
     ) -> bool {
         let target = self.target_queue(subscription);
         let unfit =
@@ -20,7 +22,7 @@ impl Service {
             }));
         if !unfit.is_empty() {
             self.report_unfit(subscription);
-            if !self.dead_letter_or_drop(subscription, unfit, GiveUpReason::Unfit).await {
+            if !self.dead_letter_or_drop(subscription, unfit, GiveUpReason::Unfit, is_revoked).await {
                 return false;
             }
         }
@@ -30,25 +32,36 @@ impl Service {
             Err(Rejection::Full) => GiveUpReason::QueueFull,
             Err(Rejection::Unavailable) => return false,
         };
-        self.dead_letter_or_drop(subscription, copies, reason).await
+        self.dead_letter_or_drop(subscription, copies, reason, is_revoked).await
     }
 
-    /// Lack of room is never a reason to drop a copy.
+    /// Lack of room drops only the copies of a revoked subscriber, whose full queue would hold up the topic for good.
     async fn dead_letter_or_drop(
         &self,
         subscription: &Subscription,
         mut copies: Vec<MessageCopy>,
         reason: GiveUpReason,
+        is_revoked: bool,
     ) -> bool {
         let queue = self.dead_letter_queue(subscription);
-        let dropped =
+        let mut dropped =
             copies.extract_if(.., |copy| queue.as_ref().is_none_or(|queue| !copy.fits(queue))).count();
         let error = subscription.activity.last_error();
-        let is_done = (dropped == 0 || reason != GiveUpReason::QueueFull)
-            && (copies.is_empty() || self.give_up(subscription, &copies, reason, &error).await.is_ok());
-        if is_done {
-            subscription.activity.dropped(reason, dropped);
+        if dropped > 0 && reason == GiveUpReason::QueueFull && !is_revoked {
+            return false;
         }
-        is_done
+        if !copies.is_empty() {
+            match self.give_up(subscription, &copies, reason, &error).await {
+                Ok(()) => {}
+                Err(TopicError::Service(ServiceError::HeapFull | ServiceError::TooManyInFlightOrDelayed))
+                    if is_revoked =>
+                {
+                    dropped += copies.len()
+                }
+                Err(_) => return false,
+            }
+        }
+        subscription.activity.dropped(reason, dropped);
+        true
     }
 }

@@ -1,0 +1,261 @@
+//! Subscriptions between teams: revocations, queues that are declared anew, and what 0.2.0 has stored.
+
+use cmq_admin::access::Right;
+use cmq_admin::names::Naming;
+use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+
+use super::*;
+use crate::Scope;
+use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::topics::entry::Draft;
+use crate::topics::testing::set_bounds;
+use crate::types::IfInUse;
+
+async fn start_engine(engine: u32) -> (Service, (TestNode, tempfile::TempDir)) {
+    let dir = tempfile::tempdir().unwrap();
+    let config = Config { engines: 1..=engine, ..Config::standalone(1, (1, [7; 32])) };
+    let node =
+        TestNode::start_as(dir.path(), config, Rules { has_manifests: false, ..Rules::default() }).await;
+    (node.service.clone(), (node, dir))
+}
+
+fn object(namespace: &str, name: &str) -> Value {
+    json!({"namespace": namespace, "name": name})
+}
+
+fn grants() -> Value {
+    json!([{"namespace": "bank", "serviceAccount": "*", "rights": ["send", "manage"]}])
+}
+
+/// Replaces all queues of the operator by these, each given as namespace and stored name, with room for one message.
+async fn set_queues(service: &Service, queues: &[(&str, &str)]) {
+    let wanted = Vec::from_iter(queues.iter().map(|&(namespace, name)| WantedQueue {
+        name: name.into(),
+        owner: Owner { object: Realm::Cluster.object(namespace, name), deletion: DeletionPolicy::Delete },
+        attributes: cmq_engine::attributes::QueueAttributes { max_messages: 1, ..Default::default() },
+        dead_letter: None,
+        grants: serde_json::from_value(grants()).unwrap(),
+        takeover: Takeover::Nothing,
+    }));
+    assert_eq!(service.declare(Realm::Cluster, &wanted, Leaving::Others).await.problems, []);
+}
+
+async fn declare(service: &Service, realm: Realm, list: &str, item: Value) {
+    let request = serde_json::from_value(json!({list: [item]})).unwrap();
+    let response = service.declare_topic_objects(realm, &request).await.unwrap();
+    assert_eq!(response.problems(&request).count(), 0, "{response:?}");
+}
+
+/// The topic `t` of `shop`, which `bank` may manage.
+async fn declare_topic(service: &Service, realm: Realm, mut item: Value) {
+    (item["object"], item["topicName"], item["grants"]) = (object("shop", "t"), "t".into(), grants());
+    declare(service, realm, "topics", item).await;
+}
+
+fn declared(namespace: &str, name: &str, target: &Target) -> Value {
+    json!({"object": object(namespace, name), "topic": object("shop", "t"), "target": target})
+}
+
+fn caller(service: &Service, identity: &str) -> Service {
+    service.within(Arc::new(Scope::of_identity(identity.parse().unwrap()))).needing(Right::Manage)
+}
+
+async fn repeat_subscribe(service: &Service, queue: &str) {
+    let settings =
+        SubscriptionSettings::new(Dialect::Sns, service.default_origin(), Target::Queue(queue.into()));
+    assert!(!service.subscribe("t", None, settings, Labels::default()).await.unwrap().is_new);
+}
+
+/// Removes the labels that 0.2.0 does not write.
+async fn store_as_released(service: &Service) {
+    for old in service.index().subscriptions() {
+        let labels = old.labels.of_clients().map(|(name, text)| (name.into(), text.into())).collect();
+        let topic = service.index().topic_of(&old).unwrap();
+        _ = service
+            .put_entry(Draft { labels, ..old.draft() }.into_put(&topic, &old.name, Some(&old)))
+            .await
+            .unwrap();
+    }
+}
+
+async fn reaches(service: &Service, queue: &str) -> bool {
+    publish(service, "t", message("m")).await.unwrap();
+    bodies(service, queue, 0).await == ["m"]
+}
+
+#[tokio::test]
+async fn engine_version_2_delivers_to_a_revoked_subscriber_while_its_queues_have_room() {
+    for (dead_letter_queue, given_up) in [(None, (0, 2)), (Some("dead"), (1, 1))] {
+        let (service, _node) = start_engine(2).await;
+        topic(&service, "t.fifo").await;
+        set_queues(&service, &[("bank", "q"), ("bank", "dead")]).await;
+        subscribe(&service, "t.fifo", "q", |it| it.dead_letter_queue = dead_letter_queue.map(Into::into))
+            .await;
+        assert_eq!(subscription(&service, "t.fifo", "q").await.labels, Labels::default(), "no marks yet");
+        for body in ["1", "2", "3"] {
+            publish(&service, "t.fifo", Publication { group: Some(body.into()), ..message(body) })
+                .await
+                .unwrap();
+        }
+        service.deny(&["bank/*".parse().unwrap()]);
+        let _dispatchers = dispatch::testing::start(&service);
+        until_status(&service, "t.fifo", "q", |it| {
+            it.row.backlog == 0 && (it.row.dead_lettered, it.row.dropped) == given_up
+        })
+        .await;
+        assert_eq!(bodies(&service, "q", 0).await.len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn a_repeated_subscribe_records_an_unknown_subscriber_and_denial_counts_what_it_misses() {
+    let (service, _node) = start_engine(3).await;
+    declare_topic(&service, Realm::Cluster, json!({})).await;
+    set_queues(&service, &[("bank", "q")]).await;
+    let app = caller(&service, "bank/app");
+    subscribe(&app, "t", "q", |_| ()).await;
+    store_as_released(&service).await;
+    service.deny(&["bank/*".parse().unwrap()]);
+    assert!(!reaches(&service, "q").await);
+    service.deny(&[]);
+    repeat_subscribe(&app, "q").await;
+    service.deny(&["bank/app".parse().unwrap()]);
+    assert!(!reaches(&service, "q").await);
+    let shown = whole_status(&service, "t", "q").await;
+    assert_eq!(shown.missed, 2);
+    assert!(shown.row.failure.unwrap().last_error.contains("subscribe again"));
+    repeat_subscribe(&caller(&service, "bank/next"), "q").await;
+    assert!(reaches(&service, "q").await);
+}
+
+#[tokio::test]
+async fn a_subscription_follows_its_queue_to_the_qualified_name() {
+    for is_identity in [true, false] {
+        let (service, _node) = start_engine(3).await;
+        declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"]})).await;
+        set_queues(&service, &[("bank", "q")]).await;
+        let client = if is_identity { caller(&service, "bank/app") } else { service.clone() };
+        subscribe(&client, "t", "q", |_| ()).await;
+        service.set_naming(Naming::PerNamespace);
+        set_queues(&service, &[("shop", "shop__q")]).await;
+        assert!(!reaches(&service, "shop__q").await);
+        set_queues(&service, &[("bank", "bank__q")]).await;
+        let _dispatchers = dispatch::testing::start(&service);
+        assert_eq!(bodies(&service, "bank__q", 1).await, ["m"]);
+
+        repeat_subscribe(&client, "bank__q").await;
+        let change = client.update_subscription::<TopicError>("t", SubscriptionKey::Name("q"), |it, _| {
+            it.dialect = Dialect::Sns;
+            Ok(())
+        });
+        change.await.unwrap();
+        assert!(reaches(&service, "bank__q").await);
+        declare(&service, Realm::Cluster, "subscriptions", declared("bank", "q", &Target::Queue("q".into())))
+            .await;
+        assert_eq!(service.index().subscriptions().len(), 1, "it is adopted");
+    }
+}
+
+#[tokio::test]
+async fn the_backlog_for_an_undeclared_queue_passes_to_the_namespace_of_the_topic_or_the_only_one() {
+    for (is_topic_declared, queues, passes) in [
+        (true, &[("shop", "q"), ("bank", "other")][..], true),
+        (true, &[("shop", "shop__q")], true),
+        (true, &[("bank", "q")], false),
+        (false, &[("bank", "q")], true),
+        (false, &[("bank", "q"), ("shop", "other")], false),
+    ] {
+        let (service, _node) = start_engine(3).await;
+        if is_topic_declared {
+            declare_topic(&service, Realm::Cluster, json!({})).await;
+        } else {
+            topic(&service, "t").await;
+        }
+        queue(&service, "q", ROOMY).await;
+        subscribe(&service, "t", "q", |_| ()).await;
+        service.delete_queue("q", IfInUse::Refuse).await.unwrap();
+        publish(&service, "t", message("m")).await.unwrap();
+        service.set_naming(Naming::PerNamespace);
+        set_queues(&service, queues).await;
+        assert_eq!(cause(&service, "t", "q").await.is_none(), passes, "{queues:?}");
+        if !passes {
+            repeat_subscribe(&service, "q").await;
+        }
+        let _dispatchers = dispatch::testing::start(&service);
+        assert_eq!(bodies(&service, queues[0].1, 1).await, ["m"]);
+    }
+}
+
+#[tokio::test]
+async fn an_applied_subscription_of_the_last_release_keeps_its_reach_until_its_target_changes() {
+    let (service, _node) = start_engine(3).await;
+    declare_topic(&service, Realm::Manifests, json!({})).await;
+    set_queues(&service, &[("shop", "old"), ("shop", "new")]).await;
+    let reach_after_apply = async |target: &str| {
+        for (name, target) in [("q", Target::Queue(target.into())), ("hook", endpoint(target))] {
+            declare(&service, Realm::Manifests, "subscriptions", declared("shop", name, &target)).await;
+        }
+        let Some(Job::Push(push)) = service.job_of(&*subscription(&service, "t", "shop.hook").await) else {
+            panic!("no push")
+        };
+        (reaches(&service, target).await, push.namespace.clone())
+    };
+    assert_eq!(reach_after_apply("old").await, (false, None));
+    store_as_released(&service).await;
+    assert_eq!(reach_after_apply("old").await, (true, Some("shop".into())));
+    for _ in 0..2 {
+        assert_eq!(reach_after_apply("new").await, (false, None));
+    }
+}
+
+#[tokio::test]
+async fn only_shares_limit_the_subscriptions_of_a_team_to_a_topic() {
+    let (service, _node) = start_engine(3).await;
+    declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"], "maxMessageBytes": 1 << 20}))
+        .await;
+    let refusals = async |count: usize| {
+        let items = Value::from_iter((0..count).map(|at| declared("bank", &format!("s{at}"), &endpoint(""))));
+        let request = serde_json::from_value(json!({"subscriptions": items})).unwrap();
+        service.declare_topic_objects(Realm::Cluster, &request).await.unwrap().problems(&request).count()
+    };
+    assert_eq!([refusals(220).await, refusals(221).await], [0, 0]);
+    service.set_naming(Naming::PerNamespace);
+    assert_eq!(refusals(222).await, 1);
+}
+
+#[tokio::test]
+async fn with_shares_only_the_owner_of_a_topic_lets_another_team_fail_a_publish() {
+    let (service, _node) = start_engine(3).await;
+    set_bounds(&service, 1, u64::MAX);
+    declare_topic(&service, Realm::Cluster, json!({"maxMessageBytes": 1 << 20})).await;
+    set_queues(&service, &[("bank", "q")]).await;
+    subscribe(&service, "t", "q", |it| it.format = Format::Sns).await;
+    let is_taken = async |body: &str| {
+        service.measure_backlogs().await.unwrap();
+        publish(&service, "t", message(body)).await.is_ok()
+    };
+    assert_eq!([is_taken("queue").await, is_taken("outbox").await, is_taken("m").await], [true, true, false]);
+    service.set_naming(Naming::PerNamespace);
+    assert!(is_taken("m").await);
+    assert!(is_taken(&"x".repeat(1 << 20)).await, "its envelope is too large");
+    assert_eq!(whole_status(&service, "t", "q").await.missed, 2);
+    assert_eq!(service.index().charged_queues()[1].1.as_deref(), Some("bank"));
+    declare_topic(&service, Realm::Cluster, json!({"whenBacklogFull": "Refuse"})).await;
+    assert!(!is_taken("m").await);
+}
+
+#[tokio::test]
+async fn a_team_sees_what_its_service_accounts_subscribed_and_cannot_redirect_it() {
+    let (service, _node) = start_engine(3).await;
+    declare_topic(&service, Realm::Cluster, json!({})).await;
+    set_queues(&service, &[("bank", "q"), ("shop", "foreign")]).await;
+    subscribe(&caller(&service, "bank/app"), "t", "q", |_| ()).await;
+    let [bank, shop] = ["bank", "shop"].map(|own| service.within(Arc::new(Scope::new(vec![own.into()]))));
+    assert_eq!(whole_status(&bank, "t", "q").await.tenant.as_deref(), Some("bank"));
+    assert!(shop.subscriptions(None).await.unwrap().is_empty());
+    let change = bank.update_subscription("t", SubscriptionKey::Name("q"), |it, _| {
+        it.dead_letter_queue = Some("foreign".into());
+        Ok(())
+    });
+    assert!(matches!(change.await, Err(TopicError::Forbidden(_))));
+}
