@@ -2,7 +2,7 @@
 # `cmq` against real brokers, with the commands of docs/cli.md.
 
 step_cli() {
-    test_cli e2e/cli/test_apply.py e2e/cli/test_messages.py e2e/cli/test_operations.py e2e/cli/test_subscriptions.py
+    test_cli e2e/cli --ignore e2e/cli/test_migration.py
 }
 
 # `cmq import` and `cmq move`, killed halfway.

@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 
 CONSOLE_KEY = "a-console-key-of-this-test"
-CONSOLE_PORT = 9327
+ADMIN_PORT, CONSOLE_PORT = 9326, 9327
 WEBSOCKET_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 CLOSE, BINARY = 0x88, 0x82
 CONTAINER = {"name": "broker", "ready": True, "state": {"running": {}}}
@@ -31,7 +31,9 @@ def base64url(data: bytes) -> str:
 class ApiServer(ThreadingHTTPServer):
     def __init__(self, console_port: int) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
-        self.console_port = console_port
+        self.ports = {CONSOLE_PORT: console_port}
+        self.secrets: dict[str, dict[str, bytes]] = {}
+        self.forbidden: set[str] = set()
         self.key = rsa.generate_private_key(65537, 2048)
         self.objects: dict[tuple[str, str], list[Any]] = {("platform", "brokers"): [{"metadata": {"name": "main"}}]}
         self.accounts: set[str] = set()
@@ -67,6 +69,14 @@ class Handler(BaseHTTPRequestHandler):
         match path:
             case _ if user not in ("admin", namespace) and not is_bound:
                 self.refuse(403, "Forbidden")
+            case [kind] if kind in self.server.forbidden:
+                self.refuse(403, "Forbidden")
+            case ["brokers", "main"]:
+                spec = {"allowedNamespaces": {"names": ["staging", "prod"]}}
+                self.respond({"metadata": {"name": "main"}, "spec": spec})
+            case ["secrets", name] if name in self.server.secrets:
+                entries = self.server.secrets[name].items()
+                self.respond({"data": {key: base64.b64encode(value).decode() for key, value in entries}})
             case ["secrets", "cmq-console"]:
                 self.respond({"data": {"key": base64.b64encode(CONSOLE_KEY.encode()).decode()}})
             case ["serviceaccounts"]:
@@ -105,9 +115,10 @@ class Handler(BaseHTTPRequestHandler):
         self.send_header("Sec-WebSocket-Protocol", "v4.channel.k8s.io")
         self.end_headers()
         self.close_connection = True
+        port = int(self.path.split("ports=")[1])
         for channel in (0, 1):
-            self.write_frame(channel, CONSOLE_PORT.to_bytes(2, "little"))
-        with socket.create_connection(("127.0.0.1", self.server.console_port)) as pod, contextlib.suppress(OSError):
+            self.write_frame(channel, port.to_bytes(2, "little"))
+        with socket.create_connection(("127.0.0.1", self.server.ports[port])) as pod, contextlib.suppress(OSError):
             threading.Thread(target=self.relay_responses, args=[pod], daemon=True).start()
             while (head := self.rfile.read(2)) and head[0] != CLOSE:
                 length = head[1] & 127

@@ -4,9 +4,12 @@ import contextlib
 import json
 import os
 import threading
+from pathlib import Path
 
 import pytest
-from support import Broker, aws_client, until
+from api_server import ADMIN_PORT, CONSOLE_KEY, ApiServer
+from kube import Cluster
+from support import Broker, aws_client, free_address, until
 
 
 @pytest.fixture(autouse=True)
@@ -35,6 +38,23 @@ def start():
 @pytest.fixture
 def broker(start):
     return start().ready()
+
+
+@pytest.fixture
+def cluster(start, naming):
+    console = free_address()
+    with ApiServer(int(console.split(":")[1])) as api:
+        threading.Thread(target=api.serve_forever, daemon=True).start()
+        api.may_forward = {"prod/cmq-console", "staging/cmq-console"}
+        files = {"issuer.yaml": api.issuer(), "signing.key": "k" * 32, "tokens.yaml": "selfService: true"}
+        files["access.yaml"] = "- {id: AKIDtest, secret: 'not#a;secret'}"
+        for name, text in {**files, "key": CONSOLE_KEY}.items():
+            Path(name).write_text(text)
+        flags = ["--identity=.", "--access-keys=access.yaml", "--console-key=key"]
+        broker = start(*flags, f"--console-addr={console}", f"--naming={naming}")
+        api.ports[ADMIN_PORT] = int(broker.url.split(":")[2])
+        yield Cluster(api, broker.ready())
+        api.shutdown()
 
 
 class Moto:

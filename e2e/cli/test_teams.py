@@ -2,61 +2,11 @@
 
 import json
 import subprocess
-import threading
 import urllib.request
-from pathlib import Path
 
+import boto3
 import pytest
-from api_server import CONSOLE_KEY, ApiServer
-from support import CMQ, free_address, until
-
-
-class Cluster:
-    def __init__(self, api, broker):
-        self.api, self.broker = api, broker
-
-    def operate(self, path, body):
-        url = f"{self.broker.url}/api/v1/{path}"
-        with urllib.request.urlopen(urllib.request.Request(url, json.dumps(body).encode(), {"X-Requested-By": "test"})):
-            pass
-
-    def add(self, namespace, kind, name, **fields):
-        item = {"metadata": {"namespace": namespace, "name": name}, **fields}
-        self.api.objects.setdefault((namespace, kind), []).append(item)
-
-    def queue(self, namespace, name, **spec):
-        self.add(namespace, "queues", name, spec={"brokerRef": {"name": "main", "namespace": "platform"}, **spec})
-        self.operate("declare", {"queues": [{"namespace": namespace, "name": name, "spec": spec}]})
-
-    def command(self, user, line):
-        config = {
-            "clusters": [{"name": "c", "cluster": {"server": f"http://127.0.0.1:{self.api.server_port}"}}],
-            "users": [{"name": "u", "user": {"token": user}}],
-            "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u", "namespace": user}}],
-            "current-context": "c",
-        }
-        Path("kubeconfig").write_text(json.dumps(config))
-        return [CMQ, "--kubeconfig=kubeconfig", *line.split()]
-
-    def cmq(self, user, line, code=0):
-        command = self.command(user, line)
-        result = subprocess.run(command, input="", capture_output=True, text=True, timeout=120, check=False)
-        assert code in (None, result.returncode), result.stdout + result.stderr
-        return result.stdout + result.stderr
-
-
-@pytest.fixture
-def cluster(start, naming):
-    console = free_address()
-    with ApiServer(int(console.split(":")[1])) as api:
-        threading.Thread(target=api.serve_forever, daemon=True).start()
-        api.may_forward = {"prod/cmq-console", "staging/cmq-console"}
-        files = {"issuer.yaml": api.issuer(), "signing.key": "k" * 32, "tokens.yaml": "selfService: true"}
-        for name, text in {**files, "key": CONSOLE_KEY}.items():
-            Path(name).write_text(text)
-        broker = start("--identity=.", "--console-key=key", f"--console-addr={console}", f"--naming={naming}")
-        yield Cluster(api, broker.ready())
-        api.shutdown()
+from support import aws_client, until
 
 
 @pytest.mark.parametrize("naming", ["shared"])
@@ -126,3 +76,84 @@ def test_a_subscriber_of_another_teams_topic_has_only_its_own_parked_copies(clus
     cluster.cmq("prod", "publish news forged", code=1)
     assert "owned by namespace prod" in cluster.cmq("admin", "-n prod purge news/mail", code=1)
     assert "Sent 1 parked message" in cluster.cmq("prod", "redrive news/mail")
+
+
+@pytest.mark.parametrize("naming", ["shared"])
+def test_the_platform_reaches_stored_names_unless_it_may_want_them_itself(cluster):
+    cluster.queue("staging", "jobs")
+    cluster.queue("platform", "own")
+    question, refusal = "(owned by namespace staging)", "write staging__jobs"
+    assert question in cluster.cmq("platform", "-n platform purge jobs", code=1)
+    for context, expected in [("default", question), ("scripts", question), ("prod", refusal)]:
+        assert expected in cluster.cmq("platform", "-b platform/main purge jobs", code=1, context=context)
+    cluster.queue("platform", "jobs")
+    assert refusal in cluster.cmq("platform", "purge jobs --yes", code=1)
+    cluster.api.forbidden = {"queues"}
+    assert refusal in cluster.cmq("platform", "-b main purge jobs --yes", code=1)
+    assert "cmq-on-call" in cluster.cmq("platform", "purge jobs --yes", code=1)
+
+
+@pytest.mark.parametrize("naming", ["shared"])
+def test_no_broker_is_chosen_in_silence(cluster):
+    cluster.queue("prod", "jobs")
+    assert "warning" not in cluster.cmq("prod", "-b main queues")
+    assert cluster.api.accounts == {"prod"}, "only the Broker of the platform needs a token"
+    cluster.add("prod", "brokers", "main")
+    for line in ["queues", "-b main queues jobs"]:
+        assert "using Broker prod/main, but the namespace also uses platform/main" in cluster.cmq("prod", line)
+    for line in ["queues jobs", "-b prod/main queues"]:
+        assert "warning" not in cluster.cmq("prod", line)
+
+
+@pytest.mark.parametrize("naming", ["shared"])
+def test_an_undo_means_the_same_queues(cluster):
+    cluster.queue("staging", "jobs")
+    cluster.queue("prod", "jobs", queueName="work")
+    cluster.cmq("staging", "send jobs precious")
+    shown = cluster.cmq("admin", "-n prod redrive staging__jobs --to jobs --yes")
+    undo = shown.split("To undo: cmq ")[1].splitlines()[0]
+    assert "--broker platform/main" in undo and cluster.broker.bodies("jobs") == []
+    cluster.cmq("admin", undo.replace("--kubeconfig kubeconfig", ""))
+    assert cluster.broker.bodies("jobs") == ["precious"]
+
+
+@pytest.mark.parametrize("naming", ["shared"])
+def test_a_topic_from_before_the_switch_is_not_hidden_by_the_own(cluster):
+    def declare(team):
+        cluster.queue("prod", f"of-{team}")
+        topic = {"namespace": team, "name": "events"}
+        topics = [{"object": topic, "topicName": "events", "publishers": ["prod"], "subscribers": ["prod"]}]
+        copy = {"object": {"namespace": "prod", "name": team}, "topic": topic, "target": {"queue": f"of-{team}"}}
+        cluster.operate("declare/topics", {"topics": topics, "subscriptions": [copy]})
+
+    declare("staging")
+    cluster.restart("--naming=per-namespace")
+    declare("prod")
+    for user in ["prod", "admin"]:
+        cluster.cmq(user, "-n prod publish staging__events theirs")
+        cluster.cmq(user, "-n prod publish events ours")
+        cluster.cmq(user, "-n prod redrive staging__events/staging")
+    until(lambda: cluster.broker.bodies("of-staging") == ["theirs"] * 2)
+    until(lambda: cluster.broker.bodies("prod__of-prod") == ["ours"] * 2)
+
+
+@pytest.mark.parametrize("naming", ["shared"])
+def test_a_team_has_the_subscriptions_of_its_service_accounts(cluster):
+    grant = {"serviceAccount": "cmq-console", "namespace": "prod", "rights": ["send", "manage"]}
+    cluster.queue("prod", "jobs", maxMessageBytes=1024, grants=[grant])
+    topic = {"object": {"namespace": "staging", "name": "news"}, "topicName": "news", "grants": [grant]}
+    cluster.operate("declare/topics", {"topics": [topic]})
+    url, arn = cluster.broker.client_url, "arn:aws:{}:us-east-1:000000000000:{}".format
+    token = cluster.api.token("prod", {"audiences": ["main-cmq.platform.svc"], "expirationSeconds": 3600})
+    role = {"RoleArn": "arn:aws:iam::000000000000:role/cmq", "RoleSessionName": "test", "WebIdentityToken": token}
+    keys = aws_client("sts", url).assume_role_with_web_identity(**role)["Credentials"]
+    session = boto3.Session(keys["AccessKeyId"], keys["SecretAccessKey"], keys["SessionToken"], "us-east-1")
+    sns = session.client("sns", endpoint_url=url)
+    sns.subscribe(TopicArn=arn("sns", "news"), Protocol="sqs", Endpoint=arn("sqs", "jobs"))
+    cluster.broker.cmq("publish", "news", "large" * 300)
+
+    name = "staging__news/" + json.loads(cluster.cmq("admin", "-n prod topics -o json"))["subscriptions"][0]["name"]
+    until(lambda: "largelarge" in cluster.cmq("prod", f"peek {name}", code=None))
+    assert "sns-" in cluster.cmq("prod", "topics")
+    assert "owned by namespace prod" in cluster.cmq("prod", f"purge {name}", code=1)
+    assert "has no subscription" in cluster.cmq("admin", f"-n staging -b platform/main peek {name}", code=1)

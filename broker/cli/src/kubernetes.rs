@@ -1,16 +1,18 @@
-//! The way to a Broker in Kubernetes: its console key or the token of a team, and a port forward to its console listener. No certificate is needed.
+//! The way to a Broker in Kubernetes: its console key or the token of a team, and a port forward to its console listener.
 
+mod admin_port;
 mod conditions;
 mod discovery;
 mod login;
 mod namespace;
+mod objects;
 mod tunnel;
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
-use cmq_crds::console::{KEY, SECRET};
+use cmq_crds::console::{KEY, PORT, SECRET};
 use k8s_openapi::api::core::v1::Secret;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Config};
@@ -18,10 +20,13 @@ use tokio::sync::watch;
 
 use crate::client::Endpoint;
 use crate::transport::Tls;
+pub(crate) use admin_port::forward_for_backup;
 use discovery::BrokerId;
 pub(crate) use discovery::Subject;
 use login::Login;
 pub(crate) use namespace::Namespace;
+use namespace::Role;
+use objects::Objects;
 use tunnel::Rights;
 
 const ROLE_REMEDY: &str = "Ask for a RoleBinding to the chart's role cmq-on-call in this namespace.";
@@ -52,11 +57,11 @@ impl Options {
         kubeconfig.is_some() || [namespace, broker, context, impersonate].into_iter().any(Option::is_some)
     }
 
-    /// Each option with its value.
-    pub(crate) fn flags(&self) -> [(&'static str, Option<&str>); 5] {
+    /// Each option with its value, and the Broker that they led to.
+    pub(crate) fn flags<'a>(&'a self, broker: Option<&'a str>) -> [(&'static str, Option<&'a str>); 5] {
         [
             ("--namespace", self.namespace.as_deref()),
-            ("--broker", self.broker.as_deref()),
+            ("--broker", broker),
             ("--context", self.context.as_deref()),
             ("--kubeconfig", self.kubeconfig.as_deref().and_then(Path::to_str)),
             ("--as", self.impersonate.as_deref()),
@@ -79,15 +84,13 @@ impl Options {
 /// Finds the Broker, and forwards a loopback port to it until the process ends.
 pub(crate) async fn forward(options: &Options, subject: Subject<'_>, port: u16) -> Result<Endpoint> {
     let (client, config) = connect(options).await?;
-    let (namespace, mut declared) = (config.default_namespace.clone(), discovery::declared(&client).await?);
-    let broker = match &options.broker {
-        Some(name) => BrokerId::parse(name, &namespace),
-        None => discovery::find_broker(&client, &declared, subject).await?,
-    };
-    declared.retain(|object| object.broker == broker.to_string());
+    let (namespace, mut objects) = (config.default_namespace.clone(), Objects::list(&client).await?);
+    let broker = discovery::find_broker(&client, &objects, options.broker.as_deref(), subject).await?;
+    objects.keep_those_on(&client, &broker).await;
     // After `--broker NAMESPACE/NAME`, the namespace of the context counts only if it uses that Broker.
-    let runs_broker = namespace == broker.namespace || options.namespace.is_none() && declared.is_empty();
-    let (address, key, remedy) = match Api::<Secret>::namespaced(client.clone(), &broker.namespace)
+    let runs_broker =
+        namespace == broker.namespace || options.namespace.is_none() && objects.declared().is_empty();
+    let (address, key, remedy, role) = match Api::<Secret>::namespaced(client.clone(), &broker.namespace)
         .get_opt(SECRET)
         .await
     {
@@ -95,13 +98,13 @@ pub(crate) async fn forward(options: &Options, subject: Subject<'_>, port: u16) 
             let Login { token, client } = Login::start(client, config, &broker).await?;
             let remedy =
                 "The pods must run CMQ 0.3 or later. spec.selfService takes up to two minutes to reach them.";
-            (tunnel::listen(Rights::Team(client), &broker, port).await?, token, remedy)
+            (tunnel::listen(Rights::Team(client), &broker, port, PORT).await?, token, remedy, Role::Member)
         }
         secret => {
-            let address = tunnel::listen(Rights::User(client), &broker, port).await?;
+            let address = tunnel::listen(Rights::User(client), &broker, port, PORT).await?;
             let key = console_key(secret.map_err(explain)?, &broker.namespace)?;
             let remedy = "The pods must run CMQ 0.2 or later. A new console key takes up to two minutes to reach them.";
-            (address, watch::channel(key).1, remedy)
+            (address, watch::channel(key).1, remedy, if runs_broker { Role::Platform } else { Role::OnCall })
         }
     };
     Ok(Endpoint {
@@ -110,7 +113,7 @@ pub(crate) async fn forward(options: &Options, subject: Subject<'_>, port: u16) 
         tls: Tls::System,
         name: format!("Broker {broker}"),
         remedy,
-        namespace: Some(Namespace::new(namespace, declared, runs_broker)),
+        namespace: Some(Namespace::new(namespace, broker, objects, role)),
     })
 }
 

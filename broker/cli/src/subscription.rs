@@ -4,16 +4,21 @@ use std::fmt::{self, Display};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use cmq_admin::QueueDetails;
 use cmq_admin::topics::{CopiesDone, SubscriptionList, SubscriptionStatus, TopicPage};
+use cmq_admin::{DeclaredBy, QueueDetails};
 use http::Method;
 
 use crate::client::{ApiError, Client, Path};
+use crate::kubernetes::Namespace;
 use crate::target::Target;
 use crate::terminal::progress;
 
 /// A subscription that the broker has.
-pub(crate) struct Subscription(SubscriptionStatus);
+pub(crate) struct Subscription {
+    /// The name by which this user reaches its topic.
+    topic: String,
+    status: SubscriptionStatus,
+}
 
 /// A client of the broker that has `QUEUE` or `TOPIC/SUBSCRIPTION`, and in the second case the subscription.
 /// `QUEUE` becomes what that broker calls it.
@@ -32,14 +37,8 @@ pub(crate) async fn connect(
     let topic = &mut topic.to_owned();
     let client = target.connect_to_topic(topic).await?;
     let path = Path::new(["topics", topic.as_str(), "subscriptions"]);
-    let mut candidates = list(&client, path).await?;
-    candidates.retain(|one| {
-        let owner = one.row.declared_by.as_ref();
-        let is_qualified = owner.is_some_and(|owner| name == format!("{}.{}", owner.namespace, owner.name));
-        is_qualified || client.namespace().is_none_or(|namespace| namespace.may_mean(owner))
-    });
-    let status = choose(candidates, topic, name)?;
-    Ok((client, Some(Subscription(status))))
+    let status = choose(list(&client, path).await?, client.namespace(), topic, name)?;
+    Ok((client, Some(Subscription { topic: topic.clone(), status })))
 }
 
 /// Fails if `name` is a topic and no queue.
@@ -60,14 +59,22 @@ pub(crate) async fn list(client: &Client, path: Path) -> Result<Vec<Subscription
     client.list(path, |page: SubscriptionList| (page.subscriptions, page.cursor)).await
 }
 
-/// The subscription with exactly this name, or else the only one whose object has it.
-fn choose(mut candidates: Vec<SubscriptionStatus>, topic: &str, name: &str) -> Result<SubscriptionStatus> {
+/// The subscription with exactly this name, or else the only one whose object has it, as `NAME` or `NAMESPACE.NAME`.
+fn choose(
+    mut candidates: Vec<SubscriptionStatus>,
+    namespace: Option<&Namespace>,
+    topic: &str,
+    name: &str,
+) -> Result<SubscriptionStatus> {
+    candidates.retain(|one| namespace.is_none_or(|namespace| namespace.may_mean(one, name)));
     if let Some(exact) = candidates.iter().position(|one| one.row.name == name) {
         return Ok(candidates.swap_remove(exact));
     }
-    candidates.retain(|one| one.row.declared_by.as_ref().is_some_and(|object| object.name == name));
+    let is_named =
+        |object: &DeclaredBy| object.name == name || format!("{}.{}", object.namespace, object.name) == name;
+    candidates.retain(|one| one.row.declared_by.as_ref().is_some_and(is_named));
     if candidates.len() > 1 {
-        let names = Vec::from_iter(candidates.into_iter().map(|one| Subscription(one).to_string()));
+        let names = Vec::from_iter(candidates.iter().map(|one| format!("{topic}/{}", one.row.name)));
         bail!("several namespaces have a subscription {name}; name one of {}", names.join(", "));
     }
     candidates
@@ -77,19 +84,22 @@ fn choose(mut candidates: Vec<SubscriptionStatus>, topic: &str, name: &str) -> R
 
 impl Subscription {
     pub(crate) fn status(&self) -> &SubscriptionStatus {
-        &self.0
+        &self.status
     }
 
     /// The path of one of its calls, such as `parked/redrive`.
     pub(crate) fn path(&self, call: &str) -> Path {
-        let row = &self.0.row;
-        Path::new(["topics", &row.topic, "subscriptions", &row.name].into_iter().chain(call.split('/')))
+        Path::new(
+            ["topics", &self.topic, "subscriptions", &self.status.row.name]
+                .into_iter()
+                .chain(call.split('/')),
+        )
     }
 }
 
 impl Display for Subscription {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.0.row.topic, self.0.row.name)
+        write!(f, "{}/{}", self.topic, self.status.row.name)
     }
 }
 

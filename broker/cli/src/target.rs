@@ -38,7 +38,8 @@ impl Target {
     }
 
     /// A command for the user's shell that reaches the same broker. It leaves out the key of a console link.
-    pub(crate) fn command_line(&self, arguments: &[&str]) -> String {
+    pub(crate) fn command_line(&self, client: &Client, arguments: &[&str]) -> String {
+        let broker = client.namespace().map(|namespace| namespace.broker().to_string());
         let link = self.url.clone().or_else(|| input::variable("CMQ_URL").filter(|_| !self.is_kubernetes()));
         let url = link
             .map(|link| link.split_once('#').map_or(link.clone(), |(url, _)| format!("{url}#key=YOUR_KEY")));
@@ -49,7 +50,7 @@ impl Target {
         ];
         let flags = direct
             .into_iter()
-            .chain(self.kubernetes.flags())
+            .chain(self.kubernetes.flags(broker.as_deref()))
             .filter_map(|(flag, value)| Some([flag, value?]));
         let words = Vec::from_iter(arguments.iter().copied().chain(flags.flatten()).map(shell_word));
         format!("{} {}", if is_plugin() { "kubectl cmq" } else { "cmq" }, words.join(" "))

@@ -9,7 +9,7 @@ use cmq_base::text::normalize_pem;
 use http::{Request, Response, Uri};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_rustls::{FixedServerNameResolver, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
@@ -32,6 +32,8 @@ pub(crate) enum Tls {
     CaFile(PathBuf),
     /// `ca.crt` of this directory, with `tls.crt` and `tls.key` as the client certificate.
     Mutual(PathBuf),
+    /// The same three as PEM, through a port forward to the server with the DNS name `host`.
+    Forwarded { host: String, ca: Vec<u8>, certificate: Vec<u8>, key: Vec<u8> },
 }
 
 /// A pool of connections.
@@ -48,8 +50,12 @@ impl Transport {
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
         tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        let connector = HttpsConnectorBuilder::new().with_tls_config(config).https_or_http().enable_http1();
-        Ok(Self(Client::builder(TokioExecutor::new()).build(connector.wrap_connector(tcp))))
+        let mut connector = HttpsConnectorBuilder::new().with_tls_config(config).https_or_http();
+        if let Tls::Forwarded { host, .. } = tls {
+            connector =
+                connector.with_server_name_resolver(FixedServerNameResolver::new(host.clone().try_into()?));
+        }
+        Ok(Self(Client::builder(TokioExecutor::new()).build(connector.enable_http1().wrap_connector(tcp))))
     }
 
     pub(crate) async fn send(&self, request: Request<Bytes>) -> Result<Response<Incoming>> {
@@ -93,8 +99,13 @@ impl Tls {
             Self::System => system_certificates(),
             Self::CaFile(file) => read_pem::<CertificateDer<'static>>(file)?,
             Self::Mutual(directory) => read_pem(&directory.join("ca.crt"))?,
+            Self::Forwarded { ca, .. } => parse_pem(ca, "ca.crt")?,
         });
         let builder = ClientConfig::builder().with_root_certificates(roots);
+        if let Self::Forwarded { certificate, key, .. } = self {
+            let key = parse_pem::<PrivateKeyDer<'static>>(key, "tls.key")?.remove(0);
+            return Ok(builder.with_client_auth_cert(parse_pem(certificate, "tls.crt")?, key)?);
+        }
         let Self::Mutual(directory) = self else { return Ok(builder.with_no_client_auth()) };
         let key = read_pem::<PrivateKeyDer<'static>>(&directory.join("tls.key"))?.remove(0);
         builder
@@ -115,7 +126,11 @@ fn system_certificates() -> Vec<CertificateDer<'static>> {
 /// At least one section of a PEM file.
 fn read_pem<T: PemObject>(path: &Path) -> Result<Vec<T>> {
     let pem = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let sections = T::pem_slice_iter(&normalize_pem(&pem)).collect::<Result<Vec<_>, _>>().unwrap_or_default();
-    ensure!(!sections.is_empty(), "{} lacks a valid PEM section of the expected type", path.display());
+    parse_pem(&pem, &path.to_string_lossy())
+}
+
+fn parse_pem<T: PemObject>(pem: &[u8], name: &str) -> Result<Vec<T>> {
+    let sections = T::pem_slice_iter(&normalize_pem(pem)).collect::<Result<Vec<_>, _>>().unwrap_or_default();
+    ensure!(!sections.is_empty(), "{name} lacks a valid PEM section of the expected type");
     Ok(sections)
 }

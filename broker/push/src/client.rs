@@ -74,6 +74,11 @@ impl Client {
         connector: Connector,
         requests: Arc<Semaphore>,
     ) -> Result<Self, String> {
+        if settings.target.lacks_credentials() {
+            return Err(
+                "it was restored from a backup without its credentials; declare or subscribe it again".into(),
+            );
+        }
         let tls = match &settings.target.ca {
             Some(pem) => trusting(pem)?,
             None => SYSTEM_TRUST.clone(),

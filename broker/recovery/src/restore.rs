@@ -1,5 +1,7 @@
 //! `cmq-broker restore`: a data directory from a backup. Nobody can serve it before it is complete.
 
+mod credentials;
+
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -49,6 +51,8 @@ struct Restored {
     beginning: Beginning,
     bytes: u64,
     contents: String,
+    /// Subscriptions, as `TOPIC/NAME`.
+    without_credentials: Vec<String>,
 }
 
 /// Restores, and says what. Fails when nothing was restored and something should have been.
@@ -81,7 +85,13 @@ pub fn run(args: &RestoreArgs) -> ExitCode {
         }
     };
     match restore_into(&args.data_dir, backup, args.shards) {
-        Ok(Restored { beginning, bytes, contents }) => {
+        Ok(Restored { beginning, bytes, contents, without_credentials }) => {
+            for name in without_credentials {
+                eprintln!(
+                    "warning: the backup omits the credentials of {}; its messages wait until you declare or subscribe it again",
+                    escape(name)
+                );
+            }
             let Beginning { written_by, made_ms, cluster_id, shards, .. } = beginning;
             let written_by = escape(written_by);
             let made = OffsetDateTime::from_unix_timestamp((made_ms / 1_000) as i64).ok();
@@ -155,14 +165,16 @@ fn write(fresh: &Path, from: impl Read, shards: Option<u16>) -> Result<Restored,
     let now_ms = (OffsetDateTime::now_utc().unix_timestamp_nanos() / 1_000_000) as u64;
     let successor = Successor { identity: (u128::from_be_bytes(*id), key), shards, now_ms };
     let progress = Progress::start("restoring");
+    let mut without_credentials = Vec::new();
     let beginning = restore(&mut blocks, successor, &mut |write| {
         if let Write::Put(_, _, value) = &write {
             progress.add(value.len());
         }
+        without_credentials.extend(credentials::omitted(&write));
         volume.put(write)
     })?;
     volume.finish()?;
-    Ok(Restored { beginning, bytes: blocks.bytes(), contents: blocks.contents() })
+    Ok(Restored { beginning, bytes: blocks.bytes(), contents: blocks.contents(), without_credentials })
 }
 
 /// Removes everything that a restore makes; what keeps brokers away goes last.

@@ -7,7 +7,7 @@ use super::SubscriptionRow;
 use crate::{Message, MessagePage};
 
 /// What a publish does when the backlog of a subscription is full. If a topic does not say, the publish is refused, unless the
-/// subscription is [abandoned](SubscriptionStatus::abandoned).
+/// subscription is [abandoned](SubscriptionStatus::abandoned), or is of another namespace on a broker with shares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum WhenBacklogFull {
@@ -48,10 +48,12 @@ pub struct SubscriptionStatus {
     pub abandoned: bool,
     /// Unix milliseconds since which it gets no new copies, because its backlog is full.
     pub suspended_since_ms: Option<u64>,
-    /// Messages that it did not get while it was suspended. They count as `dropped` too.
+    /// Messages that it did not get while it was suspended or revoked. They count as `dropped` too.
     pub missed: u64,
     /// Whether its object is deleted, so that it only delivers what it has.
     pub draining: bool,
+    /// The namespace that declares it, or whose ServiceAccount subscribed.
+    pub tenant: Option<String>,
 }
 
 impl From<SubscriptionRow> for SubscriptionStatus {

@@ -51,6 +51,29 @@ pub struct HttpTarget {
     pub signing_secret: Option<Secret>,
 }
 
+impl HttpTarget {
+    /// Stands for each credential that a backup omits. No URL may have a space, so no release pushes to such a target.
+    const OMITTED: &str = "omitted from the backup";
+
+    /// The target without its secrets and the query of its URL. None: it has no credentials.
+    pub fn without_credentials(&self) -> Option<Self> {
+        let address = self.url.split_once(['?', '#']).map(|(address, _)| address);
+        let omit = |secret: &Option<Secret>| secret.as_ref().map(|_| Secret(Self::OMITTED.into()));
+        (address.is_some() || self.authorization.is_some() || self.signing_secret.is_some()).then(|| Self {
+            url: format!("{}?{}", address.unwrap_or(&self.url), Self::OMITTED),
+            max_concurrency: self.max_concurrency,
+            ca: self.ca.clone(),
+            authorization: omit(&self.authorization),
+            signing_secret: omit(&self.signing_secret),
+        })
+    }
+
+    /// Whether it comes from [`Self::without_credentials`].
+    pub fn lacks_credentials(&self) -> bool {
+        self.url.split_once('?').is_some_and(|(_, query)| query == Self::OMITTED)
+    }
+}
+
 /// A credential, which `Debug` does not show.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Secret(pub String);

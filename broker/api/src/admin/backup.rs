@@ -1,5 +1,7 @@
 //! The answer that is as long as the data of the broker: a backup.
 
+mod credentials;
+
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,11 +13,10 @@ use cmq_admin::LastBackup;
 use cmq_base::wall_clock;
 use cmq_net::http::callers::{Resource, Taken};
 use cmq_service::backup::BackupError;
-use cmq_service::topics::Target;
 use http_body_util::Full;
+use hyper::Response;
 use hyper::body::{Frame, SizeHint};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use hyper::{Response, StatusCode};
 use schemars::SchemaGenerator;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{self, Receiver};
@@ -25,6 +26,10 @@ use tokio::task::JoinHandle;
 use super::call::{Call, Reply, Respond};
 use super::error::ApiError;
 use super::guard::Principal;
+use super::query::{Parameter, Values};
+
+pub(super) const COMPLETE: Parameter =
+    Parameter::new("complete", Values::Flag, "Refuse the call if the backup would omit credentials.");
 
 /// Blocks of about 1 MiB that wait for the caller.
 const BLOCKS_MAX: usize = 1;
@@ -130,13 +135,20 @@ pub(super) async fn stream(call: Call) -> Result<Body, ApiError> {
     let slot =
         call.caller.take(Resource::Calls, 1).map_err(|_| ApiError::busy("too many calls at once; retry"))?;
     // Twice, because a subscription may come or go while the backup begins.
-    protect_secrets(&call).await?;
+    credentials::are_omitted(&call).await?;
     let (backup, last) = (call.service()?.begin_backup().await?, last.clone());
-    protect_secrets(&call).await?;
+    if credentials::are_omitted(&call).await? {
+        tracing::warn!("this backup omits the credentials of webhooks, which the console key may not read");
+    }
+    let is_redacted = call.principal == Principal::Key;
     let (sender, blocks) = mpsc::channel(BLOCKS_MAX);
     let making = tokio::spawn(async move {
         let (_alone, started) = (alone, Instant::now());
-        let made = backup.make(&sender).await;
+        let made = if is_redacted {
+            backup.make_edited(&sender, credentials::omit).await
+        } else {
+            backup.make(&sender).await
+        };
         let seconds = started.elapsed().as_secs_f64();
         match &made {
             Ok(bytes) => {
@@ -148,27 +160,4 @@ pub(super) async fn stream(call: Call) -> Result<Body, ApiError> {
         made
     });
     Ok(Body::Backup { blocks, making, _call: slot })
-}
-
-/// Refuses the console key a backup with what no other call shows. Leaving that out would give a backup that restores broken webhooks.
-async fn protect_secrets(call: &Call) -> Result<(), ApiError> {
-    if call.principal != Principal::Key {
-        return Ok(());
-    }
-    let has_secret = |target: &Target| match target {
-        Target::Http(http) => {
-            http.authorization.is_some() || http.signing_secret.is_some() || http.url.contains('?')
-        }
-        Target::Queue(_) => false,
-    };
-    let subscriptions = call.service()?.subscriptions(None).await?;
-    let Some(found) = subscriptions.iter().find(|one| has_secret(&one.settings.target)) else {
-        return Ok(());
-    };
-    let message = format!(
-        "a backup holds the credentials of subscription {}/{}, which the console key may not read: use spec.backup of the Broker, \
-         or the admin port, with --admin-tls or beside --console-addr",
-        found.topic_name, found.name
-    );
-    Err(ApiError::new(StatusCode::FORBIDDEN, "backup_has_secrets", message))
 }

@@ -41,11 +41,18 @@ pub(crate) struct Redrive {
     stop: bool,
 }
 
+/// The queues as the user wrote them, for the commands that are suggested. In a namespace, the broker's names may mean other queues.
+struct GivenNames {
+    source: String,
+    to: Option<String>,
+}
+
 impl Redrive {
     pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
+        let given = GivenNames { source: self.queue.clone(), to: self.to.clone() };
         match subscription::connect(target, &mut self.queue).await? {
             (client, Some(subscription)) => self.redrive_subscription(&client, &subscription, terminal).await,
-            (client, None) => self.redrive_queue(&client, target, terminal).await,
+            (client, None) => self.redrive_queue(&client, target, &given, terminal).await,
         }
     }
 
@@ -86,6 +93,7 @@ impl Redrive {
         mut self,
         client: &Client,
         target: &Target,
+        given: &GivenNames,
         terminal: &Terminal,
     ) -> Result<Outcome> {
         ensure!(
@@ -99,12 +107,12 @@ impl Redrive {
         let (queue, path) = (&self.queue, Path::new(["queues", &self.queue, "redrive"]));
         if let Some(file) = &self.ids {
             // The broker's redrive may still be bringing the messages that an undo is to take back.
-            if let Some(to) = &request.to {
+            if let (Some(to), Some(given_to)) = (&request.to, &given.to) {
                 let inbound: Task = client.get(&Path::new(["queues", to, "redrive"])).await?;
                 ensure!(
                     inbound.state != RedriveState::Running || inbound.to.as_ref() != Some(queue),
                     "a redrive from {to} to {queue} is running; first run `{}`",
-                    target.command_line(&["redrive", to, "--stop"])
+                    target.command_line(client, &["redrive", given_to, "--stop"])
                 );
             }
             return show_listed(&Ids::read(file)?.redrive(client, queue, &request).await?, terminal);
@@ -112,7 +120,7 @@ impl Redrive {
         let live = if self.stop {
             None
         } else {
-            LiveRedrive::detect(client, target, queue, request.to.as_deref()).await?
+            LiveRedrive::detect(client, target, given, queue, request.to.as_deref()).await?
         };
         if let Some(id) = &self.selection.id {
             if let Some(live) = &live {

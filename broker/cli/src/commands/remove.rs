@@ -12,7 +12,7 @@ use crate::client::{Client, Path};
 use crate::subscription::{self, Selection, Subscription};
 use crate::target::Target;
 use crate::terminal::Terminal;
-use crate::terminal::format::{count, place};
+use crate::terminal::format::{count, place, place_in};
 
 #[derive(Args)]
 pub(crate) struct Delete {
@@ -60,11 +60,13 @@ impl Purge {
         terminal: &Terminal,
     ) -> Result<Outcome> {
         let (broker, status) = (client.broker().await?, subscription.status());
+        let owner =
+            status.row.declared_by.as_ref().map(|object| &*object.namespace).or(status.tenant.as_deref());
         let extent = if self.selection.is_all() { "" } else { "what matches among " };
         let parked = count(status.parked, "parked message");
         terminal.confirm(format!(
             "This deletes {extent}{parked} of {subscription} on {}. It cannot be undone.",
-            place(&broker.name, status.row.declared_by.as_ref())
+            place_in(&broker.name, owner)
         ))?;
         // The answer does not cover what was parked while the question was open.
         let before_ms = Some(broker.now_ms + 1);

@@ -67,8 +67,8 @@ async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) 
     };
     let mut entries = Vec::from_iter(topics.into_iter().map(entry));
     entries.retain(|entry| {
-        let subscribers = entry.subscriptions.iter().map(|status| &status.row.declared_by);
-        subscribers.chain([&entry.topic.declared_by]).any(|owner| client.lists(owner.as_ref()))
+        let is_own = |status| client.namespace().is_some_and(|namespace| namespace.has_subscription(status));
+        client.lists(entry.topic.declared_by.as_ref()) || entry.subscriptions.iter().any(is_own)
     });
     let header = ["TOPIC", "SUBSCRIPTION", "TARGET", "BACKLOG", "STATE"];
     let freshness = Freshness::check(&client).await?;

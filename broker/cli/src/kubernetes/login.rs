@@ -30,8 +30,7 @@ pub(super) struct Login {
 impl Login {
     /// Requests the tokens with the user's rights, and renews them until the process ends.
     pub(super) async fn start(user: Client, config: Config, broker: &BrokerId) -> Result<Self> {
-        let audience = format!("{}-cmq.{}.svc", broker.name, broker.namespace);
-        let account = Account { api: Api::default_namespaced(user), config, audience };
+        let account = Account { api: Api::default_namespaced(user), config, audience: broker.host() };
         let (token, client) = account.credentials().await?;
         let ((tokens, token), (clients, client)) = (watch::channel(token), watch::channel(client));
         tokio::spawn(async move {

@@ -1,37 +1,66 @@
 //! What a name means in a namespace. The broker says who owns what, because an object may claim a name that another team has.
 
 use anyhow::{Result, bail};
-use cmq_admin::topics::TopicPage;
+use cmq_admin::topics::{SubscriptionStatus, TopicPage};
 use cmq_admin::{DeclaredBy, QueueList, Realm, names};
 
-use super::discovery::{Declared, Kind};
+use super::BrokerId;
+use super::objects::{Declared, Kind, Objects};
 use crate::client::{Client, Path};
 
 /// The namespace of a command, on one Broker.
 pub(crate) struct Namespace {
     name: String,
-    declared: Vec<Declared>,
-    /// Whether the user speaks for the owner of the Broker, to whom all belongs that no object declares.
-    runs_broker: bool,
+    broker: BrokerId,
+    objects: Objects,
+    role: Role,
+}
+
+/// For whom the user speaks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    /// The owner of the Broker, to whom all belongs that no object declares.
+    Platform,
+    /// A team, with the console key.
+    OnCall,
+    /// A team, with its token. The broker then reads short names as those of the namespace.
+    Member,
 }
 
 /// A queue or topic as the broker lists it.
 type Row = (String, Option<DeclaredBy>);
 
 impl Namespace {
-    pub(super) fn new(name: String, declared: Vec<Declared>, runs_broker: bool) -> Self {
-        Self { name, declared, runs_broker }
+    pub(super) fn new(name: String, broker: BrokerId, objects: Objects, role: Role) -> Self {
+        Self { name, broker, objects, role }
+    }
+
+    pub(crate) fn broker(&self) -> &BrokerId {
+        &self.broker
     }
 
     /// Whether lists have something of this owner.
     pub(crate) fn lists(&self, owner: Option<&DeclaredBy>) -> bool {
-        self.runs_broker || team(owner) == Some(&self.name)
+        self.role == Role::Platform || team(owner) == Some(&self.name)
     }
 
-    /// Whether a bare name may mean something of this owner. A namespace that has only the Broker can mean nothing of its own.
-    pub(crate) fn may_mean(&self, owner: Option<&DeclaredBy>) -> bool {
-        team(owner) == Some(&self.name)
-            || self.runs_broker && (team(owner).is_none() || self.declared.is_empty())
+    /// Whether the namespace declares a subscription, or one of its ServiceAccounts has made it.
+    pub(crate) fn has_subscription(&self, status: &SubscriptionStatus) -> bool {
+        subscriber(status) == Some(&self.name)
+    }
+
+    /// Whether `name` may mean a subscription. Only a name that begins with its namespace is another team's.
+    pub(crate) fn may_mean(&self, status: &SubscriptionStatus, name: &str) -> bool {
+        subscriber(status).map_or(self.role != Role::OnCall, |owner| {
+            owner == self.name
+                || name.split_once('.').is_some_and(|(prefix, _)| prefix == owner)
+                || self.reaches_teams(Kind::Subscription, name)
+        })
+    }
+
+    /// Whether a bare name may be another team's: only for the platform, and only if it surely wants no such name itself.
+    fn reaches_teams(&self, kind: Kind, name: &str) -> bool {
+        self.role == Role::Platform && !self.objects.is_forbidden(kind) && !self.objects.claim(kind, name)
     }
 
     /// The broker's name of a queue.
@@ -58,34 +87,62 @@ impl Namespace {
 
     /// Texts that find all that `name` may mean.
     fn searches<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
-        let renamed = self.declared.iter().filter(move |it| it.object == name && !it.name.contains(name));
-        renamed.map(|it| it.name.as_str()).chain([names::split(name).map_or(name, |(_, short)| short)])
+        let renamed = self
+            .objects
+            .declared()
+            .iter()
+            .filter(move |it| it.object == name && !short(&it.name).contains(name));
+        renamed.map(|it| short(&it.name)).chain([short(name)])
+    }
+
+    /// How well a row fits a name; lower is better, and a tie is ambiguous.
+    fn rank(&self, kind: Kind, name: &str, (stored, declared_by): &Row, rows: &[Row]) -> Option<usize> {
+        let (own, owner) = (self.name.as_str(), team(declared_by.as_ref()));
+        let is_claimed = self.objects.claim(kind, name);
+        let is_object = |by: &Option<DeclaredBy>, namespace: &str, object: &str| {
+            team(by.as_ref()) == Some(namespace) && by.as_ref().is_some_and(|by| by.name == object)
+        };
+        let subscribes = |it: &Declared| {
+            it.answers_to(Kind::Subscription, name) && is_object(declared_by, &it.namespace, &it.object)
+        };
+        let is_exact = stored == name;
+        let is_platforms = is_exact && self.role == Role::Platform;
+        let meanings = [
+            owner == Some(own) && is_exact,
+            owner == Some(own) && names::qualify(own, stored) == names::qualify(own, name),
+            is_platforms && owner.is_none(),
+            is_object(declared_by, own, name)
+                || !is_claimed && kind == Kind::Topic && self.objects.declared().iter().any(subscribes)
+                || is_exact && self.reaches_teams(kind, name)
+                // The platform may mean its own object as well as a team's stored name.
+                || is_platforms && rows.iter().any(|(_, by)| is_object(by, own, name)),
+            !is_claimed && owner.is_some_and(|owner| names::qualify(owner, stored) == name),
+        ];
+        meanings.iter().position(|holds| *holds)
+    }
+
+    /// The name by which a call reaches a row. For a member, the team's own `NAMESPACE__x` hides the older `x` of another.
+    fn address(&self, row: &Row, rows: &[Row]) -> String {
+        let own = names::qualify(&self.name, &row.0);
+        let is_hidden =
+            self.role == Role::Member && own != row.0 && rows.iter().any(|(stored, _)| *stored == own);
+        if is_hidden { qualified(row) } else { row.0.clone() }
     }
 
     fn choose(&self, kind: Kind, name: &str, rows: &[Row]) -> Result<String> {
         let (own, what) = (self.name.as_str(), if kind == Kind::Queue { "queue" } else { "topic" });
-        let is_claimed = |kind| self.declared.iter().any(|it| it.answers_to(kind, name));
-        let rank = |(stored, declared_by): &Row| {
-            let (owner, object) =
-                (team(declared_by.as_ref()), declared_by.as_ref().map(|it| it.name.as_str()));
-            let subscribes = |it: &Declared| it.answers_to(Kind::Subscription, name) && it.name == *stored;
-            let meanings = [
-                owner == Some(own) && names::qualify(own, stored) == names::qualify(own, name),
-                stored == name && self.may_mean(declared_by.as_ref()),
-                owner == Some(own) && object == Some(name),
-                !is_claimed(kind) && owner.is_some_and(|owner| names::qualify(owner, stored) == name),
-                !is_claimed(kind) && kind == Kind::Topic && self.declared.iter().any(subscribes),
-            ];
-            meanings.iter().position(|holds| *holds)
-        };
+        let is_claimed = |kind| self.objects.claim(kind, name);
+        let rank = |row: &Row| self.rank(kind, name, row, rows);
         let best = rows.iter().filter_map(rank).min();
-        let mut meant =
-            Vec::from_iter(rows.iter().filter(|row| best.is_some() && rank(row) == best).map(|row| &*row.0));
-        meant.sort_unstable();
+        let mut meant = Vec::from_iter(rows.iter().filter(|row| best.is_some() && rank(row) == best));
+        meant.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         meant.dedup();
         let remedy = match (&meant[..], rows.iter().find(|(stored, _)| stored == name)) {
-            ([only], _) => return Ok((*only).into()),
-            ([_, ..], _) => bail!("several {what}s are called {name}; name one of {}", meant.join(", ")),
+            ([only], _) => return Ok(self.address(only, rows)),
+            ([_, ..], _) => {
+                let names = Vec::from_iter(meant.into_iter().map(qualified));
+                bail!("several {what}s are called {name}; name one of {}", names.join(", "))
+            }
             ([], Some((_, owner))) => match team(owner.as_ref()) {
                 Some(owner) => format!(
                     "that one belongs to namespace {owner}. If you mean it, write {}",
@@ -110,62 +167,17 @@ fn team(owner: Option<&DeclaredBy>) -> Option<&str> {
     owner.filter(|owner| owner.realm == Realm::Cluster).map(|owner| owner.namespace.as_str())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn row(stored: &str, owner: &str) -> Row {
-        let object = |(namespace, name): (&str, &str)| DeclaredBy {
-            realm: Realm::Cluster,
-            namespace: namespace.into(),
-            name: name.into(),
-        };
-        (stored.into(), owner.split_once('/').map(object))
-    }
-
-    fn declared(kind: Kind, object: &str, name: &str) -> Declared {
-        Declared { kind, object: object.into(), name: name.into(), broker: String::new() }
-    }
-
-    #[test]
-    fn only_a_qualified_name_or_the_platform_reaches_another_team() {
-        let rows = [
-            row("jobs", "staging/jobs"),
-            row("mail", "staging/mail"),
-            row("prod__mail", "prod/mail"),
-            row("p-1", "prod/pay"),
-            row("kept", ""),
-        ];
-        let prod = |runs_broker| {
-            Namespace::new("prod".into(), vec![declared(Kind::Queue, "jobs", "jobs")], runs_broker)
-        };
-        let bare = |runs_broker| Namespace::new("bare".into(), Vec::new(), runs_broker);
-        for (name, expected) in [
-            ("jobs", ["", "", "", "jobs"]),
-            ("staging__jobs", ["jobs"; 4]),
-            ("prod__jobs", [""; 4]),
-            ("mail", ["prod__mail", "prod__mail", "", "mail"]),
-            ("prod__mail", ["prod__mail"; 4]),
-            ("pay", ["p-1", "p-1", "", ""]),
-            ("kept", ["", "kept", "", "kept"]),
-        ] {
-            let namespaces = [prod(false), prod(true), bare(false), bare(true)];
-            assert_eq!(
-                namespaces.map(|it| it.choose(Kind::Queue, name, &rows).unwrap_or_default()),
-                expected,
-                "{name}"
-            );
-        }
-    }
-
-    #[test]
-    fn a_subscription_leads_to_its_topic_unless_that_is_ambiguous() {
-        let rows = [row("a__news", "a/news"), row("b__news", "b/news")];
-        let choose =
-            |objects| Namespace::new("prod".into(), objects, false).choose(Kind::Topic, "news", &rows).ok();
-        let of = |topic| declared(Kind::Subscription, "news", topic);
-        assert_eq!(choose(vec![of("b__news")]).unwrap(), "b__news");
-        assert_eq!(choose(vec![of("a__news"), of("b__news")]), None);
-        assert_eq!(choose(vec![of("b__news"), declared(Kind::Topic, "news", "news")]), None);
-    }
+fn subscriber(status: &SubscriptionStatus) -> Option<&str> {
+    status.row.declared_by.as_ref().map_or(status.tenant.as_deref(), |owner| team(Some(owner)))
 }
+
+fn qualified((stored, owner): &Row) -> String {
+    team(owner.as_ref()).map_or_else(|| stored.clone(), |owner| names::qualify(owner, stored))
+}
+
+fn short(name: &str) -> &str {
+    names::split(name).map_or(name, |(_, short)| short)
+}
+
+#[cfg(test)]
+mod tests;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use cmq_crds::bounds::REPLICAS;
-use cmq_crds::console::PORT;
 use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
@@ -29,8 +28,13 @@ pub(super) enum Rights {
 }
 
 /// Listens on loopback. The tunnel adds no key, so other users of this machine gain nothing by it.
-pub(super) async fn listen(rights: Rights, broker: &BrokerId, port: u16) -> Result<SocketAddr> {
-    let tunnel = Tunnel { rights, broker: broker.clone() };
+pub(super) async fn listen(
+    rights: Rights,
+    broker: &BrokerId,
+    port: u16,
+    pod_port: u16,
+) -> Result<SocketAddr> {
+    let tunnel = Tunnel { rights, broker: broker.clone(), pod_port };
     // A wrong name or a stopped Broker fails here, with a better error than a closed connection.
     tunnel.choose_pod().await?;
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
@@ -51,6 +55,7 @@ pub(super) async fn listen(rights: Rights, broker: &BrokerId, port: u16) -> Resu
 struct Tunnel {
     rights: Rights,
     broker: BrokerId,
+    pod_port: u16,
 }
 
 impl Tunnel {
@@ -63,8 +68,8 @@ impl Tunnel {
     async fn relay(&self, local: &mut TcpStream) -> Result<()> {
         local.set_nodelay(true)?;
         let mut forwarder =
-            self.pods().portforward(&self.choose_pod().await?, &[PORT]).await.map_err(explain)?;
-        let mut remote = forwarder.take_stream(PORT).expect("this port was requested");
+            self.pods().portforward(&self.choose_pod().await?, &[self.pod_port]).await.map_err(explain)?;
+        let mut remote = forwarder.take_stream(self.pod_port).expect("this port was requested");
         // Browsers reset idle connections, and the HTTP client reports a break that matters.
         _ = copy_bidirectional(local, &mut remote).await;
         forwarder.abort();

@@ -42,7 +42,12 @@ pub(crate) fn labels<const N: usize>(labels: [(bool, &str); N]) -> Option<String
 
 /// Where a queue or subscription is, and whose it is, for a question.
 pub(crate) fn place(broker: &str, owner: Option<&DeclaredBy>) -> String {
-    owner.map_or_else(|| broker.into(), |owner| format!("{broker} (owned by namespace {})", owner.namespace))
+    place_in(broker, owner.map(|owner| owner.namespace.as_str()))
+}
+
+/// As [`place`], by the owner's namespace.
+pub(crate) fn place_in(broker: &str, namespace: Option<&str>) -> String {
+    namespace.map_or_else(|| broker.into(), |namespace| format!("{broker} (owned by namespace {namespace})"))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use anyhow::Result;
 use cmq_admin::{QueueKind, QueueList, QueueSummary};
 
+use super::GivenNames;
 use super::ids::{IDS_MAX, Ids};
 use crate::client::{Client, Path};
 use crate::target::Target;
@@ -13,6 +14,7 @@ use crate::terminal::{Terminal, note};
 pub(super) struct LiveRedrive<'a> {
     client: &'a Client,
     target: &'a Target,
+    given: &'a GivenNames,
     source: QueueSummary,
     to: Option<&'a str>,
 }
@@ -22,11 +24,12 @@ impl<'a> LiveRedrive<'a> {
     pub(super) async fn detect(
         client: &'a Client,
         target: &'a Target,
+        given: &'a GivenNames,
         queue: &str,
         to: Option<&'a str>,
     ) -> Result<Option<Self>> {
         let Some(source) = summary(client, queue).await? else { return Ok(None) };
-        let redrive = Self { client, target, source, to };
+        let redrive = Self { client, target, given, source, to };
         let source = &redrive.source;
         if source.row.counts.ready == 0 || (source.is_dead_letter_queue && !redrive.is_reversed()) {
             return Ok(None);
@@ -97,9 +100,10 @@ impl<'a> LiveRedrive<'a> {
     }
 
     fn print_undo(&self, flag: &str, value: &str) {
-        if let Some(to) = self.to {
-            let command =
-                self.target.command_line(&["redrive", to, "--to", &self.source.row.name, flag, value]);
+        if let Some(to) = &self.given.to {
+            let command = self
+                .target
+                .command_line(self.client, &["redrive", to, "--to", &self.given.source, flag, value]);
             note(format_args!("To undo: {command}"));
         }
     }
