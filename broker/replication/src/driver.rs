@@ -167,6 +167,7 @@ pub struct Driver<T> {
     last_shard: usize,
     /// Memory that the sends of this turn will take once they are applied.
     admitted_bytes: usize,
+    has_shares: bool,
     tenant_memory: budget::TenantMemory,
     leads: Leads,
     clock_kept: Option<KeptClock>,
@@ -211,6 +212,7 @@ impl<T: Token> Driver<T> {
             next_tick_ms,
             last_shard: 0,
             admitted_bytes: 0,
+            has_shares: false,
             tenant_memory: budget::TenantMemory::default(),
             leads: Leads::default(),
             clock_kept: None,

@@ -13,6 +13,7 @@ mod large_sends;
 #[cfg(feature = "test-support")]
 #[doc(hidden)]
 pub mod simulated;
+mod tenants;
 mod volume;
 
 use std::sync::atomic::Ordering;
@@ -200,7 +201,8 @@ impl Turning {
         loop {
             let started = Instant::now();
             self.driver.report_space(self.store.free_bytes(), self.store.total_bytes());
-            let output = self.driver.turn(inputs.drain(..), world(&self.clock, &self.store));
+            let output =
+                self.inbox.run_turn(&mut self.driver, inputs.drain(..), world(&self.clock, &self.store));
             self.inbox.counters.turned(started.elapsed());
             if let Some(fatal) = output.fatal {
                 return Err(fatal);

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cmq_base::wall_clock;
+use cmq_replication::GroupId;
 use cmq_replication::copy::format::{Beginning, Block, BlockWriter};
-use cmq_replication::copy::{COPY_MS_MAX, CopyError, GroupCopy, NotNow};
+use cmq_replication::copy::{COPY_MS_MAX, CopyError, GroupCopy, NotNow, Row};
 use tokio::sync::mpsc::Sender;
 use tokio::time::{Instant, timeout_at};
 
@@ -76,6 +77,14 @@ impl Backup {
     /// # Errors
     /// When a shard cannot be copied, or the receiver is gone or too slow. What was sent then lacks its end, and is refused by a restore.
     pub async fn make(self, to: &Sender<Bytes>) -> Result<u64, BackupError> {
+        self.make_edited(to, |_| ()).await
+    }
+
+    /// As [`Self::make`], but each row of the catalogue passes through `edit`.
+    ///
+    /// # Errors
+    /// Those of [`Self::make`].
+    pub async fn make_edited(self, to: &Sender<Bytes>, edit: fn(&mut Row)) -> Result<u64, BackupError> {
         let Self { beginning, copies } = self;
         let (mut writer, mut bytes) = (BlockWriter::default(), 0);
         // The driver gives the copies up by then. But the admin API begins no other backup until this call has returned.
@@ -88,7 +97,10 @@ impl Backup {
         put(writer.write(&Block::Beginning(beginning))).await?;
         for mut copy in copies {
             put(writer.write(&Block::Group { id: copy.group(), applied: copy.applied() })).await?;
-            while let Some(rows) = copy.next_page().await? {
+            while let Some(mut rows) = copy.next_page().await? {
+                if copy.group() == GroupId::CATALOGUE {
+                    rows.iter_mut().for_each(edit);
+                }
                 put(writer.write(&Block::Rows(rows))).await?;
             }
         }

@@ -16,7 +16,7 @@ impl Service {
         if self.directory.has_folded(name) {
             return Err(ServiceError::QueueExists(name.into()));
         }
-        match dead_letter_queue.and_then(|target| self.directory.find(target)) {
+        match dead_letter_queue.and_then(|target| self.directory.find(&self.stored_queue_name(target))) {
             Some(target) if target.attributes.dead_letter.is_some() => {
                 Err(ServiceError::DeadLetterNesting(target.name.to_string()))
             }
@@ -28,8 +28,10 @@ impl Service {
     pub async fn check_cmq_binding(&self, name: &str, target: &str) -> Result<(), ServiceError> {
         let source = self.find_latest(name).await?;
         // The catalogue has more precise refusals for the other cases.
-        let target =
-            self.directory.find(target).filter(|target| target.id != source.id && source.owner.is_none());
+        let target = self
+            .directory
+            .find(&self.stored_queue_name(target))
+            .filter(|target| target.id != source.id && source.owner.is_none());
         let Some(target) = target.filter(|target| !source.is_source_of(target.id)) else { return Ok(()) };
         if target.attributes.dead_letter.is_some()
             || self.directory.list_sources(source.id, "", 0, 0).total > 0

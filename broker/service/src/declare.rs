@@ -206,6 +206,8 @@ impl Service {
                 }
             }
         }
+        // A queue that was just declared may inherit the subscriptions of a client's deleted one.
+        self.note_queue_owners().await;
         if let Leaving::Named(withdrawals) = leaving {
             let (withdrawn, problems) = self.settle(withdrawals, asked).await;
             declared.withdrawn = withdrawn;

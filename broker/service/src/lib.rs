@@ -280,7 +280,16 @@ impl Service {
     }
 
     fn known_queue(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
-        self.stored_queue(&self.stored_queue_name(name))
+        Ok(self.keep_alias(self.stored_queue(&self.stored_queue_name(name))?, name))
+    }
+
+    /// As [`Service::find`], for a name that is resolved already.
+    async fn find_stored(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
+        if let Ok(entry) = self.stored_queue(name) {
+            return Ok(entry);
+        }
+        self.refresh().await?;
+        self.stored_queue(name)
     }
 
     /// The queue of a stored name, if the caller has the right of its call on it.

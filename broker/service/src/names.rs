@@ -1,7 +1,7 @@
 //! Names for each namespace. The catalogue has one set of *stored* names, and a short name is an alias that works at home only.
 //!
-//! Resolving a resolved name changes nothing. But a name that was read from the catalogue must not be resolved: the caller's own queue
-//! of that short name would stand in for it.
+//! What predates the switch is stored under its short name, and has the qualified one as an alias. So a stored name must not be
+//! resolved again: the caller's own queue of that short name would stand in for it.
 
 use std::borrow::Cow;
 use std::ops::Deref;
@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use cmq_admin::names::{Naming, qualify, split};
 use cmq_admin::topics::{Declarations, Target};
+use cmq_engine::attributes::DeadLetterChange;
 use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, Realm};
 
 use crate::Service;
@@ -24,9 +25,13 @@ pub fn declared_name<E: Deref<Target = QueueEntry>>(
 ) -> String {
     let new_name = naming.new_name(namespace, name);
     let keeps_name = find(name).is_some_and(|old| {
-        // A qualified name stays with its namespace, also after `Retain`.
-        let is_free = old.owner.as_ref().is_none_or(|owner| owner.object.realm != Realm::Cluster)
-            && old.tenant().is_none_or(|tenant| qualify(tenant, name) != name);
+        // A queue stays with its namespace after `Retain`. What manifests declare may move, unless its name is qualified.
+        let is_free = match &old.owner {
+            None => old.tenant().is_none(),
+            Some(owner) => {
+                owner.object.realm != Realm::Cluster && qualify(&owner.object.namespace, name) != name
+            }
+        };
         old.tenant() == Some(namespace) || adopts && is_free && find(&new_name).is_none()
     });
     if keeps_name { name.to_owned() } else { new_name }
@@ -36,6 +41,7 @@ impl Service {
     /// Sets where names are unique. The first call decides.
     pub fn set_naming(&self, naming: Naming) {
         _ = self.inner.naming.set(naming);
+        self.update_shares();
     }
 
     /// Where names are unique.
@@ -53,13 +59,13 @@ impl Service {
     }
 
     /// What the caller calls a queue. Frameworks search lists for the names that they know.
-    pub fn local_queue_name<'a>(&self, stored: &'a str) -> &'a str {
-        self.shorten(stored, Self::any_queue)
+    pub fn local_queue_name<'a>(&self, stored: &'a str) -> Cow<'a, str> {
+        self.localize(stored, Self::any_queue)
     }
 
     /// What the caller calls a topic.
-    pub fn local_topic_name<'a>(&self, stored: &'a str) -> &'a str {
-        self.shorten(stored, Self::any_topic)
+    pub fn local_topic_name<'a>(&self, stored: &'a str) -> Cow<'a, str> {
+        self.localize(stored, Self::any_topic)
     }
 
     /// The stored name of the queue that `namespace` declares as `name`.
@@ -102,14 +108,19 @@ impl Service {
         }
     }
 
-    /// Resolves the queues of the commands that a caller with a scope may give.
+    /// Resolves the queues of the commands that clients give.
     pub(crate) fn resolve_command(&self, command: &mut CatalogueCommand) {
         use CatalogueCommand as C;
         let (name, target) = match command {
             C::Purge { name, .. }
             | C::Rewind { name, .. }
             | C::StopRedrive { name, .. }
-            | C::Patch { name, .. } => (name, None),
+            | C::Delete { name, .. } => (name, None),
+            C::Put { name, dead_letter_queue, .. } => (name, dead_letter_queue.as_mut()),
+            C::Patch { name, patch, .. } => match &mut patch.dead_letter {
+                DeadLetterChange::Bind { queue, .. } => (name, Some(queue)),
+                DeadLetterChange::Keep | DeadLetterChange::Unbind => (name, None),
+            },
             C::Redrive { name, target, .. } => (name, target.as_mut()),
             _ => return,
         };
@@ -130,19 +141,54 @@ impl Service {
 
     /// Grants play no part, or another team could redirect a name by granting a right.
     fn resolve<'a>(&self, name: &'a str, find: Find) -> Cow<'a, str> {
-        let Some(home) = self.home() else { return name.into() };
-        let is_own = |name: &str| find(self, name).is_some_and(|entry| entry.tenant() == Some(home));
-        if is_own(name) {
+        if self.naming() != Naming::PerNamespace {
             return name.into();
         }
-        Some(qualify(home, name)).filter(|qualified| is_own(qualified)).map_or(name.into(), Cow::Owned)
+        let has =
+            |tenant: &str, name: &str| find(self, name).is_some_and(|entry| entry.tenant() == Some(tenant));
+        if let Some(home) = self.home() {
+            if has(home, name) {
+                return name.into();
+            }
+            let qualified = qualify(home, name);
+            if has(home, &qualified) {
+                return qualified.into();
+            }
+        }
+        match split(name) {
+            Some((tenant, short)) if find(self, name).is_none() && has(tenant, short) => short.into(),
+            _ => name.into(),
+        }
     }
 
-    fn shorten<'a>(&self, stored: &'a str, find: Find) -> &'a str {
-        split(stored)
-            .map(|(_, short)| short)
-            .filter(|short| self.resolve(short, find) == stored)
-            .unwrap_or(stored)
+    /// The shortest name that resolves to `stored`.
+    fn localize<'a>(&self, stored: &'a str, find: Find) -> Cow<'a, str> {
+        let mut names = split(stored).map(|(_, short)| short).into_iter().chain([stored]);
+        match names.find(|name| self.resolve(name, find) == stored) {
+            Some(name) => name.into(),
+            None => find(self, stored)
+                .and_then(|entry| Some(qualify(entry.tenant()?, stored)))
+                .map_or(stored.into(), Cow::Owned),
+        }
+    }
+
+    /// Keeps the alias by which the caller found another namespace's queue. Protocols pass the entry's name on, and the stored one
+    /// could mean the caller's own queue.
+    pub(crate) fn keep_alias(&self, mut entry: Arc<QueueEntry>, name: &str) -> Arc<QueueEntry> {
+        if self.home().is_some_and(|home| entry.tenant() != Some(home)) && *entry.name != *name {
+            Arc::make_mut(&mut entry).name = name.into();
+        }
+        entry
+    }
+
+    /// Refuses a new declared queue or topic while the cluster can roll back to a release that would not resolve its short name.
+    pub(crate) fn check_new_name(&self) -> Result<(), &'static str> {
+        if self.naming() == Naming::PerNamespace && !self.inner.node.has_tenants() {
+            return Err(
+                "names for each namespace need engine version 3; finish the upgrade: POST /api/v1/upgrade/finish",
+            );
+        }
+        Ok(())
     }
 
     /// The queue of a stored name, whatever the caller's scope.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cmq_admin::names::split;
+use cmq_admin::names::{Naming, split};
 use cmq_engine::attributes::{AttributesPatch, QueueAttributes, QueueId};
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Labels, PutMode, QueueEntry};
 use cmq_engine::codec::{Reader, Writer};
@@ -137,7 +137,7 @@ impl Service {
         mut command: CatalogueCommand,
         log: impl FnOnce(&str) + Send + 'static,
     ) -> Result<Option<QueueId>, ServiceError> {
-        if self.home().is_some() {
+        if self.naming() == Naming::PerNamespace {
             // Another broker may just have declared the queue that a short name means.
             self.refresh().await?;
             self.resolve_command(&mut command);

@@ -84,7 +84,7 @@ impl Service {
     }
 
     /// Charges a message that completes one of `source`. A pipeline at its backlog quota must still drain, so within a namespace it may
-    /// go on to twice the quota. Beyond that it must be a message that `frees_as_much` as it takes.
+    /// go on to twice the quota. Beyond that, shares admit only a message that `frees_as_much` as it takes.
     pub(crate) async fn admit_successor(
         &self,
         source: Option<&QueueEntry>,
@@ -100,7 +100,8 @@ impl Service {
         quotas.ledger().map_or(Ok(()), |mut ledger| {
             ledger.take_rate(namespace, 1, self.directory.wanted(), Instant::now())
         })?;
-        let is_far_over = quotas.ledger().is_some_and(|ledger| ledger.has_twice_its_backlog(namespace));
+        let is_far_over = self.has_shares()
+            && quotas.ledger().is_some_and(|ledger| ledger.has_twice_its_backlog(namespace));
         if !is_far_over || frees_as_much.await {
             return Ok(());
         }

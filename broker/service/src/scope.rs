@@ -79,7 +79,7 @@ impl Service {
             C::Purge { name, .. } | C::Rewind { name, .. } | C::StopRedrive { name, .. } => (name, None),
             C::Redrive { name, target: Some(target), .. } => (name, Some(target)),
             C::Redrive { name, target: None, .. } => {
-                if self.directory.hides_source_of(self.find(name).await?.id) {
+                if self.directory.hides_source_of(self.find_stored(name).await?.id) {
                     let what = "send dead letters back to other queues; name a destination";
                     return Err(self.out_of_scope(what));
                 }
@@ -91,7 +91,7 @@ impl Service {
                 return Err(ServiceError::Declared(name.to_string(), self.owner(name).await?.to_string()));
             }
             C::Put { name, .. } => {
-                return Err(match self.find(name).await {
+                return Err(match self.find_stored(name).await {
                     Ok(_) => ServiceError::QueueExists(name.to_string()),
                     Err(ServiceError::QueueMissing(_)) => {
                         self.out_of_scope("create queues; declare a Queue instead")
@@ -116,7 +116,7 @@ impl Service {
     }
 
     async fn owner(&self, name: &str) -> Result<ObjectRef, ServiceError> {
-        let owner = self.find(name).await?.owner.as_ref().map(|owner| owner.object.clone());
+        let owner = self.find_stored(name).await?.owner.as_ref().map(|owner| owner.object.clone());
         owner.ok_or_else(|| ServiceError::QueueMissing(name.into()))
     }
 

@@ -61,6 +61,11 @@ pub struct TestNode {
 }
 
 impl TestNode {
+    /// Measures the backlogs of subscriptions, as the dispatcher does periodically.
+    pub async fn measure_backlogs(&self) {
+        self.service.measure_backlogs().await.unwrap();
+    }
+
     /// Starts one on a directory of its own, and waits until it is ready.
     pub async fn start(shards: u16, rules: Rules) -> Self {
         let dir = tempfile::tempdir().unwrap();

@@ -234,6 +234,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("POST /upgrade/finish", "finishUpgrade", Change, upgrade::serve)
             .about("Begin the next engine version now. After that, no rollback is possible."),
         Route::new("POST /backup", "backUp", Backup, backup::stream)
+            .query(&[backup::COMPLETE])
             .about("Stream a backup of everything. If it fails, the response is cut off."),
         Route::new("GET /clock", "getClock", Read, clock::get).about("Read the clock that queues use."),
         Route::new("POST /clock", "advanceClock", Change, clock::advance)

@@ -1,6 +1,7 @@
 //! The teams `prod` and `staging` on one broker, declared as the operator does it.
 
 mod consent;
+mod console;
 mod isolation;
 mod names;
 mod shares;
@@ -9,6 +10,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use cmq_admin::names::Naming;
+use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_metrics::Metrics;
 use cmq_replication::driver::Config;
 use cmq_service::testing::TestNode;
@@ -43,8 +45,13 @@ struct Site {
 impl Site {
     /// Names are shared until a test sets the naming.
     async fn start() -> Self {
+        Self::with_engine(*ENGINE_VERSIONS.end()).await
+    }
+
+    async fn with_engine(newest: u32) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let config = Config { state_bytes: STATE_BYTES, ..Config::standalone(1, (1, [7; 32])) };
+        let config =
+            Config { state_bytes: STATE_BYTES, engines: 1..=newest, ..Config::standalone(1, (1, [7; 32])) };
         let node = TestNode::start_as(
             &dir.path().join("data"),
             config,
@@ -54,35 +61,36 @@ impl Site {
         let broker =
             Broker::serve(node, Setup { keys: Some(TENANT_KEYS), ..Setup::default() }, Bounds::default())
                 .await;
-        let (service, console) = (broker.service.clone(), Arc::new(Console::new(Settings::default())));
-        console.open(service.clone(), || VolumeState {
-            takes_sends: true,
-            is_damaged: false,
-            free_bytes: 1,
-            total_bytes: 2,
-        });
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, (_, ready), stop) =
-            (listener.local_addr().unwrap(), watch::channel(Ok(())), broker.stop.subscribe());
-        tokio::spawn(async move { admin::serve(listener, &Metrics::new(), console, ready, stop).await });
-        Self { teams: Teams { broker }, service, admin: address, dir }
+        let admin = serve_admin(&broker, Console::new(Settings::default())).await;
+        Self { service: broker.service.clone(), teams: Teams { broker }, admin, dir }
     }
 
     /// With names for each namespace, and the same objects in both.
     async fn of_one_base(rights: &str) -> Self {
+        Self::switched(None, rights).await
+    }
+
+    /// As [`Site::of_one_base`]. The objects of the team `old` predate the switch, and have short stored names.
+    async fn switched(old: Option<&str>, rights: &str) -> Self {
         let site = Self::start().await;
+        if let Some(team) = old {
+            site.declare_base(team, rights).await;
+        }
         site.service.set_naming(Naming::PerNamespace);
         for team in ["prod", "staging"] {
-            let dead_letter = json!({"queueRef": {"name": "dead"}, "maxReceiveCount": 3});
-            site.queue(team, "dead", json!({})).await;
-            site.queue(team, "jobs", json!({"grants": [grant(team, rights)], "deadLetter": dead_letter}))
-                .await;
-            site.topic(team, "events", json!({"grants": [grant(team, rights)]})).await;
-            let made =
-                site.subscription(team, "jobs", (team, "events"), json!({"deadLetterQueue": "dead"})).await;
-            assert_eq!(made["done"]["endpoint"], format!("{team}__jobs"), "{made}");
+            let made = site.declare_base(team, rights).await;
+            let stored = if old == Some(team) { "jobs".into() } else { format!("{team}__jobs") };
+            assert_eq!(made["done"]["endpoint"], stored, "{made}");
         }
         site
+    }
+
+    async fn declare_base(&self, team: &str, rights: &str) -> Value {
+        let dead_letter = json!({"queueRef": {"name": "dead"}, "maxReceiveCount": 3});
+        self.queue(team, "dead", json!({})).await;
+        self.queue(team, "jobs", json!({"grants": [grant(team, rights)], "deadLetter": dead_letter})).await;
+        self.topic(team, "events", json!({"grants": [grant(team, rights)]})).await;
+        self.subscription(team, "jobs", (team, "events"), json!({"deadLetterQueue": "dead"})).await
     }
 
     async fn post(&self, path: &str, body: Value) -> Value {
@@ -115,8 +123,8 @@ impl Site {
     /// Applies objects, each given as kind, namespace, name and spec.
     async fn apply(&self, objects: &[(&str, &str, &str, Value)]) -> Value {
         let text = Value::from_iter(objects.iter().map(|(kind, team, name, spec)| {
-json!({"apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": object(team, name), "spec": spec})
-}));
+            json!({"apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": object(team, name), "spec": spec})
+        }));
         let report =
             self.post("apply", json!({"files": [{"name": "a.yaml", "text": text.to_string()}]})).await;
         assert_eq!(report["applied"], true, "{report}");
@@ -146,6 +154,22 @@ json!({"apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": object(team, 
         self.teams.broker.stop.send_replace(true);
         self.teams.broker.node.end().await;
     }
+}
+
+async fn serve_admin(broker: &Broker, console: Console) -> SocketAddr {
+    console.open(broker.service.clone(), || VolumeState {
+        takes_sends: true,
+        is_damaged: false,
+        free_bytes: 1,
+        total_bytes: 2,
+    });
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, (_, ready), stop) =
+        (listener.local_addr().unwrap(), watch::channel(Ok(())), broker.stop.subscribe());
+    tokio::spawn(
+        async move { admin::serve(listener, &Metrics::new(), Arc::new(console), ready, stop).await },
+    );
+    address
 }
 
 fn object(team: &str, name: &str) -> Value {

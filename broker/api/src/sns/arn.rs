@@ -34,7 +34,7 @@ impl Parameters {
 
 impl Context {
     pub(super) fn topic_arn(&self, topic: &str) -> String {
-        self.origin.topic_arn(self.service.local_topic_name(topic))
+        self.origin.topic_arn(&self.service.local_topic_name(topic))
     }
 
     pub(super) fn subscription_arn(&self, subscription: &Subscription) -> String {
@@ -42,7 +42,7 @@ impl Context {
     }
 
     pub(super) fn queue_arn(&self, queue: &str) -> String {
-        self.service.account().arn("sqs", &self.origin.region, self.service.local_queue_name(queue))
+        self.service.account().arn("sqs", &self.origin.region, &self.service.local_queue_name(queue))
     }
 
     /// The ARN of the root user of an account.

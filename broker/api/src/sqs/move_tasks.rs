@@ -154,7 +154,11 @@ impl ListMessageMoveTasks {
         let tasks = tasks.into_iter().take(max as usize).map(|task| {
             let destination =
                 task.to.as_deref().or(context.service.former_target(&source, task.progress.number));
-            Task::new(&task, &source_arn, destination.map(|name| context.service.local_queue_name(name)))
+            Task::new(
+                &task,
+                &source_arn,
+                destination.map(|name| context.service.local_queue_name(name)).as_deref(),
+            )
         });
         Ok(Tasks { results: tasks.collect() })
     }

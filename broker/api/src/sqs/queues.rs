@@ -202,9 +202,12 @@ impl Page {
         let next = names.last().cloned().filter(|_| has_more && self.is_limited);
         let url = |stored: &String| {
             let local = context.service.local_queue_name(stored);
-            context.client.names.url(if local.starts_with(prefix) { local } else { stored })
+            // The stored name of another namespace's queue may mean the caller's own.
+            let means_it =
+                |name: &&str| name.starts_with(prefix) && context.service.stored_queue_name(name) == **stored;
+            [&*local, stored].into_iter().find(means_it).map(|name| context.client.names.url(name))
         };
-        (names.iter().map(url).collect(), next)
+        (names.iter().filter_map(url).collect(), next)
     }
 }
 

@@ -188,7 +188,7 @@ impl Shown {
             ("AWSTraceHeader", text(&head.trace)),
             ("ApproximateFirstReceiveTimestamp", Some(received.first_received_ms.to_string())),
             ("ApproximateReceiveCount", Some(received.receive_count.to_string())),
-            ("DeadLetterQueueSourceArn", source.map(|source| names.arn(service.local_queue_name(&source)))),
+            ("DeadLetterQueueSourceArn", source.map(|source| names.arn(&service.local_queue_name(&source)))),
             ("MessageDeduplicationId", text(&head.deduplication_id)),
             ("MessageGroupId", text(&head.group)),
             ("SenderId", Some(text(&head.sender).unwrap_or_else(|| service.account().to_string()))),

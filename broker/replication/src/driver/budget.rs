@@ -34,7 +34,7 @@ impl<T: Token> Driver<T> {
         messages: &mut [NewMessage],
     ) -> Result<(), Refusal> {
         let (pending, budget) = (self.admitted_bytes, self.state_budget());
-        let has_share_left = self.has_share_left(queue, budget);
+        let has_share_left = !self.has_shares || self.has_share_left(queue, budget);
         let Some(shard) = self.groups.get(usize::from(shard.0)).and_then(|group| group.machine().shard())
         else {
             return Ok(());
@@ -62,6 +62,11 @@ impl<T: Token> Driver<T> {
             Admission::Refused => return Err(Refusal::MemoryFull),
         }
         Ok(())
+    }
+
+    /// Sets whether each namespace is held to a share of the budget.
+    pub(crate) fn set_shares(&mut self, has_shares: bool) {
+        self.has_shares = has_shares;
     }
 
     /// Whether the namespace of a queue is below its share of the budget.

@@ -22,7 +22,7 @@ impl<T: Token> Driver<T> {
         self.groups.iter().all(|group| group.machine().engine().number >= version)
     }
 
-    pub(super) fn ruling_engine(&self) -> u32 {
+    pub(crate) fn ruling_engine(&self) -> u32 {
         self.groups[0].machine().engine().number
     }
 

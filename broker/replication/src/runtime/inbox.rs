@@ -1,7 +1,7 @@
 //! What waits for the driver: requests, messages of other nodes, and queries.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 use cmq_engine::attributes::QueueId;
@@ -72,6 +72,10 @@ pub(super) struct Inbox {
     pub(super) emptied: Notify,
     /// As the driver said last, for those who ask with every call.
     pub(super) sends_clients_away: AtomicBool,
+    /// The catalogue's engine version after the last turn.
+    pub(super) engine: AtomicU32,
+    /// Whether the broker's settings ask for shares.
+    pub(super) wants_shares: AtomicBool,
     /// What the driver does between two waits.
     pub(super) turn: Step,
     /// The way of a batch to the disk.
@@ -102,6 +106,8 @@ impl Inbox {
             next_ticket: AtomicU64::new(0),
             emptied: Notify::new(),
             sends_clients_away: AtomicBool::new(false),
+            engine: AtomicU32::new(0),
+            wants_shares: AtomicBool::new(false),
             turn: Step::default(),
             commit: Step::default(),
         }

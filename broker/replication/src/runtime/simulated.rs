@@ -80,7 +80,7 @@ impl SimulatedNode {
         let monotonic_ms = self.started.elapsed().as_millis() as u64;
         let wall_ms = self.handle.clock.now_ms();
         let world = World { monotonic_ms, wall_ms, has_room, is_on_last_reserve: false };
-        let output = self.driver.turn(inputs, world);
+        let output = inbox.run_turn(&mut self.driver, inputs, world);
         if let Some(fatal) = output.fatal.or(output.damage.map(Fatal::from)) {
             return Err(fatal);
         }

@@ -79,9 +79,9 @@ impl Service {
         target: Option<&str>,
     ) -> Result<(), ServiceError> {
         let Some(identity) = self.identity() else { return Ok(()) };
-        let (source, sender) = (self.find(source).await?, self.needing(Right::Send));
+        let (source, sender) = (self.find_stored(source).await?, self.needing(Right::Send));
         let destinations = match target {
-            Some(target) => vec![sender.find(target).await?],
+            Some(target) => vec![sender.find_stored(target).await?],
             None => self.directory.page_after(None, usize::MAX, |queue| queue.is_source_of(source.id)).0,
         };
         destinations.iter().try_for_each(|queue| sender.authorize(queue))?;

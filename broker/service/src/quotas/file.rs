@@ -85,6 +85,7 @@ impl QuotaFile {
     fn apply(self, service: &Service, metrics: &FileMetrics) {
         let entries = self.policy.entry_count();
         service.inner.quotas.set_policy(self.policy);
+        service.update_shares();
         metrics.took(entries);
         tracing::info!(file = %self.path.display(), entries, "quotas loaded");
     }

@@ -105,11 +105,6 @@ impl Holdings {
         }
     }
 
-    /// Whether a namespace other than this one holds anything.
-    pub(super) fn has_others(&self, tenant: &str) -> bool {
-        self.lock().by_tenant.keys().any(|other| **other != *tenant)
-    }
-
     /// # Errors
     /// A resource that `is_limited` would grow beyond the tenant's share, which comes with it.
     pub(super) fn reserve(
@@ -196,7 +191,8 @@ mod tests {
             assert!(taken[0].len() > capacity / 2 && taken.iter().all(|own| own.len() >= 10));
             assert!(holdings.lock().total[*kind as usize] < *capacity);
             drop((present, taken));
-            assert!(!holdings.has_others("") && holdings.lock().total == Amounts::default());
+            assert!(holdings.lock().by_tenant.is_empty());
+            assert!(holdings.lock().total == Amounts::default());
         }
     }
 }

@@ -14,6 +14,17 @@ pub(crate) const SETTINGS_SHARE_USED: TopicError = TopicError::Forbidden(
 );
 
 impl Service {
+    /// Whether namespaces are held to shares. They are opt-in, because they refuse what a broker without them accepts.
+    pub(crate) fn has_shares(&self) -> bool {
+        self.inner.node.has_shares()
+    }
+
+    /// Follows a change of the two settings that ask for shares.
+    pub(crate) fn update_shares(&self) {
+        let has_quotas = self.inner.quotas.ledger().is_some_and(|ledger| ledger.policy().entry_count() > 0);
+        self.inner.node.want_shares(has_quotas || self.naming() == Naming::PerNamespace);
+    }
+
     /// Reserves what a command adds to a declared queue. None: it can add nothing.
     pub(crate) fn reserve_for_queue(
         &self,
@@ -30,6 +41,9 @@ impl Service {
             (CatalogueCommand::Patch { labels, .. }, Some(namespace)) => (namespace, kept.with(labels)),
             _ => return Ok(None),
         };
+        if old.is_none() {
+            self.check_new_name().map_err(ServiceError::Busy)?;
+        }
         match self.reserve(tenant, Resource::Queues, labels.bytes(), old.as_deref()) {
             Ok(reservation) => Ok(Some(reservation)),
             Err((Resource::Queues, share)) => Err(QuotaExceeded::Queues(tenant.into(), share as u32).into()),
@@ -46,6 +60,9 @@ impl Service {
         let declarer = put.owner.as_ref().map(|owner| &*owner.object.namespace);
         let Some(tenant) = declarer.or_else(|| subscriber_namespace(&put.labels)) else { return Ok(None) };
         let kind = if put.topic.is_some() { Resource::Subscriptions } else { Resource::Topics };
+        if old.is_none() && kind == Resource::Topics {
+            self.check_new_name().map_err(TopicError::Forbidden)?;
+        }
         match self.reserve(tenant, kind, put.labels.bytes() + put.settings.0.len(), old) {
             Ok(reservation) => Ok(Some(reservation)),
             Err((Resource::Topics, _)) => Err(TopicError::TooManyTopics),
@@ -65,13 +82,10 @@ impl Service {
             self.directory.holdings(),
             self.inner.quotas.ledger().map(|ledger| ledger.policy().limits(tenant)),
         );
-        // Quotas and names for each namespace announce other teams before they are there.
-        let is_shared =
-            limits.is_some() || self.naming() == Naming::PerNamespace || holdings.has_others(tenant);
         let has_quota =
             |resource| resource == Resource::Queues && limits.is_some_and(|limits| limits.queues.is_some());
         holdings.reserve(Charge::new(Some(tenant), kind, bytes).beyond(old), |resource| {
-            is_shared && !has_quota(resource)
+            self.has_shares() && !has_quota(resource)
         })
     }
 }

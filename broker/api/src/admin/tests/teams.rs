@@ -261,7 +261,7 @@ async fn the_console_key_gets_no_backup_with_the_credentials_of_a_webhook() {
         http[field] = value.into();
         let hook = json!({"object": object("hook"), "topic": object("shop"), "target": {"http": http}});
         teams.broker.call("POST declare/topics", json!({"subscriptions": [hook]})).await;
-        assert_eq!(teams.ask(KEY, "POST backup", "").await.0, expected, "{field}");
+        assert_eq!(teams.ask(KEY, "POST backup?complete=true", "").await.0, expected, "{field}");
     }
     teams.end().await;
 }

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, QUEUES_MAX, SUBSCRIPTIONS_MAX, TOPICS_MAX};
+use cmq_service::topics::testing::set_bounds;
 use proptest::collection::vec;
 use proptest::prelude::{Strategy, any};
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{RngAlgorithm, TestRng, TestRunner};
 use uuid::Uuid;
 
+use super::console::SelfService;
 use super::*;
 use crate::scope_tests::actions::{cmq_row, sqs_row};
 use crate::scope_tests::topics::is_topic_action;
@@ -18,6 +20,23 @@ const STEPS: usize = 150;
 /// `prod` uses the first two.
 const QUEUES: [&str; 5] = ["jobs", "extra", "dead", "prod__jobs", "prod__extra"];
 const TOPICS: [&str; 4] = ["events", "news", "prod__events", "prod__news"];
+/// The team whose objects predate names for each namespace, by seed.
+const OLD_TEAMS: [Option<&str>; 3] = [None, Some("prod"), Some("staging")];
+/// Copies that fill the backlog of a subscription.
+const BACKLOG_MAX: u64 = 4;
+const CONSOLE_CALLS: [(&str, &str); 11] = [
+    ("GET queues/QUEUE/messages?body=prefix&prefix=16", ""),
+    ("POST queues/QUEUE/messages", r#"{"messages": [{"body": {"text": "m"}}]}"#),
+    ("POST queues/QUEUE/receive", ""),
+    ("POST queues/QUEUE/acknowledge", r#"{"receiptHandles": ["HANDLE"]}"#),
+    ("POST queues/QUEUE/purge", ""),
+    ("POST queues/QUEUE/redrive", r#"{"to": "staging__dead"}"#),
+    ("POST queues/dead/redrive", r#"{"to": "QUEUE"}"#),
+    ("POST queues/QUEUE/copies/redrive", ""),
+    ("POST topics/TOPIC/messages", r#"{"body": {"text": "m"}}"#),
+    ("POST topics/prod__feed/messages", r#"{"body": {"text": "m"}}"#),
+    ("GET topics/TOPIC/subscriptions/prod.jobs/messages?body=prefix&prefix=16", ""),
+];
 const FILTER_BYTES: usize = 46_000;
 
 /// The random choices of one step.
@@ -33,6 +52,17 @@ impl Dice {
     }
 }
 
+/// One base in both namespaces, and the topic `feed` of `prod`, which admits `staging` and gets no private messages.
+async fn start(old: Option<&str>) -> (Site, SelfService) {
+    let site = Site::switched(old, ALL).await;
+    set_bounds(&site.service, BACKLOG_MAX, u64::MAX);
+    site.topic("prod", "feed", json!({"subscribers": ["staging"], "grants": [grant("prod", ALL)]})).await;
+    site.queue("prod", "archive", json!({})).await;
+    site.subscription("prod", "archive", ("prod", "feed"), json!({})).await;
+    let console = SelfService::start(&site).await;
+    (site, console)
+}
+
 /// One declaration or withdrawal. Only `staging` refers to the other team.
 async fn declare(site: &Site, team: &str, (queue, topic): (&str, &str), dice: &mut Dice) -> Value {
     let (name, topic_object) = (queue.replace("__", "-"), object(team, &topic.replace("__", "-")));
@@ -44,6 +74,10 @@ async fn declare(site: &Site, team: &str, (queue, topic): (&str, &str), dice: &m
                 "declare",
                 json!({"queues": [{"namespace": team, "name": name, "adopt": dice.pick(&[true, false]), "spec": spec}]}),
             )
+        }
+        // A caller without a queue of its own reaches an old one by its short name, if that grants it a right.
+        3 if team == "prod" && queue == "jobs" && has_old_events(site, "staging").await => {
+            return site.withdraw(team, &name, "Retain").await;
         }
         3 => return site.withdraw(team, &name, dice.pick(&["Retain", "Delete", "DeleteIfEmpty"])).await,
         4 => ("declare/grants", json!({"kind": "Queue", "namespace": team, "name": name, "grants": grants})),
@@ -75,10 +109,29 @@ async fn declare(site: &Site, team: &str, (queue, topic): (&str, &str), dice: &m
     ])
 }
 
+/// Subscribes `staging` to `feed`, by a paused webhook or by the queue `name`.
+async fn follow_feed(site: &Site, name: &str, paused: bool) -> Result<Value, String> {
+    let target =
+        if paused { json!({"http": {"url": "http://127.0.0.1:1/"}}) } else { json!({"queue": name}) };
+    let (own, topic) = (object("staging", name), object("prod", "feed"));
+    let item = json!({"object": own, "topic": topic, "target": target, "paused": paused});
+    let made = site.post("declare/topics", json!({"subscriptions": [item]})).await;
+    made["subscriptions"][0].get("done").cloned().ok_or_else(|| made.to_string())
+}
+
+/// No step withdraws a topic, so this tells which team predates the switch.
+async fn has_old_events(site: &Site, team: &str) -> bool {
+    site.service.topic(&format!("{team}__events")).await.unwrap().name == "events"
+}
+
 /// Any declaration, or any action of any protocol. `staging` even knows a receipt handle and a subscription of `prod`.
-async fn disturb(site: &Site, handle: &str, dice: &mut Dice) -> Result<Value, String> {
+async fn disturb(
+    (site, console): &(Site, SelfService),
+    handle: &str,
+    dice: &mut Dice,
+) -> Result<Value, String> {
     let (key, queue, topic) = (dice.pick(&["staging", "stagingkey"]), dice.pick(&QUEUES), dice.pick(&TOPICS));
-    match dice.below(4) {
+    match dice.below(6) {
         0 => Ok(declare(site, "staging", (queue, topic), dice).await),
         1 => {
             let action = dice.pick(sqs::ACTIONS);
@@ -94,6 +147,13 @@ async fn disturb(site: &Site, handle: &str, dice: &mut Dice) -> Result<Value, St
             };
             site.teams.cmq(key, name, &form).await
         }
+        3 => {
+            let fill =
+                |text: &str| text.replace("QUEUE", queue).replace("TOPIC", topic).replace("HANDLE", handle);
+            let (line, body) = dice.pick(&CONSOLE_CALLS);
+            console.call("staging", &fill(line), &fill(body)).await
+        }
+        4 => follow_feed(site, dice.pick(&["extra", "dead", "missing"]), dice.pick(&[true, false])).await,
         _ => {
             let known = site.service.subscriptions(Some("prod__events")).await.unwrap();
             let uuid = known.last().map_or("", |it| &it.uuid);
@@ -108,11 +168,11 @@ async fn disturb(site: &Site, handle: &str, dice: &mut Dice) -> Result<Value, St
 }
 
 /// One step of `prod`, and what it learns, without ids and times.
-async fn work(site: &Site, body: &str, dice: &mut Dice) -> Result<Value, String> {
+async fn work((site, console): &(Site, SelfService), body: &str, dice: &mut Dice) -> Result<Value, String> {
     let (key, queue, topic) =
         (dice.pick(&["prod", "prodkey"]), dice.pick(&QUEUES[..2]), dice.pick(&TOPICS[..2]));
     let (teams, done) = (&site.teams, |_: Value| Value::Null);
-    match dice.below(12) {
+    match dice.below(16) {
         0..=2 => Ok(declare(site, "prod", (queue, topic), dice).await),
         3 => site.send(key, queue, body).await.map(done),
         4 => teams.cmq(key, "SendMessage", &format!("queueName={queue}&msgBody={body}")).await.map(done),
@@ -135,6 +195,17 @@ async fn work(site: &Site, body: &str, dice: &mut Dice) -> Result<Value, String>
             ];
             teams.sqs(key, "GetQueueAttributes", json!({"QueueUrl": queue, "AttributeNames": names})).await
         }
+        10 | 11 => site.sns(key, "Publish", "feed", "Message=public").await.map(done),
+        12 => {
+            let page = console
+                .call("prod", &format!("GET queues/{queue}/messages?body=prefix&prefix=16"), "")
+                .await?;
+            Ok(page["messages"].as_array().unwrap().iter().map(|it| it["body"].clone()).collect())
+        }
+        13 => {
+            let message = json!({"body": {"text": body}}).to_string();
+            console.call("prod", &format!("POST topics/prod__{topic}/messages"), &message).await.map(done)
+        }
         _ => {
             let receive = json!({"QueueUrl": queue, "VisibilityTimeout": 3_600});
             teams.sqs(key, "ReceiveMessage", receive).await.map(|it| it["Messages"][0]["Body"].clone())
@@ -144,33 +215,45 @@ async fn work(site: &Site, body: &str, dice: &mut Dice) -> Result<Value, String>
 
 #[tokio::test]
 async fn one_team_changes_nothing_that_the_other_sees() {
-    for seed in 0..std::env::var("CMQ_TEST_SEEDS").map_or(2_u8, |seeds| seeds.parse().unwrap()) {
+    for seed in 0..std::env::var("CMQ_TEST_SEEDS").map_or(3_u8, |seeds| seeds.parse().unwrap()) {
         let mut runner = TestRunner::new_with_rng(
             Default::default(),
             TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]),
         );
         let mut roll = || vec(any::<u16>(), 10).new_tree(&mut runner).unwrap().current();
-        let (alone, shared) = (Site::of_one_base(ALL).await, Site::of_one_base(ALL).await);
+        let old = OLD_TEAMS[usize::from(seed) % OLD_TEAMS.len()];
+        let sites = tokio::join!(start(old), start(old));
+        let ((alone, _), (shared, console)) = &sites;
+        follow_feed(shared, "held", true).await.unwrap();
         let (_, handle) = tokio::join!(alone.teams.fill("prod__jobs", 3), shared.teams.fill("prod__jobs", 3));
         let (mut disturbances, mut successes) = (0, 0);
         for step in 0..STEPS {
+            let denied = ["staging/*", "staging/app", "staging/cmq-console"].get(usize::from(roll()[0] % 12));
+            shared.service.deny(denied.map(|subject| subject.parse().unwrap()).as_slice());
             for _ in 0..3 {
-                let response = disturb(&shared, &handle, &mut Dice(roll().into_iter())).await;
+                let response = disturb(&sites.1, &handle, &mut Dice(roll().into_iter())).await;
                 assert!(
                     !format!("{response:?}").contains("private"),
                     "seed {seed}, step {step}: {response:?}"
                 );
                 disturbances += usize::from(response.is_ok());
             }
+            for site in [alone, shared] {
+                site.teams.broker.node.measure_backlogs().await;
+            }
             let (choices, body) = (roll().into_iter(), format!("private{step}"));
-            let expected = work(&alone, &body, &mut Dice(choices.clone())).await;
-            assert_eq!(work(&shared, &body, &mut Dice(choices)).await, expected, "seed {seed}, step {step}");
+            let expected = work(&sites.0, &body, &mut Dice(choices.clone())).await;
+            assert_eq!(work(&sites.1, &body, &mut Dice(choices)).await, expected, "seed {seed}, step {step}");
             successes += usize::from(expected.is_ok());
         }
         assert!(
             disturbances > STEPS / 2 && successes > STEPS / 3,
             "seed {seed}: {disturbances}, {successes}"
         );
+        shared.service.deny(&[]);
+        let held =
+            console.call("staging", "GET topics/prod__feed/subscriptions/staging.held", "").await.unwrap();
+        assert!(held["backlog"] == BACKLOG_MAX && held["missed"].as_u64() > Some(0), "seed {seed}: {held}");
         for queue in shared.service.queues() {
             let left = bodies(&shared.service, &queue.name, 0).await;
             if queue.tenant() == Some("prod") {
@@ -179,6 +262,7 @@ async fn one_team_changes_nothing_that_the_other_sees() {
                 assert!(!left.concat().contains("private"), "seed {seed}: {}", queue.name);
             }
         }
+        let ((alone, _), (shared, _)) = sites;
         tokio::join!(alone.end(), shared.end());
     }
 }
@@ -188,7 +272,7 @@ fn filter() -> Value {
 }
 
 /// Sends delayed messages until the state memory refuses them, and counts them.
-async fn delay_all(service: &Service, queue: &str) -> usize {
+pub(super) async fn delay_all(service: &Service, queue: &str) -> usize {
     let (message, mut sent) = (Outgoing { delay: Some(Duration::from_secs(900)), ..Outgoing::text("m") }, 0);
     while service.send(queue, vec![message.clone(); 16]).await.is_ok() {
         sent += 16;
@@ -248,5 +332,10 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
     assert_eq!(subscribe("staging").await["problem"]["code"], "limit");
     site.post("declare/topics", json!({"withdrawTopics": [named(0)]})).await;
     assert!(subscribe("staging").await["done"].is_object(), "a topic frees the share of its subscriptions");
+    site.teams.broker.node.handle.want_shares(false);
+    assert_eq!(
+        service.declare(Realm::Cluster, &queues[QUEUES_MAX - 1_100..], Leaving::Named(&[])).await.problems,
+        []
+    );
     site.end().await;
 }

@@ -143,3 +143,72 @@ async fn manifests_declare_one_base_in_two_namespaces() {
         assert_eq!((jobs.counts.active, jobs.dead_letter_queue), (1, Some(format!("{prefix}dead"))));
     }
 }
+
+#[tokio::test]
+async fn a_qualified_name_reaches_what_predates_the_switch() {
+    let site = Site::switched(Some("staging"), ALL).await;
+    let (teams, spec) = (&site.teams, json!({"grants": [grant("prod", ALL), grant("staging", ALL)]}));
+    site.queue("staging", "jobs", spec.clone()).await;
+    site.topic("staging", "events", spec).await;
+    site.send("prod", "jobs", "kept").await.unwrap();
+    let queue = json!({"QueueName": "staging__jobs", "QueueUrl": "staging__jobs"});
+    for key in ["all", "both", "staging", "prod"] {
+        site.send(key, "staging__jobs", "purged").await.unwrap();
+        for action in ["CreateQueue", "PurgeQueue"] {
+            teams.sqs(key, action, queue.clone()).await.unwrap();
+        }
+        site.send(key, "staging__jobs", "1").await.unwrap();
+        site.sns(key, "Publish", "staging__events", "Message=2").await.unwrap();
+        site.post("topics/staging__events/messages", json!({"body": {"text": "3"}})).await;
+        assert_eq!(bodies(&site.service, "jobs", 0).await, ["1", "2", "3"], "{key}");
+        assert_refused(site.send(key, "other__jobs", "m").await, MISSING);
+    }
+    for listed in
+        [teams.sqs("prod", "ListQueues", json!({})).await, site.sns("prod", "ListTopics", "events", "").await]
+    {
+        assert!(listed.unwrap().to_string().contains("staging__"));
+    }
+    site.queue("staging", "jobs", json!({"grants": [grant("prod", "view")]})).await;
+    assert_refused(teams.cmq("prod", "ClearQueue", "queueName=staging__jobs").await, "lacks the right");
+    assert_eq!(bodies(&site.service, "prod__jobs", 0).await, ["kept"]);
+}
+
+#[tokio::test]
+async fn a_retained_queue_with_a_short_name_stays_with_its_namespace() {
+    let site = Site::switched(Some("staging"), ALL).await;
+    site.withdraw("staging", "jobs", "Retain").await;
+    let adoption = json!({"queues": [{"namespace": "other", "name": "jobs", "adopt": true, "spec": {}}]});
+    assert_eq!(site.post("declare", adoption).await["changed"][0]["queueName"], "other__jobs");
+}
+
+#[tokio::test]
+async fn no_name_is_qualified_while_a_rollback_is_possible() {
+    let site = Site::with_engine(2).await;
+    site.declare_base("staging", ALL).await;
+    site.service.set_naming(Naming::PerNamespace);
+    let spec = json!({"grants": [grant("prod", "send")]});
+    for (team, is_refused) in [("staging", false), ("prod", true)] {
+        for outcome in
+            [site.queue(team, "jobs", spec.clone()).await, site.topic(team, "events", spec.clone()).await]
+        {
+            assert_eq!(outcome.to_string().contains("finish the upgrade"), is_refused, "{outcome}");
+        }
+    }
+    assert_eq!((site.service.queue_count(), site.service.topics().await.unwrap().len()), (2, 1));
+}
+
+#[tokio::test]
+async fn manifests_adopt_a_subscription_to_the_short_name() {
+    let site = Site::start().await;
+    site.service.set_naming(Naming::PerNamespace);
+    let spec = json!({"topicRef": {"name": "events"}, "queueRef": {"name": "jobs"}});
+    let all = [
+        ("Topic", "prod", "events", json!({"brokerRef": {"name": "shared"}})),
+        ("Queue", "prod", "jobs", json!({})),
+        ("Subscription", "prod", "jobs", spec),
+    ];
+    site.apply(&all[..1]).await;
+    site.subscribe("all", "prod__events", "jobs").await.unwrap();
+    site.apply(&all).await;
+    assert_eq!(site.service.subscriptions(Some("prod__events")).await.unwrap().len(), 1);
+}

@@ -3,6 +3,7 @@
 use cmq_engine::catalogue::Labels;
 use cmq_service::quotas::QuotaFile;
 
+use super::isolation::delay_all;
 use super::*;
 
 impl Site {
@@ -72,4 +73,40 @@ async fn a_full_catalogue_still_revokes() {
     assert_refused(site.send("prod", "jobs", "m").await, "lacks the right send");
     assert_refused(site.sns("prod", "Publish", "events", "Message=m").await, "lacks the right send");
     site.teams.sqs("prod", "ReceiveMessage", json!({"QueueUrl": "jobs"})).await.unwrap();
+}
+
+#[tokio::test]
+async fn shares_need_quotas_and_a_finished_upgrade() {
+    let some = "[{namespace: other, queues: 1}]";
+    let mut delayed = Vec::new();
+    for (engine, quotas, has_shares) in
+        [(3, None, false), (3, Some("[]"), false), (2, Some(some), false), (3, Some(some), true)]
+    {
+        let site = Site::with_engine(engine).await;
+        if let Some(quotas) = quotas {
+            site.limit(some);
+            site.limit(quotas);
+        }
+        site.queue("prod", "jobs", json!({})).await;
+        assert_eq!(site.teams.broker.node.handle.has_shares(), has_shares, "{engine}, {quotas:?}");
+        let mut sent = 0;
+        for name in ["a", "b", "c"] {
+            site.queue("staging", name, json!({})).await;
+            sent += delay_all(&site.service, name).await;
+        }
+        delayed.push(sent);
+        site.end().await;
+    }
+    assert!(delayed[..3].iter().all(|sent| *sent > delayed[3]), "{delayed:?}");
+}
+
+#[tokio::test]
+async fn completing_has_no_cap_until_the_upgrade_is_finished() {
+    let site = Site::with_engine(2).await;
+    site.declare_base("prod", ALL).await;
+    let handle = site.teams.fill("jobs", 5).await;
+    site.limit("[{namespace: '*', backlog: 1}]");
+    site.service.refresh_quota_usage().await;
+    assert_refused(site.send("prod", "jobs", "m").await, "backlog quota");
+    site.service.follow("dead", &handle, Outgoing::text("larger")).await.unwrap();
 }

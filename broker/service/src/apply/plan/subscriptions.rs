@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use cmq_admin::ApplyAction;
+use cmq_admin::names::qualify;
 use cmq_admin::topics::{SubscriptionDeclaration, SubscriptionDeletion};
 use serde_json::json;
 
@@ -67,7 +68,15 @@ impl<'a> Planner<'a> {
         let Some(Some(topic)) = homes.get(&owner_of(&item.base.topic)) else { return Vec::new() };
         let (owner, endpoint) = (owner_of(&item.base.object), item.base.target.endpoint());
         let mut twins = self.subscriptions_of(topic);
-        twins.retain(|twin| twin.settings.target.endpoint() == endpoint && !self.claimed.contains(&twin.id));
+        // A client's subscription follows its queue to the qualified name, unless the short one exists.
+        let has_target = |twin: &Subscription| {
+            let own = twin.settings.target.endpoint();
+            own == endpoint
+                || twin.owner.is_none()
+                    && qualify(&owner.namespace, own) == endpoint
+                    && self.present.queues.iter().all(|queue| *queue.name != *own)
+        };
+        twins.retain(|twin| has_target(twin) && !self.claimed.contains(&twin.id));
         twins.retain(|twin| match ours(twin.owner.as_ref()) {
             Some(former) => former.namespace == owner.namespace,
             None => {
