@@ -45,7 +45,6 @@ pub const PERMISSIONS: &[Permission] = &[
     // Asked for by an owner reference that blocks deletion, where the API server enforces that.
     watched("cmq.dev", "brokers/finalizers", &["update"]),
     watched("cmq.dev", "queues/finalizers", &["update"]),
-    watched("cmq.dev", "topics/finalizers", &["update"]),
     watched("apps", "statefulsets", WATCHED_CHILD),
     watched("apps", "controllerrevisions", &["get"]),
     watched("batch", "cronjobs", WATCHED_CHILD),

@@ -11,7 +11,7 @@
   verbs: [patch]
 # An owner reference that blocks deletion asks for this where the API server enforces it.
 - apiGroups: [cmq.dev]
-  resources: [brokers/finalizers, queues/finalizers, topics/finalizers]
+  resources: [brokers/finalizers, queues/finalizers]
   verbs: [update]
 - apiGroups: [apps]
   resources: [statefulsets]

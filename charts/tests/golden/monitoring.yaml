@@ -131,7 +131,6 @@ rules:
   resources:
   - brokers/finalizers
   - queues/finalizers
-  - topics/finalizers
   verbs:
   - update
 - apiGroups:

@@ -134,7 +134,6 @@ rules:
   resources:
   - brokers/finalizers
   - queues/finalizers
-  - topics/finalizers
   verbs:
   - update
 - apiGroups:

@@ -444,7 +444,6 @@ rules:
   resources:
   - brokers/finalizers
   - queues/finalizers
-  - topics/finalizers
   verbs:
   - update
 - apiGroups:
@@ -786,7 +785,6 @@ rules:
   resources:
   - brokers/finalizers
   - queues/finalizers
-  - topics/finalizers
   verbs:
   - update
 - apiGroups:
