@@ -122,6 +122,11 @@ pub trait BrokerConnector: Send + Sync {
         Box::pin(async { Err(pod.unknown_call("no such call")) })
     }
 
+    /// `GET /api/v1/access`: whether the pod has loaded the setting for self-service. By default it has not.
+    fn has_self_service<'a>(&'a self, _pod: &'a PodAddress) -> BoxFuture<'a, Result<bool, CallError>> {
+        Box::pin(async { Ok(false) })
+    }
+
     /// `POST /api/v1/handover`: gives a renamed object what its predecessor declared. By default it is refused, as by a broker of 0.2.0.
     fn hand_over<'a>(
         &'a self,

@@ -14,6 +14,9 @@ use crate::sharing;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 
+/// The first engine version that only brokers with qualified names can run.
+const ENGINE_VERSION: i64 = 3;
+
 /// Whether the spec of a Broker gives each namespace its own names.
 pub(crate) fn is_per_namespace(broker: &Broker) -> bool {
     sharing::of(broker).naming == Some(Naming::PerNamespace)
@@ -49,11 +52,25 @@ impl Claim<'_> {
     }
 }
 
-/// What a new queue or topic waits for while pods would still give it a shared name, which it would keep.
+/// Why `spec.naming` is not in force under this engine version. A broker of 0.2.0 knows no qualified names: after a rollback, a short
+/// name would lead to the queue of another team.
+pub(crate) fn unfinished_upgrade(broker: &Broker, engine_version: Option<i64>) -> Option<String> {
+    (is_per_namespace(broker) && engine_version < Some(ENGINE_VERSION)).then(|| {
+        let key = Key::of(broker);
+        format!("spec.naming needs engine version {ENGINE_VERSION}, so new Queues and Topics wait until the upgrade of Broker {key} is finished")
+    })
+}
+
+/// What a new queue or topic waits for while pods would give it a shared name, which it would keep, or can be rolled back.
 pub(crate) async fn pending_rollout(context: &Context, broker: &Broker) -> kube::Result<Option<Verdict>> {
-    let waits = is_per_namespace(broker)
+    if is_per_namespace(broker)
         && served::lags_behind_spec(broker)
-        && !served::last_pod(context, broker).await?.as_ref().is_some_and(policy::qualifies_names);
-    let detail = || format!("it is created when all pods of Broker {} run with spec.naming", Key::of(broker));
-    Ok(waits.then(|| Verdict::waiting(Reason::RollingOut, detail())))
+        && !served::last_pod(context, broker).await?.as_ref().is_some_and(policy::qualifies_names)
+    {
+        let detail =
+            format!("it is created when all pods of Broker {} run with spec.naming", Key::of(broker));
+        return Ok(Some(Verdict::waiting(Reason::RollingOut, detail)));
+    }
+    let engine_version = broker.status.as_ref().and_then(|status| status.engine_version);
+    Ok(unfinished_upgrade(broker, engine_version).map(|detail| Verdict::waiting(Reason::EngineWaits, detail)))
 }

@@ -38,6 +38,7 @@ pub(crate) mod error;
 #[cfg(test)]
 mod fixtures;
 mod inheritance;
+mod missed_rename;
 pub mod neighbours;
 mod own_broker;
 mod status;
@@ -171,6 +172,8 @@ async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
     let (mut verdict, broker) = advance(queue, context, &mut name).await?;
     if verdict.kind != Kind::Settled {
         declare::enforce_grants(context, queue, &mut verdict).await;
+    } else if let Some(missed) = missed_rename::find(context, queue).await? {
+        verdict = missed;
     }
     let is_on_broker = verdict.kind == Kind::Settled || status::was_declared(queue);
     let known = broker.as_deref().filter(|_| is_on_broker && verdict.reason != Reason::NamespaceNotAllowed);
@@ -253,12 +256,14 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
     match cleanup::clean_up(context, queue).await? {
         Cleanup::Done(reason, note) => {
             finalizer::take(&api(queue, context), queue).await?;
+            missed_rename::wake_successors(context, queue);
             context.queue_failures.forget(&key);
             tracing::info!(queue = %key, %reason, "the queue object goes: {note}");
             context.events.report(queue, reason, "Delete", note).await;
             Ok(Action::await_change())
         }
         Cleanup::Blocked(mut verdict) => {
+            missed_rename::wake_successors(context, queue);
             let (broker, name) = (seen_broker(queue, context), status::stored_name(queue));
             // A change of its pods may be what lets it go.
             own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;

@@ -261,8 +261,8 @@ reasons! {
     DriftCorrected: "The queue on the broker had changed, and is as declared again."
         => "If it happens again, find out who changes it.",
 
-    EngineWaits: "Topics and grants need engine version 2, and the upgrade of the Broker is not finished."
-        => "Run version 0.2.0 or later. The upgrade finishes 24 hours after that, or by the annotation cmq.dev/finish-upgrade: see docs/upgrade.md.",
+    EngineWaits: "Topics and grants need engine version 2, spec.naming needs 3, and the upgrade of the Broker is not finished."
+        => "Run the current version. The upgrade finishes 24 hours after that, or by the annotation cmq.dev/finish-upgrade: see docs/upgrade.md.",
     TopicExists: "A client created a topic of this name, which the operator does not change."
         => "Delete it as a client, or choose another name. A Topic in the Broker's namespace takes it over if the annotation cmq.dev/adopt is \"true\".",
     OtherTopicDeclares: "Another Topic object declares a topic of this name on the Broker."
@@ -311,6 +311,8 @@ reasons! {
         => "Let these objects refer to the new name.",
     RenameUnsupported: "The object was renamed, but its broker is older than 0.3.0. It serves as before."
         => "Upgrade the Broker to 0.3.0 or later.",
+    RenameMissed: "A Queue was replaced by one with the same queueName on another Broker, which did not get its messages."
+        => "Consume or drop the old messages: see docs/gitops.md#a-missed-rename.",
     OtherSubscriptionDeclares: "Another Subscription of this namespace delivers the same messages to the same target."
         => "Delete one of the two. If that is the older one, the newer takes over with its backlog.",
     AuthorityMissing: "The Secret of the Broker's CA is gone or wrong. Pods keep their certificates, but the operator cannot call them."

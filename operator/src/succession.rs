@@ -19,7 +19,7 @@ use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{consent, finalizer};
+use crate::{consent, finalizer, naming};
 
 /// How long a deletion waits for the other changes of its sync. Some tools prune before they apply, and `kubectl delete -f` goes in
 /// the order of the file.
@@ -71,6 +71,13 @@ where
         + Serialize,
 {
     consent::check_successor(predecessor, successor)?;
+    // A successor that has to wait would leave programs without their binding.
+    if matches!(kind, HandoverKind::Queue | HandoverKind::Topic)
+        && let Some(broker) = context.brokers.get(broker)
+        && let Some(verdict) = naming::pending_rollout(context, &broker).await?
+    {
+        return Err(verdict);
+    }
     let (from, to) = (Key::of(predecessor), Key::of(successor));
     finalizer::put(&context.api::<K>(&to.namespace), successor).await?;
     let request = HandoverRequest::new(kind, &from.namespace, &from.name, &to.name);

@@ -255,6 +255,11 @@ where
         .boxed()
     }
 
+    fn has_self_service<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<bool, CallError>> {
+        let access = self.call::<serde_json::Value>(pod, read("access", "/api/v1/access".into()));
+        async move { Ok(access.await?["selfService"] == true) }.boxed()
+    }
+
     fn hand_over<'a>(
         &'a self,
         pod: &'a PodAddress,

@@ -19,8 +19,8 @@ use super::{Error, backup, certificates, console, members, quorum, self_service,
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
 use crate::labels::{ADOPT, ADOPTED, BROKER_UID, VOLUME, is_on};
-use crate::names;
 use crate::reason::Reason;
+use crate::{names, naming};
 use decide::Progress;
 
 mod decide;
@@ -39,6 +39,7 @@ pub(super) async fn advance(
 ) -> Result<(), Error> {
     let (mut model, restart) = decide::model(broker, &context.settings, observed);
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
+    outcome.notes.extend(self_service::revoke_if_off(context, broker, &model).await);
     let refusal = match model::check(&broker.spec) {
         Ok(()) => claims_are_ours(context, broker, &model, &observed.claims).await?,
         Err(refusal) => Some(refusal),
@@ -89,7 +90,7 @@ async fn maintain(
     let budget = apply::child(&context.client, broker, build::network::disruption_budget(model)).await;
     let secret = access::ensure_secret(context, broker, model).await;
     outcome.certificates = certificates::ensure(context, broker, model, &observed.loaded()).await?;
-    outcome.notes.extend(self_service::ensure(context, broker, model).await);
+    self_service::ensure(context, broker, model, outcome).await;
     budget?;
     secret.map(drop)
 }
@@ -155,6 +156,11 @@ async fn pods_and_volumes(
     outcome.given_up = done.given_up;
     outcome.absence = done.absence;
     outcome.notes.extend(done.waits);
+    if outcome.is_rolled_out()
+        && let Some(message) = naming::unfinished_upgrade(broker, upgrade::engine_version(outcome))
+    {
+        outcome.notes.push(Refusal::waiting(Reason::EngineWaits, message));
+    }
     Ok(())
 }
 
@@ -240,7 +246,7 @@ async fn extras(
         Ok(schedule) => outcome.schedule = Some(schedule),
         Err(error) => outcome.notes.push(note(error.into())),
     }
-    outcome.notes.extend(self_service::ensure(context, broker, model).await);
+    self_service::ensure(context, broker, model, outcome).await;
     let secrets = vec![
         names::tls_secret(model.name),
         names::operator_tls_secret(model.name),

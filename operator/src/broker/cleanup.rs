@@ -106,6 +106,14 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
     let maker = namesake.filter(|queue| {
         broker.owner_references().iter().any(|owner| Some(&owner.uid) == queue.metadata.uid.as_ref())
     });
+    // A renamed Queue may have inherited the Broker, and its predecessor may have gone, since the Broker was read.
+    if maker.is_none()
+        && !broker.owner_references().is_empty()
+        && let Some(current) = apply::metadata(&context.api::<Broker>(&namespace), &broker.name_any()).await?
+        && current.owner_references() != broker.owner_references()
+    {
+        return Ok(Step::Wait);
+    }
     // Only the one that made this Broker gets them without being told to adopt them.
     let heir = maker.as_ref().filter(|_| is_made_anew);
     let users = if heir.is_some() { Vec::new() } else { users(context, broker, maker.as_ref()).await? };

@@ -8,13 +8,15 @@ use std::time::Duration;
 use cmq_admin::access::CONSOLE_ACCOUNT;
 use cmq_crds::broker::Broker;
 use futures_util::future;
-use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
+use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::rbac::v1::Role;
 use tokio::time::timeout;
 
 use super::Error;
 use super::build::self_service as build;
 use super::model::Model;
 use super::refusal::Refusal;
+use super::status::Outcome;
 use crate::context::Context;
 use crate::queue::dereference::consents;
 use crate::reason::Reason;
@@ -23,53 +25,87 @@ use crate::{apply, sharing, succession};
 /// How long a reconcile waits for the first lists of the other kinds.
 const LIST_WAIT: Duration = Duration::from_secs(5);
 
-/// Applies or removes the Role and its binding. Returns what keeps `spec.selfService` from being in force.
-pub(super) async fn ensure(context: &Context, broker: &Broker, model: &Model<'_>) -> Option<Refusal> {
-    let is_wanted = sharing::of(broker).self_service;
-    // An older broker would show the metrics of all teams to whoever forwards a port.
-    let is_too_old = is_wanted && !succession::is_supported(broker);
-    let result = if is_wanted && !is_too_old {
-        grant(context, broker, model).await
-    } else {
-        revoke(context, broker, model).await
-    };
-    let Err(error) = result else {
-        let message = "spec.selfService needs a broker of 0.3.0 or later";
-        return is_too_old.then(|| Refusal::new(Reason::Invalid, message));
-    };
-    let mut refusal = error.sort().unwrap_or_else(|error| Refusal::of_failure(&error));
-    if refusal.reason == Reason::Forbidden {
-        refusal.message.insert_str(0, "spec.selfService needs the chart's value rbac.selfService: ");
+/// Removes the Role if the spec has no `selfService`. This goes before the pods are told, and before any step that can fail.
+pub(super) async fn revoke_if_off(context: &Context, broker: &Broker, model: &Model<'_>) -> Option<Refusal> {
+    if sharing::of(broker).self_service {
+        return None;
     }
-    Some(refusal)
+    revoke(context, broker, model).await.err().map(refusal)
+}
+
+/// Keeps the Role and its binding for a spec with `selfService`, and notes what keeps that from being in force.
+pub(super) async fn ensure(context: &Context, broker: &Broker, model: &Model<'_>, outcome: &mut Outcome<'_>) {
+    if sharing::of(broker).self_service {
+        let note = follow_pods(context, broker, model, outcome).await;
+        outcome.notes.extend(note.unwrap_or_else(|error| Some(refusal(error))));
+    }
+}
+
+/// A pod that has not loaded the setting shows the metrics of all teams to whoever forwards a port, and may take any call.
+async fn follow_pods(
+    context: &Context,
+    broker: &Broker,
+    model: &Model<'_>,
+    outcome: &Outcome<'_>,
+) -> Result<Option<Refusal>, Error> {
+    if !succession::is_supported(broker) {
+        revoke(context, broker, model).await?;
+        return Ok(Some(Refusal::new(Reason::Invalid, "spec.selfService needs a broker of 0.3.0 or later")));
+    }
+    let is_granted = match apply::metadata(&context.api::<Role>(model.namespace), &build::name(model)).await {
+        // The binding could no longer follow who is let in.
+        Err(kube::Error::Api(status)) if status.is_forbidden() => {
+            revoke(context, broker, model).await?;
+            let message =
+                format!("spec.selfService needs the chart's value rbac.selfService: {}", status.message);
+            return Ok(Some(Refusal::new(Reason::Forbidden, message)));
+        }
+        role => role?.is_some() && context.without_roles.since(&model.key()).is_none(),
+    };
+    let loaded = ask_pods(context, broker, outcome).await;
+    if loaded.contains(&false) {
+        revoke(context, broker, model).await?;
+    } else if is_granted || (!loaded.is_empty() && loaded.len() == outcome.pods.len()) {
+        // A pod that is down takes no access away: teams need it most in an outage.
+        return grant(context, broker, model).await.map(|()| None);
+    }
+    let message = "spec.selfService begins when all pods have loaded it";
+    Ok(outcome.is_rolled_out().then(|| Refusal::waiting(Reason::Changing, message)))
+}
+
+/// Whether self-service is on, for each pod that responds.
+async fn ask_pods(context: &Context, broker: &Broker, outcome: &Outcome<'_>) -> Vec<bool> {
+    let ask = |ordinal: i32| async move {
+        let pod = context.pod(broker, ordinal).await.ok()?;
+        context.connector.has_self_service(&pod).await.ok()
+    };
+    let ordinals =
+        Vec::from_iter(outcome.infos.iter().filter(|(_, info)| info.is_ok()).map(|(ordinal, _)| *ordinal));
+    future::join_all(ordinals.into_iter().map(ask)).await.into_iter().flatten().collect()
 }
 
 async fn grant(context: &Context, broker: &Broker, model: &Model<'_>) -> Result<(), Error> {
     context.without_roles.forget(&model.key());
-    apply::child(&context.client, broker, build::role(model)).await?;
+    let owner = apply::child(&context.client, broker, build::owner(model)).await?;
+    apply::child(&context.client, &owner, build::role(model)).await?;
     // Before all kinds are listed, a team would lose its access. Without their CRDs, Topics are never listed.
     let _ = timeout(LIST_WAIT, future::join(context.queues.filled(), context.pubsub.synced())).await;
     let binding = build::binding(model, teams(context, broker, model).await?);
-    apply::child(&context.client, broker, binding).await?;
+    apply::child(&context.client, &owner, binding).await?;
     Ok(())
 }
 
-/// Looks only once for each Broker, because the API server refuses that in most installations. The Role comes first and goes last.
+/// Looks only once for each Broker, because most never have self-service.
 async fn revoke(context: &Context, broker: &Broker, model: &Model<'_>) -> Result<(), Error> {
-    if context.without_roles.since(&model.key()).is_some() {
-        return Ok(());
+    if context.without_roles.since(&model.key()).is_none() {
+        apply::remove(&context.api::<Secret>(model.namespace), broker, &build::name(model)).await?;
+        context.without_roles.note(&model.key());
     }
-    let (roles, name) = (context.api::<Role>(model.namespace), build::name(model));
-    let exists = match apply::metadata(&roles, &name).await {
-        Err(kube::Error::Api(status)) if status.is_forbidden() => false,
-        role => role?.is_some(),
-    };
-    if exists {
-        apply::remove(&context.api::<RoleBinding>(model.namespace), broker, &name).await?;
-        apply::remove(&roles, broker, &name).await?;
-    }
-    context.without_roles.note(&model.key());
     Ok(())
+}
+
+fn refusal(error: Error) -> Refusal {
+    error.sort().unwrap_or_else(|error| Refusal::of_failure(&error))
 }
 
 /// The namespaces that have an object on the Broker, are served by it, and are not denied.

@@ -71,6 +71,16 @@ pub(super) struct Outcome<'a> {
     pub(super) leaving: Option<Option<Refusal>>,
 }
 
+impl Outcome<'_> {
+    /// Whether pods run as the spec says. Until then, a note about a later step would hide why they do not.
+    pub(super) fn is_rolled_out(&self) -> bool {
+        self.roll == Some(roll::Step::Settled)
+            && self.given_up.is_none()
+            && !self.infos.is_empty()
+            && self.infos.iter().all(|(_, info)| info.is_ok())
+    }
+}
+
 /// The status to write.
 pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> BrokerStatus {
     let before = broker.status.clone().unwrap_or_default();

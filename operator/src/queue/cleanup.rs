@@ -12,7 +12,7 @@ use kube::ResourceExt;
 use super::dereference::is_shut_out;
 use super::neighbours::broker_of;
 use super::status::was_declared;
-use super::{counts, declare, inheritance, successor};
+use super::{counts, declare, inheritance, missed_rename, successor};
 use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
 use crate::context::Context;
 use crate::reason::AnyReason;
@@ -69,6 +69,20 @@ struct Facts {
 }
 
 impl Facts {
+    /// Whether messages may stay behind on the volumes of its own Broker: on request, or because the broker could not be asked.
+    fn leaves_messages(&self) -> bool {
+        let is_kept = match self.policy {
+            DeletionPolicy::Retain => true,
+            DeletionPolicy::DeleteIfEmpty => self.state != BrokerState::There || self.waited >= PATIENCE,
+            DeletionPolicy::Delete => false,
+        };
+        is_kept
+            && self.own_broker
+            && self.volumes_stay
+            && !self.is_renamed
+            && self.state != BrokerState::Foreign
+    }
+
     /// Whether the volumes go with this object, although it asks to keep messages.
     fn may_lose_messages(&self) -> bool {
         self.own_broker
@@ -101,7 +115,11 @@ enum Step {
 /// When the API server fails or refuses.
 pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<Cleanup> {
     let next = successor::find(context, queue);
-    let facts = facts(context, queue, next.is_some()).await?;
+    let mut facts = facts(context, queue, next.is_some()).await?;
+    let hold = missed_rename::hold(context, queue).filter(|_| !facts.is_renamed && !facts.namespace_goes);
+    if hold.is_some() {
+        facts.policy = DeletionPolicy::DeleteIfEmpty;
+    }
     let cleanup = match plan(&facts) {
         Step::Finish(cleanup) => cleanup,
         Step::Withdraw => match next.filter(|_| facts.is_renamed) {
@@ -129,7 +147,17 @@ pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<C
     } else {
         context.silences.forget(&facts.key);
     }
-    Ok(cleanup)
+    if matches!(cleanup, Cleanup::Done(..)) && facts.leaves_messages() && was_declared(queue) {
+        missed_rename::mark_volumes(context, queue).await?;
+    }
+    Ok(match (cleanup, hold) {
+        // These two would advise the policy that the Queue has already.
+        (
+            Cleanup::Blocked(Verdict { reason: AnyReason::NotEmpty | AnyReason::BrokerStopped, .. }),
+            Some(hold),
+        ) => Cleanup::Blocked(hold),
+        (cleanup, _) => cleanup,
+    })
 }
 
 /// Reads what decides; the Broker and the namespace from the API server, for a view may be behind.

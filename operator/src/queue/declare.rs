@@ -15,7 +15,7 @@ use crate::naming::Claim;
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{grants, labels};
+use crate::{finalizer, grants, labels};
 
 /// What came of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub(super) struct Outcome {
 pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
     let key = broker_of(queue);
     // A Broker serves on while its deletion waits for the Queues that refer to it.
-    let holds_deletion = status::was_declared(queue) && !queue.has_own_broker();
+    let holds_deletion = (status::was_declared(queue) || finalizer::is_set(queue)) && !queue.has_own_broker();
     if broker.metadata.deletion_timestamp.is_some() && !holds_deletion {
         return Err(Verdict::waiting(Reason::BrokerDeleting, format!("Broker {key} is being deleted")));
     }

@@ -15,13 +15,14 @@ use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{apply, succession};
+use crate::{apply, finalizer, succession};
 
-/// Whether a Queue's own Broker can outlive it. After a deletion in the foreground it cannot.
+/// Whether a Queue's own Broker can pass to another. After a deletion in the foreground the Broker still serves for the handover.
+/// It then leaves its volumes to the heir, which creates it again.
 pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
     context.brokers.get(&broker_of(queue)).is_some_and(|broker| {
         is_own(queue, &broker)
-            && broker.metadata.deletion_timestamp.is_none()
+            && (broker.metadata.deletion_timestamp.is_none() || finalizer::is_set(&*broker))
             && succession::is_supported(&broker)
     })
 }
@@ -33,8 +34,24 @@ pub(super) fn heirs(context: &Context, queue: &Queue) -> Vec<Arc<Queue>> {
     heirs
 }
 
+/// Reports an annotation that cannot name a Broker.
+pub(super) fn invalid_name(queue: &Queue) -> Option<Verdict> {
+    let name = queue.annotations().get(BROKER_NAME).filter(|_| queue.has_own_broker())?;
+    let is_alphanumeric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+    let is_valid = name.starts_with(is_alphanumeric)
+        && name.ends_with(is_alphanumeric)
+        && name.chars().all(|c| is_alphanumeric(c) || matches!(c, '-' | '.'));
+    let detail = format!(
+        "the annotation {BROKER_NAME} must be the name of a Broker, without its namespace: lower-case letters, digits and hyphens"
+    );
+    (!is_valid).then(|| Verdict::user_error(AnyReason::Invalid, detail))
+}
+
 /// Keeps a new Queue from creating a Broker while it may inherit one.
 pub(super) fn wait(context: &Context, queue: &Queue) -> Option<Verdict> {
+    if let Some(invalid) = invalid_name(queue) {
+        return (!finalizer::is_set(queue)).then_some(invalid);
+    }
     if !queue.has_own_broker() || !is_unassigned(context, queue) {
         return None;
     }
@@ -72,11 +89,11 @@ async fn assign(context: &Context, queue: &Queue, broker: &str) -> kube::Result<
     apply::merge(&super::api(queue, context), &queue.name_any(), patch).await
 }
 
-fn is_unassigned(context: &Context, queue: &Queue) -> bool {
+pub(super) fn is_unassigned(context: &Context, queue: &Queue) -> bool {
     !queue.annotations().contains_key(BROKER_NAME) && context.brokers.get(&broker_of(queue)).is_none()
 }
 
-fn namesakes(context: &Context, queue: &Queue) -> Vec<Arc<Queue>> {
+pub(super) fn namesakes(context: &Context, queue: &Queue) -> Vec<Arc<Queue>> {
     context.queues.filter(|other| {
         other.has_own_broker()
             && other.wire_name() == queue.wire_name()

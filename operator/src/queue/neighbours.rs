@@ -114,7 +114,7 @@ impl BrokerFacts {
             declare::lacks_shards(broker),
             broker.spec.replicas,
             broker.spec.allowed_namespaces,
-            naming::is_per_namespace(broker),
+            naming::is_per_namespace(broker).then_some([status.engine_version]),
             broker.spec.tls.client,
             status.address,
             broker.spec.access,

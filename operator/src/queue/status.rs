@@ -9,8 +9,8 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::coarse::Coarse;
-use super::declare;
 use super::neighbours::broker_of;
+use super::{declare, inheritance};
 use crate::binding::{Standing, address};
 use crate::broker::backup_trouble;
 use crate::condition::{self, AnyFinding, ConditionType, State};
@@ -65,6 +65,9 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
     findings.extend(late.filter(|_| broker.is_some()).map(|message| {
         AnyFinding::new(ConditionType::ConsumersLate, State::True, AnyReason::VisibilityTimeoutShort, message)
     }));
+    if let Some(invalid) = inheritance::invalid_name(queue).filter(|_| !found.deleting) {
+        invalid.stall(&mut findings);
+    }
     if let Some(pending) = consent::pending(queue) {
         pending.stall(&mut findings);
     }

@@ -56,6 +56,8 @@ pub(crate) struct Brokers {
     pub(crate) leads: BTreeMap<String, u16>,
     /// The engine version of all clusters, and the upgrade that waits.
     pub(crate) engine: EngineInfo,
+    /// Whether pods have yet to load `selfService` from their Secret.
+    pub(crate) has_stale_token_policy: bool,
     /// Whether the volumes have no room for sends.
     pub(crate) are_full: bool,
     /// Queues that a cluster takes at most, if there is a limit.
@@ -269,6 +271,10 @@ impl Brokers {
             last_backup: None,
             tls: BrokerTls { admin: certificate(&process.tls), client: certificate(&process.client_tls) },
         })
+    }
+
+    pub(crate) fn has_self_service(&mut self, address: &PodAddress) -> Result<bool, CallError> {
+        Ok(self.serving(address)?.0.environment.contains_key("CMQ_IDENTITY") && !self.has_stale_token_policy)
     }
 
     pub(crate) fn finish_upgrade(&mut self, address: &PodAddress) -> Result<EngineInfo, CallError> {

@@ -364,6 +364,10 @@ impl BrokerConnector for Life {
         self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.set_grants(pod, request)).boxed()
     }
 
+    fn has_self_service<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<bool, CallError>> {
+        self.clone().broker_call(pod.clone(), None, |brokers| brokers.has_self_service(pod)).boxed()
+    }
+
     fn hand_over<'a>(
         &'a self,
         pod: &'a PodAddress,

@@ -2,15 +2,22 @@
 
 use cmq_admin::access::CONSOLE_ACCOUNT;
 use cmq_crds::bounds::REPLICAS;
+use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::api::rbac::v1::{PolicyRule, Role, RoleBinding, RoleRef, Subject};
 
 use super::meta;
 use crate::broker::model::Model;
 use crate::names;
 
-/// The name of both objects.
+/// The name of all three objects.
 pub(crate) fn name(model: &Model<'_>) -> String {
     format!("{}-self-service", names::child(model.name))
+}
+
+/// The empty owner of the Role and its binding. The operator may always delete a Secret, so it can have the garbage collector remove
+/// them even after it has lost its rights on Roles.
+pub(crate) fn owner(model: &Model<'_>) -> Secret {
+    Secret { metadata: meta(model, name(model)), ..Secret::default() }
 }
 
 /// Names every pod that the Broker can have, so that a missing one is not reported as forbidden.

@@ -6,7 +6,8 @@ use cmq_crds::annotation::BROKER_NAME;
 use serde_json::json;
 
 use super::{
-    annotate, apply, broker, condition, delete, get, messages, orders_are_placed, queue, ready, says, set,
+    annotate, apply, broker, condition, delete, delete_in_foreground, get, messages, orders_are_placed,
+    queue, ready, says, set,
 };
 use crate::scenario::{Act, Scenario};
 use crate::world::World;
@@ -126,7 +127,89 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(OWN),
+    Scenario::new(
+        "rename: a Queue inherits the volumes after a deletion in the foreground",
+        &[|world| {
+            own_queue(world, "renamed");
+            delete_in_foreground(world, "Queue", "orders");
+        }],
+        has_inherited,
+    )
+    .after(&[|world| with_policies(world, "Delete", "Delete"), orders_are_placed])
+    .robbing(),
+    Scenario::new(
+        "rename: a late Queue inherits from a predecessor that drains",
+        &[|world| delete(world, "Queue", "orders"), |world| own_queue(world, "renamed")],
+        has_inherited,
+    )
+    .after(&[|world| with_policies(world, "DeleteIfEmpty", "Retain"), orders_are_placed]),
+    Scenario::new(
+        "rename: an early Queue names the predecessor that keeps its messages",
+        EARLY,
+        has_nothing_to_report,
+    )
+    .after(OWN),
+    Scenario::new("rename: a late Queue names the volumes of its predecessor", LATE, |world| {
+        has_nothing_to_report(world);
+        ready(world, "Queue", &["rescue"]);
+        assert_eq!(messages(world, "orders"), Some(7));
+    })
+    .after(&[|world| with_policies(world, "Retain", "Retain"), orders_are_placed]),
+    Scenario::new(
+        "rename: an invalid name of a Broker is reported, and can be corrected",
+        INVALID_NAME,
+        has_inherited,
+    )
+    .after(OWN),
 ];
+
+const EARLY: &[Act] = &[
+    |world| own_queue(world, "renamed"),
+    |world| delete(world, "Queue", "orders"),
+    |world| {
+        assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True RenameMissed");
+        says(world, "Queue", "renamed", "keeps its messages on Broker shop/orders");
+        assert_eq!(messages(world, "orders"), Some(7));
+        world.brokers().put_messages("orders", 0);
+    },
+];
+
+const LATE: &[Act] = &[
+    |world| delete(world, "Queue", "orders"),
+    |world| own_queue(world, "renamed"),
+    |world| {
+        says(world, "Queue", "renamed", "cmq.dev/broker-name=orders and cmq.dev/adopt=true");
+        own_queue(world, "rescue");
+        annotate(world, "Queue", "rescue", BROKER_NAME, json!("orders"));
+        annotate(world, "Queue", "rescue", "cmq.dev/adopt", json!("true"));
+    },
+];
+
+const INVALID_NAME: &[Act] = &[
+    |world| {
+        own_queue(world, "renamed");
+        for name in ["orders", "renamed"] {
+            annotate(world, "Queue", name, BROKER_NAME, json!("shop/orders"));
+        }
+    },
+    |world| {
+        assert_eq!(condition(world, "Queue", "orders", "Ready"), "True Invalid");
+        says(world, "Queue", "renamed", "must be the name of a Broker");
+        delete(world, "Queue", "orders");
+    },
+    |world| annotate(world, "Queue", "renamed", BROKER_NAME, json!("orders")),
+];
+
+fn with_policies(world: &World, of_queue: &str, of_volumes: &str) {
+    let broker = json!({ "storage": { "deletionPolicy": of_volumes } });
+    queue(world, "orders", json!({ "deletionPolicy": of_queue, "broker": broker }));
+}
+
+fn has_nothing_to_report(world: &World) {
+    assert_eq!(condition(world, "Queue", "renamed", "Ready"), "True Declared");
+    assert!(get(world, "Queue", "orders").is_null());
+    assert!(get(world, "Broker", "orders")["metadata"]["deletionTimestamp"].is_null());
+}
 
 fn own_queue(world: &World, name: &str) {
     queue(world, name, json!({ "queueName": "orders", "deletionPolicy": "Delete", "broker": {} }));
@@ -135,6 +218,7 @@ fn own_queue(world: &World, name: &str) {
 fn has_inherited(world: &World) {
     ready(world, "Queue", &["renamed"]);
     assert_eq!(world.brokers().contents().len(), 1);
+    assert!(!world.brokers().contents()[0].1["orders"].attributes.closed);
     assert_eq!(messages(world, "orders"), Some(7));
     assert!(get(world, "Queue", "orders").is_null());
 }

@@ -1,5 +1,6 @@
 //! Two teams on one Broker: names, revocation, self-service, the issuer, and the binding of a Topic.
 
+use cmq_admin::{EngineInfo, EngineWait};
 use serde_json::{Value, json};
 
 use super::access::{OLD_IMAGE, file, with_tokens};
@@ -29,6 +30,21 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(BANK_IS_FIRST),
     Scenario::new("teams: nothing gets a shared name from an old image", OLD_PODS, has_qualified_names)
         .after(&[|world| broker(world, "bus", json!({ "image": OLD_IMAGE })), name_per_namespace]),
+    Scenario::new(
+        "teams: nothing gets a qualified name while a rollback is possible",
+        OLD_ENGINE,
+        has_qualified_names,
+    )
+    .after(BANK_IS_FIRST),
+    Scenario::new(
+        "teams: a new Broker starts with qualified names",
+        &[|world| {
+            shared(world);
+            name_per_namespace(world);
+            base(world, SHOP);
+        }],
+        has_qualified_names,
+    ),
     Scenario::new("teams: grants end on a Queue and a Topic whose deletion waits", DRAINING, |world| {
         assert_eq!(grants(world), [false; 2]);
         assert_eq!(condition(world, "Queue", "jobs", "DeletionBlocked"), "True NotEmpty");
@@ -119,6 +135,21 @@ const OLD_PODS: &[Act] = &[
     },
 ];
 
+const OLD_ENGINE: &[Act] = &[
+    |world| {
+        name_per_namespace(world);
+        let wait = EngineWait { version: 3, left_ms: 0, nodes: vec![1] };
+        world.brokers().engine = EngineInfo { version: 2, waits_for: Some(wait) };
+    },
+    |world| base(world, SHOP),
+    |world| {
+        assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True EngineWaits");
+        NAMED.iter().for_each(|(kind, name)| says(world, kind, name, "needs engine version 3"));
+        assert_eq!(messages(world, "shop__jobs"), None);
+        world.brokers().engine = EngineInfo { version: 3, waits_for: None };
+    },
+];
+
 const DRAINING: &[Act] = &[
     |world| {
         subscribe(world);
@@ -132,6 +163,12 @@ const SELF_SERVICE: &[Act] = &[
     |world| {
         queue(world, "mails", json!({ "brokerRef": { "name": "bus" } }));
         set(world, "Broker", "bus", "/spec/selfService", json!(true));
+        world.brokers().has_stale_token_policy = true;
+    },
+    |world| {
+        assert!(get(world, "Role", ROLE).is_null());
+        assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True Changing");
+        world.brokers().has_stale_token_policy = false;
     },
     |world| {
         assert_eq!(subjects(world), ["bank/cmq-console", "shop/cmq-console"]);
@@ -161,6 +198,9 @@ const TOPIC_BINDING: &[Act] = &[
     |world| {
         is_ready(world);
         assert_eq!(get(world, "Secret", "events")["type"], "servicebinding.io/sns");
+        // Blocking would need a right on topics/finalizers, which roles written for 0.2.0 lack.
+        let owner = &get(world, "Secret", "events")["metadata"]["ownerReferences"][0];
+        assert!(owner["kind"] == "Topic" && owner["blockOwnerDeletion"] != true, "{owner}");
         assert_eq!(entry(world, "events", "AWS_ACCESS_KEY_ID"), "any");
         set(world, "Broker", "bus", "/spec/tls/client", json!({}));
     },
@@ -187,6 +227,7 @@ fn shut_out(world: &World) {
 }
 
 fn name_per_namespace(world: &World) {
+    world.brokers().engine.version = 3;
     set(world, "Broker", "bus", "/spec/naming", json!("PerNamespace"));
 }
 

@@ -20,6 +20,13 @@ pub(super) fn step(store: &mut Store) {
         .all()
         .flat_map(|(_, object)| owners(&object.value).map(owner_uid).collect::<Vec<_>>())
         .collect();
+    // A child that stays for another owner, as the console key does, holds up nobody.
+    let blocked: BTreeSet<String> = store
+        .all()
+        .map(|(_, object)| owners(&object.value).map(owner_uid).collect::<BTreeSet<_>>())
+        .filter(|owners| owners.is_disjoint(&living))
+        .flatten()
+        .collect();
     let objects: Vec<_> = store.all().map(|(key, object)| (key.clone(), object.value.clone())).collect();
     for ((kind, namespace, name), object) in objects {
         let uid = uid(&object);
@@ -29,7 +36,7 @@ pub(super) fn step(store: &mut Store) {
             let how = Deletion { uid: Some(uid.clone()), foreground, ..Deletion::default() };
             store.delete(named(kind), &namespace, &name, &how).expect("it is there");
         }
-        if waits(&object) && !owning.contains(&uid) {
+        if waits(&object) && !blocked.contains(&uid) {
             let release = |object: &mut Value| {
                 let finalizers = object["metadata"]["finalizers"].as_array_mut().expect("it waits");
                 finalizers.retain(|finalizer| *finalizer != json!(FOREGROUND));
