@@ -4,9 +4,9 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_admin::topics::{ObjectName, Problem, ProblemCode, SubscriptionDeclaration};
+use cmq_admin::topics::{ObjectName, Problem, ProblemCode, SubscriptionDeclaration, Withdrawal};
 use cmq_admin::{ApplyAction, PlannedObject};
-use cmq_engine::catalogue::{DeletionPolicy, QueueEntry};
+use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, QueueEntry};
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
@@ -69,47 +69,64 @@ impl Run<'_> {
         let call = &Declaration::begin(service, REALM).await?;
         // Topics close first, so that no publish is acknowledged that reaches nobody.
         self.each(&work.removed_topics, |topic| call.drain_topic(topic)).await;
-        let later = self.put_replacements(call, work).await;
-        for (step, withdrawn) in
-            self.each(&work.removed_subscriptions, |it| call.withdraw_subscription(it)).await
-        {
-            if let Withdrawn::NotEmpty(status) = withdrawn {
-                self.steps[step].base.action = ApplyAction::Close;
-                self.steps[step].keeps = status.row.backlog + status.parked;
-            }
-        }
+        let (later, unreplaced) = self.put_replacements(call, work).await;
+        let (held, due): (Vec<_>, Vec<_>) =
+            work.removed_subscriptions.iter().cloned().partition(|(_, it)| {
+                self.open_topic_of(&it.object).is_some_and(|it| unreplaced.contains(&it))
+            });
+        self.remove_subscriptions(call, &due).await;
         for (step, is_gone) in self.each(&work.removed_topics, |it| service.delete_drained_topic(it.id)).await
         {
             self.steps[step].base.action = if is_gone { ApplyAction::Delete } else { ApplyAction::Close };
         }
         self.each(&work.topics, |(item, old)| call.put_topic(item, old.clone())).await;
         self.each(&later, |(item, old)| call.put_subscription(item, old.clone())).await;
+        if later.iter().all(|(step, _)| self.steps[*step].base.problem.is_none()) {
+            self.remove_subscriptions(call, &held).await;
+        } else {
+            for (step, _) in held {
+                self.fail(step, "it stays until its replacement is declared; apply again".into(), false);
+            }
+        }
         Ok(())
     }
 
-    /// Declares the subscriptions of topics that lose one, so that no publish falls between the two. Returns all others, and those that
-    /// need the room or the changed topic first.
+    /// Declares the subscriptions of topics that lose one, so that no publish falls between the two. Returns the subscriptions that are
+    /// left to declare, and the topics where a replacement failed for another reason than the room that the removal frees.
     async fn put_replacements<'w>(
         &self,
         call: &Declaration<'_>,
         work: &'w Work,
-    ) -> Vec<(StepId, &'w Put<SubscriptionDeclaration, Subscription>)> {
-        let index = self.service.directory.topics();
-        let owner = |object: &ObjectName| REALM.object(&object.namespace, &object.name);
-        let removed = work.removed_subscriptions.iter();
-        let topics = removed
-            .filter_map(|(_, it)| index.topic_of(&*index.subscription_declared_by(&owner(&it.object))?));
+    ) -> (Vec<(StepId, &'w Put<SubscriptionDeclaration, Subscription>)>, HashSet<ObjectRef>) {
         let losing: HashSet<_> =
-            topics.filter(|topic| !topic.is_draining()).filter_map(|topic| topic.owner.clone()).collect();
-        let mut later = Vec::new();
+            work.removed_subscriptions.iter().filter_map(|(_, it)| self.open_topic_of(&it.object)).collect();
+        let (mut later, mut unreplaced) = (Vec::new(), HashSet::new());
         for (step, put @ (item, old)) in &work.subscriptions {
-            if !losing.contains(&owner(&item.base.topic))
-                || call.put_subscription(item, old.clone()).await.is_err()
-            {
-                later.push((*step, put));
+            let topic = REALM.object(&item.base.topic.namespace, &item.base.topic.name);
+            if losing.contains(&topic) {
+                let Err(problem) = call.put_subscription(item, old.clone()).await else { continue };
+                unreplaced.extend((problem.code != ProblemCode::Limit).then_some(topic));
+            }
+            later.push((*step, put));
+        }
+        (later, unreplaced)
+    }
+
+    /// The object that declares the topic of a subscription, unless the topic is draining.
+    fn open_topic_of(&self, subscription: &ObjectName) -> Option<ObjectRef> {
+        let index = self.service.directory.topics();
+        let owner = REALM.object(&subscription.namespace, &subscription.name);
+        let topic = index.topic_of(&*index.subscription_declared_by(&owner)?)?;
+        topic.owner.clone().filter(|_| !topic.is_draining())
+    }
+
+    async fn remove_subscriptions(&mut self, call: &Declaration<'_>, removed: &[(StepId, Withdrawal)]) {
+        for (step, withdrawn) in self.each(removed, |it| call.withdraw_subscription(it)).await {
+            if let Withdrawn::NotEmpty(status) = withdrawn {
+                self.steps[step].base.action = ApplyAction::Close;
+                self.steps[step].keeps = status.row.backlog + status.parked;
             }
         }
-        later
     }
 
     async fn remove_queues(&mut self, removed: Vec<(StepId, Arc<QueueEntry>)>) -> Result<(), ServiceError> {

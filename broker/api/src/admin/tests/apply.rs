@@ -1,6 +1,8 @@
 //! `POST /apply`.
 
+use cmq_manifests::Texts;
 use cmq_service::Rules;
+use cmq_service::apply::{Executed, Prune, plan};
 use cmq_service::testing::TestNode;
 use cmq_service::topics::testing::{message, publish, subscribe};
 use serde_json::{Value, json};
@@ -106,6 +108,24 @@ async fn a_pruned_subscription_follows_its_deletion_policy() {
     assert_eq!(each(&apply(&broker, "# none", &["prune"], false).await, "/drops"), [1, 0]);
     apply(&broker, "# none", &["prune", "acceptLoss"], true).await;
     assert!(broker.service.topics().await.unwrap().is_empty());
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn a_subscription_stays_while_its_replacement_fails() {
+    let broker = start().await;
+    let text = |name: &str, port: u16| {
+        let target = format!("topicRef: {{name: t}}, http: {{url: 'http://127.0.0.1:{port}/'}}");
+        object("Topic", "t", "brokerRef: {name: main}") + &object("Subscription", name, &target)
+    };
+    apply(&broker, &text("old", 1), &[], true).await;
+    let texts = Texts::from_reader("a.yaml".as_ref(), text("new", 2).as_bytes()).unwrap();
+    let wanted = cmq_manifests::parse_with(&texts, broker.service.naming()).unwrap().into_wanted(Prune::All);
+    let mut stale = plan(&wanted, &broker.service.survey(&wanted).await.unwrap(), &|_| true);
+    apply(&broker, &text("new", 3), &[], true).await;
+
+    assert_ne!(broker.service.execute(&mut stale).await.unwrap(), Executed::Done);
+    assert_eq!(each(&apply(&broker, &text("old", 1), &[], true).await, "/action"), ["unchanged"; 2]);
     broker.end().await;
 }
 
