@@ -1,4 +1,3 @@
-
 use super::*;
 
 fn row(stored: &str, owner: &str) -> Row {
