@@ -1,6 +1,6 @@
 //! Programs that are run to their end.
 
-use std::io::Write;
+use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
 use crate::failure::{Failure, Result};
@@ -37,6 +37,17 @@ pub(crate) fn output_of(command: &mut Command, input: Option<&str>) -> Result<St
         return Err(failed(format!("{}: {}", done.status, String::from_utf8_lossy(&done.stderr).trim())));
     }
     Ok(String::from_utf8_lossy(&done.stdout).into_owned())
+}
+
+/// Runs a server, such as a port forward, for as long as `step` takes. The step gets the first line that the server prints.
+pub(crate) fn while_serving(server: &mut Command, step: impl FnOnce(&str) -> Result<()>) -> Result<()> {
+    let mut child = server.stdout(Stdio::piped()).spawn()?;
+    // The pipe stays open: a server would end at its next line otherwise.
+    let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
+    let result = step(&lines.next().and_then(std::io::Result::ok).unwrap_or_default());
+    child.kill()?;
+    child.wait()?;
+    result
 }
 
 fn named(command: &Command) -> String {

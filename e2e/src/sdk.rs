@@ -1,4 +1,4 @@
-//! boto3 with the credentials of a pod. It runs beside the load program, so the pod needs no image with Python.
+//! boto3 with the credentials of a pod.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -39,6 +39,13 @@ impl Outcome {
 }
 
 impl Sdk {
+    /// Runs in a pod whose image has Python.
+    pub(crate) fn in_pod(kubectl: &Kubectl, pod: &str) -> Result<Self> {
+        let exec = ["--namespace", kubectl.namespace(), "exec", "--stdin", pod, "--", "python"];
+        Self::start("kubectl", &exec, &Value::Null)
+    }
+
+    /// Runs beside the load program, where it can outlast an outage of the API server.
     pub(crate) fn of_pod(flags: &Flags, kubectl: &Kubectl, pod: &str) -> Result<Self> {
         let read = |file| kubectl.run(&["exec", pod, "--", "cat", &format!("{MOUNT_PATH}/{file}")]);
         let files = json!({ "token": read("token")?, "ca.crt": read("ca.crt")? });
@@ -47,6 +54,14 @@ impl Sdk {
         let [program, python @ .., _load_program] = &words[..] else {
             return Err(Failure::new("--client says how Python is run"));
         };
+        Self::start(
+            program,
+            python,
+            &json!({ "environment": environment, "files": files, "mountPath": MOUNT_PATH }),
+        )
+    }
+
+    fn start(program: &str, python: &[&str], pod: &Value) -> Result<Self> {
         let mut process = Command::new(program)
             .args(python)
             .args(["-c", SCRIPT])
@@ -55,7 +70,7 @@ impl Sdk {
             .spawn()?;
         let output = BufReader::new(process.stdout.take().expect("it is piped"));
         let mut sdk = Self { process, output };
-        sdk.write(&json!({ "environment": environment, "files": files, "mountPath": MOUNT_PATH }))?;
+        sdk.write(pod)?;
         Ok(sdk)
     }
 

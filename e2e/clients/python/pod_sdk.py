@@ -1,6 +1,7 @@
 """boto3 with the environment and the projected files of a pod, and nothing else.
 
-The first line of standard input has these as JSON. Each further line is a call, and gets one line with its outcome.
+The first line of standard input has these as JSON, or is `null` in the pod itself.
+Each further line is a call, and gets one line with its outcome.
 The line `{"minutesAhead": N}` gets none: it sets the clock by which boto3 renews its key, so no test waits for an hour.
 """
 
@@ -18,7 +19,7 @@ import botocore.credentials
 from botocore.exceptions import BotoCoreError, ClientError
 
 
-def enter(pod, folder):
+def imitate(pod, folder):
     for name, text in pod["files"].items():
         Path(folder, name).write_text(text)
     os.environ.clear()
@@ -26,6 +27,11 @@ def enter(pod, folder):
         if line.startswith(("AWS_", "QUEUE_", "TOPIC_")):
             name, value = line.split("=", 1)
             os.environ[name] = value.replace(pod["mountPath"], folder)
+
+
+def enter(pod, folder):
+    if pod:
+        imitate(pod, folder)
     os.environ.update(HOME=folder, AWS_EC2_METADATA_DISABLED="true")
     # A binding with a static key leaves these to the program.
     os.environ.setdefault("AWS_CA_BUNDLE", f"{folder}/ca.crt")

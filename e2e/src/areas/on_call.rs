@@ -1,8 +1,5 @@
 //! `kubectl cmq`, for a user who has the chart's on-call role and nothing else.
 
-use std::io::{BufRead, BufReader};
-use std::process::Stdio;
-
 use serde_json::json;
 
 use crate::failure::{Failure, Result};
@@ -50,12 +47,9 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     check::fact(plugin.run(&["redrive", DEAD_LETTERS])?.trim());
     check::same("the messages", &vec!["espresso".to_owned()], &wire::receive_all(kubectl, QUEUE, QUEUE)?)?;
 
-    let mut console = plugin.command(&["console", "--broker", QUEUE]).stdout(Stdio::piped()).spawn()?;
-    let link = console.stdout.take().and_then(|stdout| BufReader::new(stdout).lines().next()?.ok());
-    let result = use_console(scene, &link.unwrap_or_default());
-    console.kill()?;
-    console.wait()?;
-    result
+    command::while_serving(&mut plugin.command(&["console", "--broker", QUEUE]), |link| {
+        use_console(scene, link)
+    })
 }
 
 /// The link serves the page, the API needs the key, and the same link works after the pod is replaced.

@@ -72,7 +72,20 @@ pub(super) fn change(scene: &Scene<'_>, kind: &str, name: &str, spec: Value) -> 
 }
 
 /// Starts the example's pod for a ServiceAccount of `team`, and boto3 with its credentials.
-pub(super) fn start_pod(owner: &Scene<'_>, team: &Scene<'_>, account: &str, binding: &str) -> Result<Sdk> {
+fn start_pod(owner: &Scene<'_>, team: &Scene<'_>, account: &str, binding: &str) -> Result<Sdk> {
+    run_pod(owner, team, account, binding, &team.flags.busybox_image, &["sh", "-c", "sleep 3600"])?;
+    Sdk::of_pod(team.flags, &team.kubectl, account)
+}
+
+/// Starts the example's pod with another image and command. It has the name of its ServiceAccount.
+pub(super) fn run_pod(
+    owner: &Scene<'_>,
+    team: &Scene<'_>,
+    account: &str,
+    binding: &str,
+    image: &str,
+    command: &[&str],
+) -> Result<()> {
     let domain = format!("{}.svc", owner.kubectl.namespace());
     let yaml = example().1.replace("web", account).replace(QUEUE, binding).replace("default.svc", &domain);
     let convert = [
@@ -86,8 +99,7 @@ pub(super) fn start_pod(owner: &Scene<'_>, team: &Scene<'_>, account: &str, bind
     let mut pod: Value = serde_json::from_str(&command::output_with_input("kubectl", &convert, &yaml)?)?;
     pod["spec"]["terminationGracePeriodSeconds"] = json!(1);
     let container = &mut pod["spec"]["containers"][0];
-    (container["image"], container["command"]) =
-        (json!(team.flags.busybox_image), json!(["sh", "-c", "sleep 3600"]));
+    (container["image"], container["command"]) = (json!(image), json!(command));
     container["securityContext"] = json!({
         "runAsNonRoot": true, "runAsUser": 65532, "seccompProfile": { "type": "RuntimeDefault" },
         "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] },
@@ -96,8 +108,8 @@ pub(super) fn start_pod(owner: &Scene<'_>, team: &Scene<'_>, account: &str, bind
         &json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": account } }).to_string(),
     )?;
     team.kubectl.apply(&pod.to_string())?;
-    wait::until("the pod runs", WAIT_SECONDS, || team.kubectl.get("pod", account), kubectl::is_ready)?;
-    Sdk::of_pod(team.flags, &team.kubectl, account)
+    wait::until("the pod runs", WAIT_SECONDS, || team.kubectl.get("pod", account), kubectl::is_ready)
+        .map(drop)
 }
 
 fn only_granted_calls_succeed(shop: &Scene<'_>, web: &mut Sdk, worker: &mut Sdk) -> Result<()> {

@@ -119,11 +119,19 @@ pub(super) fn renamed_with_own_broker(scene: &Scene<'_>) -> Result<()> {
     scene.settle("queue", QUEUE, WAIT_SECONDS)?;
     let (pod, load) = (scene.pod_uid()?, scene.load(&["--hold"])?);
 
-    kubectl.declare("Queue", "renamed", spec)?;
+    kubectl.declare("Queue", "renamed", spec.clone())?;
     kubectl.run(&["delete", "queue", QUEUE, "--wait=false"])?;
     scene.settle("queue", "renamed", WAIT_SECONDS)?;
     load.finish("the Queue renamed")?.expect_no_failed_call()?;
-    check::same("the pod", &pod, &scene.pod_uid()?)
+    check::same("the pod", &pod, &scene.pod_uid()?)?;
+
+    // Back to the first name, and pruned as Argo CD does it.
+    let bodies = vec!["kept".to_owned()];
+    wire::send_all(kubectl, QUEUE, QUEUE, &bodies)?;
+    kubectl.declare("Queue", QUEUE, spec)?;
+    kubectl.run(&["delete", "queue", "renamed", "--cascade=foreground", "--timeout=180s"])?;
+    scene.settle("queue", QUEUE, WAIT_SECONDS)?;
+    check::same("the messages", &bodies, &wire::receive_all(kubectl, QUEUE, QUEUE)?)
 }
 
 /// Objects of one name. With the policy `Delete`, a withdrawal would show as a loss.

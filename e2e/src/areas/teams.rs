@@ -1,15 +1,17 @@
 //! The example for teams in two namespaces of one Broker, and a user who may edit only one of them.
 
+use std::process::Command;
+
 use serde_json::json;
 
 use super::on_call::fails_with;
-use super::service_accounts::{change, start_pod};
-use crate::failure::Result;
+use super::service_accounts::{change, run_pod};
+use crate::failure::{Failure, Result};
 use crate::kubectl::text;
 use crate::plugin::{AS_USER, Plugin};
 use crate::scene::Scene;
 use crate::sdk::Sdk;
-use crate::{check, wait};
+use crate::{check, command, wait};
 
 const BASE: &str = include_str!("../../../examples/team.yaml");
 const BROKER: &str = "shared";
@@ -24,6 +26,9 @@ struct Team<'a> {
 
 pub(super) fn run(platform: &Scene<'_>) -> Result<()> {
     platform.release.upgrade(&["rbac.selfService=true"])?;
+    if let Some(load) = &platform.flags.load_python {
+        command::output("sh", &["-c", load])?;
+    }
     let open = |name| Scene::open(platform.flags, platform.release, name);
     let (staging, prod) = (open("staging")?, open("prod")?);
     let spec = json!({
@@ -32,6 +37,7 @@ pub(super) fn run(platform: &Scene<'_>) -> Result<()> {
         "naming": "PerNamespace", "selfService": true, "audit": "Changes",
     });
     platform.kubectl.declare("Broker", BROKER, spec)?;
+    platform.kubectl.declare("Broker", "other", json!({ "storage": { "size": "1Gi" } }))?;
     let (mut staging, mut prod) = (Team::install(platform, staging)?, Team::install(platform, prod)?);
 
     staging.publish("of-staging")?;
@@ -41,6 +47,7 @@ pub(super) fn run(platform: &Scene<'_>) -> Result<()> {
     lookup.is("NonExistentQueue")?;
     a_member_looks_after_the_own_queues(platform, &mut prod, &theirs)?;
     check::same("staging's message after prod's purge", &"of-staging", &staging.receive(0)?.as_str())?;
+    a_port_forward_opens_nothing_else(platform, &prod)?;
     a_grant_ends_on_a_draining_queue(&mut staging)?;
 
     for team in [staging, prod] {
@@ -48,10 +55,14 @@ pub(super) fn run(platform: &Scene<'_>) -> Result<()> {
         team.scene.kubectl.run(&["delete", "csub,ctopic,cq", "--all", "--timeout=180s"])?;
         team.scene.close()?;
     }
-    change(platform, "broker", BROKER, json!({ "selfService": false }))?;
-    let binding = platform.kubectl.find("rolebinding", "shared-cmq-self-service")?;
-    check::same("the RoleBinding without self-service", &None, &binding)?;
-    platform.release.upgrade(&[])
+    // The Role must go even if the operator loses its rights on Roles first.
+    platform.release.upgrade(&["rbac.selfService=false"])?;
+    platform.wait_for_reason("broker", BROKER, "Forbidden", WAIT_SECONDS)?;
+    for kind in ["role", "rolebinding"] {
+        let find = || platform.kubectl.find(kind, "shared-cmq-self-service");
+        wait::until(&format!("the {kind} goes"), WAIT_SECONDS, find, Option::is_none)?;
+    }
+    change(platform, "broker", BROKER, json!({ "selfService": false }))
 }
 
 impl<'a> Team<'a> {
@@ -60,8 +71,12 @@ impl<'a> Team<'a> {
         for (kind, name) in [("queue", "jobs"), ("ctopic", "events"), ("csub", "events-to-jobs")] {
             scene.settle(kind, name, WAIT_SECONDS)?;
         }
-        let web = start_pod(platform, &scene, "web", "events")?;
-        let worker = start_pod(platform, &scene, "worker", "jobs")?;
+        let start = |account, binding| {
+            let idle = ["python", "-c", "import time; time.sleep(3600)"];
+            run_pod(platform, &scene, account, binding, &scene.flags.python_image, &idle)?;
+            Sdk::in_pod(&scene.kubectl, account)
+        };
+        let (web, worker) = (start("web", "events")?, start("worker", "jobs")?);
         Ok(Self { scene, web, worker })
     }
 
@@ -94,6 +109,9 @@ fn a_member_looks_after_the_own_queues(
     let (_, queues) = wait::until("self-service", WAIT_SECONDS, || plugin.run(&["queues"]), |_| true)?;
     check::that(queues.contains("jobs-dead") && !queues.contains(theirs), format!("the list: {queues}"))?;
     fails_with(plugin.run(&["peek", theirs]), "exit status")?;
+    command::while_serving(&mut plugin.command(&["console"]), |link| {
+        the_console_shows_one_team(link, &team.qualified_name(), theirs)
+    })?;
 
     let fail_and_peek = || team.receive(1).and_then(|_| plugin.run(&["peek", "jobs-dead"]));
     wait::until("the dead letter", WAIT_SECONDS, fail_and_peek, |shown| shown.contains("of-prod"))?;
@@ -107,6 +125,48 @@ fn a_member_looks_after_the_own_queues(
     let log = || platform.kubectl.run(&["logs", "shared-cmq-0"]);
     let names_both = |log: &String| log.lines().any(|line| line.contains(&identity) && line.contains(&queue));
     wait::until("the audit log names the team", WAIT_SECONDS, log, names_both).map(drop)
+}
+
+fn the_console_shows_one_team(link: &str, own: &str, theirs: &str) -> Result<()> {
+    let (url, token) = link.split_once("#key=").ok_or_else(|| Failure::new(format!("no link: {link}")))?;
+    let get = |path: &str| curl(&["--oauth2-bearer", token, &format!("{url}{path}")]);
+    check::that(get("")?.contains("<html"), "the link does not lead to a page")?;
+    let queues = get("api/v1/queues")?;
+    check::that(queues.contains(own) && !queues.contains(theirs), format!("the console's list: {queues}"))?;
+    get(&format!("api/v1/queues/{own}/messages"))?;
+    fails_with(get(&format!("api/v1/queues/{theirs}/messages")), "error: 404")?;
+    fails_with(curl(&[&format!("{url}api/v1/queues")]), "error: 401")
+}
+
+fn a_port_forward_opens_nothing_else(platform: &Scene<'_>, team: &Team<'_>) -> Result<()> {
+    let namespace = platform.kubectl.namespace();
+    let as_team = format!("--as=system:serviceaccount:{}:cmq-console", team.scene.kubectl.namespace());
+    platform.settle("broker", "other", WAIT_SECONDS)?;
+    let other = format!("--raw=/api/v1/namespaces/{namespace}/pods/other-cmq-0/portforward");
+    fails_with(platform.kubectl.run(&[&as_team, "get", &other]), "Forbidden")?;
+    fails_with(platform.kubectl.run(&[&as_team, "create", &other, "--filename=-"]), "Forbidden")?;
+
+    let forward =
+        [&as_team, "--namespace", namespace, "port-forward", "--address=127.0.0.1", "shared-cmq-0", ":9326"];
+    // kubectl ends a forward when a connection is reset, so each call gets its own.
+    for (path, refusal) in
+        [("livez", None), ("metrics", Some("error: 403")), ("api/v1/queues", Some("error: 403"))]
+    {
+        command::while_serving(Command::new("kubectl").args(forward), |line| {
+            let address = line.split(' ').find(|word| word.starts_with("127.0.0.1:"));
+            let address = address.ok_or_else(|| Failure::new(format!("no port forward: {line}")))?;
+            let response = curl(&["--insecure", &format!("https://{address}/{path}")]);
+            match refusal {
+                Some(refusal) => fails_with(response, refusal),
+                None => response.map(drop),
+            }
+        })?;
+    }
+    Ok(())
+}
+
+fn curl(arguments: &[&str]) -> Result<String> {
+    command::output("curl", &[&["-fsS", "--noproxy", "*", "-m", "20"], arguments].concat())
 }
 
 fn a_grant_ends_on_a_draining_queue(team: &mut Team<'_>) -> Result<()> {
