@@ -147,7 +147,9 @@ pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<C
     } else {
         context.silences.forget(&facts.key);
     }
-    if matches!(cleanup, Cleanup::Done(..)) && facts.leaves_messages() && was_declared(queue) {
+    // A refused mark holds up the deletion, which neither a forced one nor that of a namespace may wait for.
+    let needs_mark = facts.leaves_messages() && was_declared(queue) && !facts.forced && !facts.namespace_goes;
+    if needs_mark && matches!(cleanup, Cleanup::Done(..)) {
         missed_rename::mark_volumes(context, queue).await?;
     }
     Ok(match (cleanup, hold) {

@@ -13,7 +13,7 @@ use super::status::was_declared;
 use crate::apply;
 use crate::context::Context;
 use crate::labels::{self, ADOPT, ADOPTED, FORCE_DELETE, INSTANCE, VOLUME};
-use crate::reason::{AnyReason, Reason};
+use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 
@@ -43,11 +43,7 @@ pub(super) async fn mark_volumes(context: &Context, queue: &Queue) -> kube::Resu
     let mark =
         json!({ "labels": { RETAINED_QUEUE: "true" }, "annotations": { RETAINED_QUEUE: queue.wire_name() } });
     for claim in claims.list(&own).await? {
-        match apply::merge(&claims, &claim.name_any(), json!({ "metadata": mark })).await {
-            // The volume stays without the mark too, so a refusal holds up no deletion.
-            Err(error) if Reason::of_refusal(&error).is_some() => {}
-            result => result?,
-        }
+        apply::merge(&claims, &claim.name_any(), json!({ "metadata": mark })).await?;
     }
     Ok(())
 }
