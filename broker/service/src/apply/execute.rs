@@ -44,6 +44,15 @@ impl Service {
         let mut run = Run { service: self, steps: &mut plan.steps, outcome: Executed::Done };
         let (steps, queues): (Vec<_>, Vec<_>) = work.queues.drain(..).unzip();
         let mut problems = self.declare(REALM, &queues, Leaving::Named(&[])).await.problems;
+        // Declaring a queue relabels the subscriptions that clients made for it, which is no conflict with their adoption.
+        for old in work.subscriptions.iter_mut().filter_map(|(_, (_, old))| old.as_mut()) {
+            if let Some(current) = self.directory.topics().subscription(old.id)
+                && current.owner.is_none()
+                && current.settings == old.settings
+            {
+                *old = current;
+            }
+        }
         run.change_topics(&work).await?;
         if !work.removed_queues.is_empty() {
             run.remove_queues(work.removed_queues).await?;

@@ -187,7 +187,7 @@ impl Index {
         self.read().topics.get(&id).cloned()
     }
 
-    pub(super) fn subscription(&self, id: QueueId) -> Option<Arc<Subscription>> {
+    pub(crate) fn subscription(&self, id: QueueId) -> Option<Arc<Subscription>> {
         self.read().subscriptions.get(&id).cloned()
     }
 

@@ -4,7 +4,7 @@ use cmq_manifests::Texts;
 use cmq_service::Rules;
 use cmq_service::apply::{Executed, Prune, plan};
 use cmq_service::testing::TestNode;
-use cmq_service::topics::testing::{message, publish, subscribe};
+use cmq_service::topics::testing::{message, publish, queue, subscribe, topic};
 use serde_json::{Value, json};
 
 use super::{Broker, each};
@@ -126,6 +126,19 @@ async fn a_subscription_stays_while_its_replacement_fails() {
 
     assert_ne!(broker.service.execute(&mut stale).await.unwrap(), Executed::Done);
     assert_eq!(each(&apply(&broker, &text("old", 1), &[], true).await, "/action"), ["unchanged"; 2]);
+    broker.end().await;
+}
+
+#[tokio::test]
+async fn one_call_adopts_a_subscription_with_its_queue_and_topic() {
+    let broker = start().await;
+    topic(&broker.service, "t").await;
+    queue(&broker.service, "q", 1_000_000).await;
+    subscribe(&broker.service, "t", "q", |_| ()).await;
+    let text = object("Topic", "t", "brokerRef: {name: main}")
+        + &object("Queue", "q", "brokerRef: {name: main}")
+        + &object("Subscription", "s", "topicRef: {name: t}, queueRef: {name: q}");
+    assert_eq!(each(&apply(&broker, &text, &[], true).await, "/action"), ["adopt"; 3]);
     broker.end().await;
 }
 
