@@ -168,9 +168,8 @@ impl FifoTopic {
             let is_stored = !waits && service.store_in_outbox(&subscription, &copies(messages)).await.is_ok();
             return if is_stored { messages.len() } else { 0 };
         }
-        let is_revoked = service.is_revoked(&topic, &subscription);
         for run in runs(messages) {
-            if !service.deliver_directly(&subscription, copies(&messages[run.clone()]), is_revoked).await {
+            if !service.deliver_directly(&subscription, copies(&messages[run.clone()])).await {
                 return run.start;
             }
         }

@@ -4,8 +4,7 @@
 use crate::Service;
 use crate::topics::copy::MessageCopy;
 use crate::topics::deliver::Rejection;
-use crate::topics::{GiveUpReason, Subscription, TopicError};
-use crate::types::ServiceError;
+use crate::topics::{GiveUpReason, Subscription};
 
 impl Service {
     /// Returns whether the subscription is through with the copies.
@@ -13,7 +12,6 @@ impl Service {
         &self,
         subscription: &Subscription,
         mut copies: Vec<MessageCopy>,
-        is_revoked: bool,
     ) -> bool {
         let target = self.target_queue(subscription);
         let unfit =
@@ -22,7 +20,7 @@ impl Service {
             }));
         if !unfit.is_empty() {
             self.report_unfit(subscription);
-            if !self.dead_letter_or_drop(subscription, unfit, GiveUpReason::Unfit, is_revoked).await {
+            if !self.dead_letter_or_drop(subscription, unfit, GiveUpReason::Unfit).await {
                 return false;
             }
         }
@@ -32,36 +30,25 @@ impl Service {
             Err(Rejection::Full) => GiveUpReason::QueueFull,
             Err(Rejection::Unavailable) => return false,
         };
-        self.dead_letter_or_drop(subscription, copies, reason, is_revoked).await
+        self.dead_letter_or_drop(subscription, copies, reason).await
     }
 
-    /// Lack of room drops only the copies of a revoked subscriber, whose full queue would hold up the topic for good.
+    /// Lack of room is never a reason to drop a copy.
     async fn dead_letter_or_drop(
         &self,
         subscription: &Subscription,
         mut copies: Vec<MessageCopy>,
         reason: GiveUpReason,
-        is_revoked: bool,
     ) -> bool {
         let queue = self.dead_letter_queue(subscription);
-        let mut dropped =
+        let dropped =
             copies.extract_if(.., |copy| queue.as_ref().is_none_or(|queue| !copy.fits(queue))).count();
         let error = subscription.activity.last_error();
-        if dropped > 0 && reason == GiveUpReason::QueueFull && !is_revoked {
-            return false;
+        let is_done = (dropped == 0 || reason != GiveUpReason::QueueFull)
+            && (copies.is_empty() || self.give_up(subscription, &copies, reason, &error).await.is_ok());
+        if is_done {
+            subscription.activity.dropped(reason, dropped);
         }
-        if !copies.is_empty() {
-            match self.give_up(subscription, &copies, reason, &error).await {
-                Ok(()) => {}
-                Err(TopicError::Service(ServiceError::HeapFull | ServiceError::TooManyInFlightOrDelayed))
-                    if is_revoked =>
-                {
-                    dropped += copies.len()
-                }
-                Err(_) => return false,
-            }
-        }
-        subscription.activity.dropped(reason, dropped);
-        true
+        is_done
     }
 }

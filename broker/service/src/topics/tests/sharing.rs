@@ -84,27 +84,21 @@ async fn reaches(service: &Service, queue: &str) -> bool {
 }
 
 #[tokio::test]
-async fn engine_version_2_delivers_to_a_revoked_subscriber_while_its_queues_have_room() {
-    for (dead_letter_queue, given_up) in [(None, (0, 2)), (Some("dead"), (1, 1))] {
-        let (service, _node) = start_engine(2).await;
-        topic(&service, "t.fifo").await;
-        set_queues(&service, &[("bank", "q"), ("bank", "dead")]).await;
-        subscribe(&service, "t.fifo", "q", |it| it.dead_letter_queue = dead_letter_queue.map(Into::into))
-            .await;
-        assert_eq!(subscription(&service, "t.fifo", "q").await.labels, Labels::default(), "no marks yet");
-        for body in ["1", "2", "3"] {
-            publish(&service, "t.fifo", Publication { group: Some(body.into()), ..message(body) })
-                .await
-                .unwrap();
-        }
-        service.deny(&["bank/*".parse().unwrap()]);
-        let _dispatchers = dispatch::testing::start(&service);
-        until_status(&service, "t.fifo", "q", |it| {
-            it.row.backlog == 0 && (it.row.dead_lettered, it.row.dropped) == given_up
-        })
-        .await;
-        assert_eq!(bodies(&service, "q", 0).await.len(), 1);
+async fn engine_version_2_delivers_what_was_acknowledged_to_a_revoked_subscriber() {
+    let (service, _node) = start_engine(2).await;
+    topic(&service, "t.fifo").await;
+    set_queues(&service, &[("bank", "q")]).await;
+    subscribe(&service, "t.fifo", "q", |_| ()).await;
+    assert_eq!(subscription(&service, "t.fifo", "q").await.labels, Labels::default(), "no marks yet");
+    for body in ["1", "2"] {
+        publish(&service, "t.fifo", Publication { group: Some(body.into()), ..message(body) }).await.unwrap();
     }
+    service.deny(&["bank/*".parse().unwrap()]);
+    let _dispatchers = dispatch::testing::start(&service);
+    until_status(&service, "t.fifo", "q", |it| it.row.backlog == 1).await;
+    let mut arrived = bodies(&service, "q", 2).await;
+    arrived.sort();
+    assert_eq!(arrived, ["1", "2"]);
 }
 
 #[tokio::test]
