@@ -95,7 +95,7 @@ impl Subscription {
 }
 
 impl Service {
-    /// Whether a subscription misses what it cannot take, because it is another team's. Only the topic's owner can let it fail a publish.
+    /// Whether a subscription misses what its backlog cannot take, because it is another team's. Only the topic's owner can let that fail a publish.
     pub(super) fn yields_to_publisher(&self, topic: &Topic, subscription: &Subscription) -> bool {
         self.has_shares()
             && topic.when_backlog_full() != Some(WhenBacklogFull::Refuse)

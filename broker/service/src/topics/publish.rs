@@ -157,22 +157,19 @@ impl Publisher {
         Ok(Original::new(PublishId::random(), message, self.service.clock().0, source))
     }
 
-    /// The subscriptions that get a message. `miss` is told of those that match it, and cannot have it.
+    /// The subscriptions that get a message. `miss` is told of the revoked ones that match it.
     fn matching<'a>(
         &'a self,
         original: &Original,
-        mut miss: impl FnMut(&'a Subscription),
+        miss: impl FnMut(&'a Subscription),
     ) -> Result<Vec<QueueId>, TopicError> {
         let Publication { body, attributes, tags, routing_key, .. } = &original.message;
         let candidate = Candidate::new(body, attributes, tags, routing_key);
         let mut ids = Vec::new();
         for subscription in self.subscriptions.iter().filter(|subscription| subscription.matches(&candidate))
         {
-            match original.check_size(&self.topic, subscription, self.service.signer()) {
-                Ok(()) => ids.push(subscription.id),
-                Err(_) if self.service.yields_to_publisher(&self.topic, subscription) => miss(subscription),
-                Err(error) => return Err(error),
-            }
+            original.check_size(&self.topic, subscription, self.service.signer())?;
+            ids.push(subscription.id);
         }
         self.revoked.iter().map(Arc::as_ref).filter(|it| it.matches(&candidate)).for_each(miss);
         ids.sort_unstable();

@@ -218,7 +218,7 @@ async fn only_shares_limit_the_subscriptions_of_a_team_to_a_topic() {
 }
 
 #[tokio::test]
-async fn with_shares_only_the_owner_of_a_topic_lets_another_team_fail_a_publish() {
+async fn with_shares_only_the_owner_of_a_topic_lets_a_foreign_backlog_fail_a_publish() {
     let (service, _node) = start_engine(3).await;
     set_bounds(&service, 1, u64::MAX);
     declare_topic(&service, Realm::Cluster, json!({"maxMessageBytes": 1 << 20})).await;
@@ -231,8 +231,9 @@ async fn with_shares_only_the_owner_of_a_topic_lets_another_team_fail_a_publish(
     assert_eq!([is_taken("queue").await, is_taken("outbox").await, is_taken("m").await], [true, true, false]);
     service.set_naming(Naming::PerNamespace);
     assert!(is_taken("m").await);
-    assert!(is_taken(&"x".repeat(1 << 20)).await, "its envelope is too large");
-    assert_eq!(whole_status(&service, "t", "q").await.missed, 2);
+    let too_large = service.publisher("t").await.unwrap().publish(vec![message(&"x".repeat(1 << 20))]).await;
+    assert!(matches!(too_large, Err(TopicError::MessageTooLarge { .. })));
+    assert_eq!(whole_status(&service, "t", "q").await.missed, 1);
     assert_eq!(service.index().charged_queues()[1].1.as_deref(), Some("bank"));
     declare_topic(&service, Realm::Cluster, json!({"whenBacklogFull": "Refuse"})).await;
     assert!(!is_taken("m").await);
