@@ -75,16 +75,17 @@ impl ConsoleKey {
         };
         let given =
             bearer_token(head).ok_or_else(|| refused("key_missing", "this call needs the console key"))?;
+        let wrong = || refused("key_wrong", "this is not the console key of this broker");
+        // A team's token is longer than any key. While it waited for the file, its call would hold a place beyond the team's share.
+        if given.len() > *KEY_CHARS.end() {
+            return Err(wrong());
+        }
         let file = self.clone();
         let key = tokio::task::spawn_blocking(move || file.read()).await?.map_err(|error| {
             let message = format!("the broker cannot read its console key (--console-key): {error}");
             ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "key_unavailable", message)
         })?;
-        if key.as_bytes().ct_eq(given.as_bytes()).into() {
-            Ok(())
-        } else {
-            Err(refused("key_wrong", "this is not the console key of this broker"))
-        }
+        if key.as_bytes().ct_eq(given.as_bytes()).into() { Ok(()) } else { Err(wrong()) }
     }
 }
 

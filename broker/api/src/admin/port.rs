@@ -14,7 +14,7 @@ use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode};
 use prometheus::{TEXT_FORMAT, TextEncoder};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::audit::Audited;
@@ -31,6 +31,8 @@ use crate::pages;
 const PATHS: &str = "this port serves GET /livez, /readyz and /metrics, and the admin API below /api/v1/. SDKs use \
     the client port (--client-addr)\n";
 const CONSOLE_PATHS: &str = "this port serves the console at /, and the admin API below /api/v1/\n";
+/// Refused calls that wait for the rest of their bodies. Each holds a place of the port, and counts toward no team's share.
+const DRAINS_MAX: usize = 8;
 
 #[derive(Clone)]
 pub(super) struct Port {
@@ -40,6 +42,7 @@ pub(super) struct Port {
     metrics: Option<Metrics>,
     has_pages: bool,
     ready: watch::Receiver<Readiness>,
+    drains: Arc<Semaphore>,
 }
 
 /// What the head of a permitted call says.
@@ -56,6 +59,7 @@ impl Handler for Port {
     type Body = Body;
 
     async fn handle(self, caller: Caller, request: Request<Incoming>) -> hyper::Response<Body> {
+        self.console.note_self_service();
         let (head, mut body) = request.into_parts();
         let reply = if head.uri.path().starts_with("/api/") {
             let mut audited = Audited::begin(self.console.options().access.audit(), &head, caller.peer());
@@ -98,12 +102,26 @@ impl Port {
             }
             ConsolePort::Own => (false, Guard::new(tls, None, false)),
         };
-        Self { console, guard, metrics: Some(metrics), has_pages, ready }
+        Self {
+            console,
+            guard,
+            metrics: Some(metrics),
+            has_pages,
+            ready,
+            drains: Semaphore::new(DRAINS_MAX).into(),
+        }
     }
 
     pub(super) fn console(key: ConsoleKey, console: Arc<Console>, ready: watch::Receiver<Readiness>) -> Self {
         let guard = Guard::new(None, Some(key), console.options().is_read_only);
-        Self { console, guard, metrics: None, has_pages: true, ready }
+        Self {
+            console,
+            guard,
+            metrics: None,
+            has_pages: true,
+            ready,
+            drains: Semaphore::new(DRAINS_MAX).into(),
+        }
     }
 
     /// Serves a call below `/api/`. One that is refused costs no memory for its body.
@@ -115,13 +133,16 @@ impl Port {
         audited: &mut Audited,
     ) -> Result<Reply, ApiError> {
         let by = Instant::now() + BODY_WITHIN;
-        let Admitted { principal, matched, query, service, share } = match self.admit(head, audited).await {
-            Ok(admitted) => admitted,
-            Err(error) => {
-                body::drain(head, body, by, caller).await;
-                return Err(error);
-            }
-        };
+        let Admitted { principal, matched, query, service, share } =
+            match self.admit(head, caller, audited).await {
+                Ok(admitted) => admitted,
+                Err(error) => {
+                    if let Ok(_permit) = self.drains.try_acquire() {
+                        body::drain(head, body, by, caller).await;
+                    }
+                    return Err(error);
+                }
+            };
         let route = matched.route;
         let (body, memory) = body::read(head, body, route.body_bytes_max, by, caller).await?;
         let call = Call {
@@ -143,11 +164,20 @@ impl Port {
         route.serve(call).await
     }
 
-    async fn admit(&self, head: &Parts, audited: &mut Audited) -> Result<Admitted, ApiError> {
+    async fn admit(
+        &self,
+        head: &Parts,
+        caller: &Caller,
+        audited: &mut Audited,
+    ) -> Result<Admitted, ApiError> {
         let matched = route::find(&head.method, head.uri.path());
         let needs = matched.as_ref().map_or(Need::Read, |matched| matched.route.needs);
         let principal = self.guard.authenticate(head, needs, &self.console.options().access).await?;
         audited.identify(&principal);
+        if let Some(identity) = principal.identity() {
+            // Through port forwards, all teams have the same address.
+            caller.set_tenant(identity.parts().0);
+        }
         let matched = matched?;
         self.guard.authorize(&principal, matched.route)?;
         let query = Query::parse(head.uri.query().unwrap_or_default(), matched.route.parameters)?;
@@ -169,7 +199,7 @@ impl Port {
         // The sidecar of a service mesh connects from another loopback address.
         let is_forwarded = peer.to_canonical() == Ipv4Addr::LOCALHOST || peer == Ipv6Addr::LOCALHOST;
         if is_forwarded
-            && team::is_on(access)
+            && self.console.had_self_service()
             && self.guard.authenticate(head, Need::Read, access).await?.identity().is_some()
         {
             return Err(team::not_for_teams());

@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use super::limits::{ANSWERS_MOVE_WITHIN, LARGE_BODY_BYTES, READ_BUFFER_BYTES};
 use backpressure::LargeBodies;
 pub(super) use backpressure::Turn;
+use giving_way::Group;
 
 /// Of what a caller holds, so much must move within [`MOVES_WITHIN`](super::limits::MOVES_WITHIN): one in so many bytes, or calls.
 const MOVES_ONE_IN: usize = 8;
@@ -73,8 +74,8 @@ struct Port {
 struct Open {
     callers: HashMap<u64, Caller>,
     next: u64,
-    /// Networks that searched without finding room, and until when they pause, in milliseconds.
-    paused: HashMap<(IpAddr, Resource), u64>,
+    /// Groups that searched without finding room, and until when they pause, in milliseconds.
+    paused: HashMap<(Group, Resource), u64>,
     /// Until when nobody searches for slow holders of overdrafts, in milliseconds.
     overdrafts_paused_ms: u64,
 }
@@ -96,6 +97,7 @@ impl Callers {
         let caller = Caller(Arc::new(Account {
             port: self.0.clone(),
             peer,
+            tenant: OnceLock::new(),
             held: Default::default(),
             receiving: AtomicUsize::new(0),
             head_bytes: AtomicUsize::new(0),
@@ -161,6 +163,7 @@ pub struct Caller(Arc<Account>);
 struct Account {
     port: Arc<Port>,
     peer: IpAddr,
+    tenant: OnceLock<Arc<str>>,
     /// What may have to give way: not what the broker itself is working on.
     held: [Share; RESOURCES],
     /// Bodies that the client is still sending.

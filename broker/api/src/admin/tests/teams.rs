@@ -1,5 +1,7 @@
 //! Two teams on the console's port. All that belongs to `bank` has that word in its name or body.
 
+mod forwards;
+
 use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -37,6 +39,7 @@ const FOR_TEAMS: &str = "listQueues getQueue getTotals listQuotas getHistory pur
 struct Teams {
     broker: Broker,
     address: SocketAddr,
+    console: Arc<Console>,
     issuer: TestIssuer,
     access: Access,
     audit: AuditWriter,
@@ -65,12 +68,13 @@ impl Teams {
         console.open(broker.service.clone(), move || volume);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (address, stop) = (listener.local_addr().unwrap(), broker.stop.subscribe());
+        let served = console.clone();
         tokio::spawn(async move {
-            serve(listener, &Metrics::new(), console, watch::channel(Ok(())).1, stop).await
+            serve(listener, &Metrics::new(), served, watch::channel(Ok(())).1, stop).await
         });
         tokio::spawn(dispatch::run(broker.service.clone(), |_, _| async {}, broker.stop.subscribe()));
 
-        let teams = Self { broker, address, issuer, access, audit, dir };
+        let teams = Self { broker, address, console, issuer, access, audit, dir };
         teams.set_policy("selfService: true");
         teams.declare("shop").await;
         teams.declare("bank").await;
@@ -243,7 +247,7 @@ async fn a_token_counts_only_as_far_as_the_owner_of_the_broker_allows() {
     assert_eq!(teams.as_shop("GET queues", "").await.0, "access_denied");
     teams.set_policy("{}");
     assert_eq!(teams.as_shop("GET queues", "").await.0, "token_refused");
-    assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "200");
+    assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "key_wrong");
     teams.end().await;
 }
 

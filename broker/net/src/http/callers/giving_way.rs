@@ -1,7 +1,7 @@
 //! Which connections are closed when a port has used up a resource.
 //!
 //! One caller may use all there is: behind a proxy, thousands of clients have one address. When something is used up,
-//! connections are closed that hold it and wait for nothing but their client: first those of the address that holds most of
+//! connections are closed that hold it and wait for nothing but their client: first those of the [`Group`] that holds most of
 //! it, and of these the one with most.
 
 use std::cmp::Reverse;
@@ -16,15 +16,22 @@ use crate::http::limits::MOVES_WITHIN;
 
 /// A search for room goes on until it has made so much: one in so many of all there is. It looks at every connection.
 const ROOM_ONE_IN: usize = 64;
-/// Pause after a search that found no room, before the same network may cause another.
+/// Pause after a search that found no room, before the same group may cause another.
 pub(super) const IN_VAIN_PAUSE: Duration = Duration::from_millis(50);
 /// Pause between two searches for slow holders of overdrafts. They look at every connection.
 const OVERDRAFT_PAUSE: Duration = Duration::from_millis(50);
 
-/// How much of a resource a connection has, and its whole network.
+/// The connections whose holdings are added up.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Group {
+    Network(IpAddr),
+    Tenant(Arc<str>),
+}
+
+/// How much of a resource a connection has, and its whole group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Holding {
-    network: usize,
+    group: usize,
     connection: usize,
 }
 
@@ -49,9 +56,9 @@ impl Port {
         requester: &Account,
         now_ms: u64,
     ) -> bool {
-        let network = network(requester.peer);
+        let group = requester.group();
         let mut open = self.open();
-        if open.paused.get(&(network, resource)).is_some_and(|until_ms| now_ms < *until_ms) {
+        if open.paused.get(&(group.clone(), resource)).is_some_and(|until_ms| now_ms < *until_ms) {
             return false;
         }
         let free = self.free[resource as usize].load(Relaxed);
@@ -64,25 +71,25 @@ impl Port {
             // It is the one to give way. A search without it would fail, and pause those of its neighbours.
             return false;
         }
-        let mut by_network: HashMap<IpAddr, usize> = HashMap::new();
+        let mut by_group: HashMap<Group, usize> = HashMap::new();
         for Caller(caller) in open.callers.values() {
-            *by_network.entry(self::network(caller.peer)).or_default() += caller.held(resource);
+            *by_group.entry(caller.group()).or_default() += caller.held(resource);
         }
         let own = Holding {
             connection: requester.held(resource) + amount,
-            network: by_network.get(&network).copied().unwrap_or(0) + amount,
+            group: by_group.get(&group).copied().unwrap_or(0) + amount,
         };
         let others = open.callers.iter().filter(|(_, other)| !std::ptr::eq(Arc::as_ptr(&other.0), requester));
         let mut giving_way: Vec<_> = others
             .filter_map(|(number, Caller(other))| {
-                let of_network = by_network[&self::network(other.peer)];
-                Some((Reverse(other.rank(resource, of_network, own, now_ms)?), *number))
+                let of_group = by_group[&other.group()];
+                Some((Reverse(other.rank(resource, of_group, own, now_ms)?), *number))
             })
             .collect();
         let found: usize = giving_way.iter().map(|(Reverse(rank), _)| rank.holding.connection).sum();
         if found < lacking {
             open.paused.retain(|_, until_ms| now_ms < *until_ms);
-            open.paused.insert((network, resource), now_ms + IN_VAIN_PAUSE.as_millis() as u64);
+            open.paused.insert((group, resource), now_ms + IN_VAIN_PAUSE.as_millis() as u64);
             return false;
         }
         giving_way.sort_unstable();
@@ -118,14 +125,28 @@ impl Port {
     }
 }
 
+impl Caller {
+    /// Counts this connection toward an authenticated tenant, and no longer toward its address, which other tenants may share. The first
+    /// tenant stays.
+    pub fn set_tenant(&self, name: &str) {
+        // No connection may change its group during a search for room.
+        let _open = self.0.port.open();
+        self.0.tenant.get_or_init(|| name.into());
+    }
+}
+
 impl Account {
-    /// None: it need not give way to a `requester` that would have so much. Its own network has `of_network`.
-    fn rank(&self, resource: Resource, of_network: usize, requester: Holding, now_ms: u64) -> Option<Rank> {
-        let holding = Holding { network: of_network, connection: self.held(resource) };
+    fn group(&self) -> Group {
+        self.tenant.get().cloned().map_or_else(|| Group::Network(network(self.peer)), Group::Tenant)
+    }
+
+    /// None: it need not give way to a `requester` that would have so much. Its own group has `of_group`.
+    fn rank(&self, resource: Resource, of_group: usize, requester: Holding, now_ms: u64) -> Option<Rank> {
+        let holding = Holding { group: of_group, connection: self.held(resource) };
         let (waits_for_client, is_idle) = (self.waits_for_client(), self.is_idle());
         let is_slow = self.is_slow(resource, now_ms);
-        let has_far_more = holding.network > 2 * requester.network;
-        let has_far_less = 2 * holding.network < requester.network;
+        let has_far_more = holding.group > 2 * requester.group;
+        let has_far_less = 2 * holding.group < requester.group;
         // On HTTP/2, a call that waits for the broker says nothing about the answers and bodies beside it.
         let owes_body = resource == Resource::RequestBytes && self.receiving.load(Relaxed) > 0;
         let is_up_to_client = waits_for_client || owes_body || UNREAD.contains(&resource);
