@@ -12,8 +12,8 @@ use cmq_admin::topics::{Declarations, Target};
 use cmq_engine::attributes::DeadLetterChange;
 use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, Realm};
 
-use crate::Service;
 use crate::topics::SubscriptionSettings;
+use crate::{Scope, Service};
 
 /// The stored name of what an object of `namespace` declares as `name`. What the namespace has, or `adopts`, keeps its name.
 pub fn declared_name<E: Deref<Target = QueueEntry>>(
@@ -141,11 +141,13 @@ impl Service {
 
     /// Grants play no part, or another team could redirect a name by granting a right.
     fn resolve<'a>(&self, name: &'a str, find: Find) -> Cow<'a, str> {
-        if self.naming() != Naming::PerNamespace {
+        // Teams can move to qualified names before the switch. A caller without a scope may be about to create a queue of that form.
+        if self.naming() != Naming::PerNamespace && self.directory.scope().is_none() {
             return name.into();
         }
         let has =
             |tenant: &str, name: &str| find(self, name).is_some_and(|entry| entry.tenant() == Some(tenant));
+        let mut own = None;
         if let Some(home) = self.home() {
             if has(home, name) {
                 return name.into();
@@ -154,10 +156,19 @@ impl Service {
             if has(home, &qualified) {
                 return qualified.into();
             }
+            own = Some(qualified).filter(|_| !self.directory.scope().is_some_and(Scope::uses_stored_names));
         }
         match split(name) {
-            Some((tenant, short)) if find(self, name).is_none() && has(tenant, short) => short.into(),
-            _ => name.into(),
+            Some((tenant, short)) if find(self, name).is_none() => {
+                if has(tenant, short) {
+                    short.into()
+                } else {
+                    name.into()
+                }
+            }
+            Some((tenant, _)) if has(tenant, name) => name.into(),
+            // A short name that the caller's namespace lacks must not fall through to another team's queue from before the switch.
+            _ => own.map_or(name.into(), Cow::Owned),
         }
     }
 

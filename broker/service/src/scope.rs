@@ -19,18 +19,28 @@ use super::{Service, grants};
 pub struct Scope {
     namespaces: Vec<String>,
     identity: Option<Identity>,
+    uses_stored_names: bool,
     is_revoked: watch::Sender<bool>,
 }
 
 impl Scope {
     /// Without a namespace it has no queue.
     pub fn new(namespaces: Vec<String>) -> Self {
-        Self { namespaces, identity: None, is_revoked: watch::Sender::new(false) }
+        Self { namespaces, identity: None, uses_stored_names: false, is_revoked: watch::Sender::new(false) }
     }
 
     /// The scope of an identity. It has only what is granted, also in its own namespace.
     pub fn of_identity(identity: Identity) -> Self {
         Self { identity: Some(identity), ..Self::new(Vec::new()) }
+    }
+
+    /// The scope of a team in the admin API, which lists stored names and so must accept them.
+    pub fn of_console(namespace: &str) -> Self {
+        Self { uses_stored_names: true, ..Self::new(vec![namespace.into()]) }
+    }
+
+    pub(super) fn uses_stored_names(&self) -> bool {
+        self.uses_stored_names
     }
 
     /// None for a scope of namespaces.

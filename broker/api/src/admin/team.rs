@@ -56,7 +56,7 @@ pub(super) fn not_for_teams() -> ApiError {
 /// The same service, with only what the namespace of `identity` may see.
 pub(super) fn confine(service: &Service, identity: &Identity) -> Result<Service, ApiError> {
     service.check_not_denied(identity)?;
-    Ok(service.within(Arc::new(Scope::new(vec![identity.parts().0.into()]))))
+    Ok(service.within(Arc::new(Scope::of_console(identity.parts().0))))
 }
 
 /// Held by each call of a namespace, and locked while it walks over messages: a broker has few places for walks.

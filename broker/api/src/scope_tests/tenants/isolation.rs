@@ -75,10 +75,6 @@ async fn declare(site: &Site, team: &str, (queue, topic): (&str, &str), dice: &m
                 json!({"queues": [{"namespace": team, "name": name, "adopt": dice.pick(&[true, false]), "spec": spec}]}),
             )
         }
-        // A caller without a queue of its own reaches an old one by its short name, if that grants it a right.
-        3 if team == "prod" && queue == "jobs" && has_old_events(site, "staging").await => {
-            return site.withdraw(team, &name, "Retain").await;
-        }
         3 => return site.withdraw(team, &name, dice.pick(&["Retain", "Delete", "DeleteIfEmpty"])).await,
         4 => ("declare/grants", json!({"kind": "Queue", "namespace": team, "name": name, "grants": grants})),
         5 | 6 => (
@@ -117,11 +113,6 @@ async fn follow_feed(site: &Site, name: &str, paused: bool) -> Result<Value, Str
     let item = json!({"object": own, "topic": topic, "target": target, "paused": paused});
     let made = site.post("declare/topics", json!({"subscriptions": [item]})).await;
     made["subscriptions"][0].get("done").cloned().ok_or_else(|| made.to_string())
-}
-
-/// No step withdraws a topic, so this tells which team predates the switch.
-async fn has_old_events(site: &Site, team: &str) -> bool {
-    site.service.topic(&format!("{team}__events")).await.unwrap().name == "events"
 }
 
 /// Any declaration, or any action of any protocol. `staging` even knows a receipt handle and a subscription of `prod`.

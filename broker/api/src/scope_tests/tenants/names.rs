@@ -174,6 +174,36 @@ async fn a_qualified_name_reaches_what_predates_the_switch() {
 }
 
 #[tokio::test]
+async fn another_team_needs_the_qualified_name_which_works_before_the_switch_too() {
+    let site = Site::start().await;
+    site.declare_base("staging", ALL).await;
+    let spec = json!({"grants": [grant("prod", ALL)]});
+    site.queue("staging", "jobs", spec.clone()).await;
+    site.topic("staging", "events", spec).await;
+    let arrivals = async |prefix: &str| {
+        let (queue, topic) = (format!("{prefix}jobs"), format!("{prefix}events"));
+        _ = site.send("prod", &queue, "m").await;
+        _ = site.teams.cmq("prod", "SendMessage", &format!("queueName={queue}&msgBody=m")).await;
+        _ = site.sns("prod", "Publish", &topic, "Message=m").await;
+        bodies(&site.service, "jobs", 0).await.len()
+    };
+    assert_eq!([arrivals("").await, arrivals("staging__").await], [3, 3]);
+    site.service.set_naming(Naming::PerNamespace);
+    assert_eq!([arrivals("").await, arrivals("staging__").await], [0, 3]);
+
+    let completes =
+        json!({"cmq.completes": {"DataType": "String", "StringValue": site.teams.fill("jobs", 1).await}});
+    let send = json!({"QueueUrl": "staging__jobs", "MessageBody": "next", "MessageAttributes": completes});
+    site.teams.sqs("prod", "SendMessage", send).await.unwrap();
+    let mut call = json!({"QueueUrl": "staging__jobs"});
+    let received = site.teams.sqs("prod", "ReceiveMessage", call.clone()).await.unwrap();
+    call["ReceiptHandle"] = received["Messages"][0]["ReceiptHandle"].clone();
+    for action in ["DeleteMessage", "GetQueueAttributes"] {
+        site.teams.sqs("prod", action, call.clone()).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn a_retained_queue_with_a_short_name_stays_with_its_namespace() {
     let site = Site::switched(Some("staging"), ALL).await;
     site.withdraw("staging", "jobs", "Retain").await;
