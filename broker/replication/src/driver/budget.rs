@@ -34,7 +34,9 @@ impl<T: Token> Driver<T> {
         messages: &mut [NewMessage],
     ) -> Result<(), Refusal> {
         let (pending, budget) = (self.admitted_bytes, self.state_budget());
-        let has_share_left = !self.has_shares || self.has_share_left(queue, budget);
+        let has_share_left = !self.has_shares
+            || !self.needs_memory(shard, queue, messages)
+            || self.has_share_left(queue, budget);
         let Some(shard) = self.groups.get(usize::from(shard.0)).and_then(|group| group.machine().shard())
         else {
             return Ok(());
@@ -67,6 +69,14 @@ impl<T: Token> Driver<T> {
     /// Sets whether each namespace is held to a share of the budget.
     pub(crate) fn set_shares(&mut self, has_shares: bool) {
         self.has_shares = has_shares;
+    }
+
+    /// Most sends need none, and so spare the driver a measurement of all namespaces.
+    fn needs_memory(&self, shard: GroupId, queue: QueueId, messages: &[NewMessage]) -> bool {
+        let shard = self.groups.get(usize::from(shard.0)).and_then(|group| group.machine().shard());
+        let admission =
+            shard.map(|it| it.admission(queue, messages, self.shard_machines(), 0, self.state_budget()));
+        !matches!(admission, None | Some(Admission::Fits(0))) || messages.iter().any(|it| it.group.is_some())
     }
 
     /// Whether the namespace of a queue is below its share of the budget.
