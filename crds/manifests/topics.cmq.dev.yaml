@@ -208,7 +208,7 @@ spec:
                 pattern: ^[A-Za-z0-9_-]+(\.fifo)?$
                 type: string
               whenBacklogFull:
-                description: "What a publish does when the backlog of a subscription without a dead-letter queue is full. `Refuse`: it fails, and nothing is dropped to make room. `Suspend`: that subscription misses messages until it has room. Default: it fails, but an abandoned subscription is suspended, and so is that of another namespace on a Broker with shares."
+                description: "What a publish does when the backlog of a subscription without a dead-letter queue is full. `Refuse`: it fails, and nothing is dropped to make room. `Suspend`: that subscription misses messages until it has room. Default: it fails, but an abandoned subscription is suspended, and so is that of another namespace on a Broker with `naming: PerNamespace`."
                 enum:
                 - Refuse
                 - Suspend

@@ -70,7 +70,7 @@ pub struct TopicSpec {
     base: topic::TopicSpec,
     /// What a publish does when the backlog of a subscription without a dead-letter queue is full. `Refuse`: it fails, and
     /// nothing is dropped to make room. `Suspend`: that subscription misses messages until it has room. Default: it fails,
-    /// but an abandoned subscription is suspended, and so is that of another namespace on a Broker with shares.
+    /// but an abandoned subscription is suspended, and so is that of another namespace on a Broker with `naming: PerNamespace`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     // With the schema of an `Option`, the description of the enum would replace this one.
     #[schemars(with = "WhenBacklogFull")]

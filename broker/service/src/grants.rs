@@ -117,6 +117,20 @@ pub(crate) fn admit_subscribe_calls(topic: &QueueEntry, namespace: &str) -> bool
     })
 }
 
+/// The subjects that may subscribe a queue by a call: they have `manage` on the topic, and `send` on the queue.
+pub(crate) fn possible_subscribers<'a>(topic: &'a QueueEntry, queue: &'a QueueEntry) -> Vec<&'a str> {
+    let holders = |entry: &'a QueueEntry, right| {
+        let granted = lines(entry.labels.grants()).filter(|(_, rights)| includes(rights, right));
+        Vec::from_iter(granted.map(|(subject, _)| subject))
+    };
+    let (managers, senders) = (holders(topic, Right::Manage), holders(queue, Right::Send));
+    let is_among = |subject: &str, all: &[&str]| {
+        all.iter().any(|it| it.strip_suffix('*').map_or(*it == subject, |prefix| subject.starts_with(prefix)))
+    };
+    let subjects = managers.iter().chain(&senders).copied();
+    subjects.filter(|subject| is_among(subject, &managers) && is_among(subject, &senders)).collect()
+}
+
 /// Whether a topic grants `receive` to all of a namespace, which may then declare Subscriptions.
 pub(crate) fn admit_subscriptions(topic: &QueueEntry, namespace: &str) -> bool {
     lines(topic.labels.grants()).any(|(subject, rights)| {

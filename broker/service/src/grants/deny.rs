@@ -17,9 +17,10 @@ impl DenyList {
         self.0.read().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
-    /// Whether it names this identity itself.
-    pub(crate) fn has(&self, identity: &str) -> bool {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).contains(identity)
+    /// Whether it names this subject, or its namespace.
+    pub(crate) fn has(&self, subject: &str) -> bool {
+        let entries = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        entries.contains(subject) || subject.find('/').is_some_and(|at| entries.contains(&subject[..=at]))
     }
 
     /// Whether it names all of a namespace.
@@ -52,9 +53,7 @@ impl Service {
     /// # Errors
     /// The identity or its namespace is on the list.
     pub fn check_not_denied(&self, identity: &Identity) -> Result<(), ServiceError> {
-        let entries = self.inner.denied.0.read().unwrap_or_else(PoisonError::into_inner);
-        let namespace = &identity.as_str()[..=identity.parts().0.len()];
-        if entries.contains(identity.as_str()) || entries.contains(namespace) {
+        if self.inner.denied.has(identity.as_str()) {
             return Err(ServiceError::AccessDenied(format!(
                 "{identity} is denied on this broker; its owner can change that in spec.access.deny of the Broker, or in the file of --deny"
             )));

@@ -5,7 +5,9 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use cmq_admin::quotas::{NamespaceUsage, QuotaList, Usage};
+use cmq_engine::attributes::QueueId;
 use cmq_replication::runtime::{HANGS_AFTER, QueryError};
+use tokio::task::coop::consume_budget;
 use tokio::time::timeout;
 
 use super::Policy;
@@ -61,17 +63,25 @@ impl Service {
     ) -> Result<BTreeMap<String, Footprint>, ServiceError> {
         let mut footprints =
             BTreeMap::from_iter(policy.namespaces().map(|name| (name.to_owned(), Footprint::default())));
-        let mut charged = self.directory.topics().charged_queues();
+        let mut charged: BTreeMap<String, Vec<QueueId>> = BTreeMap::new();
+        let mut charge = |id, payer: Option<&str>| match payer.map(|payer| (payer, charged.get_mut(payer))) {
+            Some((_, Some(ids))) => ids.push(id),
+            Some((payer, None)) => _ = charged.insert(payer.to_owned(), vec![id]),
+            None => {}
+        };
+        self.directory.topics().for_each_charged_queue(&mut charge).await;
         for queue in self.directory.unscoped().all() {
+            consume_budget().await;
             let Some(namespace) = queue.tenant() else { continue };
             footprints.entry(namespace.to_owned()).or_default().queues += 1;
-            charged.push((queue.id, Some(namespace.to_owned())));
+            charge(queue.id, Some(namespace));
         }
         let mut to_measure = Vec::new();
-        for (id, payer) in &charged {
-            let Some(namespace) = payer else { continue };
+        for (namespace, ids) in &charged {
             footprints.entry(namespace.clone()).or_default();
-            to_measure.extend(needs_bytes(namespace).then_some((*id, namespace)));
+            if needs_bytes(namespace) {
+                to_measure.extend(ids.iter().map(|id| (*id, namespace)));
+            }
         }
         for page in to_measure.chunks(COUNTS_PER_QUERY.div_ceil(self.shards().max(1).into())) {
             let ids = Vec::from_iter(page.iter().map(|(id, _)| *id));

@@ -8,6 +8,7 @@ use cmq_admin::topics::WhenBacklogFull;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::shard::Counts;
 use cmq_replication::figures::SURVEY_QUEUES;
+use tokio::task::coop::consume_budget;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::bounds::{Bounds, Intake, Usage, stored};
@@ -97,10 +98,14 @@ impl Service {
             None => Bounds::of_volume(self.inner.node.query(|driver| driver.smallest_volume()).await?),
         };
         let backlogs = self.local_backlogs(&queues_of_all(&subscriptions)).await?;
-        let all =
-            Vec::from_iter(subscriptions.iter().map(|subscription| self.usage(subscription, &backlogs)));
+        let mut all = Vec::with_capacity(subscriptions.len());
+        for subscription in &subscriptions {
+            consume_budget().await;
+            all.push(self.usage(subscription, &backlogs));
+        }
         for ((subscription, usage), allowance) in subscriptions.iter().zip(&all).zip(bounds.allowances(&all))
         {
+            consume_budget().await;
             let (topic, name, intake) =
                 (&subscription.topic_name, &subscription.name, usage.intake(&allowance));
             match intake {

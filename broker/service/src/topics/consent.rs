@@ -122,19 +122,37 @@ impl Topic {
     /// For calls the namespace decides and not the identity, so that renaming a ServiceAccount loses no copy.
     pub(super) fn admits_subscriber(&self, subscription: &Subscription) -> bool {
         self.admits(subscription.tenant())
-            || subscriber_namespace(&subscription.labels)
-                .is_some_and(|namespace| grants::admit_subscribe_calls(&self.entry, namespace))
+            || subscriber_namespace(&subscription.labels).is_some_and(|it| self.admits_calls_of(it))
+    }
+
+    fn admits_calls_of(&self, namespace: &str) -> bool {
+        self.admits(Some(namespace)) || grants::admit_subscribe_calls(&self.entry, namespace)
     }
 }
 
 impl Service {
     /// The queue that a subscription means by a name, if it may send there.
     pub(super) fn agreed_queue(&self, subscription: &Subscription, name: &str) -> Option<Arc<QueueEntry>> {
-        let is_agreed = |queue: &Arc<QueueEntry>| subscription.may_send_to(name, queue);
+        let is_agreed = |queue: &Arc<QueueEntry>| {
+            subscription.may_send_to(name, queue) && !self.seems_revoked(subscription, queue)
+        };
         self.any_queue(name).filter(is_agreed).or_else(|| {
             self.qualified_successor(subscription, subscription.queue_namespace(name)?, name)
                 .filter(is_agreed)
         })
+    }
+
+    /// Judges an unknown subscriber by those who could subscribe the queue now. That is an inference, so its copies wait and are not missed.
+    fn seems_revoked(&self, subscription: &Subscription, queue: &QueueEntry) -> bool {
+        // Before engine version 3, a FIFO topic has no outbox in which they could wait.
+        if !subscription.has_unknown_subscriber() || !subscription.has_relays() {
+            return false;
+        }
+        let Some(topic) = self.index().topic_of(subscription) else { return false };
+        match grants::possible_subscribers(&topic.entry, queue).as_slice() {
+            [] => queue.namespace().is_some_and(|namespace| !topic.admits_calls_of(namespace)),
+            subjects => subjects.iter().all(|subject| self.inner.denied.has(subject)),
+        }
     }
 
     /// `NAMESPACE__NAME`, if the namespace has declared it since the subscription was made.
@@ -201,8 +219,7 @@ impl Service {
                 || self.has_denied_queue(subscription))
     }
 
-    /// Whether the deny list has the namespace of the target queue. For an unknown subscriber nothing else can be judged: any namespace
-    /// may have had `send` on that queue.
+    /// Whether the deny list has the namespace of the target queue.
     pub(super) fn has_denied_queue(&self, subscription: &Subscription) -> bool {
         let name = subscription.settings.target.endpoint();
         let queue = self.agreed_queue(subscription, name);

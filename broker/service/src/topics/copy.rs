@@ -107,12 +107,21 @@ pub(super) struct MessageCopy {
     pub(super) source: Option<Source>,
     /// Whether a fan-out of engine version 2 may have delivered it. It then keeps the hash of its source on its way through the outbox.
     pub(super) is_in_doubt: bool,
+    /// Whether it is raw against its subscription's format, because no queue could store the envelope.
+    pub(super) lacks_envelope: bool,
     pub(super) attempts: u32,
 }
 
 impl MessageCopy {
     pub(super) fn new(message: PushMessage) -> Self {
-        Self { message, head: MessageHead::default(), source: None, is_in_doubt: false, attempts: 1 }
+        Self {
+            message,
+            head: MessageHead::default(),
+            source: None,
+            is_in_doubt: false,
+            lacks_envelope: false,
+            attempts: 1,
+        }
     }
 
     /// Bytes of the body and the attributes.
@@ -129,7 +138,9 @@ impl MessageCopy {
     /// Whether it fits its target queue, in the format of its subscription.
     pub(super) fn suits(&self, subscription: &Subscription, queue: &QueueEntry) -> bool {
         let can_be_raw = || self.contents().is_none_or(|contents| contents.attributes() <= ATTRIBUTES_MAX);
-        self.fits(queue) && (subscription.settings.format != Format::Raw || can_be_raw())
+        !self.lacks_envelope
+            && self.fits(queue)
+            && (subscription.settings.format != Format::Raw || can_be_raw())
     }
 
     fn contents(&self) -> Option<Contents> {

@@ -103,16 +103,25 @@ impl Service {
         }
     }
 
+    /// Copies that [lack their envelope](MessageCopy::lacks_envelope) are parked at once: the subscriber must decide whether it can read them.
     pub(super) async fn store_in_outbox(
         &self,
         subscription: &Subscription,
         copies: &[MessageCopy],
     ) -> Result<(), ServiceError> {
-        let form = |copy: &MessageCopy| copy.for_outbox(subscription.is_fifo());
-        match self.send_copies(subscription, &subscription.entry, copies, form).await {
-            Err(ServiceError::QueueMissing(_)) if !self.index().has(subscription.id) => Ok(()),
-            other => other.map_err(retryable),
+        for run in copies.chunk_by(|one, next| one.lacks_envelope == next.lacks_envelope) {
+            let stored = if run[0].lacks_envelope {
+                self.park_without_envelope(subscription, run).await
+            } else {
+                let form = |copy: &MessageCopy| copy.for_outbox(subscription.is_fifo());
+                self.send_copies(subscription, &subscription.entry, run, form).await
+            };
+            match stored {
+                Err(ServiceError::QueueMissing(_)) if !self.index().has(subscription.id) => break,
+                other => other.map_err(retryable)?,
+            }
         }
+        Ok(())
     }
 
     /// None: it is missing, or the target is an endpoint.
@@ -200,6 +209,9 @@ pub(super) fn queue_missing(subscription: &Subscription) -> String {
         Some(namespace) => {
             format!("queue {name} is not declared in namespace {namespace}, or is being deleted")
         }
+        None if subscription.has_unknown_subscriber() => format!(
+            "queue {name} is missing, has a new owner, or its subscriber's rights have ended; subscribe it again as a ServiceAccount that is allowed"
+        ),
         None => format!(
             "queue {name} does not exist, or is being deleted; if it has a new owner, subscribe it again"
         ),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::shard::Counts;
+use tokio::task::coop::consume_budget;
 
 use super::bounds::{Allowance, Usage};
 use super::copy::{MessageCopy, Source};
@@ -31,6 +32,7 @@ impl Service {
     /// Evicts what the latest measurement has shown. What fails is left for the next call.
     pub(crate) async fn evict_copies(&self) {
         for subscription in self.index().subscriptions() {
+            consume_budget().await;
             let (usage, allowance) = subscription.activity.measurement();
             for due in [Self::backlog_eviction, Self::parked_eviction] {
                 if due(self, &subscription, &usage, &allowance).is_some() {

@@ -45,6 +45,19 @@ impl Service {
         Ok(())
     }
 
+    /// Bypasses the dead-letter queue, which could be full and so fail the publish.
+    pub(super) async fn park_without_envelope(
+        &self,
+        subscription: &Subscription,
+        copies: &[MessageCopy],
+    ) -> Result<(), ServiceError> {
+        let parked = self.parked_queue_of(subscription).await;
+        let parked = parked.map_err(|_| ServiceError::QueueMissing(subscription.name.clone()))?;
+        let error = "the envelope would exceed 1 MiB; a redrive delivers the message without it";
+        let form = |copy: &MessageCopy| copy.given_up(subscription, &parked, GiveUpReason::Unfit, error);
+        self.send_copies(subscription, &parked, copies, form).await
+    }
+
     /// Notes that the target queue will never take a copy, and returns the error.
     pub(super) fn report_unfit(&self, subscription: &Subscription) -> String {
         let name = subscription.settings.target.endpoint();

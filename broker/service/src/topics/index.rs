@@ -1,4 +1,6 @@
 //! This broker's view of topics and subscriptions, kept in step with the catalogue by the driver's thread.
+//!
+//! A periodic scan over them calls `consume_budget` for each. Otherwise one team's thousands would block a worker that serves all teams.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
@@ -6,6 +8,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueEvent, ObjectRef, QueueEntry, Role};
 use tokio::sync::watch;
+use tokio::task::coop::consume_budget;
 
 use super::activity::{Activity, Counters, Subject};
 use super::confirm::Tokens;
@@ -126,24 +129,22 @@ impl Index {
 
     /// Each hidden queue, with the namespace that is charged for it. A topic pays for the subscriptions that have none. What a
     /// pool bounds is charged to nobody.
-    pub(crate) fn charged_queues(&self) -> Vec<(QueueId, Option<String>)> {
-        let (tables, mut charged) = (self.read(), Vec::new());
-        for topic in tables.topics.values() {
-            charged.push((topic.id, topic.namespace().map(str::to_owned)));
-            for subscription in tables.by_topic.get(&topic.id).into_iter().flat_map(BTreeMap::values) {
+    pub(crate) async fn for_each_charged_queue(&self, mut charge: impl FnMut(QueueId, Option<&str>)) {
+        for topic in self.topics() {
+            consume_budget().await;
+            charge(topic.id, topic.namespace());
+            for subscription in self.subscriptions_of(&topic) {
+                consume_budget().await;
                 let (usage, allowance) = subscription.activity.measurement();
                 // With shares, a team that leaves its queue full must not use up the publisher's quota.
                 let payer =
                     if usage.tenant.is_some() { subscription.recipient() } else { subscription.tenant() };
-                let payer = payer.or(topic.namespace()).map(str::to_owned);
+                let payer = payer.or(topic.namespace());
                 let outbox = Some(subscription.id).filter(|_| allowance.backlog_bytes.is_none());
                 let parked = subscription.parked_queue().filter(|_| allowance.parked_bytes.is_none());
-                charged.extend(
-                    outbox.into_iter().chain(parked.map(|parked| parked.id)).map(|id| (id, payer.clone())),
-                );
+                outbox.into_iter().chain(parked.map(|parked| parked.id)).for_each(|id| charge(id, payer));
             }
         }
-        charged
     }
 
     pub(super) fn fence(&self) -> Option<Arc<QueueEntry>> {

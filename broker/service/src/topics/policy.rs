@@ -1,6 +1,7 @@
 //! What owners choose for a full backlog and for a deletion. It is stored in labels that no client can set, because the types of the
 //! settings are released.
 
+use cmq_admin::names::Naming;
 use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
 use cmq_engine::catalogue::Labels;
 
@@ -97,7 +98,9 @@ impl Subscription {
 impl Service {
     /// Whether a subscription misses what its backlog cannot take, because it is another team's. Only the topic's owner can let that fail a publish.
     pub(super) fn yields_to_publisher(&self, topic: &Topic, subscription: &Subscription) -> bool {
+        // Quotas alone do not ask for this: 0.2.0 has them, and an upgrade must not turn a refused publish into a missed message.
         self.has_shares()
+            && self.naming() == Naming::PerNamespace
             && topic.when_backlog_full() != Some(WhenBacklogFull::Refuse)
             && subscription.recipient().is_some_and(|namespace| topic.namespace() != Some(namespace))
     }

@@ -139,13 +139,32 @@ impl Original {
         subscription: &Subscription,
         signer: &Signer,
     ) -> MessageCopy {
+        let copy = self.render(topic, subscription, subscription.settings.format, signer);
+        if copy.size() <= *MAX_MESSAGE_BYTES.end() as usize || !self.can_park_raw(subscription) {
+            return copy;
+        }
+        MessageCopy { lacks_envelope: true, ..self.render(topic, subscription, Format::Raw, signer) }
+    }
+
+    /// Whether a parked copy without an envelope would keep all attributes.
+    pub(super) fn can_park_raw(&self, subscription: &Subscription) -> bool {
+        subscription.has_relays() && self.message.attributes.len() <= ATTRIBUTES_MAX
+    }
+
+    fn render(
+        &self,
+        topic: &Topic,
+        subscription: &Subscription,
+        format: Format,
+        signer: &Signer,
+    ) -> MessageCopy {
         let (message, settings) = (&self.message, &subscription.settings);
         let body = message.body_for(&settings.target);
         let is_for_queue = matches!(settings.target, Target::Queue(_));
         let has_few_attributes = message.attributes.len() <= ATTRIBUTES_MAX;
-        let is_unfit = settings.format == Format::Raw && is_for_queue && !has_few_attributes;
+        let is_unfit = format == Format::Raw && is_for_queue && !has_few_attributes;
         let mut head = message.head();
-        let (kind, body) = match settings.format {
+        let (kind, body) = match format {
             Format::Raw if !is_unfit => {
                 if has_few_attributes {
                     head.attributes.clone_from(&message.attributes);
@@ -174,7 +193,8 @@ impl Original {
         if self.message.size() <= SURELY_FITS_BYTES {
             return Ok(());
         }
-        let (size, limit) = (self.copy_for(topic, subscription, signer).size(), *MAX_MESSAGE_BYTES.end());
+        let copy = self.render(topic, subscription, subscription.settings.format, signer);
+        let (size, limit) = (copy.size(), *MAX_MESSAGE_BYTES.end());
         if size > limit as usize { Err(TopicError::MessageTooLarge { size, limit }) } else { Ok(()) }
     }
 

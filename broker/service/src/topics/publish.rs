@@ -168,7 +168,12 @@ impl Publisher {
         let mut ids = Vec::new();
         for subscription in self.subscriptions.iter().filter(|subscription| subscription.matches(&candidate))
         {
-            original.check_size(&self.topic, subscription, self.service.signer())?;
+            if let Err(too_large) = original.check_size(&self.topic, subscription, self.service.signer())
+                && !(self.service.yields_to_publisher(&self.topic, subscription)
+                    && original.can_park_raw(subscription))
+            {
+                return Err(too_large);
+            }
             ids.push(subscription.id);
         }
         self.revoked.iter().map(Arc::as_ref).filter(|it| it.matches(&candidate)).for_each(miss);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use cmq_admin::topics::SubscriptionDeletion;
 use cmq_engine::attributes::QueueId;
 use cmq_replication::leadership::pulse::CLOCK_ERROR_MS_MAX;
+use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep};
 
 use super::backlogs::Backlogs;
@@ -176,12 +177,14 @@ impl Service {
     /// Deletes the draining subscriptions and the closed or draining topics that have nothing left to wait for.
     pub(crate) async fn finish_removals(&self) -> Result<(), TopicError> {
         for subscription in self.index().subscriptions() {
+            consume_budget().await;
             let (usage, _) = subscription.activity.measurement();
             if subscription.is_draining() && stored(&usage.backlog) + stored(&usage.parked) == 0 {
                 _ = self.delete_if_drained(&subscription).await?;
             }
         }
         for topic in self.index().topics() {
+            consume_budget().await;
             if topic.is_closed() {
                 self.delete_if_flushed(&topic).await?;
             } else if topic.is_draining() {

@@ -8,6 +8,7 @@ use cmq_engine::catalogue::{CatalogueCommand, Health, TopicCommand};
 use cmq_replication::figures::SurveyCursor;
 use cmq_replication::{Reply, Request};
 use futures_util::{StreamExt, stream};
+use tokio::task::coop::consume_budget;
 
 use super::activity::Subject;
 use super::{GiveUpReason, Subscription};
@@ -22,6 +23,7 @@ impl Service {
     pub(crate) async fn report_health(&self) {
         let mut reports = Vec::new();
         for subscription in self.index().subscriptions() {
+            consume_budget().await;
             for subject in [Subject::Delivery, Subject::Suspension] {
                 reports.extend(
                     subscription

@@ -100,3 +100,10 @@ async fn holds_unless(fault: Fault, holds: impl AsyncFn() -> bool) {
     faults::activate(None);
     assert!(is_found, "{fault:?} was not found");
 }
+
+/// The payer of each hidden queue that counts against a quota.
+async fn charged(service: &Service) -> Vec<Option<String>> {
+    let mut payers = Vec::new();
+    service.index().for_each_charged_queue(|_, payer| payers.push(payer.map(str::to_owned))).await;
+    payers
+}

@@ -58,7 +58,7 @@ async fn a_subscription_that_was_left_behind_fails_no_publish_and_fills_no_quota
     publish_numbers(&service, "t", 3).await;
     let shown = whole_status(&service, "t", "temporary").await;
     assert_eq!((shown.abandoned, shown.row.backlog, shown.missed), (true, 5, 3));
-    assert_eq!(service.index().charged_queues().len(), 1, "the topic alone");
+    assert_eq!(charged(&service).await.len(), 1, "the topic alone");
 
     set_policy(&service, WhenBacklogFull::Refuse).await;
     publish_numbers(&service, "t", 1).await;

@@ -3,7 +3,7 @@
 use super::*;
 use crate::operator::{BodyPart, MessageName, MessageOrder};
 
-fn everything() -> MessageQuery {
+pub(super) fn everything() -> MessageQuery {
     MessageQuery { body: BodyPart::Prefix(10), ..MessageQuery::all(100) }
 }
 

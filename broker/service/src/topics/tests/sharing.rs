@@ -63,7 +63,8 @@ fn caller(service: &Service, identity: &str) -> Service {
 async fn repeat_subscribe(service: &Service, queue: &str) {
     let settings =
         SubscriptionSettings::new(Dialect::Sns, service.default_origin(), Target::Queue(queue.into()));
-    assert!(!service.subscribe("t", None, settings, Labels::default()).await.unwrap().is_new);
+    let topic = service.local_topic_name("t");
+    assert!(!service.subscribe(&topic, None, settings, Labels::default()).await.unwrap().is_new);
 }
 
 /// Removes the labels that 0.2.0 does not write.
@@ -123,6 +124,57 @@ async fn a_repeated_subscribe_records_an_unknown_subscriber_and_denial_counts_wh
 }
 
 #[tokio::test]
+async fn copies_for_an_unknown_subscriber_wait_while_nobody_could_subscribe_again() {
+    let (service, _node) = start_engine(3).await;
+    let grant_manage = async |accounts: &[&str]| {
+        let grant = |name| json!({"namespace": "bank", "serviceAccount": name, "rights": ["manage"]});
+        let grants = Value::from_iter(accounts.iter().map(grant));
+        let topic = json!({"object": object("shop", "t"), "topicName": "t", "grants": grants});
+        declare(&service, Realm::Cluster, "topics", topic).await;
+    };
+    grant_manage(&["app"]).await;
+    set_queues(&service, &[("bank", "q")]).await;
+    subscribe(&caller(&service, "bank/app"), "t", "q", |_| ()).await;
+    store_as_released(&service).await;
+    for (accounts, denied, flows) in [
+        (&["app"][..], "bank/other", true),
+        (&["app"], "bank/app", false),
+        (&[], "bank/other", false),
+        (&["app", "next"], "bank/app", true),
+    ] {
+        grant_manage(accounts).await;
+        service.deny(&[denied.parse().unwrap()]);
+        assert_eq!(reaches(&service, "q").await, flows, "{accounts:?}, {denied}");
+        assert_eq!(cause(&service, "t", "q").await.is_none(), flows);
+    }
+    let _dispatchers = dispatch::testing::start(&service);
+    assert_eq!(bodies(&service, "q", 2).await, ["m", "m"]);
+}
+
+#[tokio::test]
+async fn another_teams_envelope_that_is_too_large_is_parked_and_fails_no_publish() {
+    for name in ["t", "t.fifo"] {
+        let (service, _node) = start_engine(3).await;
+        topic(&service, name).await;
+        set_queues(&service, &[("bank", "q")]).await;
+        subscribe(&service, name, "q", |it| it.format = Format::Sns).await;
+        // JSON takes six bytes for each of these.
+        let large = "\u{1}".repeat(200 << 10);
+        let batch = ["1", &large, "2"].map(|body| Publication { group: Some("g".into()), ..message(body) });
+        let publish = async || service.publisher(name).await.unwrap().publish(batch.to_vec()).await;
+        assert!(matches!(publish().await, Err(TopicError::MessageTooLarge { .. })));
+        service.set_naming(Naming::PerNamespace);
+        assert!(publish().await.unwrap().iter().all(Result::is_ok));
+        let _dispatchers = dispatch::testing::start(&service);
+        assert!(bodies(&service, "q", 2).await.iter().all(|body| body.starts_with('{')));
+        until_status(&service, name, "q", |it| (it.row.backlog, it.parked) == (0, 1)).await;
+        let parker = subscription(&service, name, "q").await;
+        service.redrive_parked(&parker, super::parking::everything()).await.unwrap();
+        assert_eq!(bodies(&service, "q", 1).await, [large]);
+    }
+}
+
+#[tokio::test]
 async fn a_subscription_follows_its_queue_to_the_qualified_name() {
     for is_identity in [true, false] {
         let (service, _node) = start_engine(3).await;
@@ -138,10 +190,11 @@ async fn a_subscription_follows_its_queue_to_the_qualified_name() {
         assert_eq!(bodies(&service, "bank__q", 1).await, ["m"]);
 
         repeat_subscribe(&client, "bank__q").await;
-        let change = client.update_subscription::<TopicError>("t", SubscriptionKey::Name("q"), |it, _| {
-            it.dialect = Dialect::Sns;
-            Ok(())
-        });
+        let change =
+            client.update_subscription::<TopicError>("shop__t", SubscriptionKey::Name("q"), |it, _| {
+                it.dialect = Dialect::Sns;
+                Ok(())
+            });
         change.await.unwrap();
         assert!(reaches(&service, "bank__q").await);
         declare(&service, Realm::Cluster, "subscriptions", declared("bank", "q", &Target::Queue("q".into())))
@@ -218,7 +271,7 @@ async fn only_shares_limit_the_subscriptions_of_a_team_to_a_topic() {
 }
 
 #[tokio::test]
-async fn with_shares_only_the_owner_of_a_topic_lets_a_foreign_backlog_fail_a_publish() {
+async fn with_names_per_namespace_only_the_owner_of_a_topic_lets_a_foreign_backlog_fail_a_publish() {
     let (service, _node) = start_engine(3).await;
     set_bounds(&service, 1, u64::MAX);
     declare_topic(&service, Realm::Cluster, json!({"maxMessageBytes": 1 << 20})).await;
@@ -229,12 +282,12 @@ async fn with_shares_only_the_owner_of_a_topic_lets_a_foreign_backlog_fail_a_pub
         publish(&service, "t", message(body)).await.is_ok()
     };
     assert_eq!([is_taken("queue").await, is_taken("outbox").await, is_taken("m").await], [true, true, false]);
+    service.inner.node.want_shares(true);
+    assert!(!is_taken("m").await, "quotas alone suspend nobody");
     service.set_naming(Naming::PerNamespace);
     assert!(is_taken("m").await);
-    let too_large = service.publisher("t").await.unwrap().publish(vec![message(&"x".repeat(1 << 20))]).await;
-    assert!(matches!(too_large, Err(TopicError::MessageTooLarge { .. })));
     assert_eq!(whole_status(&service, "t", "q").await.missed, 1);
-    assert_eq!(service.index().charged_queues()[1].1.as_deref(), Some("bank"));
+    assert_eq!(charged(&service).await, [Some("shop".into()), Some("bank".into())]);
     declare_topic(&service, Realm::Cluster, json!({"whenBacklogFull": "Refuse"})).await;
     assert!(!is_taken("m").await);
 }
