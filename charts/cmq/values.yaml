@@ -46,6 +46,10 @@ crds:
   # -- Whether the definitions stay when the chart is uninstalled. Without them, all CMQ objects are deleted.
   keep: true
 
+# -- Whether to install the ValidatingAdmissionPolicies that keep pods and Secrets while a foreground deletion waits. They cover the
+# whole cluster. Default: as `crds.enabled`, which takes rights on the cluster too.
+admissionPolicies: null
+
 uninstall:
   # -- What `helm uninstall` does while CMQ objects exist. `Refuse`: it fails and names them. `Orphan`: they stay, and
   # their pods go on serving. `Delete`: it deletes them first, each by its deletion policy. A chart that is rendered without

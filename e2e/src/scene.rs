@@ -84,6 +84,16 @@ impl<'a> Scene<'a> {
         Load::start(self.flags, address, QUEUE, &[&["--lease", &lease], more].concat())
     }
 
+    /// The names and UIDs of what the operator made to serve clients, and since when each is being deleted.
+    pub(crate) fn children(&self) -> Result<String> {
+        self.kubectl.run(&[
+            "get",
+            "broker,statefulset,pod,service,configmap,serviceaccount,secret",
+            "--selector=app.kubernetes.io/managed-by=cmq-operator",
+            "--output=jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.deletionTimestamp};{end}",
+        ])
+    }
+
     /// Waits until the object is Ready for its newest generation with nothing under way.
     pub(crate) fn settle(
         &self,

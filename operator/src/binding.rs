@@ -11,6 +11,7 @@ use cmq_crds::queue::status::Binding;
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Resource, ResourceExt};
+use serde_json::json;
 
 use crate::apply::{self, ApplyError};
 use crate::broker::served::{self, ClientSecrets};
@@ -134,6 +135,18 @@ pub(crate) async fn keep(
         Err(Error::Api(error)) => return Err(error),
     };
     Ok(Standing { name: Some(name.clone()), missing, trouble })
+}
+
+/// Gives the Secret to a successor that wants one of the same name, so that it is never missing for a pod that starts.
+pub(crate) async fn hand_over<K: Bindable>(context: &Context, object: &K, successor: &K) -> kube::Result<()> {
+    let Some(name) = successor.secret_name() else { return Ok(()) };
+    let secrets = context.api::<Secret>(&object.namespace().unwrap_or_default());
+    let Some(secret) = apply::metadata(&secrets, name).await? else { return Ok(()) };
+    let Ok(uid) = apply::owned(&secret.metadata, "Secret", &apply::owner_reference(object)) else {
+        return Ok(());
+    };
+    let metadata = json!({ "uid": uid, "ownerReferences": [apply::owner_reference(successor)] });
+    apply::merge(&secrets, name, json!({ "metadata": metadata })).await
 }
 
 /// Writes the Secret, if it is not as it should be; says what it lacks.

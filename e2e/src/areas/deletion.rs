@@ -24,14 +24,13 @@ pub(super) fn policies(scene: &Scene<'_>) -> Result<()> {
         check::same("code of a send", &json!(0), &wire::send(kubectl, "shared", name)?["code"])?;
     }
 
-    // The Broker of queues that are in use is not deleted; pods that go by a deletion in the foreground come back.
+    // The Broker of queues that are in use keeps its children, also if it is deleted in the foreground.
+    wait_until_protected(kubectl, "statefulsets", "shared-cmq")?;
+    let children = scene.children()?;
     kubectl.run(&["delete", "broker", "shared", "--wait=false", "--cascade=foreground"])?;
     scene.wait_for_reason("broker", "shared", "InUse", 30)?;
     wait::seconds(5);
-    // The old pod still answers while it ends.
-    let pod = || kubectl.get("pod", "shared-cmq-0").map(Status);
-    let stays = |pod: &Status| pod.0["metadata"]["deletionTimestamp"].is_null() && kubectl::is_ready(&pod.0);
-    wait::until("a Broker in use has a pod that stays", 60, pod, stays)?;
+    check::same("the children of a Broker in use", &children, &scene.children()?)?;
     served(kubectl, "kept")?;
 
     for name in ["kept", "deleted", "emptied"] {
@@ -181,6 +180,23 @@ fn fill_and_delete(doomed: &Kubectl) -> Result<()> {
         took.as_secs_f64()
     ));
     Ok(())
+}
+
+/// Waits until a dry run of the garbage collector's request is refused. Admission policies find a new CRD only after some seconds.
+pub(super) fn wait_until_protected(kubectl: &Kubectl, resource: &str, name: &str) -> Result<()> {
+    let object = kubectl.get(resource, name)?;
+    let (version, namespace) = (kubectl::text(&object, "/apiVersion"), kubectl.namespace());
+    let path = format!("--raw=/apis/{version}/namespaces/{namespace}/{resource}/{name}?dryRun=All");
+    let options =
+        json!({ "dryRun": ["All"], "preconditions": { "uid": object["metadata"]["uid"] } }).to_string();
+    let arguments =
+        ["delete", &path, "--filename=-", "--as=system:serviceaccount:kube-system:generic-garbage-collector"];
+    let answer = || {
+        Ok(command::output_with_input("kubectl", &arguments, &options)
+            .unwrap_or_else(|refusal| refusal.to_string()))
+    };
+    wait::until("the admission policy is in force", 90, answer, |answer| answer.contains("still needs it"))
+        .map(drop)
 }
 
 /// The Service has its endpoint a little after the pod is ready.

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::certificates::secret;
+use super::deletion::wait_until_protected;
 use crate::failure::Result;
 use crate::kubectl::{self, manifest};
 use crate::scene::{PODS, QUEUE, Scene};
@@ -112,26 +113,48 @@ pub(super) fn renamed(scene: &Scene<'_>) -> Result<()> {
 
 pub(super) fn renamed_with_own_broker(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
-    let spec = json!({
-        "queueName": QUEUE, "visibilityTimeoutSeconds": 5, "deletionPolicy": "Delete", "broker": { "storage": { "size": "1Gi" } },
+    let mut spec = json!({
+        "queueName": QUEUE, "visibilityTimeoutSeconds": 5, "deletionPolicy": "Delete", "bindingSecretName": "binding",
+        "broker": { "storage": { "size": "1Gi" } },
     });
     kubectl.declare("Queue", QUEUE, spec.clone())?;
     scene.settle("queue", QUEUE, WAIT_SECONDS)?;
-    let (pod, load) = (scene.pod_uid()?, scene.load(&["--hold"])?);
+    wait_until_protected(kubectl, "brokers", QUEUE)?;
+    let load = scene.load(&["--hold"])?;
+    let secrets = || {
+        kubectl.run(&["get", "secret", "binding", &format!("{QUEUE}-cmq-ca"), "--output=jsonpath={..data}"])
+    };
+    let (children, data) = (scene.children()?, secrets()?);
 
-    kubectl.declare("Queue", "renamed", spec.clone())?;
-    kubectl.run(&["delete", "queue", QUEUE, "--wait=false"])?;
-    scene.settle("queue", "renamed", WAIT_SECONDS)?;
-    load.finish("the Queue renamed")?.expect_no_failed_call()?;
-    check::same("the pod", &pod, &scene.pod_uid()?)?;
+    // Argo CD prunes in the foreground.
+    for (old, new, cascade) in
+        [(QUEUE, "renamed", "--cascade=background"), ("renamed", QUEUE, "--cascade=foreground")]
+    {
+        kubectl.declare("Queue", new, spec.clone())?;
+        kubectl.run(&["delete", "queue", old, cascade, "--timeout=180s"])?;
+        scene.settle("queue", new, WAIT_SECONDS)?;
+        check::same(&format!("the children after {cascade}"), &children, &scene.children()?)?;
+    }
+    load.finish("the Queue renamed twice")?.expect_no_failed_call()?;
+    check::that(data == secrets()?, "the CA or the binding changed")?;
 
-    // Back to the first name, and pruned as Argo CD does it.
-    let bodies = vec!["kept".to_owned()];
-    wire::send_all(kubectl, QUEUE, QUEUE, &bodies)?;
+    // Without a successor the children stay while the queue drains, and no longer.
+    spec["deletionPolicy"] = json!("DeleteIfEmpty");
     kubectl.declare("Queue", QUEUE, spec)?;
-    kubectl.run(&["delete", "queue", "renamed", "--cascade=foreground", "--timeout=180s"])?;
     scene.settle("queue", QUEUE, WAIT_SECONDS)?;
-    check::same("the messages", &bodies, &wire::receive_all(kubectl, QUEUE, QUEUE)?)
+    check::same("code of a send", &json!(0), &wire::send(kubectl, QUEUE, QUEUE)?["code"])?;
+    kubectl.run(&["delete", "queue", QUEUE, "--cascade=foreground", "--wait=false"])?;
+    scene.wait_for_reason("queue", QUEUE, "NotEmpty", WAIT_SECONDS)?;
+    check::same("the children of a Queue that drains", &children, &scene.children()?)?;
+    kubectl.run(&[
+        "patch",
+        "queue",
+        QUEUE,
+        "--type=merge",
+        "-p",
+        r#"{"spec":{"deletionPolicy":"Delete"}}"#,
+    ])?;
+    wait::until("the children are gone", WAIT_SECONDS, || scene.children(), String::is_empty).map(drop)
 }
 
 /// Objects of one name. With the policy `Delete`, a withdrawal would show as a loss.

@@ -18,7 +18,7 @@ use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
-use crate::{finalizer, labels, namespaces, topics};
+use crate::{binding, finalizer, labels, namespaces, topics};
 
 /// How long a broker that does not answer is waited for, where nothing is lost by not waiting.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -125,6 +125,7 @@ pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<C
         Step::Withdraw => match next.filter(|_| facts.is_renamed) {
             Some(next) => match successor::hand_over(context, queue, &next).await {
                 Ok(note) => {
+                    binding::hand_over(context, queue, &next).await?;
                     if facts.own_broker {
                         inheritance::transfer(context, queue, &next).await?;
                     }

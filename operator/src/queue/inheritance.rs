@@ -17,8 +17,8 @@ use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{apply, finalizer, succession};
 
-/// Whether a Queue's own Broker can pass to another. After a deletion in the foreground the Broker still serves for the handover.
-/// It then leaves its volumes to the heir, which creates it again.
+/// Whether a Queue's own Broker can pass to another. Without the chart's admission policies, a foreground deletion reaches the Broker.
+/// That still serves for the handover, and then leaves its volumes to the heir, which creates it again.
 pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
     context.brokers.get(&broker_of(queue)).is_some_and(|broker| {
         is_own(queue, &broker)

@@ -119,6 +119,22 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(OWN),
     Scenario::new(
+        "rename: a Queue inherits the binding Secret of its predecessor",
+        &[|world| {
+            bound_queue(world, "renamed");
+            delete(world, "Queue", "orders");
+        }],
+        |world| {
+            has_inherited(world);
+            assert_eq!(get(world, "Secret", "binding")["metadata"]["annotations"]["original"], "true");
+        },
+    )
+    .after(&[
+        |world| bound_queue(world, "orders"),
+        |world| annotate(world, "Secret", "binding", "original", json!("true")),
+        orders_are_placed,
+    ]),
+    Scenario::new(
         "rename: two Queues of one name that stay have a Broker each",
         &[|world| own_queue(world, "second")],
         |world| {
@@ -213,6 +229,10 @@ fn has_nothing_to_report(world: &World) {
 
 fn own_queue(world: &World, name: &str) {
     queue(world, name, json!({ "queueName": "orders", "deletionPolicy": "Delete", "broker": {} }));
+}
+
+fn bound_queue(world: &World, name: &str) {
+    queue(world, name, json!({ "queueName": "orders", "bindingSecretName": "binding", "broker": {} }));
 }
 
 fn has_inherited(world: &World) {
