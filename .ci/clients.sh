@@ -72,7 +72,7 @@ step_clients() {
 # run_topic_clients FLAGS ID SECRET: topics by SNS and CMQ, with signed pushes to endpoints on loopback.
 run_topic_clients() {
     local python="$SDKS_BUILT/python/bin/python" key="$SCRATCH/sns.key" certificate="$SCRATCH/sns.crt"
-    local sns=("$python $SNS_SDKS"/{boto3,kombu}_test.py)
+    local sns=("$python $SNS_SDKS"/{boto3,kombu,opentelemetry}_test.py)
     local -x AWS_EC2_METADATA_DISABLED=true
     ! command -v npm >/dev/null || sns+=("node $SDKS_BUILT/node-sns/sns_test.mjs")
     ! command -v go >/dev/null || sns+=("$SDKS_BUILT/go-sns")
