@@ -2,7 +2,7 @@
 # `cmq` against real brokers, with the commands of docs/cli.md.
 
 step_cli() {
-    test_cli e2e/cli --ignore e2e/cli/test_migration.py
+    test_cli e2e/cli --ignore e2e/cli/test_migration.py --ignore e2e/cli/test_old_broker.py
 }
 
 # `cmq import` and `cmq move`, killed halfway.

@@ -18,6 +18,7 @@ step_upgrade() {
         .venv/bin/python e2e/upgrade/roll.py "target/releases/$release/cmq-broker" "$BROKER_PROGRAM"
     done
     .venv/bin/python e2e/upgrade/migrate.py "target/releases/$FORMAT_1_RELEASE/cmq-broker" "$BROKER_PROGRAM"
+    test_cli e2e/cli/test_old_broker.py
 }
 
 # upgrade_on_cluster CLUSTER COMMIT: `helm upgrade` from that release under load, on a cluster that is up and empty.

@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+#[path = "clock/trace.rs"]
+mod trace;
+
 use std::path::Path;
 use std::time::{Duration, Instant};
 

@@ -6,6 +6,8 @@
 mod console;
 #[path = "cluster/quorum.rs"]
 mod quorum;
+#[path = "cluster/trace.rs"]
+mod trace;
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};

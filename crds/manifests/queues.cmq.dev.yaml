@@ -2443,6 +2443,9 @@ spec:
                 maximum: 1296000
                 minimum: 0
                 type: integer
+              trace:
+                description: "While this is true, brokers remember what happens to each message, also in the dead-letter queue, and `cmq trace` shows it. CMQ and SQS: no call sets it."
+                type: boolean
               visibilityTimeoutSeconds:
                 default: 30
                 description: "Seconds for which a received message is hidden from other consumers. If it is not deleted by then, it is delivered again. CMQ: `visibilityTimeout`. SQS: `VisibilityTimeout`."

@@ -1,6 +1,6 @@
 //! The kinds with all their fields.
 //!
-//! The types in [`broker`], [`topic`] and [`subscription`] have only public fields, so they cannot grow without breaking programs. Each
+//! The types in [`broker`], [`queue`], [`topic`] and [`subscription`] have only public fields, so they cannot grow without breaking programs. Each
 //! type here flattens one of them, and dereferences to it. A new field goes here. [`manifest`](crate::manifest) has the
 //! whole definitions; `crd()` of these types lacks short names, columns and the rules about `metadata`.
 
@@ -18,7 +18,7 @@ use crate::broker::sharing::{self, Sharing};
 use crate::queue::BindingCredentials;
 use crate::queue::status::Binding;
 use crate::rule::rule;
-use crate::{broker, subscription, topic};
+use crate::{broker, queue, subscription, topic};
 
 /// Lets a type stand for its field `base`, and be made of that with the defaults of the listed fields.
 macro_rules! extends {
@@ -60,6 +60,22 @@ pub struct BrokerSpec {
 
 extends!(BrokerSpec, broker::BrokerSpec, [sharing]);
 
+/// The attributes of a queue, and the Broker that it is on. The defaults are those of CMQ, with the larger message
+/// size of SQS.
+#[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[kube(group = "cmq.dev", version = "v1alpha1", kind = "Queue", namespaced)]
+#[kube(status = "queue::QueueStatus", derive = "PartialEq")]
+pub struct QueueSpec {
+    #[serde(flatten)]
+    base: queue::QueueSpec,
+    /// While this is true, brokers remember what happens to each message, also in the dead-letter queue, and `cmq trace` shows it.
+    /// CMQ and SQS: no call sets it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub trace: bool,
+}
+
+extends!(QueueSpec, queue::QueueSpec, [trace]);
+
 /// The attributes of a topic, and the Broker that it is on.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(group = "cmq.dev", version = "v1alpha1", kind = "Topic", namespaced)]
@@ -89,12 +105,15 @@ pub struct TopicSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "BindingCredentials")]
     pub binding_credentials: Option<BindingCredentials>,
+    /// While this is true, brokers remember what each subscription does with each publish, and `cmq trace` shows it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub trace: bool,
 }
 
 extends!(
     TopicSpec,
     topic::TopicSpec,
-    [when_backlog_full, deletion_policy, binding_secret_name, binding_credentials]
+    [when_backlog_full, deletion_policy, binding_secret_name, binding_credentials, trace]
 );
 
 fn binding_has_name() -> Rule {

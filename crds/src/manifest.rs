@@ -17,7 +17,7 @@ const KNOWN_FORMATS: [&str; 3] = ["int32", "int64", "date-time"];
 
 /// The definition of `Queue`.
 pub fn queue() -> CustomResourceDefinition {
-    tidied(Queue::crd())
+    tidied(extended(Queue::crd(), current::Queue::crd()))
 }
 
 /// The definition of `Broker`.

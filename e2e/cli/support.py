@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import pty
 import socket
 import subprocess
 import threading
@@ -31,6 +32,17 @@ def until(condition):
         assert time.monotonic() < deadline, "timed out"
         time.sleep(0.1)
     return result
+
+
+def at_terminal(command, answer, **variables):
+    """The exit code of a command, and what it showed."""
+    environment = {**os.environ, "TERM": "dumb", **variables}
+    keyboard, terminal = pty.openpty()
+    with open(keyboard, "r+b", buffering=0) as user, open(terminal, "wb", buffering=0) as screen:
+        user.write(answer)
+        code = subprocess.call(command, stdin=screen, stderr=screen, env=environment, timeout=120)
+        screen.write(b"\nEND\n")
+        return code, b"".join(iter(user.readline, b"END\r\n")).decode().rstrip()
 
 
 def aws_client(service, url):
@@ -104,6 +116,21 @@ class Broker:
 
     def declare(self, name, **spec):
         self.cmq("apply", "-f", "-", stdin=manifest("Queue", name, **spec))
+
+    def declare_with_dead_letters(self, *names):
+        """Declares queues whose messages move to `dead` after one receive."""
+        policy = {"queueRef": {"name": "dead"}, "maxReceiveCount": 1}
+        queues = [manifest("Queue", "dead"), *(manifest("Queue", name, deadLetter=policy) for name in names)]
+        self.cmq("apply", "-f", "-", stdin="\n".join(queues))
+
+    def fail_all(self, *queues):
+        """Receives without deleting, until all messages are dead letters."""
+
+        def is_emptied(queue):
+            self.cmq("receive", queue, "--limit=16", "--visibility-timeout=0", code=None)
+            return self.backlog(queue) == 0
+
+        until(lambda: all(map(is_emptied, queues)))
 
     def backlog(self, queue):
         counts = self.json("queues", queue)[0]["counts"]

@@ -7,7 +7,7 @@ import shlex
 import subprocess
 
 import pytest
-from support import CMQ, NEGATIVE, ROOT, manifest, until
+from support import CMQ, NEGATIVE, ROOT, at_terminal, manifest, until
 
 
 def test_the_manual_works_as_printed(broker, tmp_path):
@@ -115,16 +115,6 @@ def test_files_from_windows_are_read(broker, encoding):
     assert broker.bodies("work") == [*lines, *lines, text] * 2 + ["\ufeff" + text if warning else text]
     assert "line 2" in broker.error("send", "work", "--lines", stdin="\ufeffa\n🚚".encode(encoding)[:-2])
     assert "at most" in broker.error("send", "work", "--lines", stdin=("a" * (3 << 20)).encode(encoding))
-
-
-def at_terminal(command, answer):
-    """The exit code of a command, and what it showed."""
-    keyboard, terminal = pty.openpty()
-    with open(keyboard, "r+b", buffering=0) as user, open(terminal, "wb", buffering=0) as screen:
-        user.write(answer)
-        code = subprocess.call(command, stdin=screen, stderr=screen, env={**os.environ, "TERM": "dumb"}, timeout=120)
-        screen.write(b"END\n")
-        return code, b"".join(iter(user.readline, b"END\r\n")).decode()
 
 
 @pytest.mark.parametrize("is_script", [False, True])

@@ -94,10 +94,28 @@ def test_redrive_and_purge_touch_only_what_is_selected(broker):
     assert broker.bodies("news/mail") == ["four" + LARGE]
     assert broker.json("purge", "news/mail", "--yes")[0]["purged"] == 1
     until(lambda: counts(broker) == [(0, 4), (0, 0)])
-    for command in ["purge", "redrive"]:
-        assert "TOPIC/SUBSCRIPTION" in broker.error(command, "mail", "--contains", "one", "--yes")
+    assert "TOPIC/SUBSCRIPTION" in broker.error("purge", "mail", "--contains", "one", "--yes")
+    assert "Kept 1 message" in broker.cmq("redrive", "mail", "--contains", "one", code=NEGATIVE).stdout
     assert "need a queue" in broker.error("redrive", "news/audit", "--to", "mail")
     assert broker.backlog("mail") == 2
+
+
+def test_copies_that_were_given_up_are_exported_selected_and_edited(broker):
+    subscribe(broker, "audit")
+    subscribe(broker, "mail", deadLetter={"queueRef": {"name": "dead"}})
+    for region in ["eu", "us"]:
+        broker.cmq("publish", "news", region + LARGE, "-a", f"region={region}")
+    until(lambda: counts(broker) == [(0, 2), (0, 0)] and broker.backlog("dead") == 2)
+    broker.declare("saved")
+    broker.cmq("load", "saved", stdin=broker.cmq("export", "news/audit", "-a", "region=eu").stdout)
+    broker.cmq("purge", "news/audit", "-a", "region=eu", "--yes")
+    assert (broker.bodies("saved"), broker.bodies("news/audit")) == (["eu" + LARGE], ["us" + LARGE])
+
+    assert "2 messages from news/shop.mail" in broker.cmq("dead-letters", "dead").stdout
+    broker.cmq("edit", "dead", broker.json("peek", "dead", "-a", "region=eu")[0]["id"], "--body=short", "--yes")
+    broker.declare("mail")
+    broker.cmq("redrive", "dead", "--source=news/shop.mail", "--rate=100")
+    until(lambda: sorted(broker.bodies("mail")) == ["short", "us" + LARGE])
 
 
 def test_a_long_redrive_ends_although_its_messages_are_parked_again(broker):

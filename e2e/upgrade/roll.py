@@ -77,6 +77,7 @@ def main(old, new, stack):
 
     roll(brokers, new, ledgers)
     scenario.fill_backlogs(first)
+    first.admin("PUT", "/queues/load-0/trace", {"trace": True})
     roll(brokers, old, ledgers)
     at_rest = {name: queue for name, queue in scenario.describe(first).items() if name == "backlog"} | at_rest
     assert len(at_rest["backlog"]["messages"]) == scenario.BACKLOG, "the old program reads what the new one wrote"
@@ -88,6 +89,7 @@ def main(old, new, stack):
     until("the upgrade finishes", lambda: first.request("admin", "POST", "/api/v1/upgrade/finish")[0] == 200)
     until("all brokers follow", lambda: all(engine_version(broker) == newest for broker in brokers))
     wait_for_traffic(ledgers)
+    assert last.admin("GET", "/trace?queue=load-0")["events"], "the switch survives a rollback"
     verify(ledgers)
 
     last.stop()

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use cmq_admin::names::DeclareReport;
 use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse, topics};
+use cmq_crds::current;
 use cmq_crds::queue::QueueSpec;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -28,6 +29,9 @@ mod identities;
 
 /// Queues to declare and to withdraw.
 pub type DeclareRequest = cmq_admin::DeclareRequest<QueueSpec>;
+/// [`DeclareRequest`] with all fields of the spec.
+pub type QueueDeclarations = cmq_admin::DeclareRequest<current::QueueSpec>;
+
 /// One Queue object to declare.
 pub type DeclaredQueue = cmq_admin::DeclaredQueue<QueueSpec>;
 
@@ -43,13 +47,16 @@ pub trait BrokerConnector: Send + Sync {
         request: &'a DeclareRequest,
     ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>>;
 
-    /// [`declare`](Self::declare) with the names that the broker gave to the queues. By default it makes that call.
+    /// [`declare`](Self::declare) with all fields, and with the names that the broker gave to the queues. By default it makes that
+    /// call, without the newer fields.
     fn declare_queue_objects<'a>(
         &'a self,
         pod: &'a PodAddress,
-        request: &'a DeclareRequest,
+        request: &'a QueueDeclarations,
     ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
-        Box::pin(async move { Ok(DeclareReport::new(self.declare(pod, request).await?, Vec::new())) })
+        Box::pin(async move {
+            Ok(DeclareReport::new(self.declare(pod, &transcode(pod, request)?).await?, Vec::new()))
+        })
     }
 
     /// `POST /api/v1/declare/grants`: replaces only the grants of an object. By default it is refused, as by a broker of 0.2.0.

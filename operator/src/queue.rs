@@ -43,6 +43,7 @@ pub mod neighbours;
 mod own_broker;
 mod status;
 mod successor;
+pub(crate) mod trace;
 mod validate;
 
 pub(crate) use status::is_open;

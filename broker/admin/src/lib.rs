@@ -24,7 +24,9 @@ pub mod settings;
 mod size;
 mod stats;
 pub mod topics;
+pub mod trace;
 mod traffic;
+pub mod triage;
 
 pub use apply::{
     AppliedObject, ApplyAction, ApplyCall, ApplyReport, ApplyRequest, ApplyResponse, FieldChange, Loss,

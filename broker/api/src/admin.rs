@@ -43,7 +43,9 @@ mod tests;
 #[cfg(test)]
 mod tls_tests;
 mod topics;
+mod trace;
 mod traffic;
+mod triage;
 mod upgrade;
 
 use std::sync::Arc;

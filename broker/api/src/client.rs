@@ -6,12 +6,13 @@ mod health;
 mod refusal;
 
 use std::future::Future;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cmq_access::Access;
+use cmq_access::{Access, Key};
 use cmq_base::answers::AnswerShare;
 use cmq_base::wall_clock;
 use cmq_metrics::{CallMetrics, Metrics};
@@ -20,7 +21,7 @@ use cmq_net::http::callers::{Caller, Resource, Taken};
 use cmq_net::http::limits::{ANSWER_ALWAYS_BYTES_MAX, BODY_BYTES_MAX, BODY_WITHIN, Limits};
 use cmq_net::http::{self, Handler, Response, text};
 use cmq_net::tls::Tls;
-use cmq_service::Service;
+use cmq_service::{Service, trace};
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue};
@@ -119,6 +120,7 @@ impl Handler for Port {
             };
             let audited = Audited::begin(self.0.access.audit(), &read, caller.peer(), &self.0.service);
             let service = audited.as_deref().map_or(&self.0.service, Audited::service);
+            let service = &read.caller(caller.peer()).calling(service);
             let mut answer = match read {
                 Read::Cmq(request, _in_use) => {
                     Answer::Cmq(request.serve(service, &mut share).await, StatusCode::OK)
@@ -181,6 +183,19 @@ enum Read {
     Answered(Answer),
     /// It is of no protocol.
     Nowhere,
+}
+
+impl Read {
+    fn caller(&self, address: IpAddr) -> trace::Caller {
+        let key = match self {
+            Self::Cmq(request, _) => request.key(),
+            Self::Sqs(request, _) => request.key(),
+            Self::Sns(request, _) => request.key(),
+            Self::Answered(_) | Self::Certificate(_) | Self::Nowhere => None,
+        };
+        let name = key.map(|key| key.identity().map_or(key.id(), |identity| identity.as_str()));
+        trace::Caller::new(name, key.and_then(Key::pod), Some(address))
+    }
 }
 
 /// An answer in the protocol of its caller.

@@ -118,7 +118,12 @@ impl Request {
 
     pub(crate) fn summary(&self) -> CallSummary<'_> {
         let action = self.action.map(|action| (SERVED[action as usize].1, action.rules().class));
-        CallSummary { api: "cmq", request_id: self.ids.request.to_string(), action, key: self.key.as_deref() }
+        CallSummary { api: "cmq", request_id: self.ids.request.to_string(), action, key: self.key() }
+    }
+
+    /// The key that has signed it.
+    pub(crate) fn key(&self) -> Option<&Key> {
+        self.key.as_deref()
     }
 
     /// Whether it asks for messages.

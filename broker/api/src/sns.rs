@@ -111,8 +111,13 @@ impl Request {
             api: SERVICE,
             request_id: Uuid::from_u128(self.id.into()).to_string(),
             action,
-            key: self.key.as_deref(),
+            key: self.key(),
         }
+    }
+
+    /// The key that has signed it.
+    pub(super) fn key(&self) -> Option<&Key> {
+        self.key.as_deref()
     }
 
     pub(super) fn brings_messages(&self) -> bool {

@@ -227,12 +227,12 @@ impl Request {
             Ok(Call::GetCallerIdentity) => (identity::SERVICE, Some((identity::ACTION, Class::Read))),
             _ => ("sqs", self.action.map(|action| (action.name(), action.rules().class))),
         };
-        CallSummary {
-            api,
-            request_id: number_as_uuid(self.asked.id),
-            action,
-            key: self.client.key.as_deref(),
-        }
+        CallSummary { api, request_id: number_as_uuid(self.asked.id), action, key: self.key() }
+    }
+
+    /// The key that has signed it.
+    pub(crate) fn key(&self) -> Option<&Key> {
+        self.client.key.as_deref()
     }
 
     /// Whether it asks for messages.

@@ -96,6 +96,10 @@ impl Client {
         self.decode(self.stream(Method::POST, path, serde_json::to_vec(request)?.into()).await?).await
     }
 
+    pub(crate) async fn put<T: DeserializeOwned>(&self, path: &Path, request: &impl Serialize) -> Result<T> {
+        self.decode(self.stream(Method::PUT, path, serde_json::to_vec(request)?.into()).await?).await
+    }
+
     /// As [`Self::post`], for a caller that decides by itself what to retry.
     pub(crate) async fn post_once<T: DeserializeOwned>(
         &self,
@@ -164,7 +168,10 @@ impl Client {
                 .into()
             }
             "unknown_call" => UnknownCall.into(),
-            _ => ApiError(error).into(),
+            _ => match error.message.strip_prefix("unknown parameter ") {
+                Some(name) => UnknownParameter(name.into()).into(),
+                None => ApiError(error).into(),
+            },
         })
     }
 
@@ -228,6 +235,11 @@ impl Path {
 #[derive(Debug, thiserror::Error)]
 #[error("the broker has no such call; check the names and the URL, or upgrade it to {}", env!("CARGO_PKG_VERSION"))]
 pub(crate) struct UnknownCall;
+
+/// The broker has refused a call because of a parameter, which has the name of its option.
+#[derive(Debug, thiserror::Error)]
+#[error("the broker is too old for --{0}; upgrade it to {version}", version = env!("CARGO_PKG_VERSION"))]
+pub(crate) struct UnknownParameter(String);
 
 /// A broker's refusal of a call, or of one message in it.
 #[derive(Debug, thiserror::Error)]

@@ -2,9 +2,15 @@
 
 mod apply;
 mod backup;
+mod blocked;
 mod can_i;
 mod console;
+mod consumers;
+mod dead_letters;
+mod edit;
+mod export;
 mod import;
+mod load;
 mod peek;
 mod queues;
 mod receive;
@@ -13,7 +19,9 @@ mod remove;
 mod rewind;
 mod send;
 mod status;
+mod test_filter;
 mod topics;
+mod trace;
 mod transfer;
 mod upgrade;
 
@@ -38,10 +46,26 @@ pub(crate) enum Command {
     Publish(send::Publish),
     /// Receive messages as a consumer does
     Receive(receive::Receive),
-    /// Read the messages of a queue, or the parked ones of a subscription, without receiving them
+    /// Read and search the messages of a queue, or the parked ones of a subscription, without receiving them
     Peek(peek::Peek),
+    /// Show where a message is, and what happened to it
+    Trace(trace::Trace),
+    /// Show who receives from a queue, and which messages they hold
+    Consumers(consumers::Consumers),
+    /// Show the blocked groups of a FIFO queue, each with the message that blocks it
+    Blocked(blocked::Blocked),
+    /// Check which subscriptions would get a message, and why not; publishes nothing
+    TestFilter(test_filter::TestFilter),
+    /// Count the messages of a dead-letter queue by source and cause
+    DeadLetters(dead_letters::DeadLetters),
     /// Send dead letters or parked messages back
     Redrive(redrive::Redrive),
+    /// Replace a message with an edited one; a dead letter goes back to its source
+    Edit(edit::Edit),
+    /// Save messages as JSON Lines, without receiving them
+    Export(export::Export),
+    /// Send exported messages to a queue, with their attributes and groups
+    Load(load::Load),
     /// Delete one message
     Delete(remove::Delete),
     /// Delete all messages of a queue, or the parked ones of a subscription
@@ -90,7 +114,15 @@ impl Command {
             Self::Publish(command) => command.run(target, terminal).await,
             Self::Receive(command) => command.run(target, terminal).await,
             Self::Peek(command) => command.run(target, terminal).await,
+            Self::Trace(command) => command.run(target, terminal).await,
+            Self::Consumers(command) => command.run(target, terminal).await,
+            Self::Blocked(command) => command.run(target, terminal).await,
+            Self::TestFilter(command) => command.run(target, terminal).await,
+            Self::DeadLetters(command) => command.run(target, terminal).await,
             Self::Redrive(command) => command.run(target, terminal).await,
+            Self::Edit(command) => command.run(target, terminal).await,
+            Self::Export(command) => command.run(target, terminal).await,
+            Self::Load(command) => command.run(target, terminal).await,
             Self::Delete(command) => command.run(target, terminal).await,
             Self::Purge(command) => command.run(target, terminal).await,
             Self::Rewind(command) => command.run(target, terminal).await,

@@ -7,10 +7,13 @@
 mod aws;
 mod client;
 mod commands;
+mod destination;
 mod input;
 mod kubernetes;
+mod listing;
 mod quorum;
 mod retry;
+mod selection;
 mod subscription;
 mod target;
 mod terminal;

@@ -57,6 +57,10 @@ impl Freshness {
         Ok(Self { is_stale: problem.is_some() })
     }
 
+    pub(crate) fn is_stale(self) -> bool {
+        self.is_stale
+    }
+
     /// For the notes of a row.
     pub(crate) fn label(self) -> (bool, &'static str) {
         (self.is_stale, "stale")

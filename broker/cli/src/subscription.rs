@@ -1,17 +1,14 @@
-//! Arguments of the form `TOPIC/SUBSCRIPTION`, and the calls that redrive or purge copies.
+//! Arguments of the form `TOPIC/SUBSCRIPTION`.
 
 use std::fmt::{self, Display};
 
 use anyhow::{Context, Result, bail};
-use clap::Args;
-use cmq_admin::topics::{CopiesDone, SubscriptionList, SubscriptionStatus, TopicPage};
+use cmq_admin::topics::{SubscriptionList, SubscriptionStatus, TopicPage};
 use cmq_admin::{DeclaredBy, QueueDetails};
-use http::Method;
 
 use crate::client::{ApiError, Client, Path};
 use crate::kubernetes::Namespace;
 use crate::target::Target;
-use crate::terminal::progress;
 
 /// A subscription that the broker has.
 pub(crate) struct Subscription {
@@ -59,6 +56,11 @@ pub(crate) async fn list(client: &Client, path: Path) -> Result<Vec<Subscription
     client.list(path, |page: SubscriptionList| (page.subscriptions, page.cursor)).await
 }
 
+/// Whether messages were published, and its filter has left out all of them.
+pub(crate) fn matches_nothing(status: &SubscriptionStatus) -> bool {
+    status.matched == 0 && status.filtered > 0
+}
+
 /// The subscription with exactly this name, or else the only one whose object has it, as `NAME` or `NAMESPACE.NAME`.
 fn choose(
     mut candidates: Vec<SubscriptionStatus>,
@@ -83,6 +85,10 @@ fn choose(
 }
 
 impl Subscription {
+    pub(crate) fn topic(&self) -> &str {
+        &self.topic
+    }
+
     pub(crate) fn status(&self) -> &SubscriptionStatus {
         &self.status
     }
@@ -100,57 +106,5 @@ impl Subscription {
 impl Display for Subscription {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.topic, self.status.row.name)
-    }
-}
-
-#[derive(Args)]
-pub(crate) struct Selection {
-    /// Only the message with this CMQ or SQS id
-    #[arg(long)]
-    pub(crate) id: Option<String>,
-    /// Of a subscription: only bodies that contain this text
-    #[arg(long, value_name = "TEXT")]
-    pub(crate) contains: Option<String>,
-}
-
-/// The sum of all steps of a redrive or a purge.
-#[derive(Default)]
-pub(crate) struct Tally {
-    pub(crate) done: u64,
-    pub(crate) kept: u64,
-}
-
-impl Selection {
-    pub(crate) fn is_all(&self) -> bool {
-        self.id.is_none() && self.contains.is_none()
-    }
-
-    /// Repeats a call until it has seen every selected copy that was given up before `before_ms`; by default, before the first call.
-    pub(crate) async fn apply(
-        &self,
-        client: &Client,
-        path: Path,
-        mut before_ms: Option<u64>,
-    ) -> Result<Tally> {
-        let path =
-            path.with_optional("id", self.id.as_ref()).with_optional("contains", self.contains.as_ref());
-        let progress = progress("{human_pos} messages");
-        let (mut tally, mut cursor) = (Tally::default(), None);
-        loop {
-            let path = path.clone().with_optional("cursor", cursor).with_optional("sent_before", before_ms);
-            let step: CopiesDone = match client.call(Method::POST, &path).await {
-                Err(error) if tally.done > 0 => {
-                    bail!("{error:#}\nAt least {} are done. Repeat the command for the rest.", tally.done)
-                }
-                result => result?,
-            };
-            tally.done += step.done;
-            tally.kept += step.kept;
-            progress.set_position(tally.done);
-            (cursor, before_ms) = (step.cursor, Some(step.sent_before_ms));
-            if cursor.is_none() {
-                return Ok(tally);
-            }
-        }
     }
 }

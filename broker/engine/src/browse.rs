@@ -85,6 +85,35 @@ pub struct MessageView {
     pub group: Option<Box<str>>,
 }
 
+impl MessageView {
+    /// The priority with which it was sent.
+    pub fn priority(&self) -> u8 {
+        crate::queue::priority_of(self.id.lane)
+    }
+}
+
+/// A message group of a FIFO queue whose messages wait for its first one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Blockage {
+    /// The first message: in flight, delayed, or ready again after it has failed repeatedly.
+    pub blocker: MessageView,
+    /// Ready messages behind it; 0 if all are in flight with a blocker that has failed.
+    pub waiting: u64,
+    /// Its leases in this queue that have ended.
+    pub failures: u32,
+    /// Stamp at which its present lease began.
+    pub leased_ms: Option<u64>,
+}
+
+impl Blockage {
+    /// Where a search for them begins.
+    pub const FIRST: LaneByAge = (0, DEFAULT_LANE);
+}
+
+/// A lane, behind the stamp of its oldest message.
+pub type LaneByAge = (u64, LaneId);
+
 /// One step of a walk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Browsed {

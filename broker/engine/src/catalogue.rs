@@ -365,7 +365,9 @@ impl Catalogue {
         let labels = match &existing {
             Some(existing) if *mode == PutMode::Declare => {
                 let grants = labels.grants().filter(|_| self.engine.number >= GRANTS_SINCE);
-                existing.labels.without_detached_dead_letter().with_retained_by(None).with_grants(grants)
+                let kept =
+                    existing.labels.without_detached_dead_letter().with_retained_by(None).with_grants(grants);
+                if self.engine.has_declared_trace() { kept.with_trace(labels.is_traced()) } else { kept }
             }
             Some(existing) if existing.attributes.kind != attributes.kind => labels.pinned(),
             _ => labels.clone(),

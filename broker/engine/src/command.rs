@@ -109,7 +109,7 @@ pub enum Command {
     },
     /// Does what is due: delays, leases and ages that end.
     Expire,
-    /// Finishes a message whatever its state, as an operator asks. The generation does not matter.
+    /// Finishes a message whatever its state, as an operator asks. The generation does not matter, except that of [`DeliveryId::if_ready`].
     Remove {
         /// Which message.
         message: DeliveryId,

@@ -161,6 +161,7 @@ faults! {
 #[cfg(feature = "test-faults")]
 thread_local! {
     static ACTIVE: std::cell::Cell<Option<Fault>> = const { std::cell::Cell::new(None) };
+    static OMITS_TIMEOUTS: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
     static IS_SCALED_DOWN: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
 }
 
@@ -180,6 +181,22 @@ pub fn is_active(fault: Fault) -> bool {
 #[cfg(not(feature = "test-faults"))]
 #[inline(always)]
 pub const fn is_active(_: Fault) -> bool {
+    false
+}
+
+/// Switches a bug for this thread that [`Fault`], which is released, cannot name: the trace leaves out the ends of leases.
+#[cfg(feature = "test-faults")]
+pub fn omit_timeouts(omits: bool) {
+    OMITS_TIMEOUTS.set(omits);
+}
+
+#[cfg(feature = "test-faults")]
+pub(crate) fn omits_timeouts() -> bool {
+    OMITS_TIMEOUTS.get()
+}
+
+#[cfg(not(feature = "test-faults"))]
+pub(crate) const fn omits_timeouts() -> bool {
     false
 }
 

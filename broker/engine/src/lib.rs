@@ -27,5 +27,6 @@ mod queue;
 pub mod row;
 pub mod shard;
 pub mod shared_lanes;
+pub mod trace;
 pub mod transfer;
 pub mod version;

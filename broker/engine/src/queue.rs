@@ -43,6 +43,7 @@ use crate::message::{BodyRef, DEFAULT_LANE, LaneId, QueueEpoch, Slot};
 use crate::outcome::{Effects, Totals};
 use crate::row::Dirty;
 use crate::shard::Sizes;
+use crate::trace::QueueTrace;
 use crate::version::EngineVersion;
 
 use attempts::Attempt;
@@ -121,6 +122,7 @@ pub(crate) struct Context<'a> {
     pub(crate) effects: &'a mut Effects,
     pub(crate) dirty: &'a mut Dirty,
     pub(crate) moves: &'a mut Vec<Move>,
+    pub(crate) trace: QueueTrace<'a>,
     /// Drops, moves and timers that this operation may still do.
     pub(crate) steps: usize,
     /// Whether the shard has so much state in memory that nothing may be added which does not end by itself.

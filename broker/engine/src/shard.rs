@@ -30,6 +30,7 @@ use crate::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
 use crate::outcome::{Deleted, Digest, Effects, Handled, Moved, Outcome, Refusal, Totals, VisibilityChange};
 use crate::queue::{Cause, Context, Load, Move, Queue, relist};
 use crate::row::{Dirty, RowKey};
+use crate::trace::{Recorder, Step};
 use crate::version::EngineVersion;
 
 pub use crate::queue::{Next, RedriveProgress};
@@ -60,6 +61,7 @@ pub struct Shard {
     totals: Totals,
     /// Whether what happens is counted; see [`Shard::set_counting`].
     is_counting: bool,
+    trace: Recorder,
     /// What `prefetch` prepared for the `apply` that follows it.
     prepared: Prepared,
 }
@@ -227,6 +229,11 @@ impl Shard {
         (outcome, effects)
     }
 
+    /// What records the events of traced queues.
+    pub fn trace(&mut self) -> &mut Recorder {
+        &mut self.trace
+    }
+
     fn send(&mut self, id: QueueId, messages: &[NewMessage], first_body: BodyRef) -> Outcome {
         if let Some(refusal) = self.refusal(id, messages) {
             let bodies = (0..messages.len()).map(|offset| first_body.later(offset));
@@ -325,6 +332,7 @@ impl Shard {
             effects: &mut self.prepared.effects,
             dirty: &mut self.dirty,
             moves: &mut self.prepared.moves,
+            trace: self.trace.of(id, self.stamp_ms),
             steps: self.prepared.steps_left,
             is_crowded: self.sizes.records.saturating_sub(self.sizes.delayed) >= RECORDS_CROWDED,
             counted_from: self.counted_from,
@@ -394,6 +402,9 @@ impl Shard {
                 self.on_queue(to, &Pages::default(), |queue, context| queue.adopt(&message, context));
             adopted.expect("a queue keeps its messages until the shard knows its dead-letter queue");
             self.prepared.effects.moved.push(Moved { from, to, body });
+            let given_up = message.slot.dead_letter.filter(|_| message.cause == Cause::DeadLetter);
+            let step = given_up.map_or(Step::Redriven(to), |it| Step::DeadLettered(to, it.reason));
+            self.trace.add_move(Moved { from, to, body }, self.stamp_ms, step);
         }
     }
 

@@ -30,7 +30,10 @@ pub const RELAYS_SINCE: u32 = 3;
 
 const EXACT_DECLARED_NAMES_SINCE: u32 = 3;
 
+const CONDITIONAL_REMOVE_SINCE: u32 = 3;
+
 const TENANTS_SINCE: u32 = 3;
+const DECLARED_TRACE_SINCE: u32 = 3;
 
 /// The version that rules a state machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -83,8 +86,18 @@ impl EngineVersion {
         self.number >= TENANTS_SINCE
     }
 
+    /// Whether a declaration switches the trace of a queue that exists.
+    pub(crate) fn has_declared_trace(&self) -> bool {
+        self.number >= DECLARED_TRACE_SINCE
+    }
+
     pub(crate) fn has_relays(&self) -> bool {
         self.number >= RELAYS_SINCE
+    }
+
+    /// Whether [`crate::message::DeliveryId::if_ready`] is honoured.
+    pub(crate) fn has_conditional_remove(&self) -> bool {
+        self.number >= CONDITIONAL_REMOVE_SINCE
     }
 
     /// Moves on to a newer version; an older one changes nothing.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
 use cmq_service::Service;
 use cmq_service::apply::{Prune, Wanted};
-use cmq_service::declare::{Takeover, WantedQueue};
+use cmq_service::declare::{Takeover, Traced, WantedQueue};
 
 use super::{DeclaredQueue, Existing, ManifestError, Manifests};
 
@@ -27,7 +27,14 @@ impl Manifests {
     /// All that the manifests declare, for a plan.
     pub fn into_wanted(mut self, prune: Prune) -> Wanted {
         let topics = std::mem::take(&mut self.topic_objects);
-        Wanted::new(wanted(self.into_queues()), topics, prune)
+        let traced = self.traced();
+        Wanted::new(wanted(self.into_queues()), topics, prune).with_traced(traced)
+    }
+
+    /// The Queues that ask for a trace.
+    pub fn traced(&self) -> Traced {
+        let traced = self.objects.iter().filter(|object| object.content.is_traced());
+        traced.map(|object| REALM.object(&object.namespace, &object.name)).collect()
     }
 
     /// [`Manifests::check_changes`] for the queues of a broker.

@@ -45,6 +45,8 @@ pub(super) struct QueueSpec {
     grants: Vec<Grant>,
     dead_letter: Option<DeadLetter>,
     fifo: Option<Fifo>,
+    #[serde(default)]
+    trace: bool,
     #[serde(flatten)]
     settings: QueueSettings,
 }
@@ -137,6 +139,11 @@ impl Queue {
         if name != self.wire_name() {
             self.spec.queue_name = Some(name);
         }
+    }
+
+    /// Whether it asks for a trace.
+    pub fn is_traced(&self) -> bool {
+        self.spec.trace
     }
 
     pub(super) fn is_fifo(&self) -> bool {

@@ -71,6 +71,7 @@ impl<'a> Resolver<'a> {
         check_declared_topic(&topic).map_err(|error| rejected(object, &["spec"], &error))?;
         let mut topic = TopicDeclaration::from(topic);
         topic.when_backlog_full = object.content.when_backlog_full;
+        topic.trace = object.content.trace;
         topic.deletion_policy = object.content.deletion_policy;
         self.resolved.declarations.topics.push(topic);
         Ok(())

@@ -105,6 +105,7 @@ async fn attempt(outbox: Outbox, client: Arc<impl Endpoint>, leased: Leased) -> 
     };
     let error = error.to_string();
     outbox.report_failure(cause, &error);
+    outbox.trace_attempt(&leased, Some(&error));
     let policy = match (client.settings().retry, leased.message.kind) {
         // An endpoint that has not consented is not called for a day.
         (Retry::ExponentialDecay, MessageKind::SubscriptionConfirmation) => Retry::Backoff,

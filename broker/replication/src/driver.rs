@@ -36,6 +36,7 @@ use crate::group::Group;
 use crate::integrity::tails::Tails;
 use crate::offline::clock_row_at;
 use crate::shared::Shared;
+use crate::trace::{Report, Selector};
 use crate::{Fatal, GroupId, Input, NodeId, Output, Token, World};
 use leads::Leads;
 
@@ -443,6 +444,16 @@ impl<T: Token> Driver<T> {
     /// Whether a batch is on its way: until it is durable, new requests only gather.
     pub fn is_outstanding(&self) -> bool {
         self.shared.batch.is_writing()
+    }
+
+    /// Traces the selected queues from the next turn on. The caller must then take the reports after each turn.
+    pub fn start_trace(&mut self, selector: Selector) {
+        self.shared.tracing.start(selector);
+    }
+
+    /// The reports since the last call.
+    pub fn take_trace(&mut self) -> Vec<Report> {
+        self.shared.tracing.take()
     }
 
     /// Applied index and state hash of a group, for comparing replicas.

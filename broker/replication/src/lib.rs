@@ -48,6 +48,7 @@ mod shared;
 pub mod snapshot;
 #[doc(hidden)]
 pub mod state;
+pub mod trace;
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;

@@ -10,6 +10,7 @@ mod handle;
 mod hangs;
 mod inbox;
 mod large_sends;
+mod observer;
 #[cfg(feature = "test-support")]
 #[doc(hidden)]
 pub mod simulated;
@@ -43,6 +44,7 @@ pub use handle::{
 };
 pub use hangs::{HANG_LOOKS_EVERY, HANGS_AFTER};
 pub use large_sends::LARGE_SEND_WAIT;
+pub use observer::Observer;
 
 /// Requests in the inbox at most; their bytes are bounded by the memory for what comes in.
 pub const REQUESTS_MAX: usize = 32_768;

@@ -22,6 +22,7 @@ use crate::requests::pending::Caller;
 use crate::requests::receives::Receives;
 use crate::requests::waiters::Waiter;
 use crate::snapshot::Activity;
+use crate::trace::Tracing;
 use crate::{GroupId, NodeId, Output, PeerBody, PeerMessage, Reply, Token, World};
 
 /// What the driver lends to a group for each call. Only those two see it; every other type gets just the parts that it needs.
@@ -34,6 +35,7 @@ pub(crate) struct Shared<T> {
     pub(crate) random: Random,
     pub(crate) out: Output<T>,
     pub(crate) counters: Counters,
+    pub(crate) tracing: Tracing,
 
     pub(crate) store: Arc<dyn Store + Send + Sync>,
     pub(crate) batch: BatchBuilder,
@@ -65,6 +67,7 @@ impl<T: Token> Shared<T> {
             newest_stamp_ms: 0,
             out: Output::default(),
             counters: Counters::default(),
+            tracing: Tracing::default(),
             store,
             batch: BatchBuilder::after(last_batch),
             read_budget: ReadBudget::default(),
@@ -173,6 +176,7 @@ impl<T: Token> Shared<T> {
             Some(CatalogueEvent::Reloaded(_)) => self.receives.wake_all(),
             _ => {}
         }
+        event.iter().for_each(|event| self.tracing.follow(event));
         self.out.events.extend(event);
     }
 
@@ -183,7 +187,9 @@ impl<T: Token> Shared<T> {
         self.announce_handle_key(catalogue);
         self.out.events.push(CatalogueEvent::Members(catalogue.seats().to_vec()));
         self.out.events.push(CatalogueEvent::Shards(catalogue.shards()));
-        self.out.events.push(catalogue.reloaded());
+        let reloaded = catalogue.reloaded();
+        self.tracing.follow(&reloaded);
+        self.out.events.push(reloaded);
     }
 
     pub(crate) fn announce_handle_key(&mut self, catalogue: &Catalogue) {

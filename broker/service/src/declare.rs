@@ -22,7 +22,7 @@ use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm}
 use tokio::task::JoinSet;
 
 use super::types::ServiceError;
-use super::{Service, view};
+use super::{Service, trace, view};
 use closing::Asked;
 use plan::Step;
 
@@ -47,6 +47,9 @@ pub struct WantedQueue {
     /// The rights of identities.
     pub grants: Vec<Grant>,
 }
+
+/// The objects whose queues are to be traced, which [`WantedQueue`] cannot say: it is released.
+pub type Traced = HashSet<ObjectRef>;
 
 /// Which queue of the wanted name a declaration takes, beside one that its owner declared before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,6 +150,17 @@ impl Service {
     ///
     /// Calls of one realm must come one after the other: each goes by what it found when it began.
     pub async fn declare(&self, realm: Realm, wanted: &[WantedQueue], leaving: Leaving<'_>) -> Declared {
+        self.declare_traced(realm, wanted, &Traced::new(), leaving).await
+    }
+
+    /// As [`Service::declare`], with a trace for some of the queues.
+    pub async fn declare_traced(
+        &self,
+        realm: Realm,
+        wanted: &[WantedQueue],
+        traced: &Traced,
+        leaving: Leaving<'_>,
+    ) -> Declared {
         let mut declared = Declared::default();
         let mut present = self.queues();
         if realm != Realm::Manifests && !self.inner.rules.has_manifests {
@@ -157,7 +171,7 @@ impl Service {
                 }
             }
         }
-        let steps = plan::steps(realm, &present, wanted, leaving);
+        let steps = plan::steps(realm, &present, wanted, traced, leaving);
         declared.problems.extend(steps.refused);
         let mut failed: HashMap<Box<str>, ServiceError> = HashMap::new();
         let mut asked: HashMap<ObjectRef, Asked> = HashMap::new();
@@ -198,6 +212,12 @@ impl Service {
                     (Step::Withdraw { entry: queue, owner, .. }, result, Leaving::Named(_)) => {
                         asked.insert(owner.object, Asked { queue, deletion: owner.deletion, result });
                     }
+                    // An older engine takes all but the switch, so no revocation and no other queue waits for it.
+                    (step @ Step::Put { trace, .. }, Ok(()), _)
+                        if self.any_queue(step.queue()).is_some_and(|it| it.labels.is_traced() != trace) =>
+                    {
+                        declared.problems.push(step.problem(ServiceError::Busy(trace::NEEDS_UPGRADE)));
+                    }
                     (_, Ok(()), _) => {}
                     (step, Err(error), _) => {
                         failed.insert(step.queue().into(), error.clone());
@@ -227,8 +247,9 @@ pub(crate) fn differences(
     realm: Realm,
     present: &[Arc<QueueEntry>],
     wanted: &[WantedQueue],
+    traced: &Traced,
 ) -> HashMap<ObjectRef, Result<Option<DeadLetterPolicy>, ServiceError>> {
-    let steps = plan::steps(realm, present, wanted, Leaving::Named(&[]));
+    let steps = plan::steps(realm, present, wanted, traced, Leaving::Named(&[]));
     let puts = steps.stages.into_iter().flatten().filter_map(|step| {
         let Step::Put { owner, bound, .. } = step else { return None };
         Some((owner.object, Ok(bound.map(|(target, rule)| view::dead_letter(rule, Some(target.into()))))))

@@ -120,9 +120,9 @@ impl Directory {
         }
     }
 
-    /// Whether a broker other than this node is to stay.
-    pub(super) fn wants_other_than(&self, node: NodeId) -> bool {
-        self.read(|queues| queues.wanted.iter().any(|wanted| *wanted != node))
+    /// The brokers other than this node that are to stay.
+    pub(super) fn wanted_beside(&self, node: NodeId) -> Vec<NodeId> {
+        self.read(|queues| queues.wanted.iter().copied().filter(|wanted| *wanted != node).collect())
     }
 
     /// Brokers that are to stay; one for a broker that runs alone.

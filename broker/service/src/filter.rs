@@ -4,6 +4,7 @@
 
 mod binding;
 mod candidate;
+mod explain;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;

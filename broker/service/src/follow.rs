@@ -12,6 +12,7 @@ use super::messages::{deleted, stale_handle};
 use super::operator::MessageQuery;
 use super::reference::{Cursor, MessageRef};
 use super::send::{check, home, parts};
+use super::trace::{Consuming, Notes};
 use super::types::{MessageId, Outgoing, ServiceError};
 use super::{Service, failure};
 
@@ -69,6 +70,10 @@ impl Service {
             return Err(FollowError::OtherShard { queue: queue.to_owned(), is_fifo });
         }
         let content = content_hash(&next);
+        let notes = Notes::before_send(self, entry.id, std::slice::from_ref(&next));
+        let settled = |outcome| {
+            Consuming::new(self, finished.queue.queue).settled(shard, &[(finished, None)], &[outcome])
+        };
         let (message, body) = parts(&entry, next);
         // Boxed, so that other sends do not hold the memory of this future.
         let frees_as_much = async {
@@ -81,12 +86,16 @@ impl Service {
         let request = Request::Follow { shard, finished, stale, queue: entry.id, message, content, body };
         match self.inner.node.request(request).await {
             Reply::Sent(shard, bodies) => {
+                settled(Ok(()));
+                notes.inspect(|notes| notes.sent(shard, &bodies));
                 let id = bodies.first().map(|body| MessageId::of(shard, *body));
                 Ok(id.ok_or(ServiceError::Unknown)?)
             }
             Reply::Deleted(verdicts) => {
                 let refused = verdicts.into_iter().find_map(|verdict| deleted(verdict).err());
-                Err(FollowError::Handle(refused.unwrap_or(ServiceError::HandleInvalid)))
+                let refused = refused.unwrap_or(ServiceError::HandleInvalid);
+                settled(Err(refused.clone()));
+                Err(FollowError::Handle(refused))
             }
             Reply::Refused(refusal) => Err(self.refused(refusal, &entry).await.into()),
             other => Err(failure(other).into()),

@@ -1,4 +1,4 @@
-//! Receipt handles, and the file of quotas.
+//! Receipt handles, encoded bodies, and the file of quotas.
 
 use cmq_base::fuzzing::{Target, texts_as_seeds};
 use cmq_engine::attributes::QueueId;
@@ -6,6 +6,8 @@ use cmq_engine::message::{DeliveryId, LaneId, QueueEpoch};
 use cmq_replication::GroupId;
 
 use super::handle::Handles;
+use super::operator::DECODED_BYTES_MAX;
+use super::operator::decode::Decoder;
 use super::quotas::Policy;
 
 pub const TARGETS: &[Target] = &[
@@ -16,6 +18,7 @@ pub const TARGETS: &[Target] = &[
             [0, 1, u32::MAX].map(|number| handles().encode(GroupId(2), &delivery(number)).into_bytes()).into()
         },
     },
+    Target { name: "encoded_body", run: encoded_body, seeds: || texts_as_seeds(&BODIES) },
     Target { name: "quotas", run: quotas, seeds: || texts_as_seeds(&QUOTAS) },
 ];
 
@@ -23,6 +26,27 @@ const QUOTAS: [&str; 2] = [
     "- namespace: '*'\n  queues: 100\n  backlog: 5Gi\n",
     "[{namespace: shop, sendsPerSecond: 2000, backlog: 1024}]",
 ];
+
+const BODIES: [&str; 3] = [
+    "H4sIAAAAAAACA6tWyi9KSS1SsjIxNzSsBQAithVyDgAAAA==",
+    r#"{"TopicArn":"t","Message":"{\"a\":\"M\\u00fcller\",\"b\":\"b3JkZXIgNDcxMQ==\"}"}"#,
+    r#"{"body":"eJyLjjYxNzSM1amujQUAEtQDYg==","content-encoding":"utf-8","properties":{}}"#,
+];
+
+fn encoded_body(input: &[u8]) {
+    let is_json = |bytes: &[u8]| serde_json::from_slice::<serde::de::IgnoredAny>(bytes).is_ok();
+    let mut decoder = Decoder::default();
+    let shown = decoder.show(input, usize::MAX);
+    assert!(decoder.spent_bytes() <= 2 * DECODED_BYTES_MAX);
+    let Some(text) = shown.filter(|shown| !shown.truncated).map(|shown| shown.text.into_bytes()) else {
+        return;
+    };
+    assert!(!input.starts_with(b"{") || is_json(&text), "decoded JSON is still JSON");
+    assert!(
+        text == input || Decoder::default().any_layer(input, |layer| layer == text),
+        "a search sees what is shown"
+    );
+}
 
 fn quotas(input: &[u8]) {
     if let Ok(Err(problem)) = std::str::from_utf8(input).map(Policy::parse) {

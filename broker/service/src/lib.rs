@@ -42,6 +42,7 @@ pub mod stats;
 #[doc(hidden)]
 pub mod testing;
 pub mod topics;
+pub mod trace;
 pub mod trail;
 pub mod types;
 pub mod upgrade;
@@ -127,6 +128,8 @@ pub struct Service {
     /// What an identity needs on each queue or topic that it looks up.
     right: Option<Right>,
     trail: Option<Trail>,
+    /// None: the broker itself.
+    caller: Option<trace::Caller>,
 }
 
 #[derive(Debug)]
@@ -146,6 +149,7 @@ struct Inner {
     grant_observer: OnceLock<Arc<dyn grants::GrantObserver>>,
     is_leaving: AtomicBool,
     topics: topics::Shared,
+    recorder: Arc<trace::Recorder>,
 }
 
 impl Service {
@@ -155,6 +159,7 @@ impl Service {
         let (directory, walks) = (feed.directory, Semaphore::new(WALKS_MAX));
         let is_leaving = AtomicBool::new(false);
         let inner = Inner {
+            recorder: trace::Recorder::attach(&node),
             node,
             rules,
             limiter,
@@ -175,6 +180,7 @@ impl Service {
             account: AccountId::default(),
             right: None,
             trail: None,
+            caller: None,
         }
     }
 
@@ -194,7 +200,7 @@ impl Service {
 
     /// Sends clients to the other brokers with their next calls; says whether there are any.
     pub fn leave(&self) -> bool {
-        let has_others = self.directory.wants_other_than(self.inner.node.id());
+        let has_others = !self.directory.wanted_beside(self.inner.node.id()).is_empty();
         self.inner.is_leaving.store(has_others, Ordering::Relaxed);
         has_others
     }

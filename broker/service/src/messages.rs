@@ -16,11 +16,12 @@ use futures_util::future::join_all;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::handle::Handles;
+use super::trace::Consuming;
 use super::types::{BATCH_MESSAGES_MAX, MessageId, ReceivedMessage, ServiceError};
 use super::{Service, failure};
 
-/// Deliveries, what is asked of each, and at which places of the call they stand.
-type Named<T> = (Vec<usize>, Vec<(DeliveryId, T)>);
+/// A delivery with its new visibility timeout in milliseconds, or with None for a delete.
+type Named = (DeliveryId, Option<u64>);
 
 impl Service {
     /// Hands out up to `max` messages; waits up to `wait` (None: the queue's own) for the first. Empty: there was none.
@@ -68,8 +69,10 @@ impl Service {
             visibility_ms: visibility.map(|visibility| visibility.as_millis() as u64),
             attempt: attempt_id.map(|id| xxh3_128(id.as_bytes())).filter(|_| is_fifo),
         };
+        let consuming = Consuming::waiting(self, entry.id);
         match self.while_in_scope(&entry, pin!(self.inner.node.receive(receive, share))).await? {
             Reply::Received(messages) => {
+                consuming.received(&messages);
                 // Not before: the key may change while a receive waits.
                 let handles = self.handles()?;
                 Ok(messages.into_iter().filter_map(|received| received_message(&handles, received)).collect())
@@ -92,9 +95,9 @@ impl Service {
     ) -> Result<Vec<Result<(), ServiceError>>, ServiceError> {
         let entry = self.find(queue).await?;
         let stale = stale_handle(&entry, stale);
-        let asked = handles.iter().map(|handle| (*handle, ()));
-        let delete = |shard, named: Vec<(DeliveryId, ())>| {
-            let deliveries = named.into_iter().map(|(delivery, ())| delivery).collect();
+        let asked = handles.iter().map(|handle| (*handle, None));
+        let delete = |shard, named: &[Named]| {
+            let deliveries = named.iter().map(|(delivery, _)| *delivery).collect();
             Request::Delete { shard, deliveries, stale }
         };
         self.on_deliveries(&entry, asked, delete).await
@@ -113,21 +116,25 @@ impl Service {
     ) -> Result<Vec<Result<(), ServiceError>>, ServiceError> {
         let entry = self.find(queue).await?;
         let stale = stale_handle(&entry, stale);
-        let asked = handles.iter().map(|(handle, hidden)| (*handle, hidden.as_millis() as u64));
-        let change = |shard, deliveries| Request::ChangeVisibility { shard, deliveries, stale };
+        let asked = handles.iter().map(|(handle, hidden)| (*handle, Some(hidden.as_millis() as u64)));
+        let change = |shard, named: &[Named]| {
+            let deliveries =
+                named.iter().map(|(delivery, hidden_ms)| (*delivery, hidden_ms.unwrap_or(0))).collect();
+            Request::ChangeVisibility { shard, deliveries, stale }
+        };
         self.on_deliveries(&entry, asked, change).await
     }
 
     /// Asks each shard for what concerns its deliveries; one outcome a handle, in order.
-    async fn on_deliveries<T: Copy>(
+    async fn on_deliveries(
         &self,
         entry: &QueueEntry,
-        asked: impl ExactSizeIterator<Item = (&str, T)>,
-        request: impl Fn(GroupId, Vec<(DeliveryId, T)>) -> Request,
+        asked: impl ExactSizeIterator<Item = (&str, Option<u64>)>,
+        request: impl Fn(GroupId, &[Named]) -> Request,
     ) -> Result<Vec<Result<(), ServiceError>>, ServiceError> {
         let keyed = self.handles()?;
         let mut verdicts = vec![Err(ServiceError::HandleInvalid); asked.len()];
-        let mut by_shard: BTreeMap<GroupId, Named<T>> = BTreeMap::new();
+        let mut by_shard: BTreeMap<GroupId, (Vec<usize>, Vec<Named>)> = BTreeMap::new();
         let mut names_newer_queue = false;
         for (at, (handle, what)) in asked.enumerate() {
             let Some((shard, delivery)) = keyed.decode(handle) else { continue };
@@ -143,15 +150,16 @@ impl Service {
         }
         let request = &request;
         let replies = by_shard.into_iter().map(|(shard, (places, deliveries))| async move {
-            (places, self.inner.node.request(request(shard, deliveries)).await)
+            (self.inner.node.request(request(shard, &deliveries)).await, shard, places, deliveries)
         });
-        for (places, reply) in join_all(replies).await {
+        for (reply, shard, places, deliveries) in join_all(replies).await {
             let outcomes: Vec<Result<(), ServiceError>> = match reply {
                 Reply::Deleted(outcomes) => outcomes.into_iter().map(deleted).collect(),
                 Reply::VisibilityChanged(outcomes) => outcomes.into_iter().map(visibility_changed).collect(),
                 // What other shards did is none of its business.
                 other => vec![Err(failure(other)); places.len()],
             };
+            Consuming::new(self, entry.id).settled(shard, &deliveries, &outcomes);
             for (at, outcome) in places.into_iter().zip(outcomes) {
                 verdicts[at] = outcome;
             }

@@ -12,15 +12,23 @@ use super::reference::{Cursor, MessageRef};
 use super::types::{MessageId, ServiceError};
 use super::{Service, failure, run_to_end};
 
+mod blocked;
 mod browse;
+mod dead_letters;
+pub(crate) mod decode;
 mod newest;
 mod redrive;
+mod replace;
+mod sieve;
 mod stored;
 mod walk;
 
 pub use browse::MessageOrder;
+pub use dead_letters::GROUPED_LOOKS_MAX;
+pub use decode::{DECODED_BYTES_MAX, DECODED_DEPTH_MAX};
 pub use newest::SortKey;
 pub use redrive::Redriven;
+pub use sieve::Selection;
 pub(crate) use stored::StoredMessage;
 
 /// Messages on one page.

@@ -73,7 +73,13 @@ impl Service {
     #[must_use]
     pub fn within(&self, scope: Arc<Scope>) -> Self {
         let directory = self.directory.within(scope);
-        Self { inner: self.inner.clone(), directory, trail: self.trail.clone(), ..*self }
+        Self {
+            inner: self.inner.clone(),
+            directory,
+            trail: self.trail.clone(),
+            caller: self.caller.clone(),
+            ..*self
+        }
     }
 
     /// Makes of a command one that changes nothing outside of the scope, or refuses it.

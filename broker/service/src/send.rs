@@ -15,6 +15,7 @@ use futures_util::future::join_all;
 use sha2::{Digest, Sha256};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
+use super::trace::Notes;
 use super::types::{MessageId, Outgoing, ServiceError};
 use super::{Service, failure};
 
@@ -85,9 +86,11 @@ impl Service {
         messages: Vec<Outgoing>,
     ) -> Result<Vec<MessageId>, ServiceError> {
         let home = messages.first().and_then(|message| home(entry, message));
+        let notes = Notes::before_send(self, entry.id, &messages);
         let (messages, bodies) = messages.into_iter().map(|message| parts(entry, message)).unzip();
         match self.inner.node.send(entry.id, messages, bodies, home).await {
             Reply::Sent(shard, bodies) => {
+                notes.inspect(|notes| notes.sent(shard, &bodies));
                 Ok(bodies.into_iter().map(|body| MessageId::of(shard, body)).collect())
             }
             Reply::Refused(refusal) => Err(self.refused(refusal, entry).await),

@@ -1,14 +1,16 @@
-//! Counts and counters of all queues, for consoles: sums, sorted lists and the last hour.
+//! Counts and counters of all queues, for consoles: sums, sorted lists and the last day.
 //!
 //! Every broker has a replica of every shard, so these are the figures of the whole cluster, and need no other broker.
 
 mod history;
+mod series;
 mod snapshot;
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use cmq_admin::triage::MarkedHistory;
 use cmq_admin::{History, QueueList, QueueRow, QueueSummary};
 use cmq_base::wall_clock;
 use cmq_engine::attributes::QueueId;
@@ -20,9 +22,10 @@ use tokio::time::{interval, sleep};
 
 use crate::types::ServiceError;
 use crate::{Service, view};
-use history::Recorder;
+use history::{Reading, Recorder, Sample};
 use snapshot::Snapshot;
 
+pub use history::Span;
 pub use snapshot::Ranking;
 
 /// The pause before a sample that failed is taken again.
@@ -47,7 +50,7 @@ pub(crate) fn backlog(counts: &Counts) -> u64 {
 /// Which queues are listed.
 #[derive(Debug, Default)]
 pub struct QueueQuery {
-    /// A part of the name.
+    /// A part of the name, in any letter case.
     pub search: String,
     /// Whether only dead-letter queues are listed.
     pub only_dead_letters: bool,
@@ -122,17 +125,65 @@ impl Monitor {
 
     async fn sample(&self) -> Result<(), ServiceError> {
         let snapshot = Snapshot::take(&self.service).await?;
-        self.recorder().add(snapshot.stats(), self.service.clock().0, wall_clock::now_ms());
+        let sample = self.sample_of(snapshot.stats()).await?;
+        self.recorder().add(&sample);
         Ok(())
+    }
+
+    async fn sample_of(
+        &self,
+        (queues, stats): (&[Arc<QueueEntry>], &[QueueStats]),
+    ) -> Result<Sample, ServiceError> {
+        let terms = self.service.inner.node.query(|driver| {
+            let shards = driver.leaders().into_iter().zip(driver.figures().groups).skip(1);
+            shards.map(|(leader, shard)| leader.map(|_| shard.term)).collect()
+        });
+        let terms = terms.await?;
+        let queues = queues.iter().zip(stats).map(|(queue, stats)| Reading {
+            id: queue.id,
+            stats: *stats,
+            epoch: queue.epoch,
+            purged_ms: queue.purged_ms,
+        });
+        Ok(Sample {
+            queues: queues.collect(),
+            terms,
+            now_ms: self.service.clock().0,
+            wall_ms: wall_clock::now_ms(),
+        })
     }
 
     /// The last hour of a queue, or of all together.
     pub fn history(&self, queue: Option<QueueId>) -> History {
-        if queue.is_none() && self.service.directory.scope().is_some() {
-            let queues = self.service.queues();
-            return self.recorder().history_of_sum(queues.iter().map(|queue| queue.id));
-        }
-        self.recorder().history(queue)
+        let queues = self.summed(queue);
+        self.recorder().history(queues.as_deref(), Span::Hour)
+    }
+
+    /// The history of a queue, or of all together, with its marks up to this moment.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn marked_history(
+        &self,
+        queue: Option<Arc<QueueEntry>>,
+        span: Span,
+    ) -> Result<MarkedHistory, ServiceError> {
+        let now = match queue.as_slice() {
+            [] => self.sample_of(self.snapshot().await?.stats()).await?,
+            one => self.sample_of((one, &self.service.stats_of(one).await?)).await?,
+        };
+        let (queues, recorder) = (self.summed(queue.map(|queue| queue.id)), self.recorder());
+        let (mut history, span) = (MarkedHistory::default(), recorder.span_for(span));
+        history.samples = recorder.history(queues.as_deref(), span);
+        history.since_ms = recorder.since_ms().unwrap_or(now.wall_ms);
+        history.marks = recorder.marks(&now, span, |queue| self.service.name_of(queue));
+        Ok(history)
+    }
+
+    /// The queues whose sum a history shows; None: all.
+    fn summed(&self, queue: Option<QueueId>) -> Option<Vec<QueueId>> {
+        let in_scope = |_| self.service.queues().iter().map(|queue| queue.id).collect();
+        queue.map(|queue| vec![queue]).or_else(|| self.service.directory.scope().map(in_scope))
     }
 
     /// The sums over all queues.
@@ -149,9 +200,10 @@ impl Monitor {
     /// The broker cannot take the call now.
     pub async fn list(&self, query: &QueueQuery) -> Result<QueueList, ServiceError> {
         let (snapshot, after) = (self.snapshot().await?, query.after.as_deref());
+        let search = query.search.to_ascii_lowercase();
         let matches = |queue: &QueueEntry| {
             (!query.only_dead_letters || snapshot.is_dead_letter_queue(queue.id))
-                && queue.name.contains(&query.search)
+                && queue.name.to_ascii_lowercase().contains(&search)
         };
         let (queues, cursor) = match query.ranking {
             Some(ranking) => snapshot.page(ranking, after, query.limit, matches),

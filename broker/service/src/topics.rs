@@ -48,6 +48,7 @@ pub(crate) mod handover;
 mod index;
 mod job;
 mod manage;
+mod matches;
 mod memory;
 mod outbox;
 mod parked;
@@ -61,11 +62,13 @@ mod rights;
 mod settings;
 mod status;
 mod subscribe;
+mod tester;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub mod testing;
 #[cfg(test)]
 mod tests;
+mod traced;
 mod validate;
 
 use std::fmt::Debug;
@@ -122,6 +125,7 @@ pub(super) struct Shared {
     endpoints: OnceLock<Arc<dyn Endpoints>>,
     push_memory: memory::Pool,
     queue_memory: memory::Pool,
+    peer_tallies: matches::PeerTallies,
     /// Unset: they follow from the smallest volume.
     bounds: OnceLock<bounds::Bounds>,
 }

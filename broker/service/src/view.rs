@@ -105,10 +105,7 @@ pub fn message(
         MessageState::Deleted => (admin::MessageState::Deleted, None, None),
     };
     let given_up = slot.dead_letter.map(|origin| {
-        let reason = match origin.reason {
-            DeadLetterReason::ReceiveCount => "receive_count",
-            DeadLetterReason::TimeToLive => "time_to_live",
-        };
+        let reason = dead_letter_reason(origin.reason);
         admin::GivenUp { by: name_of(origin.source), reason: reason.into(), at_ms: origin.moved_ms }
     });
     admin::Message {
@@ -131,6 +128,13 @@ pub fn message(
             Some(LookedUp::Found(bytes)) => Some(body(&bytes, part)),
         },
         metadata: admin::Metadata::default(),
+    }
+}
+
+pub(crate) fn dead_letter_reason(reason: DeadLetterReason) -> &'static str {
+    match reason {
+        DeadLetterReason::ReceiveCount => "receive_count",
+        DeadLetterReason::TimeToLive => "time_to_live",
     }
 }
 

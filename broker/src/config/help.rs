@@ -20,7 +20,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ),
     ("Topics", &["topic", "api-topics", "push", "sns"]),
     ("Console", &["console", "name", "client-url"]),
-    ("Monitoring", &["log", "metrics"]),
+    ("Monitoring", &["log", "metrics", "trace"]),
 ];
 
 /// The flags that `-h` shows.

@@ -13,6 +13,12 @@ pub struct Options {
     #[arg(long, env = "CMQ_NAMING", default_value = "shared", value_parser = naming())]
     pub naming: Naming,
 
+    /// Memory for the events of traced queues and topics, on top of --memory; at least 1MiB. Default: a sixteenth of --memory.
+    #[arg(long, env = "CMQ_TRACE_MEMORY", value_name = "SIZE", value_parser = |text: &str| super::size_from(1 << 20, text))]
+    pub trace_memory: Option<u64>,
+    /// Write the events of traced queues and topics to standard output as JSON lines.
+    #[arg(long, env = "CMQ_TRACE_LOG")]
+    pub trace_log: bool,
     /// Public networks that pushes treat as private.
     #[command(flatten)]
     pub private_networks: cmq_push::PrivateNetworks,

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_access::{self as access, Access};
-use cmq_admin::names::Naming;
 use cmq_api as api;
 use cmq_api::admin::{Console, ConsoleKey, ConsoleOptions, NotReady, Readiness, Settings, VolumeState};
 use cmq_metrics::Metrics;
@@ -23,6 +22,7 @@ use cmq_service::dispatch;
 use cmq_service::envelope::SigningKey;
 use cmq_service::node::{self, Meeting};
 use cmq_service::quotas::QuotaFile;
+use cmq_service::trace::Tracer;
 use cmq_service::types::ServiceError;
 use cmq_service::{Feed, Service};
 use cmq_storage::Room;
@@ -60,7 +60,7 @@ const PRESSURE_WITHIN: Duration = Duration::from_secs(5);
 /// What runs beside the node, and how it is told to end.
 pub(super) struct Parts {
     config: Config,
-    naming: Naming,
+    options: Options,
     /// Connections of clients that the process has descriptors for.
     connections: usize,
     metrics: Metrics,
@@ -87,7 +87,7 @@ impl Parts {
         Self {
             pusher: Pusher::new(config.push.clone(), is_local)
                 .with_private_networks(options.private_networks.clone()),
-            naming: options.naming,
+            options: options.clone(),
             config,
             connections,
             metrics,
@@ -168,7 +168,13 @@ impl Parts {
         let (budget, feed) = (memory(config), Feed::default());
         let (node, store) = node::start(&options, budget, peers, feed.clone(), recovered).await?;
         let service = Service::new(node.handle(), feed, config.rules()).with_account(config.account_id);
-        service.set_naming(self.naming);
+        service.set_naming(self.options.naming);
+        let trace_bytes = self.options.trace_memory.unwrap_or_else(|| default_trace_bytes(budget)) as usize;
+        let log = self.options.trace_log.then(|| Box::new(std::io::stdout()) as _);
+        let tracing =
+            Tracer::start(service.clone(), trace_bytes, log, self.stop.subscribe(), self.is_over.subscribe());
+        self.tasks
+            .push(tokio::spawn(tracing.map_err(|error| Failure::System("start the trace log", error))?));
         service.set_endpoints(Arc::new(self.pusher.clone()));
         if DiskStore::has_aside(&config.data_dir) {
             let forget = node::forget_replaced(node.handle(), config.data_dir.clone());
@@ -394,6 +400,12 @@ async fn follow_node(node: NodeHandle, mut serves: watch::Receiver<bool>, ready:
 fn memory(config: &Config) -> MemoryBudget {
     let split = config.memory.and_then(|bytes| MemoryBudget::split(bytes).ok());
     split.unwrap_or_else(MemoryBudget::of_this_machine)
+}
+
+fn default_trace_bytes(
+    MemoryBudget { log_index, block_cache, head_cache, pages, inbound }: MemoryBudget,
+) -> u64 {
+    (log_index + block_cache + head_cache + pages + inbound) / 16
 }
 
 /// Refuses a volume that is not of the wanted cluster.

@@ -5,13 +5,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use cmq_admin::names::DeclareReport;
+use cmq_crds::current;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use super::breaker::Breaker;
 use super::{
     BrokerConnector, CallError, Change, DeclareRequest, DeclaredQueue, PodAddress, Problem, ProblemCode,
-    Withdrawal, Withdrawn,
+    QueueDeclarations, Withdrawal, Withdrawn,
 };
 use crate::wakes::Key;
 
@@ -77,7 +78,7 @@ struct Request {
 
 #[derive(Clone)]
 enum Item {
-    Declare(Box<DeclaredQueue>),
+    Declare(Box<cmq_admin::DeclaredQueue<current::QueueSpec>>),
     Withdraw(Withdrawal),
 }
 
@@ -97,15 +98,19 @@ impl Batcher {
     /// # Errors
     /// When no pod answers, or the call as a whole is refused.
     pub async fn declare(&self, pods: &[PodAddress], queue: DeclaredQueue) -> Result<Declared, CallError> {
-        Ok(self.declare_named(pods, queue).await?.0)
+        Ok(self.declare_named(pods, queue, false).await?.0)
     }
 
     /// As [`declare`](Self::declare), with the queue's name on the broker if that is not the one of its spec.
     pub(crate) async fn declare_named(
         &self,
         pods: &[PodAddress],
-        queue: DeclaredQueue,
+        DeclaredQueue { namespace, name, adopt, spec }: DeclaredQueue,
+        trace: bool,
     ) -> Result<(Declared, Option<String>), CallError> {
+        let mut queue =
+            cmq_admin::DeclaredQueue { namespace, name, adopt, spec: current::QueueSpec::from(spec) };
+        queue.spec.trace = trace;
         match self.request(pods, Item::Declare(Box::new(queue))).await? {
             Answer::Declared(declared, name) => Ok((declared, name)),
             Answer::Withdrawn(_) => Err(mixed_up(pods)),
@@ -235,7 +240,7 @@ impl Inner {
 
     /// Asks one pod after the other until one answers.
     async fn ask(&self, key: &Key, batch: &[Request]) -> Result<DeclareReport, CallError> {
-        let mut body = DeclareRequest::default();
+        let mut body = QueueDeclarations::default();
         for request in batch {
             match &request.item {
                 Item::Declare(queue) => body.queues.push((**queue).clone()),
@@ -267,7 +272,11 @@ impl Inner {
 
     /// A pod that does not answer may still carry out the call much later, when a new object has a queue of the same name. So
     /// withdrawals name the revision of now, which an empty call tells.
-    async fn ask_pod(&self, pod: &PodAddress, body: &mut DeclareRequest) -> Result<DeclareReport, CallError> {
+    async fn ask_pod(
+        &self,
+        pod: &PodAddress,
+        body: &mut QueueDeclarations,
+    ) -> Result<DeclareReport, CallError> {
         if !body.withdraw.is_empty() {
             let revision = self.connector.declare(pod, &DeclareRequest::default()).await?.revision;
             for withdrawal in &mut body.withdraw {

@@ -25,7 +25,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{
     BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, Identity,
-    MembersAnswer, MembersRequest, PodAddress, QueuePage,
+    MembersAnswer, MembersRequest, PodAddress, QueueDeclarations, QueuePage, transcode,
 };
 use crate::metrics::Metrics;
 use crate::names;
@@ -181,13 +181,13 @@ where
         pod: &'a PodAddress,
         request: &'a DeclareRequest,
     ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>> {
-        async move { Ok(self.declare_queue_objects(pod, request).await?.base) }.boxed()
+        async move { Ok(self.declare_queue_objects(pod, &transcode(pod, request)?).await?.base) }.boxed()
     }
 
     fn declare_queue_objects<'a>(
         &'a self,
         pod: &'a PodAddress,
-        request: &'a DeclareRequest,
+        request: &'a QueueDeclarations,
     ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
         let call = write("declare", Method::POST, "/api/v1/declare", request, DECLARE_TIME);
         self.call(pod, Call { queues: request.queues.len() + request.withdraw.len(), ..call }).boxed()

@@ -40,7 +40,7 @@ const HARMLESS: &[(&str, &str)] = &[
     ),
     (
         "no caller and no message is affected",
-        "podMonitor/* service/loadBalancerClass tls/internalIssuerRef/group tls/internalIssuerRef/kind",
+        "podMonitor/* service/loadBalancerClass tls/internalIssuerRef/group tls/internalIssuerRef/kind trace",
     ),
     (
         "the scheduler may ignore it anyway",

@@ -80,6 +80,7 @@ Queue:
     maxMessages: 1000000
     maxInFlight: 100
     maxDelayed: 100
+    trace: true
     paused: true
     deadLetter: {queueRef: {name: dead}, maxReceiveCount: 10}
     bindingSecretName: binding
@@ -99,6 +100,7 @@ Topic:
     bindingSecretName: binding
     bindingCredentials: ServiceAccount
     whenBacklogFull: Refuse
+    trace: true
     deletionPolicy: DeleteIfEmpty
 Subscription:
   - topicRef: {name: events, namespace: bank}

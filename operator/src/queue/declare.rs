@@ -7,8 +7,8 @@ use cmq_crds::reference::{BrokerRef, QueueRef};
 use kube::ResourceExt;
 
 use super::neighbours::broker_of;
-use super::status;
 use super::validate::DeadLetters;
+use super::{status, trace};
 use crate::admin::{Change, Declared, DeclaredQueue, Problem, ProblemCode};
 use crate::context::Context;
 use crate::naming::Claim;
@@ -150,13 +150,13 @@ pub(super) async fn declare(
     };
     let (whole, in_force) = (request(queue, may_adopt), status::dead_letter_queue(queue));
     let first = if missing.is_none() { whole.clone() } else { fallback(&whole, in_force) };
-    let mut answer = context.batcher.declare_named(&pods, first).await;
+    let mut answer = context.batcher.declare_named(&pods, first, trace::of(queue)).await;
     if missing.is_none()
         && let Ok((Declared::Refused(Problem { code: ProblemCode::DeadLetterMissing, message, .. }), _)) =
             &answer
     {
         missing = Some(message.clone());
-        answer = context.batcher.declare_named(&pods, fallback(&whole, in_force)).await;
+        answer = context.batcher.declare_named(&pods, fallback(&whole, in_force), trace::of(queue)).await;
     }
     match answer {
         Ok((declared, name)) => {

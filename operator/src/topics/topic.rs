@@ -189,6 +189,7 @@ fn declaration(topic: &Topic) -> TopicDeclaration {
         grants: spec.grants.clone(),
     });
     declaration.when_backlog_full = spec.when_backlog_full;
+    declaration.trace = spec.trace;
     declaration
 }
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cmq_admin::EngineInfo;
 use cmq_admin::names::{DeclareReport, Naming};
 use cmq_admin::{GrantsRequest, HandoverKind, HandoverRequest, HandoverResponse};
-use cmq_operator::admin::{BrokerInfo, BrokerTls, CallError, DeclareRequest, PodAddress, QueuePage};
+use cmq_operator::admin::{BrokerInfo, BrokerTls, CallError, PodAddress, QueuePage};
 use serde_json::{Map, Value};
 
 mod contract;
@@ -292,7 +292,7 @@ impl Brokers {
     pub(crate) fn declare(
         &mut self,
         address: &PodAddress,
-        request: &DeclareRequest,
+        request: &cmq_admin::DeclareRequest<impl serde::Serialize>,
     ) -> Result<DeclareReport, CallError> {
         let (process, id) = self.serving(address)?;
         let queues = &mut self.clusters.get_mut(&id).expect("it serves").queues;

@@ -8,7 +8,8 @@ use bytes::Bytes;
 use cmq_admin::names::DeclareReport;
 use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse, MembersAnswer, MembersRequest, topics};
 use cmq_operator::admin::{
-    BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, PodAddress, QueuePage,
+    BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, PodAddress,
+    QueueDeclarations, QueuePage,
 };
 use cmq_operator::context::{Clock, Context, Settings};
 use cmq_operator::metrics::Metrics;
@@ -312,13 +313,14 @@ impl BrokerConnector for Life {
         pod: &'a PodAddress,
         request: &'a DeclareRequest,
     ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>> {
-        async move { Ok(self.declare_queue_objects(pod, request).await?.base) }.boxed()
+        let request = serde_json::from_value(serde_json::json!(request)).unwrap();
+        async move { Ok(self.declare_queue_objects(pod, &request).await?.base) }.boxed()
     }
 
     fn declare_queue_objects<'a>(
         &'a self,
         pod: &'a PodAddress,
-        request: &'a DeclareRequest,
+        request: &'a QueueDeclarations,
     ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
         let write = format!("declare {}/{}", pod.namespace, pod.broker);
         self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.declare(pod, request)).boxed()

@@ -42,6 +42,9 @@ pub struct TopicDeclaration {
     /// The policy of a withdrawal that names none.
     #[serde(default, skip_serializing_if = "is_default")]
     pub deletion_policy: SubscriptionDeletion,
+    /// Whether brokers keep a trace of its publishes.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub trace: bool,
 }
 
 /// One Subscription object. All but its topic can change, and the backlog stays.
@@ -141,7 +144,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 impl From<DeclaredTopic> for TopicDeclaration {
     fn from(base: DeclaredTopic) -> Self {
-        Self { base, when_backlog_full: None, deletion_policy: SubscriptionDeletion::default() }
+        Self { base, when_backlog_full: None, deletion_policy: SubscriptionDeletion::default(), trace: false }
     }
 }
 

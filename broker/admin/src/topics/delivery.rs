@@ -1,9 +1,12 @@
 //! Copies that a subscription has not delivered: how many there are, where they came from, and how they are sent again.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::SubscriptionRow;
+use crate::triage::Decoded;
 use crate::{Message, MessagePage};
 
 /// What a publish does when the backlog of a subscription is full. If a topic does not say, the publish is refused, unless the
@@ -54,6 +57,12 @@ pub struct SubscriptionStatus {
     pub draining: bool,
     /// The namespace that declares it, or whose ServiceAccount subscribed.
     pub tenant: Option<String>,
+    /// Published messages that its present filter let through. Each broker counts from its start, and tells the others within seconds.
+    pub matched: u64,
+    /// Published messages that its present filter left out, counted likewise.
+    pub filtered: u64,
+    /// When the last message matched.
+    pub last_matched_ms: Option<u64>,
 }
 
 impl From<SubscriptionRow> for SubscriptionStatus {
@@ -109,11 +118,20 @@ pub struct ListedMessage {
     /// Of a copy that a subscription gave up. Shown together with the body or its prefix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<CopyOrigin>,
+    /// As much of the decoded body as was requested, if it has an encoding.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decoded: Option<Decoded>,
+    /// The decoded values of the attributes that have an encoding, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub decoded_attributes: BTreeMap<String, String>,
+    /// Where `search` found its text: `body`, `decoded body`, `attribute NAME` or `metadata`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub found_in: Option<String>,
 }
 
 impl From<Message> for ListedMessage {
     fn from(message: Message) -> Self {
-        Self { message, origin: None }
+        Self { message, origin: None, decoded: None, decoded_attributes: BTreeMap::new(), found_in: None }
     }
 }
 
@@ -131,10 +149,19 @@ pub struct MessageList {
     /// With `order=newest`: the queue is too long to sort whole, so the pages leave messages out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
+    /// How many messages the call read. The sum over all pages is the progress of a search.
+    #[serde(default)]
+    pub searched: usize,
+    /// Messages in which `search` found nothing before it reached a limit of decoding. The rest of them may have the text.
+    #[serde(default)]
+    pub partly_searched: usize,
+    /// In a search: the messages of the queue that are in the requested states.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub total: Option<u64>,
 }
 
 impl From<MessageList> for MessagePage {
-    fn from(MessageList { messages, cursor, looked_at, partial }: MessageList) -> Self {
+    fn from(MessageList { messages, cursor, looked_at, partial, .. }: MessageList) -> Self {
         Self {
             messages: messages.into_iter().map(|listed| listed.message).collect(),
             cursor,
@@ -151,7 +178,7 @@ impl From<MessageList> for MessagePage {
 pub struct CopiesDone {
     /// Copies that this call redrove or purged.
     pub done: u64,
-    /// Copies that stay, because their subscription is deleted or they cannot be read.
+    /// Copies that stay, because their subscription is deleted, they cannot be read, or their FIFO group has one in flight.
     pub kept: u64,
     /// Where the next call goes on; null after the last.
     pub cursor: Option<String>,

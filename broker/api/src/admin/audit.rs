@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use cmq_access::audit::{Audit, Event, Level, Record};
 use cmq_service::Service;
+use cmq_service::trace::Caller;
 use cmq_service::trail::{Object, Trail};
 use hyper::http::request::Parts;
 
@@ -60,8 +61,10 @@ impl Audited {
         event.identity = Some(identity.into());
     }
 
-    /// The same service, whose lookups and refusals go into this record.
-    pub(super) fn observe(&self, service: &Service) -> Service {
+    /// The same service, whose lookups and refusals go into this record, and which knows its caller.
+    pub(super) fn observe(&mut self, service: &Service) -> Service {
+        let Event { identity, pod, address, .. } = self.record.event();
+        let service = Caller::new(identity.as_deref(), pod.as_deref(), *address).calling(service);
         self.trail.clone().map_or_else(|| service.clone(), |trail| service.with_trail(trail))
     }
 

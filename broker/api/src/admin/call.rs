@@ -1,6 +1,6 @@
 //! What a handler gets, and what it may return.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cmq_net::http::Response;
@@ -12,6 +12,7 @@ use schemars::{JsonSchema, SchemaGenerator};
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use super::Console;
 use super::backup::Body;
@@ -37,6 +38,8 @@ pub(super) struct Call {
     pub(super) _memory: Taken,
     pub(super) may_change: bool,
     pub(super) is_ready: bool,
+    /// Holds back the response. A handler that slept instead would keep its team's turn to walk.
+    pub(super) respond_at: Arc<OnceLock<Instant>>,
 }
 
 impl Call {

@@ -1,16 +1,41 @@
-//! The copies that subscriptions gave up: parked ones, and their dead letters.
+//! Parked copies and dead letters, which are redriven or purged a step at a time.
+
+use std::time::Duration;
 
 use cmq_admin::topics::{CopiesDone, MessageList};
-use cmq_service::operator::{MessageQuery, OperatorError, PAGE_MESSAGES_MAX};
+use cmq_service::operator::{OperatorError, PAGE_MESSAGES_MAX, Selection};
 use cmq_service::types::ServiceError;
+use tokio::time::Instant;
 
 use super::call::Call;
 use super::error::ApiError;
-use super::messages::{CONTAINS, GROUP, ID, SENT_BEFORE, read_query};
-use super::query::{CURSOR, Parameter};
+use super::messages::{
+    ATTRIBUTE, CAUSE, CONTAINS, GROUP, ID, MIN_RECEIVES, SEARCH, SENT_AFTER, SENT_BEFORE, SOURCE, STATE,
+    read_query,
+};
+use super::operations::RATE;
+use super::query::{CURSOR, Parameter, TEXT_MAX, Values};
 use super::topics::named;
 
-pub(super) const SELECTION: &[Parameter] = &[ID, GROUP, CONTAINS, SENT_BEFORE, CURSOR];
+const TO: Parameter =
+    Parameter::new("to", Values::Text(TEXT_MAX), "A queue. Default: each goes to its source.");
+pub(super) const TARGET_AND_SELECTION: &[Parameter] = &[
+    TO,
+    ID,
+    GROUP,
+    CONTAINS,
+    SEARCH,
+    ATTRIBUTE,
+    SOURCE,
+    CAUSE,
+    STATE,
+    MIN_RECEIVES,
+    SENT_AFTER,
+    SENT_BEFORE,
+    CURSOR,
+    RATE,
+];
+pub(super) const SELECTION: &[Parameter] = TARGET_AND_SELECTION.split_at(1).1;
 
 pub(super) async fn list_parked(call: Call) -> Result<MessageList, ApiError> {
     let (query, order) = read_query(&call.query, call.shows_bodies())?;
@@ -20,18 +45,18 @@ pub(super) async fn list_parked(call: Call) -> Result<MessageList, ApiError> {
 
 pub(super) async fn redrive_parked(call: Call) -> Result<CopiesDone, ApiError> {
     let (query, subscription) = (selection(&call)?, named(&call).await?);
-    Ok(call.service()?.redrive_parked(&subscription, query).await?)
+    Ok(paced(&call, call.service()?.redrive_parked(&subscription, query)).await?)
 }
 
 pub(super) async fn purge_parked(call: Call) -> Result<CopiesDone, ApiError> {
     let (query, subscription) = (selection(&call)?, named(&call).await?);
-    Ok(call.service()?.purge_parked(&subscription, query).await?)
+    Ok(paced(&call, call.service()?.purge_parked(&subscription, query)).await?)
 }
 
 pub(super) async fn redrive_dead_letters(call: Call) -> Result<CopiesDone, ApiError> {
     let (query, subscription) = (selection(&call)?, named(&call).await?);
     let Some(queue) = &subscription.settings.dead_letter_queue else { return Ok(CopiesDone::default()) };
-    match call.service()?.redrive_dead_copies(queue, Some(&subscription), query).await {
+    match paced(&call, call.service()?.redrive_dead_copies(queue, Some(&subscription), query)).await {
         // A subscription may name a dead-letter queue that does not exist yet.
         Err(OperatorError::Service(ServiceError::QueueMissing(_))) => Ok(CopiesDone::default()),
         done => Ok(done?),
@@ -39,13 +64,34 @@ pub(super) async fn redrive_dead_letters(call: Call) -> Result<CopiesDone, ApiEr
 }
 
 pub(super) async fn redrive_queue(call: Call) -> Result<CopiesDone, ApiError> {
-    Ok(call.service()?.redrive_dead_copies(call.path("queue"), None, selection(&call)?).await?)
+    Ok(paced(&call, call.service()?.redrive_dead_copies(call.path("queue"), None, selection(&call)?)).await?)
 }
 
-fn selection(call: &Call) -> Result<MessageQuery, ApiError> {
+pub(super) async fn redrive_selected(call: Call) -> Result<CopiesDone, ApiError> {
+    let step =
+        call.service()?.redrive_selected(call.path("queue"), call.query.get(TO.name), selection(&call)?);
+    Ok(paced(&call, step).await?)
+}
+
+/// Holds back the response of a step, so that a caller who goes on at once keeps the rate.
+async fn paced(
+    call: &Call,
+    step: impl Future<Output = Result<CopiesDone, OperatorError>>,
+) -> Result<CopiesDone, OperatorError> {
+    let (begun, progress) = (Instant::now(), step.await?);
+    if let Some(rate) = call.query.number(RATE.name) {
+        call.respond_at.get_or_init(|| begun + Duration::from_secs(progress.done) / rate as u32);
+    }
+    Ok(progress)
+}
+
+fn selection(call: &Call) -> Result<Selection, ApiError> {
     // Ignoring a filter in the body would purge every copy.
     if !call.body.is_empty() {
         return Err(ApiError::body("this call takes no body", "filters as parameters of the URL"));
     }
-    Ok(MessageQuery { limit: PAGE_MESSAGES_MAX, ..read_query(&call.query, call.shows_bodies())?.0 })
+    let (mut selection, _) = read_query(&call.query, call.shows_bodies())?;
+    selection.query.limit =
+        call.query.number(RATE.name).map_or(PAGE_MESSAGES_MAX, |rate| PAGE_MESSAGES_MAX.min(rate as usize));
+    Ok(selection)
 }

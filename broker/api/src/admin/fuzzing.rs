@@ -38,7 +38,7 @@ fn admin_call(input: &[u8]) {
     if let Ok((read, _)) =
         Query::parse(&query, messages::LIST).and_then(|it| messages::read_query(&it, false))
     {
-        assert!(read.limit > 0 && read.contains.is_none());
+        assert!(read.query.limit > 0 && !read.filters_by_content());
     }
     if let Ok(read) = Query::parse(&query, queues::LIST) {
         assert!(read.limit() > 0 && (read.after().is_ok() || read.get("cursor").is_some()));

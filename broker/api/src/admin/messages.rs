@@ -3,14 +3,14 @@
 use cmq_admin::MessageDone;
 use cmq_admin::topics::{ListedMessage, MessageList};
 use cmq_engine::browse::Visited;
-use cmq_service::operator::{BodyPart, MessageName, MessageOrder, MessageQuery, SortKey};
+use cmq_service::operator::{BodyPart, MessageName, MessageOrder, MessageQuery, Selection, SortKey};
 use cmq_service::reference::{Cursor, MessageRef};
 use cmq_service::types::MessageId;
 
 use super::call::Call;
 use super::error::ApiError;
 use super::operations::redrive_target;
-use super::query::Values::{Any, Number, OneOf, Text};
+use super::query::Values::{Any, Flag, Number, OneOf, Text};
 use super::query::{CURSOR, LIMIT, Parameter, Query, TEXT_MAX};
 
 const PREFIX_BYTES_DEFAULT: u64 = 256;
@@ -20,21 +20,49 @@ const UNIX_MS_MIN: u64 = 100_000_000_000;
 pub(super) const ID: Parameter = Parameter::new("id", Any, "Only the message with this CMQ or SQS id.");
 pub(super) const GROUP: Parameter = Parameter::new("group", Text(128), "Only this message group.");
 pub(super) const CONTAINS: Parameter =
-    Parameter::new("contains", Text(TEXT_MAX), "Only messages whose body contains this text.");
+    Parameter::new("contains", Text(TEXT_MAX), "Only messages whose body contains exactly this text.");
+pub(super) const SEARCH: Parameter = Parameter::new(
+    "search",
+    Text(TEXT_MAX),
+    "Only messages with this text in body, attributes or metadata, in any letter case, also if it is encoded.",
+);
+pub(super) const ATTRIBUTE: Parameter = Parameter::new(
+    "attribute",
+    Text(4 * TEXT_MAX),
+    "Only messages with this attribute: `NAME`, or `NAME=VALUE`.",
+);
+pub(super) const SOURCE: Parameter = Parameter::new(
+    "source",
+    Text(4 * TEXT_MAX),
+    "Only dead letters of this queue or `TOPIC/SUBSCRIPTION`. `.` stands for no known source.",
+);
+pub(super) const CAUSE: Parameter =
+    Parameter::new("cause", Text(TEXT_MAX), "Only dead letters with this cause.");
+pub(super) const STATE: Parameter =
+    Parameter::new("state", OneOf(&["any", "ready", "in_flight", "delayed"]), "Only messages in this state.");
+pub(super) const SENT_AFTER: Parameter =
+    Parameter::new("sent_after", Number(0, u64::MAX >> 1), "Sent at this Unix millisecond or later.");
+pub(super) const MIN_RECEIVES: Parameter =
+    Parameter::new("min_receives", Number(0, u32::MAX as u64), "Received at least so often.");
 pub(super) const SENT_BEFORE: Parameter =
     Parameter::new("sent_before", Number(0, u64::MAX >> 1), "Sent before this Unix millisecond.");
 
 pub(super) const LIST: &[Parameter] = &[
-    Parameter::new("state", OneOf(&["any", "ready", "in_flight", "delayed"]), "Only messages in this state."),
+    STATE,
     Parameter::new("order", OneOf(&["stored", "newest"]), "By shard and position, or the newest first."),
     LIMIT,
     CURSOR,
-    Parameter::new("sent_after", Number(0, u64::MAX >> 1), "Sent at this Unix millisecond or later."),
+    SENT_AFTER,
     SENT_BEFORE,
-    Parameter::new("min_receives", Number(0, u32::MAX as u64), "Received at least so often."),
+    MIN_RECEIVES,
     ID,
     GROUP,
     CONTAINS,
+    SEARCH,
+    ATTRIBUTE,
+    SOURCE,
+    CAUSE,
+    Parameter::new("decode", Flag, "Adds the decoded form of what `body` shows."),
     Parameter::new(
         "body",
         OneOf(&["none", "prefix", "full"]),
@@ -71,7 +99,7 @@ fn done(message: MessageRef, done: &str) -> MessageDone {
 }
 
 /// The message in the path: its `ref`, or its id.
-fn named(call: &Call) -> Result<MessageName, ApiError> {
+pub(super) fn named(call: &Call) -> Result<MessageName, ApiError> {
     let text = call.path("ref");
     let name = MessageRef::decode(text)
         .map(MessageName::Reference)
@@ -79,19 +107,13 @@ fn named(call: &Call) -> Result<MessageName, ApiError> {
     name.ok_or_else(|| ApiError::parameter("message", text, "the ref of a listed message, or a message id"))
 }
 
-pub(super) fn read_query(
-    query: &Query,
-    shows_bodies: bool,
-) -> Result<(MessageQuery, MessageOrder), ApiError> {
+pub(super) fn read_query(query: &Query, shows_bodies: bool) -> Result<(Selection, MessageOrder), ApiError> {
     let body = match query.get("body") {
         Some("prefix") => BodyPart::Prefix(query.number("prefix").unwrap_or(PREFIX_BYTES_DEFAULT) as usize),
         Some("full") => BodyPart::Whole,
         _ => BodyPart::None,
     };
-    let contains = query.get("contains").map(str::to_owned);
-    if !shows_bodies && (body != BodyPart::None || contains.is_some()) {
-        return Err(ApiError::bodies_off().allowing("body=none, no contains"));
-    }
+    let text = |name| query.get(name).map(str::to_owned);
     let id = query.decoded("id", "a message id, as CMQ or SQS tells it", MessageId::parse)?;
     let (order, cursor) = match query.get("order") {
         // One message has no order, and only the stored order is sure to reach it.
@@ -114,11 +136,18 @@ pub(super) fn read_query(
         sent_before_ms: time("sent_before")?,
         min_receives: query.number("min_receives").unwrap_or(0) as u32,
         id,
-        group: query.get("group").map(str::to_owned),
-        contains,
+        group: text("group"),
+        contains: text("contains"),
         body,
     };
-    Ok((messages, order))
+    let mut selection = Selection::from(messages);
+    [selection.search, selection.attribute, selection.source, selection.cause] =
+        ["search", "attribute", "source", "cause"].map(text);
+    selection.decodes = query.flag("decode");
+    if !shows_bodies && (body != BodyPart::None || selection.filters_by_content()) {
+        return Err(ApiError::bodies_off().allowing("body=none, no contains, search or attribute"));
+    }
+    Ok((selection, order))
 }
 
 #[cfg(test)]
@@ -128,7 +157,7 @@ mod tests {
     use super::*;
 
     fn messages(query: &str, shows_bodies: bool) -> Result<MessageQuery, ApiError> {
-        Ok(read_query(&Query::parse(query, LIST)?, shows_bodies)?.0)
+        Ok(read_query(&Query::parse(query, LIST)?, shows_bodies)?.0.query)
     }
 
     #[test]
@@ -175,7 +204,7 @@ mod tests {
     #[test]
     fn bodies_can_be_off() {
         assert!(messages("body=none", false).is_ok());
-        for query in ["body=full", "body=prefix", "contains=x"] {
+        for query in ["body=full", "body=prefix", "contains=x", "search=x", "attribute=x"] {
             assert_eq!(messages(query, false).unwrap_err().code, "bodies_off");
         }
     }

@@ -1,11 +1,17 @@
 //! Purge, rewind and redrive.
 
+use cmq_admin::triage::RedriveStatus;
 use cmq_admin::{QueueDone, Redrive, RedriveRequest, RedriveState, RewindRequest};
 use cmq_engine::shard::RedriveProgress;
 use cmq_service::operator::Redriven;
 
 use super::call::Call;
 use super::error::ApiError;
+use super::query::{Parameter, Values};
+
+/// With the bounds of a move task of SQS, which shows the same redrive.
+pub(super) const RATE: Parameter =
+    Parameter::new("rate", Values::Number(1, 500), "Messages a second at most. Default: no limit.");
 
 pub(super) async fn purge(call: Call) -> Result<QueueDone, ApiError> {
     let queue = call.path("queue");
@@ -20,19 +26,20 @@ pub(super) async fn rewind(call: Call) -> Result<QueueDone, ApiError> {
     Ok(QueueDone { queue: queue.into(), done: "rewound".into() })
 }
 
-pub(super) async fn start_redrive(call: Call) -> Result<Redrive, ApiError> {
+pub(super) async fn start_redrive(call: Call) -> Result<RedriveStatus, ApiError> {
     let (queue, to) = (call.path("queue"), redrive_target(&call)?);
-    Ok(progress(queue, call.service()?.redrive(queue, to.as_deref(), None).await?))
+    let rate = call.query.number(RATE.name).map(|rate| rate as u16);
+    Ok(progress(queue, call.service()?.redrive(queue, to.as_deref(), rate).await?))
 }
 
-pub(super) async fn redrive_progress(call: Call) -> Result<Redrive, ApiError> {
+pub(super) async fn redrive_progress(call: Call) -> Result<RedriveStatus, ApiError> {
     let (service, queue) = (call.service()?, call.path("queue"));
     // On a stale replica, a redrive that another broker has just begun would seem to be over.
     service.catch_up().await?;
     Ok(progress(queue, service.redrive_progress(queue).await?))
 }
 
-pub(super) async fn stop_redrive(call: Call) -> Result<Redrive, ApiError> {
+pub(super) async fn stop_redrive(call: Call) -> Result<RedriveStatus, ApiError> {
     let queue = call.path("queue");
     Ok(progress(queue, call.service()?.stop_redrive(queue, None).await?))
 }
@@ -41,7 +48,7 @@ pub(super) fn redrive_target(call: &Call) -> Result<Option<String>, ApiError> {
     Ok(call.json_or_default::<RedriveRequest>(r#"nothing, or {"to": name of a queue}"#)?.to)
 }
 
-fn progress(queue: &str, redriven: Redriven) -> Redrive {
+fn progress(queue: &str, redriven: Redriven) -> RedriveStatus {
     let RedriveProgress { number, total, moved, kept, is_running, .. } = redriven.progress;
     let state = match (number, is_running, redriven.is_stopped) {
         (0, ..) => RedriveState::None,
@@ -49,5 +56,8 @@ fn progress(queue: &str, redriven: Redriven) -> Redrive {
         (_, false, true) => RedriveState::Stopped,
         (_, false, false) => RedriveState::Done,
     };
-    Redrive { queue: queue.into(), to: redriven.to, state, total, moved, kept }
+    RedriveStatus::new(
+        Redrive { queue: queue.into(), to: redriven.to, state, total, moved, kept },
+        redriven.rate,
+    )
 }

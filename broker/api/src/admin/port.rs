@@ -156,12 +156,19 @@ impl Port {
             principal,
             service,
             is_ready: self.ready.borrow().is_ok(),
+            respond_at: Arc::default(),
         };
-        let _turn = match &share {
-            Some(share) if route.walks() => Some(share.lock().await),
+        let respond_at = call.respond_at.clone();
+        let turn = match &share {
+            Some(share) if route.is_walk => Some(share.lock().await),
             _ => None,
         };
-        route.serve(call).await
+        let reply = route.serve(call).await;
+        drop(turn);
+        if let Some(at) = respond_at.get() {
+            tokio::time::sleep_until(*at).await;
+        }
+        reply
     }
 
     async fn admit(

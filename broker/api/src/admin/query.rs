@@ -11,7 +11,8 @@ use super::error::{ApiError, shortened};
 pub(super) const TEXT_MAX: usize = 256;
 const LIMIT_DEFAULT: usize = 20;
 
-pub(super) const SEARCH: Parameter = Parameter::new("search", Values::Text(TEXT_MAX), "A part of the name.");
+pub(super) const SEARCH: Parameter =
+    Parameter::new("search", Values::Text(TEXT_MAX), "A part of the name, in any letter case.");
 pub(super) const CURSOR: Parameter = Parameter::new("cursor", Values::Any, "The cursor of the page before.");
 pub(super) const LIMIT: Parameter =
     Parameter::new("limit", Values::Number(1, QUEUES_PAGE_MAX as u64), "Entries on a page. Default: 20.");

@@ -1,11 +1,12 @@
 //! Listing, describing and creating queues.
 
-use cmq_admin::{History, QueueDetails, QueueList, QueueSettings, ShardCounts, Totals};
+use cmq_admin::triage::MarkedHistory;
+use cmq_admin::{QueueDetails, QueueList, QueueSettings, ShardCounts, Totals};
 use cmq_base::wall_clock;
 use cmq_engine::attributes::{DeadLetterPolicy, QueueAttributes, QueueId};
 use cmq_engine::catalogue::Labels;
 use cmq_manifests::Queue;
-use cmq_service::stats::{QueueQuery, Ranking};
+use cmq_service::stats::{QueueQuery, Ranking, Span};
 use cmq_service::view;
 use serde_json::{Map, Value, json};
 
@@ -28,8 +29,14 @@ pub(super) const LIST: &[Parameter] = &[
     Parameter::new("history", Flag, "Adds the last hour of each queue."),
 ];
 
-pub(super) const HISTORY: &[Parameter] =
-    &[Parameter::new("queue", Text(TEXT_MAX), "Default: the sum of all queues.")];
+pub(super) const HISTORY: &[Parameter] = &[
+    Parameter::new("queue", Text(TEXT_MAX), "Default: the sum of all queues."),
+    Parameter::new(
+        "range",
+        OneOf(&["hour", "day"]),
+        "After a broker's first hour, a day has ten minutes in a point.",
+    ),
+];
 
 pub(super) async fn list(call: Call) -> Result<QueueList, ApiError> {
     let query = QueueQuery {
@@ -52,12 +59,13 @@ pub(super) async fn totals(call: Call) -> Result<Totals, ApiError> {
     Ok(call.monitor()?.totals().await?)
 }
 
-pub(super) async fn history(call: Call) -> Result<History, ApiError> {
+pub(super) async fn history(call: Call) -> Result<MarkedHistory, ApiError> {
     let queue = match call.query.get("queue") {
-        Some(name) => Some(call.service()?.find(name).await?.id),
+        Some(name) => Some(call.service()?.find(name).await?),
         None => None,
     };
-    Ok(call.monitor()?.history(queue))
+    let span = if call.query.get("range") == Some("day") { Span::Day } else { Span::Hour };
+    Ok(call.monitor()?.marked_history(queue, span).await?)
 }
 
 pub(super) async fn get(call: Call) -> Result<QueueDetails, ApiError> {

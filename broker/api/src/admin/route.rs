@@ -11,7 +11,7 @@ use super::call::{Call, Reply, Respond};
 use super::error::ApiError;
 use super::query::Parameter;
 use super::routes::ROUTES;
-use super::{BODY_BYTES_MAX, declare, messages};
+use super::{BODY_BYTES_MAX, declare};
 
 /// What all paths begin with.
 pub(super) const PREFIX: &str = "/api/v1";
@@ -41,6 +41,8 @@ pub(super) struct Route {
     pub(super) needs: Need,
     /// Whether a team may call it for its namespace. Its handler then has to show and change nothing but what `Call::service` sees.
     pub(super) is_for_teams: bool,
+    /// Whether it may walk over the messages of a queue. A team makes one such call at a time.
+    pub(super) is_walk: bool,
     /// Its first sentence is the summary.
     pub(super) description: &'static str,
     pub(super) parameters: &'static [Parameter],
@@ -65,6 +67,7 @@ impl Route {
             id,
             needs,
             is_for_teams: false,
+            is_walk: false,
             description: "",
             parameters: &[],
             request: None,
@@ -81,6 +84,10 @@ impl Route {
 
     pub(super) fn for_teams(self) -> Self {
         Self { is_for_teams: true, ..self }
+    }
+
+    pub(super) fn walks(self) -> Self {
+        Self { is_walk: true, ..self }
     }
 
     pub(super) fn query(self, parameters: &'static [Parameter]) -> Self {
@@ -109,11 +116,6 @@ impl Route {
             .split('/')
             .zip(0..)
             .filter_map(|(segment, index)| Some((segment.strip_prefix('{')?.strip_suffix('}')?, index)))
-    }
-
-    /// Whether it may walk over the messages of a queue.
-    pub(super) fn walks(&self) -> bool {
-        self.path.contains("{ref}") || self.parameters.iter().any(|it| it.name == messages::CONTAINS.name)
     }
 
     fn has_path(&self, segments: &[String]) -> bool {
@@ -170,8 +172,22 @@ mod tests {
             let found = find(&route.method.parse().unwrap(), &format!("{PREFIX}{}", route.path)).unwrap();
             assert_eq!(found.route.id, route.id);
             assert_eq!(ROUTES.iter().filter(|other| other.id == route.id).count(), 1, "{}", route.id);
-            assert_eq!(route.method == "GET", route.needs == Need::Read, "{}", route.id);
+            // The tester only reads, but a message does not fit into a URL.
+            assert_eq!(
+                route.method == "GET" || route.id == "testFilters",
+                route.needs == Need::Read,
+                "{}",
+                route.id
+            );
             assert!(route.description.ends_with('.'), "{}", route.id);
+        }
+    }
+
+    #[test]
+    fn a_route_that_selects_messages_walks() {
+        for route in ROUTES.iter().filter(|route| !route.is_walk) {
+            let selects = route.path.contains("{ref}") || route.parameters.iter().any(|it| it.name == "id");
+            assert!(!selects, "{}", route.id);
         }
     }
 

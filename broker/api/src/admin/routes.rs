@@ -2,17 +2,21 @@
 
 use std::sync::LazyLock;
 
+use cmq_admin::trace::TraceSwitch;
+use cmq_admin::triage::{FilterTest, NewSubscription, NewTopic, Replacement};
 use cmq_admin::{
     AcknowledgeRequest, ApplyCall, DeclareRequest, MembersRequest, PublishRequest, ReceiveRequest,
     RedriveRequest, RewindRequest, SendRequest,
 };
 
+use super::query::LIMIT;
 use super::queues::Spec;
 use super::route::Need::{Backup, Change, Operate, Read};
 use super::route::Route;
+use super::topics::manage;
 use super::{
     access, apply, backup, broker, clock, copies, declare, declare_topics, handover, members, messages,
-    openapi, operations, queues, quotas, topics, traffic, upgrade,
+    openapi, operations, queues, quotas, topics, trace, traffic, triage, upgrade,
 };
 
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -40,7 +44,11 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("GET /history", "getHistory", Read, queues::history)
             .for_teams()
             .query(queues::HISTORY)
-            .about("Get the last hour of one queue, or of all."),
+            .about("Get the last hour or day of one queue, or of all."),
+        Route::new("GET /queues/{queue}/blocked-groups", "listBlockedGroups", Read, triage::blocked_groups)
+            .for_teams()
+            .query(&[LIMIT])
+            .about("List the groups of a FIFO queue that wait for one message."),
         Route::new("POST /queues/{queue}/purge", "purgeQueue", Change, operations::purge)
             .for_teams()
             .about("Delete all messages. A rewind does not bring them back."),
@@ -53,6 +61,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .about("Get the progress of the latest redrive."),
         Route::new("POST /queues/{queue}/redrive", "startRedrive", Change, operations::start_redrive)
             .for_teams()
+            .query(&[operations::RATE])
             .optional_body::<RedriveRequest>()
             .about(
                 "Send dead letters back, in the background. Their receive count and retention start \
@@ -61,9 +70,24 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("DELETE /queues/{queue}/redrive", "stopRedrive", Change, operations::stop_redrive)
             .for_teams()
             .about("Stop a redrive."),
+        Route::new("GET /queues/{queue}/dead-letters", "groupDeadLetters", Read, triage::dead_letter_groups)
+            .for_teams()
+            .walks()
+            .about("Count dead letters by source and cause."),
+        Route::new(
+            "POST /queues/{queue}/dead-letters/redrive",
+            "redriveSelected",
+            Change,
+            copies::redrive_selected,
+        )
+        .for_teams()
+        .walks()
+        .query(copies::TARGET_AND_SELECTION)
+        .about("Send chosen dead letters back. Repeat the call as for `redriveParked`."),
         // Messages
         Route::new("GET /queues/{queue}/messages", "listMessages", Read, messages::list)
             .for_teams()
+            .walks()
             .query(messages::LIST)
             .about("List messages without receiving them. Follow the cursors until one is null."),
         Route::new("POST /queues/{queue}/messages", "sendMessages", Change, traffic::send)
@@ -80,12 +104,14 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .about("Delete received messages."),
         Route::new("GET /queues/{queue}/messages/{ref}", "getMessage", Read, messages::get)
             .for_teams()
+            .walks()
             .about(
                 "Get a whole message without receiving it. In all paths, `ref` may also be a message \
                  id, which is searched among the first 65,536 messages and groups.",
             ),
         Route::new("DELETE /queues/{queue}/messages/{ref}", "deleteMessage", Change, messages::delete)
             .for_teams()
+            .walks()
             .about(
                 "Delete a message in any state. Its receipt handle becomes invalid. A rewind brings it \
                  back, without its delay.",
@@ -97,6 +123,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             messages::make_ready,
         )
         .for_teams()
+        .walks()
         .about(
             "Make a delayed or in-flight message ready. Its receive count stays. Only SQS clients \
                  of a standard queue can still use its receipt handle. Refused if the message was \
@@ -109,8 +136,35 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             messages::redrive,
         )
         .for_teams()
+        .walks()
         .optional_body::<RedriveRequest>()
         .about("Send one dead letter back. It must be ready."),
+        Route::new("POST /queues/{queue}/messages/{ref}/replace", "replaceMessage", Change, triage::replace)
+            .for_teams()
+            .walks()
+            .large_body::<Replacement>()
+            .about("Replace a ready message by an edited one. A failure may leave both, but never neither."),
+        // Traces
+        Route::new("GET /trace", "getTrace", Read, trace::get)
+            .for_teams()
+            .walks()
+            .query(trace::QUERY)
+            .about("Find a message, and show what happened to it. Without `id`, show the latest events."),
+        Route::new("GET /queues/{queue}/consumers", "listConsumers", Read, trace::consumers)
+            .for_teams()
+            .about("List who has received from a queue in the last five minutes, or holds a message."),
+        Route::new("GET /queues/{queue}/trace", "getQueueTrace", Read, trace::get_switch)
+            .for_teams()
+            .about("Get whether a queue asks for a trace."),
+        Route::new("PUT /queues/{queue}/trace", "setQueueTrace", Change, trace::set_switch)
+            .body::<TraceSwitch>()
+            .about("Switch the trace of a queue that no object declares."),
+        Route::new("GET /topics/{topic}/trace", "getTopicTrace", Read, trace::get_switch)
+            .for_teams()
+            .about("Get whether a topic asks for a trace."),
+        Route::new("PUT /topics/{topic}/trace", "setTopicTrace", Change, trace::set_switch)
+            .body::<TraceSwitch>()
+            .about("Switch the trace of a topic that no object declares."),
         // Topics
         Route::new("GET /topics", "listTopics", Read, topics::list)
             .for_teams()
@@ -119,6 +173,16 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("GET /topics/{topic}", "getTopic", Read, topics::get)
             .for_teams()
             .about("Describe a topic."),
+        Route::new("PUT /topics/{topic}", "createTopic", Change, manage::create)
+            .optional_body::<NewTopic>()
+            .about("Create a topic, as a client would."),
+        Route::new("DELETE /topics/{topic}", "deleteTopic", Change, manage::delete)
+            .query(manage::FORCE)
+            .about("Delete a topic that no object declares."),
+        Route::new("POST /topics/{topic}/test", "testFilters", Read, topics::test_filters)
+            .for_teams()
+            .large_body::<FilterTest>()
+            .about("Explain which subscriptions would get a message. It is not published."),
         Route::new("POST /topics/{topic}/messages", "publishMessage", Change, traffic::publish)
             .for_teams()
             .large_body::<PublishRequest>()
@@ -137,8 +201,29 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                 "Describe a subscription. Its status is replicated about a second late, so a broker \
                  that is killed loses its last second of counts.",
             ),
+        Route::new("PUT /topics/{topic}/subscriptions/{name}", "subscribe", Change, manage::subscribe)
+            .large_body::<NewSubscription>()
+            .about("Subscribe to a topic that no object declares."),
+        Route::new("DELETE /topics/{topic}/subscriptions/{name}", "unsubscribe", Change, manage::unsubscribe)
+            .query(manage::FORCE)
+            .about("Delete a subscription that no object declares."),
+        Route::new(
+            "POST /topics/{topic}/subscriptions/{name}/pause",
+            "pauseSubscription",
+            Change,
+            manage::set_paused::<true>,
+        )
+        .about("Pause a subscription that no object declares. Its copies wait in its backlog."),
+        Route::new(
+            "POST /topics/{topic}/subscriptions/{name}/resume",
+            "resumeSubscription",
+            Change,
+            manage::set_paused::<false>,
+        )
+        .about("End the pause of a subscription that no object declares."),
         Route::new("GET /topics/{topic}/subscriptions/{name}/messages", "listOutbox", Read, topics::outbox)
             .for_teams()
+            .walks()
             .query(messages::LIST)
             .about("List the messages that wait for delivery."),
         // Copies that subscriptions gave up
@@ -149,6 +234,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             copies::list_parked,
         )
         .for_teams()
+        .walks()
         .query(messages::LIST)
         .about("List the parked copies."),
         Route::new(
@@ -158,6 +244,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             copies::redrive_parked,
         )
         .for_teams()
+        .walks()
         .query(copies::SELECTION)
         .about(
             "Send parked copies again, to this subscriber alone. Each call does one step: repeat it \
@@ -170,6 +257,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             copies::purge_parked,
         )
         .for_teams()
+        .walks()
         .query(copies::SELECTION)
         .about("Delete parked copies. Repeat the call as for `redriveParked`."),
         Route::new(
@@ -179,10 +267,12 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             copies::redrive_dead_letters,
         )
         .for_teams()
+        .walks()
         .query(copies::SELECTION)
         .about("Send a subscription's dead letters again. Repeat the call as for `redriveParked`."),
         Route::new("POST /queues/{queue}/copies/redrive", "redriveCopies", Change, copies::redrive_queue)
             .for_teams()
+            .walks()
             .query(copies::SELECTION)
             .about("Send dead letters back to their subscriptions. Repeat the call as for `redriveParked`."),
         // Access

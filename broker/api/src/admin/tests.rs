@@ -7,6 +7,7 @@ mod lists;
 pub(super) mod openapi;
 mod teams;
 mod traffic;
+mod triage;
 
 use serde_json::Value;
 

@@ -1,9 +1,11 @@
 //! The calls about topics and subscriptions.
 
+pub(super) mod manage;
+
 use std::sync::Arc;
 
-use cmq_admin::MessagePage;
-use cmq_admin::topics::{SubscriptionList, SubscriptionStatus, TopicPage, TopicRow};
+use cmq_admin::topics::{MessageList, SubscriptionList, SubscriptionStatus, TopicPage, TopicRow};
+use cmq_admin::triage::{FilterResults, FilterTest};
 use cmq_service::topics::{Subscription, SubscriptionKey, Topic, TopicError};
 use hyper::StatusCode;
 
@@ -11,6 +13,7 @@ use super::call::Call;
 use super::error::ApiError;
 use super::messages;
 use super::query::{CURSOR, LIMIT, Parameter, Query, SEARCH, Values, cursor_after};
+use super::traffic::{content, invalid};
 
 pub(super) const LIST: &[Parameter] = &[SEARCH, CURSOR, LIMIT];
 pub(super) const SUBSCRIPTIONS: &[Parameter] = &[
@@ -78,10 +81,24 @@ pub(super) async fn subscription(call: Call) -> Result<SubscriptionStatus, ApiEr
     Ok(call.service()?.subscription_statuses(&[named(&call).await?]).await?.remove(0))
 }
 
-pub(super) async fn outbox(call: Call) -> Result<MessagePage, ApiError> {
+pub(super) async fn outbox(call: Call) -> Result<MessageList, ApiError> {
     let (query, order) = messages::read_query(&call.query, call.shows_bodies())?;
     let subscription = named(&call).await?;
-    Ok(call.service()?.outbox_messages(&subscription, query, order).await?)
+    Ok(call.service()?.list_outbox(&subscription, query, order).await?)
+}
+
+pub(super) async fn test_filters(call: Call) -> Result<FilterResults, ApiError> {
+    let FilterTest { message, filter, .. } =
+        call.json(r#"{"message": {"body": {"text": …}, "attributes", "tags", "routingKey"}, "filter"}"#)?;
+    let message = content::sample(message).map_err(invalid)?;
+    let topic = call.service()?.topic(call.path("topic")).await?;
+    // The call moves along, so that its body counts against the port's memory until the work is done.
+    tokio::task::spawn_blocking(move || {
+        let mut response = FilterResults::default();
+        response.results = call.service()?.test_filters(&topic, &message, filter.as_ref())?;
+        Ok(response)
+    })
+    .await?
 }
 
 pub(super) async fn named(call: &Call) -> Result<Arc<Subscription>, ApiError> {
@@ -95,7 +112,9 @@ fn page<T>(
     key: impl Fn(&T) -> String,
 ) -> Result<(Vec<T>, Option<String>), ApiError> {
     let start = query.after()?.map_or(0, |after| items.partition_point(|item| key(item) <= after));
-    let mut matching = items.into_iter().skip(start).filter(|item| key(item).contains(query.search()));
+    let search = query.search().to_ascii_lowercase();
+    let mut matching =
+        items.into_iter().skip(start).filter(|item| key(item).to_ascii_lowercase().contains(&search));
     let page = Vec::from_iter(matching.by_ref().take(query.limit()));
     let cursor = matching.next().and(page.last()).map(|last| cursor_after(key(last)));
     Ok((page, cursor))
@@ -107,9 +126,11 @@ impl From<TopicError> for ApiError {
             TopicError::Service(error) => return error.into(),
             TopicError::TopicMissing(_) => (StatusCode::NOT_FOUND, "topic_not_found"),
             TopicError::SubscriptionMissing => (StatusCode::NOT_FOUND, "subscription_not_found"),
-            TopicError::Invalid(_) | TopicError::MessageTooLarge { .. } => {
-                (StatusCode::BAD_REQUEST, "invalid_body")
-            }
+            TopicError::TopicExists(_) => (StatusCode::CONFLICT, "topic_exists"),
+            TopicError::Invalid(_)
+            | TopicError::Filter(_)
+            | TopicError::Endpoint(_)
+            | TopicError::MessageTooLarge { .. } => (StatusCode::BAD_REQUEST, "invalid_body"),
             _ => (StatusCode::CONFLICT, "refused"),
         };
         Self::new(status, code, error.to_string())

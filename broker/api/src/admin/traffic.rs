@@ -1,6 +1,6 @@
 //! Send, receive, acknowledge and publish.
 
-mod content;
+pub(super) mod content;
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -149,7 +149,7 @@ pub(super) async fn publish(call: Call) -> Result<PublishResponse, ApiError> {
     Ok(PublishResponse { id: published.id.to_string(), matched: published.matched })
 }
 
-fn invalid(message: String) -> ApiError {
+pub(super) fn invalid(message: String) -> ApiError {
     ApiError::new(StatusCode::BAD_REQUEST, "invalid_body", message)
 }
 

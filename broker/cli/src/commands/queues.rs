@@ -1,17 +1,20 @@
 //! `cmq queues`.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
+use cmq_admin::triage::BlockedGroups;
 use cmq_admin::{QueueDetails, QueueList, QueueSummary};
+use serde::Serialize;
 
-use super::Outcome;
+use super::{Outcome, blocked};
 use crate::client::Path;
 use crate::quorum::Freshness;
 use crate::target::Target;
 use crate::terminal::format::{age, cell, labels};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, note, table};
 
 #[derive(Args)]
 pub(crate) struct Queues {
@@ -31,6 +34,14 @@ enum Sort {
     Name,
     Backlog,
     Age,
+}
+
+#[derive(Serialize)]
+struct QueueEntry {
+    #[serde(flatten)]
+    queue: QueueSummary,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    blocked: Option<BlockedGroups>,
 }
 
 impl Queues {
@@ -56,17 +67,25 @@ impl Queues {
         });
         let header = ["QUEUE", "READY", "IN FLIGHT", "DELAYED", "OLDEST", "DEAD-LETTER QUEUE", "NOTES"];
         let freshness = Freshness::check(&client).await?;
-        let rows = queues.iter().map(|queue| queue_row(queue, freshness));
-        terminal.show_all(&freshness.mark(&queues), table(header, rows))?;
+        let surveyed = if freshness.is_stale() { &[] } else { &queues[..] };
+        let mut blocked = blocked::survey(&client, surveyed).await.unwrap_or_else(|error| {
+            note(format_args!("warning: FIFO groups are not checked: {error:#}"));
+            BTreeMap::new()
+        });
+        let entry = |queue: QueueSummary| QueueEntry { blocked: blocked.remove(&queue.row.name), queue };
+        let entries = Vec::from_iter(queues.into_iter().map(entry));
+        let rows = entries.iter().map(|entry| queue_row(entry, freshness));
+        terminal.show_all(&freshness.mark(&entries), table(header, rows))?;
         Ok(Outcome::Success)
     }
 }
 
-fn queue_row(queue: &QueueSummary, freshness: Freshness) -> [String; 7] {
+fn queue_row(QueueEntry { queue, blocked }: &QueueEntry, freshness: Freshness) -> [String; 7] {
     let counts = &queue.row.counts;
     let notes = labels([
         freshness.label(),
         (queue.paused, "paused"),
+        (blocked.is_some(), &blocked.as_ref().map(blocked::summary).unwrap_or_default()),
         (queue.is_dead_letter_queue && counts.ready > 0, "holds dead letters"),
         (counts.late_work_seconds.is_some(), "consumers exceed the visibility timeout"),
     ]);

@@ -1,4 +1,5 @@
-//! `cmq redrive`. The broker moves the dead letters of queues by itself, and the copies of subscriptions step by step as this program asks.
+//! `cmq redrive`. The broker moves all dead letters of a queue by itself. It moves a selection, and the copies of subscriptions, step by step
+//! as this program asks.
 
 mod ids;
 mod live;
@@ -6,19 +7,21 @@ mod live;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
-use clap::Args;
+use anyhow::{Result, bail, ensure};
+use clap::{Args, value_parser};
+use cmq_admin::triage::RedriveStatus;
 use cmq_admin::{Redrive as Task, RedriveRequest, RedriveState};
 use http::Method;
 use serde_json::json;
 
 use super::Outcome;
-use super::peek::find_reference;
 use crate::client::{Client, Path, UnknownCall};
-use crate::subscription::{self, Selection, Subscription};
+use crate::listing::find_reference;
+use crate::selection::{Selection, Tally};
+use crate::subscription::{self, Subscription};
 use crate::target::Target;
 use crate::terminal::format::count;
-use crate::terminal::{Terminal, progress};
+use crate::terminal::{Terminal, note, progress};
 use ids::{Ids, redrive_one};
 use live::LiveRedrive;
 
@@ -34,10 +37,13 @@ pub(crate) struct Redrive {
     #[command(flatten)]
     selection: Selection,
     /// Only the messages whose ids are in this file, one per line; - for standard input
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["id", "contains", "stop"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["selection", "stop"])]
     ids: Option<PathBuf>,
-    /// Stop the running redrive, which Ctrl-C does not
-    #[arg(long, conflicts_with_all = ["to", "id", "contains"])]
+    /// Move at most this many messages a second, up to 500 [default: no limit]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=500))]
+    rate: Option<u16>,
+    /// Stop the running redrive of a whole queue, which Ctrl-C does not
+    #[arg(long, conflicts_with_all = ["to", "selection", "rate"])]
     stop: bool,
 }
 
@@ -68,8 +74,8 @@ impl Redrive {
         );
         let row = &subscription.status().row;
         // Dead letters go first. Otherwise a parked copy that fails again could be found among them.
-        let dead = self.selection.apply(client, subscription.path("dead-letters/redrive"), None).await?;
-        let parked = self.selection.apply(client, subscription.path("parked/redrive"), None).await?;
+        let dead = self.in_steps(client, subscription.path("dead-letters/redrive")).await?;
+        let parked = self.in_steps(client, subscription.path("parked/redrive")).await?;
         let (moved, kept) = (dead.done + parked.done, dead.kept + parked.kept);
         let mut what = count(parked.done, "parked message");
         what.extend(
@@ -96,15 +102,11 @@ impl Redrive {
         given: &GivenNames,
         terminal: &Terminal,
     ) -> Result<Outcome> {
-        ensure!(
-            self.selection.contains.is_none(),
-            "--contains needs TOPIC/SUBSCRIPTION; use --id for a queue"
-        );
         if let Some(to) = &mut self.to {
             client.resolve_queue(to).await?;
         }
-        let request = RedriveRequest { to: self.to };
-        let (queue, path) = (&self.queue, Path::new(["queues", &self.queue, "redrive"]));
+        let request = RedriveRequest { to: self.to.clone() };
+        let queue = &self.queue;
         if let Some(file) = &self.ids {
             // The broker's redrive may still be bringing the messages that an undo is to take back.
             if let (Some(to), Some(given_to)) = (&request.to, &given.to) {
@@ -115,14 +117,17 @@ impl Redrive {
                     target.command_line(client, &["redrive", given_to, "--stop"])
                 );
             }
-            return show_listed(&Ids::read(file)?.redrive(client, queue, &request).await?, terminal);
+            return show_listed(
+                &Ids::read(file)?.redrive(client, queue, &request, self.rate).await?,
+                terminal,
+            );
         }
         let live = if self.stop {
             None
         } else {
             LiveRedrive::detect(client, target, given, queue, request.to.as_deref()).await?
         };
-        if let Some(id) = &self.selection.id {
+        if let Some(id) = self.selection.only_id() {
             if let Some(live) = &live {
                 live.prepare_one(terminal, id).await?;
             }
@@ -132,14 +137,53 @@ impl Redrive {
             return Ok(Outcome::Success);
         }
         if let Some(live) = &live
-            && let Some(ids) = live.prepare_all(terminal).await?
+            && let Some(ids) = live.prepare_many(terminal, &self.selection).await?
         {
-            return show_listed(&ids.redrive(client, queue, &request).await?, terminal);
+            return show_listed(&ids.redrive(client, queue, &request, self.rate).await?, terminal);
         }
+        if self.selection.is_all() {
+            self.redrive_all(client, &request, terminal).await
+        } else {
+            self.redrive_selection(client, terminal).await
+        }
+    }
+
+    async fn redrive_selection(&self, client: &Client, terminal: &Terminal) -> Result<Outcome> {
+        let path = Path::new(["queues", &self.queue, "dead-letters", "redrive"]);
+        let Tally { done: moved, kept } = match self
+            .in_steps(client, path.with_optional("to", self.to.as_ref()))
+            .await
+        {
+            Err(error) if error.is::<UnknownCall>() => bail!(
+                "the broker is too old to redrive a selection; upgrade it to {}, or use --id or --ids alone",
+                env!("CARGO_PKG_VERSION")
+            ),
+            result => result?,
+        };
+        let (queue, to) = (self.queue.clone(), self.to.clone());
+        let task = Task { queue, to, state: RedriveState::Done, total: moved + kept, moved, kept };
+        if task.total == 0 {
+            note("No ready message matches; `cmq dead-letters` lists the sources and causes.");
+        }
+        let outcome = show_listed(&task, terminal)?;
+        Ok(if moved > 0 { outcome } else { Outcome::Negative })
+    }
+
+    async fn in_steps(&self, client: &Client, path: Path) -> Result<Tally> {
+        self.selection.apply(client, path.with_optional("rate", self.rate), None).await
+    }
+
+    async fn redrive_all(
+        &self,
+        client: &Client,
+        request: &RedriveRequest,
+        terminal: &Terminal,
+    ) -> Result<Outcome> {
+        let path = Path::new(["queues", &self.queue, "redrive"]);
         let mut task = if self.stop {
             client.call(Method::DELETE, &path).await?
         } else {
-            follow(client, &path, &request).await?
+            follow(client, &path, request, self.rate).await?
         };
         if self.stop && task.state != RedriveState::Stopped {
             terminal.show(&task, [format!("No redrive of {} is running.", self.queue)])?;
@@ -148,7 +192,7 @@ impl Redrive {
         // The broker's own redrive keeps the dead letters of subscriptions.
         if task.state == RedriveState::Done && task.kept > 0 && request.to.is_none() {
             let path = Path::new(["queues", &self.queue, "copies", "redrive"]);
-            let moved = match self.selection.apply(client, path, None).await {
+            let moved = match self.in_steps(client, path).await {
                 Err(error) if error.is::<UnknownCall>() => 0,
                 result => result?.done,
             };
@@ -160,10 +204,13 @@ impl Redrive {
 }
 
 /// Starts a redrive unless the same one is running, and waits for its end.
-async fn follow(client: &Client, path: &Path, request: &RedriveRequest) -> Result<Task> {
-    let mut task: Task = client.get(path).await?;
-    if task.state != RedriveState::Running || task.to != request.to {
-        task = client.post(path, request).await?;
+async fn follow(client: &Client, path: &Path, request: &RedriveRequest, rate: Option<u16>) -> Result<Task> {
+    let RedriveStatus { progress: mut task, rate: running_rate, .. } = client.get(path).await?;
+    if task.state != RedriveState::Running
+        || task.to != request.to
+        || (rate.is_some() && rate != running_rate)
+    {
+        task = client.post(&path.clone().with_optional("rate", rate), request).await?;
     }
     let progress = progress("{bar:30} {human_pos} of {human_len} messages (to cancel, run with --stop)");
     while task.state == RedriveState::Running {
@@ -179,7 +226,9 @@ fn show_listed(task: &Task, terminal: &Terminal) -> Result<Outcome> {
     let mut lines = vec![format!("Moved {} out of {}.", count(task.moved, "message"), task.queue)];
     if task.kept > 0 {
         let kept = count(task.kept, "message");
-        lines.push(format!("Kept {kept}: in flight, delayed, or without a destination that has room."));
+        lines.push(format!(
+            "Kept {kept}: in flight, behind one in flight, delayed, or without a destination that has room."
+        ));
     }
     let missing = task.total - task.moved - task.kept;
     if missing > 0 {

@@ -7,9 +7,10 @@ use http::Method;
 use serde_json::json;
 
 use super::Outcome;
-use super::peek::find_reference;
 use crate::client::{Client, Path};
-use crate::subscription::{self, Selection, Subscription};
+use crate::listing::find_reference;
+use crate::selection::Selection;
+use crate::subscription::{self, Subscription};
 use crate::target::Target;
 use crate::terminal::Terminal;
 use crate::terminal::format::{count, place, place_in};
@@ -62,7 +63,7 @@ impl Purge {
         let (broker, status) = (client.broker().await?, subscription.status());
         let owner =
             status.row.declared_by.as_ref().map(|object| &*object.namespace).or(status.tenant.as_deref());
-        let extent = if self.selection.is_all() { "" } else { "what matches among " };
+        let extent = self.selection.extent();
         let parked = count(status.parked, "parked message");
         terminal.confirm(format!(
             "This deletes {extent}{parked} of {subscription} on {}. It cannot be undone.",
@@ -81,7 +82,7 @@ impl Purge {
     async fn purge_queue(self, client: &Client, terminal: &Terminal) -> Result<Outcome> {
         ensure!(
             self.selection.is_all(),
-            "--id and --contains need TOPIC/SUBSCRIPTION; use `cmq delete` for a queue"
+            "options that select messages need TOPIC/SUBSCRIPTION; use `cmq delete` for a queue"
         );
         let queue = &self.queue;
         let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;

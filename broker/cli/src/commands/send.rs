@@ -5,7 +5,8 @@ use std::io::{IsTerminal, Stdin, stdin};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use cmq_admin::{
-    Attribute, Body, NewMessage, PublishRequest, PublishResponse, SendRequest, SendResponse, SendResult,
+    Attribute, Body, Message, NewMessage, PublishRequest, PublishResponse, SendRequest, SendResponse,
+    SendResult,
 };
 
 use super::Outcome;
@@ -16,7 +17,7 @@ use crate::terminal::format::count;
 use crate::terminal::{Terminal, note};
 
 const BODY_BYTES_MAX: usize = cmq_crds::bounds::MAX_MESSAGE_BYTES.max as usize;
-const BATCH_MAX: usize = 16;
+pub(super) const BATCH_MAX: usize = 16;
 
 /// What messages for queues and for topics have in common.
 #[derive(Args)]
@@ -62,6 +63,11 @@ impl SendMessages {
         loop {
             let stopped = move || format!("stopped after {}", count(sent, "message"));
             let batch = lines.next_batch(BATCH_MAX).with_context(stopped)?;
+            if sent == 0 && batch.first().is_some_and(|line| serde_json::from_str::<Message>(line).is_ok()) {
+                note(
+                    "warning: each record of this export becomes a body; `cmq load` sends the messages in them",
+                );
+            }
             let bodies = batch.into_iter().map(to_body).collect::<Result<Vec<_>>>().with_context(stopped)?;
             if bodies.is_empty() {
                 return Ok(Outcome::Success);
@@ -124,7 +130,7 @@ impl Publish {
             client.post(&Path::new(["topics", &topic, "messages"]), &request).await?;
         terminal.show(&response, [&response.id])?;
         if response.matched == 0 {
-            note("warning: no subscription matches this message");
+            note("warning: no subscription matches this message; `cmq test-filter` says why");
         }
         Ok(Outcome::Success)
     }
@@ -148,7 +154,7 @@ impl Content {
     }
 }
 
-fn announced_stdin() -> Stdin {
+pub(super) fn announced_stdin() -> Stdin {
     if stdin().is_terminal() {
         note("Reading from standard input; end with Ctrl-D.");
     }
@@ -160,7 +166,7 @@ fn to_body(text: String) -> Result<Body> {
     Ok(Body::Text(text))
 }
 
-fn parse_attribute(text: &str) -> Result<Attribute> {
+pub(super) fn parse_attribute(text: &str) -> Result<Attribute> {
     let (name, value) = text.split_once('=').context("expected NAME=VALUE or NAME:TYPE=VALUE")?;
     let (name, data_type) = name.split_once(':').unwrap_or((name, "String"));
     Ok(Attribute { name: name.into(), data_type: data_type.into(), value: value.into() })

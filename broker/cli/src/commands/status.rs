@@ -1,14 +1,17 @@
 //! `cmq status`.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Result, anyhow};
 use clap::Args;
 use cmq_admin::topics::SubscriptionStatus;
-use cmq_admin::{BrokerStatus, Cluster, ClusterMember, Totals};
+use cmq_admin::triage::BlockedGroups;
+use cmq_admin::{BrokerStatus, Cluster, ClusterMember, QueueList, Totals};
 use indicatif::HumanBytes;
 use serde::Serialize;
 
-use super::Outcome;
-use crate::client::Path;
+use super::{Outcome, blocked};
+use crate::client::{Client, Path};
 use crate::kubernetes;
 use crate::target::Target;
 use crate::terminal::format::{age, cell, count, labels};
@@ -20,7 +23,7 @@ const PROBLEMS_SHOWN_MAX: usize = 20;
 
 #[derive(Args)]
 pub(crate) struct Status {
-    /// Also exit with 3 if the brokers are healthy, but a subscription or a Kubernetes object needs attention
+    /// Also exit with 3 if the brokers are healthy, but a FIFO group, a subscription or a Kubernetes object needs attention
     #[arg(long)]
     strict: bool,
 }
@@ -34,7 +37,7 @@ impl Status {
         };
         // When no broker responds, the objects are all that can tell why.
         let mut report =
-            Report::fetch(target).await.inspect_err(|_| problem_lines(&objects).for_each(note))?;
+            Report::fetch(target).await.inspect_err(|_| labelled("Problem:", &objects).for_each(note))?;
         report.problems.extend(objects);
         terminal.show(&report, report.lines())?;
         Ok(Outcome::success_if(report.healthy && (!self.strict || report.problems.is_empty())))
@@ -48,9 +51,13 @@ struct Report {
     stale: bool,
     /// Each with its remedy.
     problems: Vec<String>,
+    /// What may be intended.
+    notes: Vec<String>,
     broker: BrokerStatus,
     cluster: Cluster,
     totals: Totals,
+    /// The ready messages that wait behind another of their FIFO group.
+    blocked: u64,
 }
 
 impl Report {
@@ -65,14 +72,23 @@ impl Report {
         let totals = client.get(&Path::new(["totals"])).await?;
         let mut problems = Vec::from_iter(quorum::problem(&cluster));
         let (healthy, stale) = (cluster_problems(&broker, &cluster).is_none(), !problems.is_empty());
+        let notes = subscriptions.iter().flatten().filter_map(filter_note).collect();
+        let mut blocked = 0;
         if !stale {
             problems.extend(cluster.members.iter().filter_map(member_remedy));
             match subscriptions {
                 Ok(all) => problems.extend(all.iter().flat_map(subscription_problems)),
                 Err(error) => problems.push(format!("Subscriptions are not checked: {error:#}")),
             }
+            match blocked_queues(&client).await {
+                Ok(queues) => {
+                    blocked = queues.values().map(|groups| groups.blocked_messages).sum();
+                    problems.extend(queues.iter().filter_map(|(name, groups)| stuck_problem(name, groups)));
+                }
+                Err(error) => problems.push(format!("FIFO groups are not checked: {error:#}")),
+            }
         }
-        Ok(Self { healthy, stale, problems, broker, cluster, totals })
+        Ok(Self { healthy, stale, problems, notes, broker, cluster, totals, blocked })
     }
 
     fn lines(&self) -> Vec<String> {
@@ -82,13 +98,14 @@ impl Report {
             number => format!("serving, with {}", count(number as u64, "problem")),
         });
         let (counts, stale) = (&totals.counts, if self.stale { " (stale)" } else { "" });
+        let blocked = if self.blocked > 0 { format!(" ({} blocked)", self.blocked) } else { String::new() };
         let mut lines = vec![
             format!("Broker:    {}, version {}", broker.name, broker.info.version),
             format!("Health:    {health}"),
             format!("Clients:   {}", broker.client_url),
             format!("Queues:    {}", totals.queues),
             format!(
-                "Messages:  {} ready, {} in flight, {} delayed{stale}",
+                "Messages:  {} ready{blocked}, {} in flight, {} delayed{stale}",
                 counts.ready, counts.in_flight, counts.delayed
             ),
         ];
@@ -96,7 +113,7 @@ impl Report {
             0 => format!("Upgrade:   finishes in {}, or with `cmq upgrade finish`", age(wait.left_ms)),
             members => format!("Upgrade:   waits for {}", count(members as u64, "member")),
         }));
-        lines.extend(problem_lines(problems));
+        lines.extend(labelled("Problem:", problems).chain(labelled("Note:", &self.notes)));
         lines.push(String::new());
         lines.extend(table(
             ["MEMBER", "ZONE", "LEADS", "DISK FREE", "STATE"],
@@ -106,10 +123,21 @@ impl Report {
     }
 }
 
-fn problem_lines(problems: &[String]) -> impl Iterator<Item = String> {
-    let hidden = problems.len().saturating_sub(PROBLEMS_SHOWN_MAX);
-    let shown = problems.iter().take(PROBLEMS_SHOWN_MAX).map(|problem| format!("Problem:   {problem}"));
+fn labelled(label: &str, findings: &[String]) -> impl Iterator<Item = String> {
+    let hidden = findings.len().saturating_sub(PROBLEMS_SHOWN_MAX);
+    let shown = findings.iter().take(PROBLEMS_SHOWN_MAX).map(move |finding| format!("{label:11}{finding}"));
     shown.chain((hidden > 0).then(|| format!("           and {hidden} more")))
+}
+
+async fn blocked_queues(client: &Client) -> Result<BTreeMap<String, BlockedGroups>> {
+    let queues = client.list(Path::new(["queues"]), |page: QueueList| (page.queues, page.cursor)).await?;
+    blocked::survey(client, &queues).await
+}
+
+/// A busy queue always has blocked groups, so only those that are stuck are a problem.
+fn stuck_problem(queue: &str, groups: &BlockedGroups) -> Option<String> {
+    (groups.stuck_groups > 0)
+        .then(|| format!("{queue} has {}. See why with `cmq blocked {queue}`.", blocked::summary(groups)))
 }
 
 fn subscription_problems(status: &SubscriptionStatus) -> impl Iterator<Item = String> {
@@ -125,6 +153,15 @@ fn subscription_problems(status: &SubscriptionStatus) -> impl Iterator<Item = St
         format!("{name} has {messages}. See why with `cmq peek {name}`, then run `cmq redrive {name}`.")
     });
     [failing, suspended, parked].into_iter().flatten()
+}
+
+/// A correct filter for rare events matches nothing too, so this is no problem.
+fn filter_note(status: &SubscriptionStatus) -> Option<String> {
+    subscription::matches_nothing(status).then(|| {
+        let name = format!("{}/{}", status.row.topic, status.row.name);
+        let messages = count(status.filtered, "message");
+        format!("The filter of {name} matched 0 of {messages}. Try one with `cmq test-filter {name}`.")
+    })
 }
 
 fn member_remedy(member: &ClusterMember) -> Option<String> {

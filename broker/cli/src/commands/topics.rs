@@ -17,7 +17,7 @@ use crate::terminal::{Terminal, table};
 
 #[derive(Args)]
 pub(crate) struct Topics {
-    /// Show the subscriptions of this topic, with their parked messages and last error
+    /// Show the subscriptions of this topic, with their matches, parked messages and last error
     #[arg(conflicts_with = "search")]
     topic: Option<String>,
     /// Only names that contain this text
@@ -47,7 +47,8 @@ async fn show_one(target: &Target, terminal: &Terminal, mut name: String) -> Res
         topic: client.get(&Path::new(["topics", &name])).await?,
         subscriptions: subscription::list(&client, Path::new(["topics", &name, "subscriptions"])).await?,
     };
-    let header = ["SUBSCRIPTION", "TARGET", "BACKLOG", "PARKED", "STATE", "LAST ERROR"];
+    let header =
+        ["SUBSCRIPTION", "TARGET", "MATCHED", "FILTERED", "BACKLOG", "PARKED", "STATE", "LAST ERROR"];
     let freshness = Freshness::check(&client).await?;
     let lines = table(header, entry.subscriptions.iter().map(|status| detailed_row(status, freshness)));
     terminal.show_all(&freshness.mark(&[entry]), lines)
@@ -91,11 +92,15 @@ fn brief_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 5] {
     [row.topic.clone(), row.name.clone(), row.endpoint.clone(), row.backlog.to_string(), state]
 }
 
-fn detailed_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 6] {
+fn detailed_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 8] {
     let row = &status.row;
+    // A broker of 0.2 counts nothing, which must not read as zero.
+    let is_counted = status.matched > 0 || status.filtered > 0;
     [
         row.name.clone(),
         row.endpoint.clone(),
+        cell(is_counted.then_some(status.matched)),
+        cell(is_counted.then_some(status.filtered)),
         row.backlog.to_string(),
         status.parked.to_string(),
         state(status, freshness),
@@ -112,6 +117,8 @@ fn state(status: &SubscriptionStatus, freshness: Freshness) -> String {
             (row.paused, "paused"),
             (status.draining, "draining"),
         ]),
+        subscription::matches_nothing(status)
+            .then(|| format!("filter matched 0 of {}", count(status.filtered, "message"))),
         status.suspended_since_ms.map(|since| format!("suspended since {}", time(since))),
         (status.missed > 0).then(|| format!("missed {}", count(status.missed, "message"))),
         row.failure.as_ref().map(|failure| format!("failing since {}", time(failure.failing_since_ms))),

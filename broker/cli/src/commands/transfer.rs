@@ -2,8 +2,6 @@
 //!
 //! The source keeps all state. After a kill, it redelivers the batches that were in flight, so a second run loses nothing.
 
-mod destination;
-
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
@@ -22,11 +20,11 @@ use super::Outcome;
 use crate::aws::sqs::{self, Sqs};
 use crate::aws::{self, Attributes};
 use crate::client::Path;
+use crate::destination::Destination;
 use crate::target::Target;
 use crate::terminal::format::{count, place};
 use crate::terminal::{Terminal, note, progress};
 use crate::transport::parse_url;
-use destination::Destination;
 
 const STANDARD_CONCURRENCY: u8 = 8;
 
@@ -199,7 +197,9 @@ impl Transfer<'_> {
         let deleted = self.source.delete(&self.source_url, &stored).await;
         deleted.context("messages were stored here, but cannot be deleted at the source")?;
         self.progress.inc(stored.len() as u64);
-        result
+        result.with_context(|| {
+            format!("cannot store messages in {}; they stay at the source", self.destination.queue())
+        })
     }
 
     /// Makes unstored messages visible again. No worker may poll any more: each receive brings them closer to a dead-letter queue.

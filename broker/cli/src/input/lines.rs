@@ -43,6 +43,11 @@ impl<R: Read> Lines<R> {
         Ok(lines)
     }
 
+    /// The number of the last line that was read, from 1.
+    pub(crate) fn number(&self) -> u64 {
+        self.number
+    }
+
     fn has_buffered_line(&self) -> bool {
         let buffer = self.reader.buffer();
         match self.utf16 {

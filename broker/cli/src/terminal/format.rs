@@ -24,6 +24,12 @@ pub(crate) fn time(milliseconds: u64) -> String {
     time.map_or_else(|_| milliseconds.to_string(), |time| time.to_string())
 }
 
+/// As [`time`], with milliseconds.
+pub(crate) fn exact_time(milliseconds: u64) -> String {
+    let time = Timestamp::from_millisecond(milliseconds.cast_signed());
+    time.map_or_else(|_| milliseconds.to_string(), |time| format!("{time:.3}"))
+}
+
 /// A variant as the admin API names it, with spaces: `in flight`.
 pub(crate) fn word(variant: &impl Serialize) -> String {
     serde_json::json!(variant).as_str().unwrap_or_default().replace('_', " ")

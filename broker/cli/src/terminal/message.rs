@@ -1,12 +1,13 @@
 //! A message as text: a heading, its metadata, and its body.
 
 use cmq_admin::topics::{CopyOrigin, ListedMessage};
+use cmq_admin::triage::Decoded;
 use cmq_admin::{Body, Metadata, ReceivedMessage};
 
 use super::format::{count, time, word};
 
-/// A message that was looked at, with at most `body_bytes_max` of its body.
-pub(crate) fn stored(listed: &ListedMessage, body_bytes_max: usize) -> Vec<String> {
+/// A message that was looked at. A preview has at most `preview_bytes` of its body, and no envelope.
+pub(crate) fn stored(listed: &ListedMessage, preview_bytes: Option<usize>) -> Vec<String> {
     let message = &listed.message;
     let history = history(message.sent_ms, message.receive_count);
     let mut lines = vec![format!("{}  {}, {history}", message.id, word(&message.state))];
@@ -21,7 +22,18 @@ pub(crate) fn stored(listed: &ListedMessage, body_bytes_max: usize) -> Vec<Strin
     }
     lines.extend(listed.origin.iter().flat_map(origin));
     lines.extend(metadata(message.group.as_deref(), &message.metadata));
-    lines.extend(message.body.iter().flat_map(|content| body(content, body_bytes_max)));
+    for (name, text) in &listed.decoded_attributes {
+        lines.push(format!("  {name} (decoded):"));
+        lines.extend(quote("|", text, preview_bytes));
+    }
+    lines.extend(field("found in", listed.found_in.as_deref()));
+    match &listed.decoded {
+        Some(content) => lines.extend(decoded(content, preview_bytes)),
+        None => {
+            lines.extend((!listed.decoded_attributes.is_empty()).then(|| "  body:".into()));
+            lines.extend(message.body.iter().flat_map(|content| body(content, preview_bytes)));
+        }
+    }
     lines
 }
 
@@ -29,7 +41,7 @@ pub(crate) fn stored(listed: &ListedMessage, body_bytes_max: usize) -> Vec<Strin
 pub(crate) fn received(message: &ReceivedMessage) -> Vec<String> {
     let mut lines = vec![format!("{}  {}", message.id, history(message.sent_ms, message.receive_count))];
     lines.extend(metadata(message.group.as_deref(), &message.metadata));
-    lines.extend(body(&message.body, usize::MAX));
+    lines.extend(body(&message.body, None));
     lines
 }
 
@@ -62,14 +74,26 @@ fn metadata(group: Option<&str>, metadata: &Metadata) -> Vec<String> {
     lines
 }
 
+fn decoded(decoded: &Decoded, preview_bytes: Option<usize>) -> Vec<String> {
+    let payload = decoded.payload.as_ref().filter(|_| preview_bytes.is_some());
+    let extent = if decoded.truncated { "partly decoded" } else { "decoded" };
+    let hint = if payload.is_some() { "--full shows the envelope" } else { "--raw shows the stored body" };
+    let mut lines = vec![format!("  {extent} from: {} ({hint})", decoded.encodings.join(", "))];
+    lines.extend(quote("|", payload.unwrap_or(&decoded.text), preview_bytes));
+    lines
+}
+
+fn body(body: &Body, bytes_max: Option<usize>) -> Vec<String> {
+    match body {
+        Body::Text(text) => quote("|", text, bytes_max),
+        Body::Base64(text) => quote("base64 |", text, bytes_max),
+        Body::Damaged(reason) => vec![format!("  the body is corrupt: {reason}")],
+    }
+}
+
 /// Each line gets a margin, so that a body cannot pose as metadata or as another message.
-fn body(body: &Body, bytes_max: usize) -> Vec<String> {
-    let (margin, text) = match body {
-        Body::Text(text) => ("|", text),
-        Body::Base64(text) => ("base64 |", text),
-        Body::Damaged(reason) => return vec![format!("  the body is corrupt: {reason}")],
-    };
-    let shown = &text[..text.floor_char_boundary(bytes_max)];
+fn quote(margin: &str, text: &str, bytes_max: Option<usize>) -> Vec<String> {
+    let shown = &text[..text.floor_char_boundary(bytes_max.unwrap_or(usize::MAX))];
     let mut lines = Vec::from_iter(shown.split_terminator('\n').map(|line| format!("  {margin} {line}")));
     if shown.len() < text.len() {
         lines.push("  (truncated; --full shows the whole body)".into());

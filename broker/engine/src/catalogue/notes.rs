@@ -3,7 +3,7 @@
 //! They are stored as labels whose names begin with `engine:`, which no protocol lets a client set. So rows, snapshots and backups carry
 //! them, and a queue without any pays nothing.
 
-use super::Labels;
+use super::{LabelChange, Labels};
 use crate::attributes::DeadLetterRule;
 use crate::limits::REDRIVES_MAX;
 
@@ -12,6 +12,7 @@ const DETACHED: &str = "engine:detached-dead-letter";
 const GRANTS: &str = "engine:grants";
 const PINNED: &str = "engine:pinned";
 const RETAINED_BY: &str = "engine:retained-by";
+const TRACE: &str = "engine:trace";
 
 impl Labels {
     /// The labels that clients have set.
@@ -28,6 +29,22 @@ impl Labels {
     #[must_use]
     pub fn with_grants(&self, grants: Option<&str>) -> Self {
         self.with(&[(GRANTS.into(), grants.map(Into::into))])
+    }
+
+    /// Whether the queue or topic asks for a [trace](crate::trace).
+    pub fn is_traced(&self) -> bool {
+        self.get(TRACE).is_some()
+    }
+
+    /// These labels with the trace on or off.
+    #[must_use]
+    pub fn with_trace(&self, is_on: bool) -> Self {
+        self.with(&[Self::trace_change(is_on)])
+    }
+
+    /// The change that switches the trace.
+    pub fn trace_change(is_on: bool) -> LabelChange {
+        (TRACE.into(), is_on.then(Box::default))
     }
 
     /// The dead-letter queue that was deleted, by name, and the rule that applies again when a queue of that name is created.

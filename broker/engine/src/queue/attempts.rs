@@ -12,6 +12,7 @@ use crate::limits::{ATTEMPTS_MAX, CHUNK_MESSAGES, DEDUPLICATION_WINDOW_MS, ENTRY
 use crate::message::LaneId;
 use crate::outcome::{Delivery, Outcome};
 use crate::row::RowKey;
+use crate::trace::Step;
 
 /// Attempts that each receive looks at, to forget those that are over. One comes with a receive, so their number stays in
 /// proportion to those that hold.
@@ -97,7 +98,8 @@ impl Queue {
         }
         attempt.until_ms = until_ms;
         context.dirty.mark(RowKey::Queue(self.epoch));
-        for Delivery { id, .. } in &deliveries {
+        for Delivery { id, body, receive_count, .. } in &deliveries {
+            context.trace.add(*body, Step::Received(*id, *receive_count));
             if let Some(lane) = self.lanes.get_mut(&id.lane) {
                 lane.hide(id.sequence, context.stamp_ms, until_ms);
             }

@@ -5,11 +5,11 @@
 use std::ops::ControlFlow;
 
 use super::{AGAIN_LANE, Queue};
-use crate::browse::{BrowseBounds, Browsed, MessageState, MessageView, Place, Visited};
+use crate::browse::{Blockage, BrowseBounds, Browsed, LaneByAge, MessageState, MessageView, Place, Visited};
 use crate::chunk::{ChunkKey, Pages};
 use crate::lane::{Lane, Record, Role, State};
 use crate::limits::CHUNK_MESSAGES;
-use crate::message::{DEFAULT_LANE, DeliveryId, LaneId, Slot};
+use crate::message::{DEFAULT_LANE, DeliveryId, LaneId, QueueEpoch, Slot};
 use crate::shared_lanes;
 
 /// A step of a walk under way.
@@ -63,6 +63,37 @@ impl Queue {
             }
         }
         walk.out
+    }
+
+    /// See [`crate::shard::Shard::blockages`].
+    pub(crate) fn blockages(&self, from: LaneByAge, lanes_max: usize) -> (Vec<Blockage>, Option<LaneByAge>) {
+        let mut lanes = self.oldest.range(from..);
+        let found = lanes.by_ref().take(lanes_max).filter_map(|(_, id)| self.blockage(*id)).collect();
+        (found, lanes.next().copied())
+    }
+
+    fn blockage(&self, id: LaneId) -> Option<Blockage> {
+        let lane = self.lanes.get(&id)?;
+        let (sequence, first) = lane.records.first().filter(|(sequence, _)| *sequence <= lane.fresh)?;
+        let leased_ms = if let State::Leased { since_ms, .. } = first.state { Some(since_ms) } else { None };
+        let failures = first.slot.receives_here().saturating_sub(leased_ms.is_some().into());
+        // Records before `fresh` are in flight or returned. The others stand for messages that are delayed or removed.
+        let returned = (lane.returned() + lane.parked()) as u64;
+        let hidden = lane.records.len() as u64 - returned - u64::from(lane.records.in_flight());
+        let waiting =
+            (lane.tail - lane.fresh).saturating_sub(hidden) + returned - u64::from(first.is_returned());
+        // A consumer that receives batches takes the followers along at each try, so none of them may be ready.
+        let fails_its_batch = failures > 0 && lane.records.len() as u64 - hidden > 1;
+        // A message that fails again and again blocks its group also between two tries.
+        if waiting == 0 && !fails_its_batch || first.is_returned() && failures < 2 {
+            return None;
+        }
+        Some(Blockage {
+            blocker: Here { id, lane }.view(self.epoch, sequence, first)?,
+            waiting,
+            failures,
+            leased_ms,
+        })
     }
 
     /// Whether a lane can have messages that are visited.
@@ -158,24 +189,28 @@ impl Walk<'_> {
     }
 
     fn visit(&mut self, here: Here<'_>, sequence: u64, record: Record) {
+        let view = here.view(self.out.epoch, sequence, record);
+        self.out.found.extend(view.filter(|view| (self.accept)(view)));
+    }
+}
+
+impl Here<'_> {
+    /// None: the message is finished.
+    fn view(self, queue: QueueEpoch, sequence: u64, record: Record) -> Option<MessageView> {
         let state = match record.state {
-            State::Returned { .. } if !here.lane.is_stored() => MessageState::Deleted,
+            State::Returned { .. } if !self.lane.is_stored() => MessageState::Deleted,
             State::Returned { .. } => MessageState::Ready,
             State::Leased { until_ms, .. } | State::Waiting { until_ms } => {
                 MessageState::InFlight { until_ms }
             }
             State::Delayed { due_ms } => MessageState::Delayed { due_ms },
-            State::Finished => return,
+            State::Finished => return None,
         };
-        let queue = self.out.epoch;
-        let view = MessageView {
-            id: DeliveryId { queue, lane: here.id, sequence, generation: record.generation },
+        Some(MessageView {
+            id: DeliveryId { queue, lane: self.id, sequence, generation: record.generation },
             slot: record.slot,
             state,
-            group: here.lane.group.clone().filter(|name| !shared_lanes::is_shared(name)),
-        };
-        if (self.accept)(&view) {
-            self.out.found.push(view);
-        }
+            group: self.lane.group.clone().filter(|name| !shared_lanes::is_shared(name)),
+        })
     }
 }

@@ -6,6 +6,7 @@ use crate::faults::{self, Fault};
 use crate::lane::{Record, State};
 use crate::message::{DeliveryId, LaneId};
 use crate::outcome::Deleted;
+use crate::trace::Step;
 
 impl Queue {
     /// Finishes the message of a delivery.
@@ -31,6 +32,7 @@ impl Queue {
         self.finish(id.lane, id.sequence, context);
         self.let_go(record.slot, context);
         self.totals.deleted += 1;
+        context.trace.add(record.slot.body, Step::Deleted(*id));
         self.settle(id.lane, context);
         if self.locks_groups() || was_full {
             // The group may be unlocked now, or the queue below its limit.

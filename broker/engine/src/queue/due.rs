@@ -14,6 +14,7 @@ use crate::lane::{Record, Role, State};
 use crate::limits::{CHUNK_MESSAGES, PARKED_RECORDS_MAX, RECEIVES_IN_FRONT, RETURNED_MAX};
 use crate::message::{DEFAULT_LANE, DeadLetter, DeadLetterReason, LaneId, Slot};
 use crate::row::RowKey;
+use crate::trace::Step;
 
 impl Queue {
     /// Ends the delays and leases that are due, oldest first, as far as the steps go.
@@ -31,6 +32,9 @@ impl Queue {
             }
             let lane = &self.lanes[&id];
             let record = lane.records.get(sequence).expect("a timer belongs to a record");
+            if matches!(record.state, State::Leased { .. }) && !faults::omits_timeouts() {
+                context.trace.add_at(due_ms, record.slot.body, Step::TimedOut);
+            }
             if !self.ages().is_too_old(&record.slot, lane.role, context.stamp_ms) {
                 self.end_lease(id, sequence, context);
             } else if self.is_fifo() && self.moves_by_age() && !record.is_returned() {
@@ -278,6 +282,7 @@ impl Queue {
         } else {
             self.free_body(&slot, context);
             self.totals.expired += 1;
+            context.trace.add(slot.body, Step::Expired);
         }
     }
 

@@ -16,6 +16,7 @@ use crate::lane::{Lane, Role};
 use crate::limits::{CHUNK_MESSAGES, KEPT_SEGMENTS_MAX, KEPT_SPANS};
 use crate::message::{LaneId, Slot};
 use crate::row::RowKey;
+use crate::trace::Step;
 
 impl Queue {
     /// Deleted messages that a rewind could bring back.
@@ -78,6 +79,7 @@ impl Queue {
                 continue;
             }
             self.rewind(rewind.start_ms, context);
+            context.trace.add(None, Step::Rewound(rewind.number));
             if !faults::is_active(Fault::RewindAgain) {
                 self.rewinds_done = rewind.number;
             }

@@ -10,6 +10,7 @@ use crate::limits::CHUNK_MESSAGES;
 use crate::message::{DeliveryId, Slot};
 use crate::outcome::{Handled, Outcome, Refusal};
 use crate::row::RowKey;
+use crate::trace::Step;
 
 impl Queue {
     /// The lane of a message, where it holds messages that are neither deleted nor given up.
@@ -28,17 +29,24 @@ impl Queue {
         number.map(|number| ChunkKey { queue: self.epoch, lane: message.lane, number }).into_iter().collect()
     }
 
-    /// Finishes a message whatever its state. `has_room` says whether the shard may remember one more hole in a backlog.
+    /// See [`crate::command::Command::Remove`]. `has_room` says whether the shard may remember one more hole in a backlog.
     pub(crate) fn remove(
         &mut self,
         message: &DeliveryId,
         has_room: bool,
         context: &mut Context<'_>,
     ) -> Outcome {
+        if *message == message.if_ready()
+            && context.engine.has_conditional_remove()
+            && self.ready_slot(message, &context.pages).err() == Some(Handled::Unsuited)
+        {
+            return Outcome::Handled(Handled::Unsuited);
+        }
         match self.take_out(message, has_room, context) {
             Ok(slot) => {
                 self.let_go(slot, context);
                 self.totals.deleted += 1;
+                context.trace.add(slot.body, Step::Removed);
                 self.settle_after(message, context);
                 Outcome::Handled(Handled::Done)
             }
@@ -156,6 +164,7 @@ impl Queue {
         if faults::is_active(Fault::ReturnedHides) {
             return Handled::Done;
         }
+        context.trace.add(record.slot.body, Step::MadeReady);
         self.make_ready(id, sequence, context);
         self.settle(id, context);
         context.effects.wake(self.epoch.queue);

@@ -12,6 +12,7 @@ use crate::limits::CHUNK_MESSAGES;
 use crate::message::{DeadLetterReason, DeliveryId, LaneId, QueueEpoch, Slot};
 use crate::outcome::{Delivery, Outcome};
 use crate::row::RowKey;
+use crate::trace::Step;
 
 /// Room that a receive makes for its answer at first.
 const DELIVERIES_TYPICAL: usize = 16;
@@ -244,7 +245,9 @@ impl Queue {
         self.in_flight += 1;
         self.timers.insert((until_ms, id, sequence));
         context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));
-        delivery(self.epoch, id, sequence, record, until_ms)
+        let delivery = delivery(self.epoch, id, sequence, record, until_ms);
+        context.trace.add(delivery.body, Step::Received(delivery.id, delivery.receive_count));
+        delivery
     }
 
     pub(super) fn is_received_too_often(&self, slot: &Slot) -> bool {

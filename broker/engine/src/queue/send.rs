@@ -12,6 +12,7 @@ use crate::message::{BodyRef, DEFAULT_LANE, LaneId, Slot};
 use crate::outcome::{Outcome, Refusal};
 use crate::row::RowKey;
 use crate::shared_lanes;
+use crate::trace::Step;
 use crate::version::EngineVersion;
 
 /// What a list of messages adds at most to what is counted.
@@ -100,6 +101,7 @@ impl Queue {
                 if let Some(original) = self.deduplication.find(hash, context.stamp_ms) {
                     context.effects.dead_bodies.push(body);
                     self.totals.deduplicated += 1;
+                    context.trace.add(original, Step::Deduplicated);
                     sent.push(original);
                     continue;
                 }
@@ -119,6 +121,7 @@ impl Queue {
             {
                 self.settle(before, context);
             }
+            context.trace.add(body, Step::Sent(self.delay_ms(message)));
             self.totals.sent += 1;
             self.totals.sent_bytes += u64::from(message.bytes);
             sent.push(body);

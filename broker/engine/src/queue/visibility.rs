@@ -9,6 +9,7 @@ use crate::limits::CHUNK_MESSAGES;
 use crate::message::DeliveryId;
 use crate::outcome::VisibilityChange;
 use crate::row::RowKey;
+use crate::trace::Step;
 
 /// Milliseconds for which a message stays hidden at most after one receive, however often that is changed.
 const FLIGHT_MS_MAX: u64 = *VISIBILITY_TIMEOUT_SECONDS.end() as u64 * 1_000;
@@ -34,7 +35,7 @@ impl Queue {
         stale: StaleHandle,
         context: &mut Context<'_>,
     ) -> VisibilityChange {
-        let message = &self.acts_on(message, stale, context);
+        let (handle, message) = (*message, &self.acts_on(message, stale, context));
         let (id, sequence) = (message.lane, message.sequence);
         let Some(lane) = self.stored_lane(message) else { return VisibilityChange::Missing };
         let Some(record) = lane.records.get(sequence) else { return VisibilityChange::Missing };
@@ -62,6 +63,7 @@ impl Queue {
         if faults::is_active(Fault::VisibilityKept) {
             return VisibilityChange::Done;
         }
+        context.trace.add(record.slot.body, Step::Hidden(handle, visibility_ms));
         if visibility_ms == 0 {
             self.end_lease(id, sequence, context);
             context.effects.wake(self.epoch.queue);

@@ -2,7 +2,7 @@
 
 use super::Shard;
 use crate::attributes::QueueId;
-use crate::browse::{BrowseBounds, Browsed, MessageView, Place, Visited};
+use crate::browse::{Blockage, BrowseBounds, Browsed, LaneByAge, MessageView, Place, Visited};
 use crate::chunk::Pages;
 use crate::message::LaneId;
 
@@ -20,6 +20,17 @@ impl Shard {
         accept: &mut dyn FnMut(&MessageView) -> bool,
     ) -> Option<Browsed> {
         Some(self.queues.get(&queue)?.browse(from, visited, bounds, pages, accept))
+    }
+
+    /// The blocked groups among `lanes_max` lanes of a FIFO queue, those with the oldest messages first, and where to go on.
+    pub fn blockages(
+        &self,
+        queue: QueueId,
+        from: LaneByAge,
+        lanes_max: usize,
+    ) -> (Vec<Blockage>, Option<LaneByAge>) {
+        let queue = self.queues.get(&queue).filter(|queue| queue.is_fifo());
+        queue.map(|queue| queue.blockages(from, lanes_max)).unwrap_or_default()
     }
 
     /// The sequence that the next message of a lane gets.

@@ -15,6 +15,7 @@ use crate::message::{DEFAULT_LANE, QueueEpoch};
 use crate::outcome::Effects;
 use crate::queue::{Context, Queue};
 use crate::row::RowKey;
+use crate::trace::Step;
 
 impl Shard {
     pub(super) fn take_catalogue(&mut self, revision: u64, is_complete: bool, changes: &[Change]) {
@@ -54,6 +55,7 @@ impl Shard {
             let mut queue = Queue::new(epoch, attributes.clone());
             if let Some(purged) = self.queues.get(&id) {
                 queue.inherit(purged);
+                self.trace.of(id, self.stamp_ms).add(None, Step::Purged(epoch.epoch));
             }
             self.remove(id);
             queue.pass_orders(rewinds, redrive);
@@ -140,6 +142,7 @@ impl Shard {
             effects: &mut effects,
             dirty: &mut self.dirty,
             moves: &mut Vec::new(),
+            trace: self.trace.of(entry.key().queue, self.stamp_ms),
             steps: STEPS_MAX,
             is_crowded: false,
             counted_from: None,

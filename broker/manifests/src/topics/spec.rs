@@ -36,6 +36,8 @@ pub(crate) struct Topic {
     #[serde(default)]
     grants: Vec<Grant>,
     pub(super) when_backlog_full: Option<WhenBacklogFull>,
+    #[serde(default)]
+    pub(super) trace: bool,
     pub(super) deletion_policy: SubscriptionDeletion,
 }
 

@@ -30,6 +30,9 @@ impl<T: Token> Driver<T> {
         self.groups[0].drain_ready(&mut self.shared)?;
         self.shared.newest_stamp_ms =
             self.groups.iter().map(|group| group.machine().stamp_ms()).fold(0, u64::max);
+        if let Some(catalogue) = self.groups[0].machine().catalogue() {
+            self.shared.tracing.refresh(catalogue, self.shared.newest_stamp_ms);
+        }
         while let Some(growth) =
             self.catalogue().and_then(|known| known.growth_beyond(self.shared.topology.shards()))
         {

@@ -25,6 +25,7 @@ use crate::requests::proposer::{Decided, Proposal};
 use crate::requests::receives::Settled;
 use crate::shared::Shared;
 use crate::state::machine::Machine;
+use crate::trace::Report;
 use crate::{Fatal, Reply, Token};
 
 /// A body row that keeps no more of its entry in memory than twice its size.
@@ -148,6 +149,7 @@ impl<T: Token> Group<T> {
         let is_counting = self.is_serving();
         if let Some(shard) = self.machine.shard_mut() {
             shard.set_counting(is_counting);
+            shard.trace().select(shared.tracing.queues());
         }
         let mut callers = callers.into_iter();
         let mut first = BodyRef { index, position: 0 };
@@ -178,6 +180,10 @@ impl<T: Token> Group<T> {
                 self.answer(caller, outcome, shared)?;
             }
             self.take_effects(effects, index, shared);
+        }
+        let events = self.machine.shard_mut().map(|shard| shard.trace().take()).unwrap_or_default();
+        if !events.is_empty() {
+            shared.tracing.report(Report::Applied { shard: self.id, index, is_leader: is_counting, events });
         }
         Ok(())
     }

@@ -17,6 +17,7 @@ use crate::snapshot::outgoing::Source;
 use crate::snapshot::receiver::{Admission, Destination};
 use crate::snapshot::sender::Polled;
 use crate::state::pages::PageCache;
+use crate::trace::Report;
 use crate::{Fatal, GroupId, NodeId, PeerBody, Reply, Token};
 
 impl<T: Token> Group<T> {
@@ -198,6 +199,11 @@ impl<T: Token> Group<T> {
     fn install_snapshot(&mut self, snapshot: &Snapshot, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let replaced = self.prefix();
         let machine = self.snapshot_receiver.install(snapshot, self.raft.log_mut(), &mut shared.batch)?;
+        if self.id != GroupId::CATALOGUE {
+            shared
+                .tracing
+                .report(Report::Skipped { from_ms: self.machine.stamp_ms(), to_ms: machine.stamp_ms() });
+        }
         self.machine.replace(machine);
         self.pages = PageCache::default();
         self.stale_rows.discard(replaced, &shared.batch);

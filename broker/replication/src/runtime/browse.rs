@@ -23,6 +23,8 @@ use crate::{GroupId, Reply, Request};
 pub const STEP_LOOKS_MAX: usize = 2_048;
 /// Chunks that are read between two steps.
 pub const STEP_PAGES_MAX: usize = 4;
+/// Bodies in one request to a holder, which reads them on its driver's thread.
+const REMOTE_BODIES_MAX: usize = 100;
 
 /// Which messages a walk stops for.
 #[derive(Clone, Debug, Default)]
@@ -172,10 +174,14 @@ impl NodeHandle {
         if let Some(applied) = stretch.witnessed {
             // An address that a caller made up may be of no entry yet.
             let known = Vec::from_iter(bodies.iter().copied().filter(|body| body.index <= applied));
-            let Reply::Bodies(rows) = self.request(Request::Bodies(prefix.group, known.clone())).await else {
-                return Err(BrowseError::NoHolder);
-            };
-            let rows = BTreeMap::from_iter(known.into_iter().zip(rows));
+            let mut rows = BTreeMap::new();
+            for asked in known.chunks(REMOTE_BODIES_MAX) {
+                let Reply::Bodies(found) = self.request(Request::Bodies(prefix.group, asked.to_vec())).await
+                else {
+                    return Err(BrowseError::NoHolder);
+                };
+                rows.extend(asked.iter().copied().zip(found));
+            }
             return bodies
                 .into_iter()
                 .map(|body| looked_up(Ok(rows.get(&body).cloned()), prefix, body))

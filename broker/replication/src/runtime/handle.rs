@@ -18,7 +18,7 @@ use super::volume::Volume;
 use crate::backup::relay::Lines;
 use crate::driver::Driver;
 use crate::requests::share::Share;
-use crate::{Input, NodeId, PeerBody, PeerMessage, Receive, Reply, Request};
+use crate::{GroupId, Input, NodeId, PeerBody, PeerMessage, Receive, Reply, Request};
 
 /// What a request counts beside its bodies, in bytes.
 const REQUEST_BYTES: usize = 256;
@@ -305,8 +305,10 @@ impl NodeHandle {
         for PeerMessage { group, body } in
             messages.extract_if(.., |message| matches!(message.body, PeerBody::Relay(_)))
         {
-            if let PeerBody::Relay(relay) = body {
-                self.hear_relay(from, group, *relay);
+            match body {
+                PeerBody::Relay(relay) if group == GroupId::CATALOGUE => self.hear_gossip(from, *relay),
+                PeerBody::Relay(relay) => self.hear_relay(from, group, *relay),
+                _ => {}
             }
         }
         let bytes = messages.iter().map(|message| message.body.bytes()).sum::<usize>();

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use cmq_engine::attributes::QueueId;
 use cmq_storage::StoreError;
@@ -12,6 +12,7 @@ use super::counters::Counters;
 use super::handle::Token;
 use super::hangs::Step;
 use super::large_sends::Windows;
+use super::observer::Observer;
 use crate::driver::Driver;
 use crate::requests::share::Share;
 use crate::{Input, PeerBody, PeerMessage};
@@ -67,6 +68,7 @@ pub(super) struct Inbox {
     pub(super) max: Share,
     pub(super) windows: Windows,
     pub(super) counters: Counters,
+    pub(super) observer: OnceLock<Arc<dyn Observer>>,
     pub(super) next_ticket: AtomicU64,
     /// The driver took what was there.
     pub(super) emptied: Notify,
@@ -103,6 +105,7 @@ impl Inbox {
             max,
             windows: Windows::new(),
             counters: Counters::new(),
+            observer: OnceLock::new(),
             next_ticket: AtomicU64::new(0),
             emptied: Notify::new(),
             sends_clients_away: AtomicBool::new(false),

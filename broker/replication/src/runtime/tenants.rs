@@ -36,7 +36,7 @@ impl Inbox {
         world: World,
     ) -> Output<Token> {
         driver.set_shares(self.has_shares());
-        let output = driver.turn(inputs, world);
+        let output = self.observed(driver, |driver| driver.turn(inputs, world));
         self.engine.store(driver.ruling_engine(), Ordering::Relaxed);
         output
     }

@@ -16,6 +16,7 @@ use crate::Service;
 use crate::declare::{self, Leaving};
 use crate::topics::Subscription;
 use crate::topics::declare::{Declaration, ITEMS_AT_ONCE, Withdrawn};
+use crate::trace::NEEDS_UPGRADE;
 use crate::types::ServiceError;
 
 /// How often a prune checks whether all shards have learned that an empty queue is closed.
@@ -43,7 +44,8 @@ impl Service {
         let mut work = std::mem::take(&mut plan.work);
         let mut run = Run { service: self, steps: &mut plan.steps, outcome: Executed::Done };
         let (steps, queues): (Vec<_>, Vec<_>) = work.queues.drain(..).unzip();
-        let mut problems = self.declare(REALM, &queues, Leaving::Named(&[])).await.problems;
+        let mut problems =
+            self.declare_traced(REALM, &queues, &work.traced, Leaving::Named(&[])).await.problems;
         // Declaring a queue relabels the subscriptions that clients made for it, which is no conflict with their adoption.
         for old in work.subscriptions.iter_mut().filter_map(|(_, (_, old))| old.as_mut()) {
             if let Some(current) = self.directory.topics().subscription(old.id)
@@ -58,7 +60,8 @@ impl Service {
             run.remove_queues(work.removed_queues).await?;
             // A removed queue may have had the name or the quota that a new one needs.
             if !problems.is_empty() {
-                problems = self.declare(REALM, &queues, Leaving::Named(&[])).await.problems;
+                problems =
+                    self.declare_traced(REALM, &queues, &work.traced, Leaving::Named(&[])).await.problems;
             }
         }
         run.fail_queues(&queues.into_iter().map(|queue| queue.name).zip(steps).collect(), problems);
@@ -219,7 +222,8 @@ impl Run<'_> {
 
     fn fail_queues(&mut self, steps: &HashMap<Box<str>, StepId>, problems: Vec<declare::Problem>) {
         for declare::Problem { queue, error, .. } in problems {
-            self.fail(steps[&queue], error.to_string(), matches!(error, ServiceError::Busy(_)));
+            let is_busy = matches!(error, ServiceError::Busy(why) if why != NEEDS_UPGRADE);
+            self.fail(steps[&queue], error.to_string(), is_busy);
         }
     }
 

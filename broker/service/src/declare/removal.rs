@@ -33,6 +33,7 @@ impl Service {
                 owner: queue.owner.clone()?,
                 attributes: QueueAttributes { closed: true, ..queue.attributes.clone() },
                 grants: queue.labels.grants().map(Into::into),
+                trace: queue.labels.is_traced(),
                 bound: policy.and_then(|it| Some((self.directory.find_id(it.queue)?.name.clone(), it.rule))),
                 change: Change::Updated,
             })

@@ -22,6 +22,10 @@ impl BindingKey {
         Ok(Self { words, hashes })
     }
 
+    pub(super) fn text(&self) -> String {
+        self.words.join(".")
+    }
+
     pub(super) fn matches(&self, routing_key: &str) -> bool {
         let states = routing_key.split('.').fold(self.skip_hashes(1), |states, word| {
             let advancing = states_before(&self.words, |own| own == word || (own == "*" && !word.is_empty()));

@@ -27,6 +27,8 @@ fn binding_key(input: &[u8]) {
 fn filter_policy(input: &[u8]) {
     let [policy, body] = texts(input);
     let Ok(filter) = Filter::policy(&String::from_utf8_lossy(policy), PolicyScope::Body) else { return };
-    let matches = filter.matches(&Candidate::new(body, &[], &[], ""));
+    let message = Candidate::new(body, &[], &[], "");
+    let matches = filter.matches(&message);
+    assert_eq!(filter.failed_conditions(&message).is_empty(), matches, "each refusal has a reason");
     assert!(!matches || filter.is_empty() || body.trim_ascii_start().starts_with(b"{"));
 }

@@ -5,6 +5,7 @@ mod pattern;
 
 use serde_json::{Map, Value};
 
+use super::explain::quoted;
 use super::{FilterError, PolicyScope};
 use condition::Condition;
 
@@ -29,6 +30,28 @@ pub(super) struct Field {
     path: String,
     depth: usize,
     conditions: Vec<Condition>,
+    /// The conditions as they were written, shortened.
+    source: Box<str>,
+}
+
+impl Field {
+    pub(super) fn key(&self) -> &str {
+        &self.path[1..]
+    }
+
+    pub(super) fn source(&self) -> &str {
+        &self.source
+    }
+
+    pub(super) fn leaves<'a>(&self, document: &'a Value) -> Vec<&'a Value> {
+        let mut leaves = Vec::new();
+        collect_leaves(document, &self.path, &mut leaves);
+        leaves
+    }
+
+    pub(super) fn holds(&self, leaves: &[&Value]) -> bool {
+        self.conditions.iter().any(|condition| condition.holds(leaves))
+    }
 }
 
 /// Parses a policy. `None` is the empty policy, by which clients remove a filter.
@@ -89,7 +112,7 @@ impl Level<'_> {
             Value::Array(conditions) if conditions.is_empty() => Err(invalid("Empty arrays are not allowed")),
             Value::Array(conditions) => {
                 let conditions = conditions.iter().map(Condition::parse).collect::<Result<_, _>>()?;
-                Ok(Policy::Field(Field { path, depth: self.depth, conditions }))
+                Ok(Policy::Field(Field { path, depth: self.depth, conditions, source: quoted(value).into() }))
             }
             _ => Err(invalid(format!("{key:?} must be an object or an array"))),
         }
@@ -108,11 +131,23 @@ impl Policy {
         match self {
             Self::All(parts) => parts.iter().all(|part| part.matches(document)),
             Self::Any(parts) => parts.iter().any(|part| part.matches(document)),
-            Self::Field(field) => {
-                let mut leaves = Vec::new();
-                collect_leaves(document, &field.path, &mut leaves);
-                field.conditions.iter().any(|condition| condition.holds(&leaves))
+            Self::Field(field) => field.holds(&field.leaves(document)),
+        }
+    }
+
+    /// The fields that keep a document from matching, each with whether it is below an `$or`. Without a document, all fail.
+    pub(super) fn failed_fields(&self, document: Option<&Value>) -> Vec<(&Field, bool)> {
+        match self {
+            Self::All(parts) => parts.iter().flat_map(|part| part.failed_fields(document)).collect(),
+            Self::Any(parts) => {
+                let branches = Vec::from_iter(parts.iter().map(|part| part.failed_fields(document)));
+                if branches.iter().any(Vec::is_empty) {
+                    return Vec::new();
+                }
+                branches.into_iter().flatten().map(|(field, _)| (field, true)).collect()
             }
+            Self::Field(_) if document.is_some_and(|document| self.matches(document)) => Vec::new(),
+            Self::Field(field) => vec![(field, false)],
         }
     }
 

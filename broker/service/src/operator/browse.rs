@@ -5,8 +5,12 @@ use cmq_admin::{Body, Message, MessagePage};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::MessageHead;
 
-use super::{BodyPart, Cursor, MessageName, MessageQuery, MessageRef, OperatorError, SeenMessage, SortKey};
+use super::sieve::Findings;
+use super::{
+    BodyPart, Cursor, MessageName, MessageQuery, MessageRef, OperatorError, Selection, SortKey, StoredMessage,
+};
 use crate::topics::take_origin;
+use crate::types::ServiceError;
 use crate::uuid::Uuids;
 use crate::{Service, view};
 
@@ -40,33 +44,44 @@ impl Service {
     pub async fn list_messages(
         &self,
         queue: &str,
-        query: MessageQuery,
+        selection: impl Into<Selection>,
         order: MessageOrder,
     ) -> Result<MessageList, OperatorError> {
         self.catch_up().await?;
         let entry = self.find(queue).await?;
-        self.browse_entry(&entry, &query, order).await
+        self.browse_entry(&entry, selection, order).await
     }
 
     pub(crate) async fn browse_entry(
         &self,
         entry: &QueueEntry,
-        query: &MessageQuery,
+        selection: impl Into<Selection>,
         order: MessageOrder,
     ) -> Result<MessageList, OperatorError> {
-        let (uuids, mut page) = (self.uuids()?, self.begin_page(query)?);
+        let (uuids, mut page) = (self.uuids()?, self.begin_page(selection.into())?);
+        let query = &page.query().clone();
         let (cursor, partial) = match order {
-            MessageOrder::Stored => {
-                (self.fill(entry, query, &mut page).await?.map(|cursor| cursor.encode()), false)
-            }
+            MessageOrder::Stored => (self.fill(entry, &mut page).await?.map(|cursor| cursor.encode()), false),
             MessageOrder::Newest(below) => {
                 let (cursor, partial) = self.fill_newest(entry.id, query, below, &mut page).await?;
                 (cursor.map(SortKey::encode), partial)
             }
         };
-        let messages =
-            page.messages.into_iter().map(|(seen, head)| self.show(seen, &head, query.body, &uuids));
         let mut list = MessageList::default();
+        if page.searches() {
+            let (id, visited) = (entry.id, query.visited);
+            let counts =
+                self.inner.node.query(move |driver| driver.counts(id)).await.map_err(ServiceError::from)?;
+            let states = [
+                (visited.ready, counts.active),
+                (visited.in_flight, counts.in_flight),
+                (visited.delayed, counts.delayed),
+            ];
+            list.total =
+                Some(states.into_iter().filter_map(|(is_visited, count)| is_visited.then_some(count)).sum());
+        }
+        (list.searched, list.partly_searched) = (page.spent.searched, page.spent.partly_searched);
+        let messages = page.messages.into_iter().map(|message| self.show(message, query.body, &uuids));
         (list.messages, list.cursor, list.looked_at, list.partial) =
             (messages.collect(), cursor, page.looked_at, partial);
         Ok(list)
@@ -85,7 +100,7 @@ impl Service {
         Ok(self.listed_message(queue, name, body).await?.message)
     }
 
-    /// As [`Service::message`], with its origin.
+    /// As [`Service::message`], with its origin and its decoded body.
     ///
     /// # Errors
     /// As there.
@@ -95,31 +110,42 @@ impl Service {
         name: MessageName,
         body: BodyPart,
     ) -> Result<ListedMessage, OperatorError> {
+        let selection = Selection { decodes: true, ..MessageQuery { body, ..MessageQuery::all(1) }.into() };
+        Ok(self.show(self.read_message(queue, name, selection).await?, body, &self.uuids()?))
+    }
+
+    /// One message, read as a `selection` of one says.
+    pub(super) async fn read_message(
+        &self,
+        queue: &str,
+        name: MessageName,
+        mut selection: Selection,
+    ) -> Result<(StoredMessage, Findings), OperatorError> {
         self.catch_up().await?;
         let (entry, wanted) = (self.find(queue).await?, self.locate(queue, name).await?);
-        let cursor = Some(Cursor { shard: wanted.shard, place: wanted.delivery });
-        let query = MessageQuery { cursor, body, ..MessageQuery::all(1) };
-        let mut page = self.begin_page(&query)?;
-        match self.fill(&entry, &query, &mut page).await {
+        selection.query.cursor = Some(Cursor { shard: wanted.shard, place: wanted.delivery });
+        let mut page = self.begin_page(selection)?;
+        match self.fill(&entry, &mut page).await {
             Ok(_) | Err(OperatorError::CursorOutdated) => {}
             Err(error) => return Err(error),
         }
         // If the message is gone, the walk finds its successor. A receive changes only the generation of a ref.
         let position = |it: MessageRef| (it.shard, it.delivery.lane, it.delivery.sequence);
-        let found = page.messages.pop().filter(|(seen, _)| position(seen.reference) == position(wanted));
-        let (seen, head) = found.ok_or(OperatorError::MessageMissing)?;
-        Ok(self.show(seen, &head, body, &self.uuids()?))
+        let found = page.messages.pop().filter(|(it, _)| position(it.seen.reference) == position(wanted));
+        found.ok_or(OperatorError::MessageMissing)
     }
 
-    fn show(&self, seen: SeenMessage, head: &[u8], part: BodyPart, uuids: &Uuids) -> ListedMessage {
+    fn show(&self, message: (StoredMessage, Findings), part: BodyPart, uuids: &Uuids) -> ListedMessage {
+        let (StoredMessage { seen, head }, Findings { found_in, body, attributes }) = message;
         let mut listed = ListedMessage::from(Message {
             sqs_id: uuids.of(seen.id),
             ..view::message(seen, part, |queue| self.name_of(queue))
         });
+        (listed.found_in, listed.decoded, listed.decoded_attributes) = (found_in, body, attributes);
         if head.is_empty() {
             return listed;
         }
-        match MessageHead::decode(head) {
+        match MessageHead::decode(&head) {
             Ok(mut head) => {
                 listed.origin = take_origin(&mut head);
                 if part == BodyPart::Whole {

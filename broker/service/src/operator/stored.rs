@@ -1,13 +1,17 @@
 //! Takes chosen messages out of a queue. Unlike a receive, that leaves the order and the receive counts of the others as they are.
 
 use bytes::Bytes;
+use cmq_admin::topics::{CopiesDone, CopyOrigin};
 use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::head::MessageHead;
+use cmq_engine::message::LaneId;
 use cmq_engine::outcome::Handled;
 use cmq_replication::browse::LookedUp;
-use cmq_replication::{Reply, Request};
+use cmq_replication::{GroupId, Reply, Request};
 use futures_util::future::join_all;
 
-use super::{Cursor, MessageQuery, MessageRef, OperatorError, SeenMessage, TOO_MANY_HOLES};
+use super::{Cursor, MessageRef, OperatorError, SeenMessage, Selection, TOO_MANY_HOLES};
+use crate::topics::take_origin;
 use crate::types::ServiceError;
 use crate::{Service, failure};
 
@@ -24,6 +28,26 @@ impl StoredMessage {
     pub(crate) fn body(&self) -> Option<Bytes> {
         if let Some(LookedUp::Found(body)) = &self.seen.body { Some(body.clone()) } else { None }
     }
+
+    /// The subscription that once gave it up.
+    pub(crate) fn origin(&self) -> Option<CopyOrigin> {
+        take_origin(&mut MessageHead::decode(&self.head).ok()?)
+    }
+
+    /// In a FIFO queue, this stands for its group.
+    pub(crate) fn lane(&self) -> (GroupId, LaneId) {
+        (self.seen.reference.shard, self.seen.view.id.lane)
+    }
+
+    /// Makes the next steps leave out the rest of its FIFO group, which would overtake it.
+    pub(crate) fn skip_group(&self, progress: &mut CopiesDone) {
+        if let Some(mut cursor) = progress.cursor.as_deref().and_then(Cursor::decode)
+            && (cursor.shard, cursor.place.lane) == self.lane()
+        {
+            (cursor.place.lane, cursor.place.sequence) = (LaneId(cursor.place.lane.0 + 1), 0);
+            progress.cursor = Some(cursor.encode());
+        }
+    }
 }
 
 impl Service {
@@ -31,11 +55,11 @@ impl Service {
     pub(crate) async fn stored_messages(
         &self,
         queue: &QueueEntry,
-        query: &MessageQuery,
+        selection: impl Into<Selection>,
     ) -> Result<(Vec<StoredMessage>, Option<Cursor>), OperatorError> {
-        let mut page = self.begin_page(query)?;
-        let cursor = self.fill(queue, query, &mut page).await?;
-        Ok((page.messages.into_iter().map(|(seen, head)| StoredMessage { seen, head }).collect(), cursor))
+        let mut page = self.begin_page(selection.into())?;
+        let cursor = self.fill(queue, &mut page).await?;
+        Ok((page.messages.into_iter().map(|(message, _)| message).collect(), cursor))
     }
 
     /// Deletes messages whatever their state, and returns how many were still there.

@@ -1,24 +1,25 @@
 //! A page of a walk over the messages of a queue: shard after shard, in bounded stretches, with the bodies that are wanted.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use cmq_engine::browse::{MessageView, Place};
 use cmq_engine::catalogue::QueueEntry;
-use cmq_engine::head::MessageHead;
 use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
 use cmq_replication::GroupId;
 use cmq_replication::browse::{Filter, LookedUp, Stretch, Walk};
-use memchr::memmem;
 use tokio::sync::SemaphorePermit;
 
+use super::sieve::{Findings, Sieve, Spent};
 use super::{
     BodyPart, CALL_LOOKS_MAX, Cursor, MessagePage, MessageQuery, OperatorError, PAGE_BODY_BYTES_MAX,
-    PAGE_MESSAGES_MAX, SEARCHED_BYTES_MAX, SEARCHED_MESSAGES_MAX, SeenMessage, SortKey,
+    SeenMessage, Selection, SortKey, StoredMessage,
 };
 use crate::Service;
 use crate::types::{MessageId, ServiceError};
 
 /// Messages whose bodies are searched at a time.
-const SEARCHED_AT_ONCE: usize = 64;
+const SEARCHED_AT_ONCE: usize = 1_024;
 /// Bytes of bodies that are read at a time; one message may be larger.
 const READ_AT_ONCE_BYTES: usize = 1 << 20;
 
@@ -32,37 +33,39 @@ impl Service {
     pub async fn messages(&self, queue: &str, query: MessageQuery) -> Result<MessagePage, OperatorError> {
         self.catch_up().await?;
         let entry = self.find(queue).await?;
-        let mut page = self.begin_page(&query)?;
-        let cursor = self.fill(&entry, &query, &mut page).await?;
-        let messages = page.messages.into_iter().map(|(message, _)| message).collect();
+        let mut page = self.begin_page(query.into())?;
+        let cursor = self.fill(&entry, &mut page).await?;
+        let messages = page.messages.into_iter().map(|(message, _)| message.seen).collect();
         Ok(MessagePage { messages, cursor, looked_at: page.looked_at })
     }
 
     /// An empty page, which holds one of the permits for walks.
-    pub(super) fn begin_page<'a>(&'a self, query: &'a MessageQuery) -> Result<Page<'a>, ServiceError> {
-        let permit = self.inner.walks.try_acquire();
+    pub(super) fn begin_page(&self, selection: Selection) -> Result<Page<'_>, ServiceError> {
         Ok(Page {
-            _permit: permit.map_err(|_| ServiceError::Busy("as many walks over messages as may be"))?,
-            limit: query.limit.clamp(1, PAGE_MESSAGES_MAX),
-            part: query.body,
-            contains: query.contains.as_deref().map(|text| memmem::Finder::new(text.as_bytes())),
-            group: query.group.as_deref(),
+            _permit: self.walk_permit()?,
+            sieve: Arc::new(Sieve::new(self.clone(), selection)),
             searches_heads: false,
-            body_bytes: 0,
-            searched: (0, 0),
+            spent: Spent::default(),
             looked_at: 0,
             last_considered: None,
             messages: Vec::new(),
         })
     }
 
+    pub(crate) fn walk_permit(&self) -> Result<SemaphorePermit<'_>, ServiceError> {
+        self.inner
+            .walks
+            .try_acquire()
+            .map_err(|_| ServiceError::Busy("as many walks over messages as may be"))
+    }
+
     /// Walks until the page is full, a bound is reached or the queue ends; answers where to go on.
     pub(super) async fn fill(
         &self,
         entry: &QueueEntry,
-        query: &MessageQuery,
         page: &mut Page<'_>,
     ) -> Result<Option<Cursor>, OperatorError> {
+        let query = page.query().clone();
         if query.cursor.is_some_and(|cursor| cursor.place.queue.queue != entry.id) {
             return Err(OperatorError::CursorElsewhere);
         }
@@ -97,7 +100,7 @@ impl Service {
                 if is_found || wanted.is_some() && self.is_gone(&stretch, wanted).await? {
                     return Ok(None);
                 }
-                let is_spent = page.looked_at >= CALL_LOOKS_MAX || page.is_searched_enough();
+                let is_spent = page.looked_at >= CALL_LOOKS_MAX;
                 if let Some(place) = full_at.or(next.filter(|_| is_spent)) {
                     return Ok(Some(cursor(shard, epoch, place)));
                 }
@@ -123,45 +126,37 @@ impl Service {
         stretch: &Stretch,
         page: &mut Page<'_>,
     ) -> Result<Option<Place>, OperatorError> {
-        page.searches_heads |= page.group.is_some() && stretch.found.iter().any(|view| view.group.is_none());
+        page.searches_heads |=
+            page.query().group.is_some() && stretch.found.iter().any(|view| view.group.is_none());
         if !page.reads_bodies() {
-            let seen =
-                stretch.found.iter().map(|view| (SeenMessage::new(shard, view.clone(), None), Bytes::new()));
-            page.last_considered = stretch.found.last().map(|view| SortKey::of(shard, view));
-            page.messages.extend(seen);
-            let last = stretch.found.last().filter(|_| page.messages.len() >= page.limit);
-            return Ok(last.map(behind));
+            page.messages.extend(stretch.found.iter().map(|view| {
+                let seen = SeenMessage::new(shard, view.clone(), None);
+                (StoredMessage { seen, head: Bytes::new() }, Findings::default())
+            }));
+            page.spent.picked = page.messages.len();
+            return Ok(stretch.found.last().and_then(|last| page.pass(shard, last)));
         }
-        let mut rest = &stretch.found[..];
-        while let Some(first) = rest.first() {
-            let batch = &rest[..batch_len(rest)];
-            rest = &rest[batch.len()..];
-            let bytes: usize = batch.iter().map(|view| view.slot.bytes as usize).sum();
-            if page.is_too_much(bytes) || page.is_searched_enough() {
-                return Ok(Some(Place { lane: first.id.lane, sequence: first.id.sequence }));
+        for batch in batches(&stretch.found) {
+            if page.is_too_much(batch.iter().map(|view| view.slot.bytes as usize).sum()) {
+                return Ok(Some(Place { lane: batch[0].id.lane, sequence: batch[0].id.sequence }));
             }
-            page.searched.0 += batch.len();
-            page.searched.1 += bytes;
             let bodies = batch.iter().map(|view| view.slot.body).collect();
-            let looked_up = self.inner.node.look_up_with_heads(stretch, bodies).await?;
-            for (view, (body, head)) in batch.iter().zip(looked_up) {
-                page.last_considered = Some(SortKey::of(shard, view));
-                let group = view.group.clone().or_else(|| MessageHead::decode(&head).ok()?.group);
-                if page.group.is_none_or(|wanted| group.as_deref() == Some(wanted))
-                    && let Some(body) = page.part_of(body)
-                {
-                    let head = match page.part {
-                        BodyPart::None => Bytes::new(),
-                        BodyPart::Prefix(_) => only_tags(&head),
-                        BodyPart::Whole => head,
-                    };
-                    page.body_bytes += head.len();
-                    page.messages
-                        .push((SeenMessage::new(shard, MessageView { group, ..view.clone() }, body), head));
-                    if page.messages.len() >= page.limit {
-                        return Ok(Some(behind(view)));
-                    }
-                }
+            let read = self.inner.node.look_up_with_heads(stretch, bodies).await?;
+            let (sieve, before) = (page.sieve.clone(), page.spent);
+            let read = batch.iter().cloned().zip(read).collect();
+            let sift = move || sieve.sift(shard, read, before);
+            let (picked, spent) = if page.sieve.is_slow() {
+                tokio::task::spawn_blocking(sift)
+                    .await
+                    .map_err(|error| ServiceError::internal(error.to_string()))?
+            } else {
+                sift()
+            };
+            page.messages.extend(picked);
+            page.spent = spent;
+            let considered = &batch[..spent.searched - before.searched];
+            if let Some(place) = considered.last().and_then(|last| page.pass(shard, last)) {
+                return Ok(Some(place));
             }
         }
         Ok(None)
@@ -183,73 +178,52 @@ impl MessageQuery {
 /// A page that is being filled.
 pub(super) struct Page<'a> {
     _permit: SemaphorePermit<'a>,
-    limit: usize,
-    part: BodyPart,
-    contains: Option<memmem::Finder<'a>>,
-    group: Option<&'a str>,
+    sieve: Arc<Sieve>,
     /// Whether `group` shares a lane with other groups.
     searches_heads: bool,
-    body_bytes: usize,
-    /// Messages and bytes.
-    searched: (usize, usize),
+    pub(super) spent: Spent,
     pub(super) looked_at: usize,
     /// The last message that was put on the page, or left out for its body.
     pub(super) last_considered: Option<SortKey>,
     /// Each with its encoded head, which is whole only if the body is.
-    pub(super) messages: Vec<(SeenMessage, Bytes)>,
+    pub(super) messages: Vec<(StoredMessage, Findings)>,
 }
 
 impl Page<'_> {
-    fn reads_bodies(&self) -> bool {
-        self.part != BodyPart::None || self.searches()
+    pub(super) fn query(&self) -> &MessageQuery {
+        &self.sieve.selection.query
     }
 
-    fn searches(&self) -> bool {
-        self.contains.is_some() || self.searches_heads
+    fn reads_bodies(&self) -> bool {
+        self.query().body != BodyPart::None || self.searches()
+    }
+
+    pub(super) fn searches(&self) -> bool {
+        self.sieve.selection.searches() || self.searches_heads
     }
 
     /// Messages that the next stretch may find.
     pub(super) fn wanted(&self) -> usize {
-        if self.searches() { SEARCHED_AT_ONCE } else { self.limit - self.messages.len() }
-    }
-
-    fn is_searched_enough(&self) -> bool {
-        self.searches() && (self.searched.0 >= SEARCHED_MESSAGES_MAX || self.searched.1 >= SEARCHED_BYTES_MAX)
+        if self.searches() { SEARCHED_AT_ONCE } else { self.sieve.limit() - self.messages.len() }
     }
 
     /// Whether so many more bytes of bodies may not go on this page.
     fn is_too_much(&self, bytes: usize) -> bool {
-        self.part == BodyPart::Whole
+        self.query().body == BodyPart::Whole
             && !self.messages.is_empty()
-            && self.body_bytes + bytes > PAGE_BODY_BYTES_MAX
+            && self.spent.shown_bytes + bytes > PAGE_BODY_BYTES_MAX
     }
 
-    /// What the page shows of a body; None when the message does not belong on it.
-    fn part_of(&mut self, body: LookedUp) -> Option<Option<LookedUp>> {
-        let body = match body {
-            LookedUp::Gone => return None,
-            LookedUp::Damaged(_) if self.contains.is_some() => return None,
-            LookedUp::Damaged(detail) => return Some(Some(LookedUp::Damaged(detail))),
-            LookedUp::Found(body) => body,
-        };
-        if self.contains.as_ref().is_some_and(|finder| finder.find(&body).is_none()) {
-            return None;
-        }
-        let part = match self.part {
-            BodyPart::None => return Some(None),
-            // A copy, so that the page does not hold the whole body.
-            BodyPart::Prefix(bytes) => Bytes::copy_from_slice(&body[..bytes.min(body.len())]),
-            BodyPart::Whole => body,
-        };
-        self.body_bytes += part.len();
-        Some(Some(LookedUp::Found(part)))
+    /// Notes the last message that was considered. Returns the place behind it if the page is full.
+    fn pass(&mut self, shard: GroupId, last: &MessageView) -> Option<Place> {
+        self.last_considered = Some(SortKey::of(shard, last));
+        self.sieve.is_full(self.spent).then(|| behind(last))
     }
 }
 
-/// A head with nothing but its tags, which hold the origin of a copy. Attributes can be as large as a body.
-fn only_tags(head: &[u8]) -> Bytes {
-    let tags = MessageHead::decode(head).unwrap_or_default().tags;
-    MessageHead { tags, ..MessageHead::default() }.encode().into()
+/// Splits messages into those that are read together.
+pub(super) fn batches(mut rest: &[MessageView]) -> Vec<&[MessageView]> {
+    std::iter::from_fn(|| rest.split_off(..batch_len(rest))).collect()
 }
 
 /// How many messages at the front are read together.

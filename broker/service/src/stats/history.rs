@@ -1,166 +1,242 @@
-//! The last hour of each queue, in memory: 1.3 KB for an active queue. No clock, no I/O.
+//! The last hour and the last day of each queue, in memory: about 2 KB for a busy queue. No clock, no I/O.
 
-use std::collections::{HashMap, VecDeque};
-use std::iter::repeat_n;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::Duration;
 
 use cmq_admin::History;
+use cmq_admin::triage::Mark;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::outcome::Totals;
 
+use super::series::{Column, Point, Series};
 use super::{QueueStats, backlog};
 
 /// The time between two samples.
-pub(super) const STEP: Duration = Duration::from_secs(60);
-const POINTS_MAX: usize = 60;
+pub(super) const STEP: Duration = Duration::from_millis(STEP_MS);
+const STEP_MS: u64 = 60_000;
+const MARKED: [(Column, &str); 3] =
+    [(Column::Expired, "expired"), (Column::DeadLettered, "dead_lettered"), (Column::Purges, "purged")];
 
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-struct Point {
-    backlog: u32,
-    oldest_age_seconds: u32,
-    sent: u32,
-    received: u32,
-    deleted: u32,
+/// How far a history reaches back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Span {
+    /// A point a minute.
+    Hour,
+    /// A point every ten minutes.
+    Day,
 }
 
-impl Point {
-    fn new(stats: &QueueStats, before: &Totals, now_ms: u64) -> Self {
-        let narrow = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
-        Self {
-            backlog: narrow(backlog(&stats.counts)),
-            oldest_age_seconds: narrow(
-                now_ms.saturating_sub(stats.counts.oldest_ms.unwrap_or(now_ms)) / 1_000,
-            ),
-            sent: narrow(stats.totals.sent.saturating_sub(before.sent)),
-            received: narrow(stats.totals.received.saturating_sub(before.received)),
-            deleted: narrow(stats.totals.deleted.saturating_sub(before.deleted)),
-        }
+impl Span {
+    const ALL: [Self; 2] = [Self::Hour, Self::Day];
+
+    fn samples_per_point(self) -> usize {
+        if self == Self::Hour { 1 } else { 10 }
     }
 
-    fn plus(self, other: &Self) -> Self {
-        Self {
-            backlog: self.backlog.saturating_add(other.backlog),
-            oldest_age_seconds: self.oldest_age_seconds.max(other.oldest_age_seconds),
-            sent: self.sent.saturating_add(other.sent),
-            received: self.received.saturating_add(other.received),
-            deleted: self.deleted.saturating_add(other.deleted),
-        }
+    fn points_max(self) -> usize {
+        if self == Self::Hour { 60 } else { 144 }
+    }
+
+    fn samples_max(self) -> usize {
+        self.points_max() * self.samples_per_point()
     }
 }
 
-/// The newest points. Zeros before the first activity are implied, so an idle queue stores none.
+/// One look at queues and shards.
 #[derive(Debug, Default)]
-struct Series(VecDeque<Point>);
+pub(super) struct Sample {
+    pub(super) queues: Vec<Reading>,
+    /// The term of each shard; None while it has no leader.
+    pub(super) terms: Vec<Option<u64>>,
+    /// By the clock of queues.
+    pub(super) now_ms: u64,
+    pub(super) wall_ms: u64,
+}
 
-impl Series {
-    fn push(&mut self, point: Point) {
-        if self.0.len() == POINTS_MAX {
-            self.0.pop_front();
-        }
-        if !self.0.is_empty() || point != Point::default() {
-            self.0.push_back(point);
+/// One queue in a sample.
+#[derive(Debug)]
+pub(super) struct Reading {
+    pub(super) id: QueueId,
+    pub(super) stats: QueueStats,
+    pub(super) epoch: u32,
+    pub(super) purged_ms: Option<u64>,
+}
+
+/// For each [`Span`], the finished points and the one that is being summed up.
+#[derive(Debug, Default)]
+struct Track([(Series, Point); 2]);
+
+impl Track {
+    fn push(&mut self, point: Point, samples: usize) {
+        for (span, (series, open)) in Span::ALL.into_iter().zip(&mut self.0) {
+            *open = open.then(point);
+            if samples.is_multiple_of(span.samples_per_point()) {
+                series.push(std::mem::take(open), span.points_max());
+            }
         }
     }
+}
+
+#[derive(Debug, Default)]
+struct Recorded {
+    /// The counters at the last sample.
+    before: (Totals, u32),
+    track: Track,
+    /// The number of its last sample with a mark. Most queues have none, and need not be unpacked to find marks.
+    marked_at: Option<usize>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
-    /// Each with its counters at the last sample.
-    queues: HashMap<QueueId, (Totals, Series)>,
-    all: Series,
-    points: usize,
+    queues: HashMap<QueueId, Recorded>,
+    all: Track,
+    /// The last term in which each shard was seen with a leader.
+    terms: Vec<Option<u64>>,
+    /// The numbers of the samples that found new leaders, each with the number of those shards.
+    elections: VecDeque<(usize, usize)>,
+    /// Without the baseline.
+    samples: usize,
+    /// The clock of queues and the wall clock at the baseline.
+    since_ms: Option<(u64, u64)>,
     /// The wall clock at the last sample.
-    end_ms: Option<u64>,
+    end_ms: u64,
 }
 
 impl Recorder {
     /// Adds a sample of all queues. The first one is only a baseline, because its counters include the replay of the log.
-    pub(super) fn add(
-        &mut self,
-        sample: impl IntoIterator<Item = (QueueId, QueueStats)>,
-        now_ms: u64,
-        wall_ms: u64,
-    ) {
-        let mut earlier = std::mem::take(&mut self.queues);
-        if self.end_ms.replace(wall_ms).is_none() {
-            self.queues.extend(sample.into_iter().map(|(id, stats)| (id, (stats.totals, Series::default()))));
-            return;
+    pub(super) fn add(&mut self, sample: &Sample) {
+        self.samples += usize::from(self.since_ms.is_some());
+        let (mut queues, mut sum) = (HashMap::with_capacity(sample.queues.len()), Point::default());
+        for reading in &sample.queues {
+            let point = self.point(reading, sample.now_ms);
+            let mut queue = self.queues.remove(&reading.id).unwrap_or_default();
+            queue.before = (reading.stats.totals, reading.epoch);
+            queue.track.push(point, self.samples);
+            if MARKED.iter().any(|(column, _)| point.get(*column) > 0) {
+                queue.marked_at = Some(self.samples);
+            }
+            queues.insert(reading.id, queue);
+            sum = sum.plus(point);
         }
-        // Both sums cover only the queues that still exist, so a deleted queue takes nothing from the rates.
-        let (mut sum, mut sum_before) = (QueueStats::default(), Totals::default());
-        for (id, stats) in sample {
-            let (before, mut series) = earlier.remove(&id).unwrap_or_default();
-            series.push(Point::new(&stats, &before, now_ms));
-            self.queues.insert(id, (stats.totals, series));
-            sum.counts = sum.counts.plus(&stats.counts);
-            sum.totals += stats.totals;
-            sum_before += before;
-        }
-        self.all.push(Point::new(&sum, &sum_before, now_ms));
-        self.points = POINTS_MAX.min(self.points + 1);
+        self.all.push(sum, self.samples);
+        self.elections.push_back((self.samples, self.new_leaders(sample)));
+        self.elections.retain(|(at, shards)| *shards > 0 && self.samples - at < Span::Day.samples_max());
+        self.terms.resize(sample.terms.len(), None);
+        self.terms.iter_mut().zip(&sample.terms).for_each(|(known, term)| *known = term.or(*known));
+        self.since_ms.get_or_insert((sample.now_ms, sample.wall_ms));
+        (self.queues, self.end_ms) = (queues, sample.wall_ms);
     }
 
-    pub(super) fn history(&self, queue: Option<QueueId>) -> History {
-        queue.map_or_else(|| self.show(&self.all), |queue| self.history_of_sum([queue]))
+    /// What happened to a queue since the last sample.
+    fn point(&self, reading: &Reading, now_ms: u64) -> Point {
+        let Some((since_ms, _)) = self.since_ms else { return Point::default() };
+        let (before, epoch) = self.queues.get(&reading.id).map(|queue| queue.before).unwrap_or_default();
+        let QueueStats { counts, totals, .. } = &reading.stats;
+        let columns = [
+            backlog(counts),
+            now_ms.saturating_sub(counts.oldest_ms.unwrap_or(now_ms)) / 1_000,
+            totals.sent.saturating_sub(before.sent),
+            totals.received.saturating_sub(before.received),
+            totals.deleted.saturating_sub(before.deleted),
+            totals.expired.saturating_sub(before.expired),
+            totals.dead_lettered.saturating_sub(before.dead_lettered),
+            // A broker that catches up learns of old purges too.
+            if reading.purged_ms < Some(since_ms) { 0 } else { reading.epoch.saturating_sub(epoch).into() },
+        ];
+        Point(columns.map(|number| u32::try_from(number).unwrap_or(u32::MAX)))
     }
 
-    pub(super) fn history_of_sum(&self, queues: impl IntoIterator<Item = QueueId>) -> History {
-        let mut sums = VecDeque::from(vec![Point::default(); self.points]);
-        for (_, Series(points)) in queues.into_iter().filter_map(|queue| self.queues.get(&queue)) {
-            for (sum, point) in sums.iter_mut().rev().zip(points.iter().rev()) {
-                *sum = sum.plus(point);
+    fn new_leaders(&self, sample: &Sample) -> usize {
+        self.terms.iter().zip(&sample.terms).filter(|(known, term)| known.is_some() && term > known).count()
+    }
+
+    /// The wall clock when the recording began.
+    pub(super) fn since_ms(&self) -> Option<u64> {
+        Some(self.since_ms?.1)
+    }
+
+    /// The finest span that has all that is known of `wanted`.
+    pub(super) fn span_for(&self, wanted: Span) -> Span {
+        if self.samples <= Span::Hour.samples_max() { Span::Hour } else { wanted }
+    }
+
+    /// The sum of some queues, or of all that existed at each time.
+    pub(super) fn history(&self, queues: Option<&[QueueId]>, span: Span) -> History {
+        let tracks = queues.map_or(vec![&self.all], |queues| {
+            queues.iter().filter_map(|id| Some(&self.queues.get(id)?.track)).collect()
+        });
+        let mut sums = vec![Point::default(); span.points_max().min(self.samples / span.samples_per_point())];
+        for (newer, point) in tracks.into_iter().flat_map(|track| track.0[span as usize].0.points()) {
+            sums[newer] = sums[newer].plus(point);
+        }
+        let column = |column| sums.iter().rev().map(|point| point.get(column)).collect();
+        History {
+            step_ms: STEP_MS * span.samples_per_point() as u64,
+            end_ms: self.point_ms(span, 0),
+            backlog: column(Column::Backlog),
+            oldest_age_seconds: column(Column::OldestAgeSeconds),
+            sent: column(Column::Sent),
+            received: column(Column::Received),
+            deleted: column(Column::Deleted),
+        }
+    }
+
+    /// The marks of the queues in `now`, with what has happened since the last point.
+    pub(super) fn marks(
+        &self,
+        now: &Sample,
+        span: Span,
+        name_of: impl Fn(QueueId) -> Option<String>,
+    ) -> Vec<Mark> {
+        // By end, start and kind: the count, and the largest part of it with its queue.
+        let mut marks: BTreeMap<_, (u64, Option<(u32, QueueId)>)> = BTreeMap::new();
+        let now_ms = now.wall_ms.max(self.end_ms);
+        for reading in &now.queues {
+            let marked = self.queues.get(&reading.id).filter(|queue| {
+                queue
+                    .marked_at
+                    .is_some_and(|at| self.samples - at < span.samples_max() + span.samples_per_point())
+            });
+            let (series, open) = marked
+                .map(|queue| &queue.track.0[span as usize])
+                .map(|(series, open)| (series, *open))
+                .unzip();
+            let past = series.into_iter().flat_map(Series::points);
+            let past = past
+                .map(|(newer, point)| (self.point_ms(span, newer), self.point_ms(span, newer + 1), point));
+            let latest = open.unwrap_or_default().then(self.point(reading, now.now_ms));
+            for (at_ms, from_ms, point) in past.chain([(now_ms, self.point_ms(span, 0), latest)]) {
+                for (column, kind) in MARKED.into_iter().filter(|(column, _)| point.get(*column) > 0) {
+                    let (count, largest) = marks.entry((at_ms, from_ms, kind)).or_default();
+                    *count += u64::from(point.get(column));
+                    *largest = Some((point.get(column), reading.id)).max(*largest);
+                }
             }
         }
-        self.show(&Series(sums))
-    }
-
-    fn show(&self, Series(points): &Series) -> History {
-        let column = |field: fn(&Point) -> u32| {
-            repeat_n(0, self.points - points.len()).chain(points.iter().map(field)).collect()
-        };
-        History {
-            step_ms: STEP.as_millis() as u64,
-            end_ms: self.end_ms.unwrap_or(0),
-            backlog: column(|point| point.backlog),
-            oldest_age_seconds: column(|point| point.oldest_age_seconds),
-            sent: column(|point| point.sent),
-            received: column(|point| point.received),
-            deleted: column(|point| point.deleted),
+        let past = self.elections.iter().map(|(at, shards)| (self.samples - at, *shards));
+        let past = past.filter(|(newer, _)| *newer < span.samples_max()).map(|(newer, shards)| {
+            (self.point_ms(Span::Hour, newer), self.point_ms(Span::Hour, newer + 1), shards)
+        });
+        for (at_ms, from_ms, shards) in past.chain([(now_ms, self.end_ms, self.new_leaders(now))]) {
+            marks.insert((at_ms, from_ms, "leader_changed"), (shards as u64, None));
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use cmq_engine::shard::Counts;
-
-    use super::*;
-
-    fn queue(id: u32, sent: u64) -> (QueueId, QueueStats) {
-        let counts = Counts { active: sent, oldest_ms: Some(0), ..Counts::default() };
-        (QueueId(id), QueueStats { counts, totals: Totals { sent, ..Totals::default() }, waiting: 0 })
+        marks.retain(|_, (count, _)| *count > 0);
+        let marks = marks.into_iter().map(|((at_ms, from_ms, kind), (count, largest))| {
+            let mut mark = Mark::default();
+            (mark.kind, mark.from_ms, mark.at_ms, mark.count) = (kind.into(), from_ms, at_ms, count);
+            mark.queue = largest.and_then(|(_, queue)| name_of(queue));
+            mark
+        });
+        marks.collect()
     }
 
-    #[test]
-    fn rates_are_right_while_queues_come_and_go() {
-        let mut recorder = Recorder::default();
-        recorder.add([queue(1, 100)], 0, 0);
-        assert!(recorder.history(None).sent.is_empty());
-        recorder.add([queue(1, 103)], 60_000, 1);
-        recorder.add([queue(1, 103), queue(2, 5)], 120_000, 2);
-        let sum = recorder.history_of_sum([1, 2].map(QueueId));
-        assert_eq!((sum.backlog, sum.oldest_age_seconds), (vec![103, 108], vec![60, 120]));
-        recorder.add([queue(2, 7)], 180_000, 3);
-        let all = recorder.history(None);
-        assert_eq!((all.sent, all.backlog, all.end_ms), (vec![3, 5, 2], vec![103, 108, 7], 3));
-        assert_eq!(recorder.history(Some(QueueId(2))).oldest_age_seconds, [0, 120, 180]);
-        assert_eq!(recorder.queues.len(), 1);
-    }
-
-    #[test]
-    fn one_hour_is_kept() {
-        let mut recorder = Recorder::default();
-        (0..=100).for_each(|minute| recorder.add([queue(1, minute)], 0, 0));
-        assert_eq!(recorder.history(Some(QueueId(1))).backlog, Vec::from_iter(41..=100));
+    /// The wall clock at the end of the point that has so many newer ones.
+    fn point_ms(&self, span: Span, newer: usize) -> u64 {
+        let samples = self.samples % span.samples_per_point() + newer * span.samples_per_point();
+        self.end_ms.saturating_sub(samples as u64 * STEP_MS)
     }
 }

@@ -89,8 +89,8 @@ impl Snapshot {
         self.dead_letter_queues.contains(&queue)
     }
 
-    pub(super) fn stats(&self) -> impl Iterator<Item = (QueueId, QueueStats)> {
-        self.queues.iter().zip(&self.stats).map(|(queue, stats)| (queue.id, *stats))
+    pub(super) fn stats(&self) -> (&[Arc<QueueEntry>], &[QueueStats]) {
+        (&self.queues, &self.stats)
     }
 
     /// The matching queues behind the cursor `after`, and the cursor of the next page.

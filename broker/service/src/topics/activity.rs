@@ -12,6 +12,7 @@ use cmq_metrics::topics::{GivenUp, TopicTotals};
 
 use super::FailureCause;
 use super::bounds::{Allowance, Intake, Usage};
+use super::matches::Tally;
 use record::HealthRecord;
 
 /// Characters of an error that the status keeps.
@@ -114,6 +115,7 @@ struct State {
     expired: u64,
     usage: Usage,
     allowance: Allowance,
+    tally: Tally,
 }
 
 impl State {
@@ -132,6 +134,16 @@ impl Activity {
 
     pub(super) fn published(&self, messages: usize) {
         self.count(|counters| &counters.published, messages);
+    }
+
+    /// The counts of another filter start anew.
+    pub(super) fn add_tally(&self, new: Tally) {
+        let tally = &mut self.lock().tally;
+        *tally = new.plus(*tally);
+    }
+
+    pub(super) fn tally(&self) -> Tally {
+        self.lock().tally
     }
 
     pub(super) fn delivered(&self, messages: usize, now_ms: u64) {

@@ -67,16 +67,23 @@ pub(super) struct Source {
     id: MessageId,
     /// Whether it leaves its queue in the order of ids, so that a watermark can recognise it. Otherwise a hash does, for five minutes.
     pub(super) is_sequenced: bool,
+    /// Hash of the content that an operator gave the copy; 0 if it is not edited.
+    edit: u64,
 }
 
 impl Source {
     pub(super) fn of(Received { shard, delivery, .. }: &Received) -> Self {
         let id = MessageId::of(*shard, delivery.body);
-        Self { queue: delivery.id.queue.queue, id, is_sequenced: delivery.id.lane == DEFAULT_LANE }
+        Self { queue: delivery.id.queue.queue, id, is_sequenced: delivery.id.lane == DEFAULT_LANE, edit: 0 }
     }
 
     pub(super) fn unordered(queue: QueueId, id: MessageId) -> Self {
-        Self { queue, id, is_sequenced: false }
+        Self::edited(queue, id, 0)
+    }
+
+    /// An edit is no repetition of the original, or of another edit.
+    pub(super) fn edited(queue: QueueId, id: MessageId, edit: u64) -> Self {
+        Self { queue, id, is_sequenced: false, edit }
     }
 
     pub(super) fn id(self) -> MessageId {
@@ -93,7 +100,7 @@ impl Source {
     }
 
     pub(super) fn hash(self, subscription: &Subscription) -> u128 {
-        xxh3_128_with_seed(subscription.uuid.as_bytes(), self.id.0)
+        xxh3_128_with_seed(subscription.uuid.as_bytes(), self.id.0 ^ self.edit)
     }
 }
 

@@ -117,7 +117,7 @@ impl<'a> Declaration<'a> {
         let labels = old.as_ref().map(|old| policy::not_draining(&old.labels)).unwrap_or_default();
         let labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
         let labels = policy::with_backlog_policy(&labels, item.when_backlog_full);
-        let labels = policy::with_deletion_policy(&labels, item.deletion_policy);
+        let labels = policy::with_deletion_policy(&labels, item.deletion_policy).with_trace(item.trace);
         let draft = Draft { settings: spec::topic_settings(wanted), labels, owner: Some(owner) };
         let outcome = self.service.put_topic(name, old.as_deref(), draft.clone()).await;
         if let Some(old) = &old {

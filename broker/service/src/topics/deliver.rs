@@ -11,6 +11,7 @@ use cmq_replication::{GroupId, Reply};
 
 use super::copy::{MessageCopy, Source};
 use super::faults::Fault;
+use super::traced::{CopyNote, CopyNotes};
 use super::{FailureCause, Subscription, Target};
 use crate::messages::MEMORY_FULL;
 use crate::types::{Outgoing, ServiceError};
@@ -41,6 +42,8 @@ struct Batch {
     messages: Vec<NewMessage>,
     bodies: Vec<Bytes>,
     bytes: usize,
+    /// Empty without a trace.
+    noted: Vec<CopyNote>,
 }
 
 impl Service {
@@ -51,7 +54,7 @@ impl Service {
         subscription: &Subscription,
         mut copies: Vec<MessageCopy>,
     ) -> Result<(), ServiceError> {
-        if let Some(queue) = self.target_queue(subscription) {
+        if let Some(queue) = self.target_queue(subscription).filter(|_| !subscription.settings.is_paused) {
             let unfit = Vec::from_iter(copies.extract_if(.., |copy| !copy.suits(subscription, &queue)));
             if self.send_to_target(subscription, &copies).await.is_ok() {
                 copies.clear();
@@ -158,8 +161,10 @@ impl Service {
     ) -> Result<(), ServiceError> {
         let mut batches: Vec<Batch> = Vec::new();
         let mut crosses_shards = false;
+        let notes = CopyNotes::begin(self, subscription, queue);
         for copy in copies {
             let outgoing = form(copy);
+            let note = notes.as_ref().map(|notes| notes.prepare(copy, &outgoing));
             let own_home = if queue.role == Role::Queue { send::home(queue, &outgoing) } else { None };
             // Each shard recognises repetitions by itself, so a repeated copy must go where the first one went.
             let home = own_home.or(copy.source.map(|source| source.shard()));
@@ -175,10 +180,13 @@ impl Service {
             batches[at].bytes += body.len();
             batches[at].messages.push(message);
             batches[at].bodies.push(body);
+            batches[at].noted.extend(note);
         }
-        for Batch { home, messages, bodies, .. } in batches {
+        for Batch { home, messages, bodies, noted, .. } in batches {
             match self.inner.node.send(queue.id, messages, bodies, home).await {
-                Reply::Sent(..) => {}
+                Reply::Sent(shard, bodies) => {
+                    notes.iter().for_each(|notes| notes.stored(&noted, shard, &bodies))
+                }
                 Reply::Refused(refusal) => return Err(self.refused(refusal, queue).await),
                 other => return Err(failure(other)),
             }

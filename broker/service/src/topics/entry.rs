@@ -10,6 +10,7 @@ use cmq_engine::catalogue::{
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::activity::Activity;
 use super::{DeduplicationScope, PublishId, SubscriptionSettings, TopicSettings, validate};
@@ -76,6 +77,7 @@ pub struct Subscription {
     pub(super) activity: Arc<Activity>,
     /// Compiled at first use, so not on the driver's thread.
     filter: OnceLock<Filter>,
+    filter_hash: OnceLock<u32>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -162,6 +164,7 @@ impl Subscription {
             entry: entry.clone(),
             activity,
             filter: OnceLock::new(),
+            filter_hash: OnceLock::new(),
         })
     }
 
@@ -216,10 +219,17 @@ impl Subscription {
     }
 
     pub(super) fn matches(&self, message: &Candidate<'_>) -> bool {
+        self.filter().matches(message)
+    }
+
+    /// The same at every broker, as long as the filter stays.
+    pub(super) fn filter_hash(&self) -> u32 {
+        *self.filter_hash.get_or_init(|| xxh3_64(stored(&self.settings.filter).0.as_bytes()) as u32)
+    }
+
+    pub(super) fn filter(&self) -> &Filter {
         // The filter compiled when it was set. Should another release refuse it, too many messages are better than lost ones.
-        self.filter
-            .get_or_init(|| validate::compile(&self.settings.filter).unwrap_or_default())
-            .matches(message)
+        self.filter.get_or_init(|| validate::compile(&self.settings.filter).unwrap_or_default())
     }
 }
 

@@ -60,7 +60,7 @@ impl Service {
         self.needing(Right::View).topic(name).await
     }
 
-    pub(super) fn known_topic(&self, name: &str) -> Result<Arc<Topic>, TopicError> {
+    pub(crate) fn known_topic(&self, name: &str) -> Result<Arc<Topic>, TopicError> {
         let name = &*self.stored_topic_name(name);
         self.add_to_trail(Object::Topic(name));
         let topic = self.index().topic(name).filter(|topic| self.sees(topic));

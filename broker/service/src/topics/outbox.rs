@@ -11,8 +11,9 @@ use tokio::sync::watch;
 
 use super::consumer::{Consumer, Lease};
 use super::copy::{MessageCopy, Source};
-use super::{FailureCause, GiveUpReason, Job, MessageKind, PushMessage, Subscription};
+use super::{FailureCause, GiveUpReason, Job, MessageKind, PushMessage, Subscription, traced};
 use crate::Service;
+use crate::trace::Notes;
 use crate::types::BATCH_MESSAGES_MAX;
 
 /// For how long after its first attempt a push is retried at most.
@@ -104,6 +105,7 @@ impl Outbox {
 
     /// Finishes a message that the endpoint has taken.
     pub async fn ack(&self, leased: Leased) {
+        self.trace_attempt(&leased, None);
         if let Some(subscription) = self.subscription() {
             subscription.activity.delivered(1, self.service().clock().0);
         }
@@ -144,6 +146,12 @@ impl Outbox {
         if let Some(subscription) = self.subscription() {
             subscription.activity.failed(cause, error, self.service().clock().0);
         }
+    }
+
+    /// Notes an attempt for the trace, with its error if it failed. [`Outbox::ack`] does that for a success.
+    pub fn trace_attempt(&self, leased: &Leased, error: Option<&str>) {
+        Notes::begin(self.service(), self.consumer.queue())
+            .inspect(|notes| traced::pushed(notes, leased, error));
     }
 
     fn read(&self, received: &Received) -> Option<MessageCopy> {

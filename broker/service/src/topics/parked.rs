@@ -1,17 +1,21 @@
 //! What an operator does with copies that were given up: list them, send them to their subscriber again, or purge them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use cmq_admin::topics::{CopiesDone, MessageList};
-use cmq_engine::browse::Visited;
+use bytes::Bytes;
+use cmq_admin::topics::{CopiesDone, CopyOrigin, MessageList};
+use cmq_engine::attributes::QueueKind;
+use cmq_engine::browse::MessageState;
 use cmq_engine::catalogue::QueueEntry;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::Subscription;
 use super::copy::{MessageCopy, Source};
 use super::deliver::retryable;
+use super::{Subscription, Target};
 use crate::Service;
-use crate::operator::{BodyPart, MessageOrder, MessageQuery, OperatorError, StoredMessage};
-use crate::types::ServiceError;
+use crate::operator::{BodyPart, MessageOrder, OperatorError, Selection, StoredMessage};
+use crate::types::{MessageId, ServiceError};
 
 impl Service {
     /// As [`Service::list_messages`], for the parked copies of a subscription.
@@ -21,12 +25,12 @@ impl Service {
     pub async fn parked_messages(
         &self,
         subscription: &Subscription,
-        query: MessageQuery,
+        selection: impl Into<Selection>,
         order: MessageOrder,
     ) -> Result<MessageList, OperatorError> {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(MessageList::default()) };
-        self.browse_entry(parked, &query, order).await
+        self.browse_entry(parked, selection, order).await
     }
 
     /// Moves one page of parked copies back to the outbox, where their retries begin anew.
@@ -36,11 +40,11 @@ impl Service {
     pub async fn redrive_parked(
         &self,
         subscription: &Subscription,
-        query: MessageQuery,
+        selection: impl Into<Selection>,
     ) -> Result<CopiesDone, OperatorError> {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
-        let (page, progress) = self.step(parked, query, BodyPart::Whole).await?;
+        let (page, progress) = self.step(parked, selection.into(), BodyPart::Whole, |_| true).await?;
         self.redrive_page(parked, Some(subscription), page, progress).await
     }
 
@@ -52,11 +56,14 @@ impl Service {
         &self,
         queue: &str,
         only: Option<&Subscription>,
-        query: MessageQuery,
+        selection: impl Into<Selection>,
     ) -> Result<CopiesDone, OperatorError> {
         self.catch_up().await?;
         let queue = self.find(queue).await?;
-        let (page, progress) = self.step(&queue, query, BodyPart::Whole).await?;
+        let is_wanted = |it: &StoredMessage| {
+            it.origin().is_some_and(|origin| only.is_none_or(|only| only.gave_up(&origin)))
+        };
+        let (page, progress) = self.step(&queue, selection.into(), BodyPart::Whole, is_wanted).await?;
         self.redrive_page(&queue, only, page, progress).await
     }
 
@@ -67,31 +74,42 @@ impl Service {
     pub async fn purge_parked(
         &self,
         subscription: &Subscription,
-        query: MessageQuery,
+        selection: impl Into<Selection>,
     ) -> Result<CopiesDone, OperatorError> {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
-        let (page, mut progress) = self.step(parked, query, BodyPart::None).await?;
+        let (page, mut progress) = self.step(parked, selection.into(), BodyPart::None, |_| true).await?;
         progress.done = self.remove_all(&page).await? as u64;
         Ok(progress)
     }
 
-    /// The ready messages of one page, and where the next step goes on.
-    async fn step(
+    /// The ready messages of one page, and where the next step goes on. A FIFO group stays from its first wanted message in flight on.
+    pub(crate) async fn step(
         &self,
         queue: &QueueEntry,
-        query: MessageQuery,
+        mut selection: Selection,
         body: BodyPart,
+        is_wanted: impl Fn(&StoredMessage) -> bool,
     ) -> Result<(Vec<StoredMessage>, CopiesDone), OperatorError> {
-        let mut progress = CopiesDone::default();
-        progress.sent_before_ms = match query.sent_before_ms {
-            Some(given_ms) => given_ms,
-            None => self.newest_stamp_ms().await? + 1,
-        };
-        let visited = Visited { in_flight: false, ..Visited::STORED };
-        let query = MessageQuery { visited, body, sent_before_ms: Some(progress.sent_before_ms), ..query };
-        let (page, cursor) = self.stored_messages(queue, &query).await?;
+        let (mut progress, query) = (CopiesDone::default(), &mut selection.query);
+        progress.sent_before_ms =
+            query.sent_before_ms.unwrap_or(u64::MAX).min(self.newest_stamp_ms().await? + 1);
+        let keeps_order = queue.attributes.kind != QueueKind::Standard && queue.parks_for().is_none();
+        (query.visited.in_flight, query.body, query.sent_before_ms) =
+            (keeps_order, body, Some(progress.sent_before_ms));
+        let (mut page, cursor) = self.stored_messages(queue, selection).await?;
         progress.cursor = cursor.map(|cursor| cursor.encode());
+        page.retain(is_wanted);
+        let mut held = None;
+        page.retain(|message| {
+            if matches!(message.seen.view.state, MessageState::InFlight { .. }) {
+                held = Some(message.lane());
+                message.skip_group(&mut progress);
+            }
+            let stays = held == Some(message.lane());
+            progress.kept += u64::from(stays);
+            !stays
+        });
         Ok((page, progress))
     }
 
@@ -105,7 +123,7 @@ impl Service {
             .unwrap_or(0))
     }
 
-    async fn redrive_page(
+    pub(crate) async fn redrive_page(
         &self,
         queue: &QueueEntry,
         only: Option<&Subscription>,
@@ -120,7 +138,7 @@ impl Service {
                 progress.kept += u64::from(queue.parks_for().is_some());
                 continue;
             };
-            if only.is_none_or(|only| only.topic_name == origin.topic && only.name == origin.subscription) {
+            if only.is_none_or(|only| only.gave_up(&origin)) {
                 let (copies, messages) = by_origin.entry((origin.topic, origin.subscription)).or_default();
                 copies
                     .push(MessageCopy { source: Some(Source::unordered(queue.id, message.seen.id)), ..copy });
@@ -128,33 +146,90 @@ impl Service {
             }
         }
         for ((topic, name), (copies, messages)) in by_origin {
-            let found = self.index().topic(&topic).and_then(|topic| {
-                self.visible_subscriptions(&topic).into_iter().find(|one| one.name == name)
-            });
-            let Some(subscription) = found.filter(|one| takes_redrive(one, queue)) else {
+            let found = self.visible_subscription(&topic, &name);
+            let Some(subscription) = found.filter(|one| one.takes_redrive(queue)) else {
                 progress.kept += copies.len() as u64;
                 continue;
             };
-            self.add_to_trail(format_args!("subscription/{topic}/{name}"));
-            let (usage, allowance) = subscription.activity.measurement();
-            if usage.backlog_excess(&allowance) > 0 {
-                return Err(ServiceError::Busy(
-                    "the backlog of the subscription is nearly full, and must shrink first",
-                )
-                .into());
-            }
-            let form = |copy: &MessageCopy| copy.for_outbox(subscription.is_fifo());
-            self.send_copies(&subscription, &subscription.entry, &copies, form).await.map_err(retryable)?;
+            self.return_to_outbox(&subscription, &copies).await?;
             progress.done += self.remove_all(&messages).await? as u64;
         }
         Ok(progress)
     }
+
+    /// Sends the dead letter `id` to its subscription with another head and body. The original stays.
+    pub(crate) async fn send_edited_copy(
+        &self,
+        queue: &QueueEntry,
+        id: MessageId,
+        head: &[u8],
+        body: Bytes,
+    ) -> Result<CopyOrigin, OperatorError> {
+        let source = Some(Source::edited(queue.id, id, xxh3_64_with_seed(&body, xxh3_64(head))));
+        let (copy, origin) = MessageCopy::from_given_up(head, body).ok_or(OperatorError::CannotGo)?;
+        let found = self.visible_subscription(&origin.topic, &origin.subscription);
+        let subscription = found.filter(|it| it.takes_redrive(queue)).ok_or(OperatorError::CannotGo)?;
+        if let Some(target) = self.target_queue(&subscription).filter(|target| !copy.fits(target)) {
+            let (size, limit) = (copy.size(), target.attributes.max_message_bytes);
+            return Err(ServiceError::MessageTooLarge { size, limit }.into());
+        }
+        if self.target_obstacle(&subscription, &copy).is_some() {
+            return Err(OperatorError::CannotGo);
+        }
+        self.return_to_outbox(&subscription, &[MessageCopy { source, ..copy }]).await?;
+        Ok(origin)
+    }
+
+    async fn return_to_outbox(
+        &self,
+        subscription: &Subscription,
+        copies: &[MessageCopy],
+    ) -> Result<(), ServiceError> {
+        self.add_to_trail(format_args!("subscription/{}/{}", subscription.topic_name, subscription.name));
+        let (usage, allowance) = subscription.activity.measurement();
+        if usage.backlog_excess(&allowance) > 0 {
+            return Err(ServiceError::Busy(
+                "the backlog of the subscription is nearly full, and must shrink first",
+            ));
+        }
+        let form = |copy: &MessageCopy| copy.for_outbox(subscription.is_fifo());
+        self.send_copies(subscription, &subscription.entry, copies, form).await.map_err(retryable)
+    }
+
+    /// Why its subscription would give up a dead letter again, for people.
+    pub(crate) fn copy_obstacle(&self, message: &StoredMessage) -> Option<&'static str> {
+        let (copy, origin) = MessageCopy::from_given_up(&message.head, message.body()?)?;
+        self.target_obstacle(&*self.visible_subscription(&origin.topic, &origin.subscription)?, &copy)
+    }
+
+    /// Past failures do not count: only the next delivery shows that a subscriber is repaired.
+    fn target_obstacle(&self, subscription: &Subscription, copy: &MessageCopy) -> Option<&'static str> {
+        match self.target_queue(subscription) {
+            Some(target) => (!copy.suits(subscription, &target)).then_some(
+                "At least one still does not fit the target queue. Raise its maxMessageBytes, or edit the message.",
+            ),
+            None => matches!(subscription.settings.target, Target::Queue(_))
+                .then_some("The target queue of their subscription is missing. Create it first."),
+        }
+    }
+
+    /// The subscription that the origin of a copy names, if the caller sees it.
+    pub(crate) fn visible_subscription(&self, topic: &str, name: &str) -> Option<Arc<Subscription>> {
+        let topic = self.index().topic(topic)?;
+        self.index().subscription_named(&topic, name).filter(|it| self.sees_subscription(&topic, it))
+    }
 }
 
-fn takes_redrive(subscription: &Subscription, from: &QueueEntry) -> bool {
-    // Under engine version 2 nobody reads the outboxes of a FIFO topic.
-    let is_read = subscription.has_relays() || !subscription.is_fifo();
-    // Only its own parked copies keep a draining subscription from being deleted while they move.
-    let stays = !subscription.is_draining() || from.parks_for().is_some();
-    is_read && stays && !subscription.settings.is_pending
+impl Subscription {
+    fn gave_up(&self, origin: &CopyOrigin) -> bool {
+        self.topic_name == origin.topic && self.name == origin.subscription
+    }
+
+    pub(crate) fn takes_redrive(&self, from: &QueueEntry) -> bool {
+        // Under engine version 2 nobody reads the outboxes of a FIFO topic.
+        let is_read = self.has_relays() || !self.is_fifo();
+        // Only its own parked copies keep a draining subscription from being deleted while they move.
+        let stays = !self.is_draining() || from.parks_for().is_some();
+        is_read && stays && !self.settings.is_pending
+    }
 }

@@ -12,10 +12,11 @@ use super::deliver::NO_ROOM;
 use super::faults::Fault;
 use super::publication::Original;
 use super::validate::require;
-use super::{Publication, PublishId, Published, Subscription, Topic, TopicError};
+use super::{Publication, PublishId, Published, Subscription, Topic, TopicError, traced};
 use crate::Service;
 use crate::filter::Candidate;
 use crate::send::content_id;
+use crate::trace::Notes;
 use crate::types::{BATCH_MESSAGES_MAX, MessageId, ServiceError};
 
 /// Sends of one fan-out that are on their way at once.
@@ -112,13 +113,16 @@ impl Publisher {
             let subscriptions = self.matching(&original, |subscription| missed.push((at, subscription)))?;
             routed.push(Routed { original, subscriptions });
         }
-        let Some(suspended) = self.admit(&mut routed) else { return Ok(vec![Err(NO_ROOM); routed.len()]) };
-        missed.extend(suspended);
+        let notes = Notes::begin(&self.service, self.topic.id);
+        let is_admitted = self.admit(&mut routed).map(|suspended| missed.extend(suspended)).is_some();
         let outcomes = match self.topic.settings.fifo {
+            _ if !is_admitted => vec![Err(NO_ROOM); routed.len()],
             Some(_) => self.service.append_to_fifo(&self.topic, &routed).await?,
             None => self.fan_out(&routed).await,
         };
+        notes.inspect(|notes| traced::published(notes, &self.subscriptions, &routed, &outcomes, &missed));
         self.topic.activity.published(outcomes.iter().flatten().count());
+        self.service.count_matches(&self.subscriptions, &routed, &outcomes, &missed);
         missed
             .into_iter()
             .filter(|(at, _)| outcomes[*at].is_ok())

@@ -148,6 +148,7 @@ impl Service {
             backlogs.messages(one.id) > 0
                 && service.target_queue(one).is_some()
                 && !service.is_denied(one)
+                && !one.settings.is_paused
                 && (cause(one).is_none() || topic.seen.elapsed() < FAILURE_CONFIRMED_AFTER)
         };
         let blocks_fan_out =

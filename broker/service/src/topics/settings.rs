@@ -80,7 +80,7 @@ pub struct SubscriptionSettings {
     pub delivery: DeliveryPolicy,
     /// Name of the queue that takes what is given up.
     pub dead_letter_queue: Option<String>,
-    /// For HTTP: messages wait, and none is pushed.
+    /// Messages wait in its outbox, and none is delivered.
     pub is_paused: bool,
     /// Whether the endpoint has yet to confirm it. Until then it gets no messages.
     pub is_pending: bool,
@@ -111,6 +111,10 @@ impl SubscriptionSettings {
             max_per_second: own.max_per_second.or(inherited.max_per_second),
             content_type: own.content_type.as_ref().or(inherited.content_type.as_ref()).cloned(),
         }
+    }
+
+    pub(super) fn pauses_queue(&self) -> bool {
+        self.is_paused && matches!(self.target, Target::Queue(_))
     }
 
     /// The names of its target queue and its dead-letter queue.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cmq_admin::MessagePage;
-use cmq_admin::topics::{Failure, SubscriptionRow, SubscriptionStatus, TopicRow};
+use cmq_admin::topics::{Failure, ListedMessage, MessageList, SubscriptionRow, SubscriptionStatus, TopicRow};
 use cmq_engine::attributes::QueueId;
 
 use super::backlogs::Backlogs;
@@ -11,7 +11,7 @@ use super::bounds::{Intake, percent, stored};
 use super::deliver::queue_missing;
 use super::{BACKLOG_MESSAGES_MAX, FailureCause, Subscription, Target, Topic, TopicError};
 use crate::Service;
-use crate::operator::{MessageOrder, MessageQuery, OperatorError};
+use crate::operator::{MessageOrder, MessageQuery, OperatorError, Selection};
 use crate::types::ServiceError;
 use crate::view::declared_by;
 
@@ -99,9 +99,22 @@ impl Service {
         query: MessageQuery,
         order: MessageOrder,
     ) -> Result<MessagePage, OperatorError> {
+        self.list_outbox(subscription, query.into(), order).await.map(Into::into)
+    }
+
+    /// As [`Service::list_messages`], for an outbox.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn list_outbox(
+        &self,
+        subscription: &Subscription,
+        selection: Selection,
+        order: MessageOrder,
+    ) -> Result<MessageList, OperatorError> {
         self.catch_up().await?;
-        let mut page = MessagePage::from(self.browse_entry(&subscription.entry, &query, order).await?);
-        for message in &mut page.messages {
+        let mut page = self.browse_entry(&subscription.entry, selection, order).await?;
+        for ListedMessage { message, .. } in &mut page.messages {
             // An outbox keeps the publish id and the kind of a message in these two fields.
             (message.metadata.deduplication_id, message.metadata.sender) = (None, None);
         }
@@ -150,6 +163,9 @@ impl Service {
         status.parked_percent = usage.parked_percent(&allowance);
         (status.abandoned, status.draining) = (usage.is_abandoned(), subscription.is_draining());
         (status.suspended_since_ms, status.missed) = subscription.activity.suspension();
+        let tally = self.tally_of(subscription);
+        (status.matched, status.filtered, status.last_matched_ms) =
+            (tally.matched, tally.filtered, tally.last_matched_ms);
         status
     }
 

@@ -228,6 +228,14 @@ impl Service {
         }
         self.add_destinations_to_trail(&draft.settings);
         validate::subscription(&topic.settings, &draft.settings)?;
+        if draft.owner.is_some() {
+            validate::declared_pause(&draft.settings)?;
+        }
+        // A broker of 0.2.0 would go on delivering.
+        validate::require(
+            !draft.settings.pauses_queue() || old.is_some_and(Subscription::has_relays),
+            "the subscription of a queue can be paused once it exists and engine version 3 rules; finish the upgrade",
+        )?;
         match old {
             Some(old) => self.authorize_change(topic, old)?,
             None => self.check_share_of_topic(topic, &draft)?,

@@ -65,10 +65,7 @@ pub(super) fn subscription(topic: &TopicSettings, settings: &SubscriptionSetting
         )
     };
     match &settings.target {
-        Target::Queue(target) => {
-            queue(target)?;
-            require(!settings.is_paused, "only HTTP subscriptions can be paused; pause the queue instead")?;
-        }
+        Target::Queue(target) => queue(target)?,
         Target::Http(http) => {
             require(topic.fifo.is_none(), "a FIFO topic delivers only to queues")?;
             require(http.max_concurrency != Some(0), "the concurrency must be 1 or more")?;
@@ -79,6 +76,11 @@ pub(super) fn subscription(topic: &TopicSettings, settings: &SubscriptionSetting
     }
     settings.dead_letter_queue.as_deref().map_or(Ok(()), queue)?;
     retry(settings.delivery.retry)
+}
+
+/// A declared subscription has a declared queue, whose spec can pause it.
+pub(super) fn declared_pause(settings: &SubscriptionSettings) -> Result<(), TopicError> {
+    require(!settings.pauses_queue(), "only HTTP subscriptions can be paused; pause the queue instead")
 }
 
 fn retry(retry: Option<Retry>) -> Result<(), TopicError> {

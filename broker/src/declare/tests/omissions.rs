@@ -14,12 +14,12 @@ const FULL: &[&str] = &[
      deadLetter: {queueRef: {name: dead}, maxReceiveCount: 3}, maxDelayed: 9, maxInFlight: 9, maxMessageBytes: 2048, \
      maxMessages: 1000000, pollingWaitSeconds: 9, retryBackoff: {minSeconds: 1, maxSeconds: 9}, \
      visibilityTimeoutSeconds: 900, grants: [{serviceAccount: web, namespace: b, rights: [send]}]",
-    "Queue dead paused: true, delaySeconds: 1, groups: {maxInFlight: 1}",
+    "Queue dead paused: true, trace: true, delaySeconds: 1, groups: {maxInFlight: 1}",
     "Queue slow deadLetter: {queueRef: {name: dead}, maxTimeToLiveSeconds: 300}",
     "Queue f.fifo fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}",
     "Topic t topicName: events, filter: RoutingKey, deletionPolicy: Delete, whenBacklogFull: Refuse, publishers: [b], \
      subscribers: [b], maxMessageBytes: 2048, grants: [{serviceAccount: web, namespace: b, rights: [send]}]",
-    "Topic f.fifo fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}",
+    "Topic f.fifo trace: true, fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}",
     "Subscription hook topicRef: {name: t}, format: Sns, paused: true, retry: Backoff, deletionPolicy: Delete, \
      filterPolicy: {a: [b]}, filterPolicyScope: MessageBody, deadLetter: {queueRef: {name: dead}}, \
      http: {url: 'https://127.0.0.1:1/', maxConcurrency: 1, caRef: {name: s, key: k}, \
@@ -46,13 +46,13 @@ const VERDICTS: &[(&str, Verdict, &str)] = &[
     ("Queue", Verdict::Refused, "deadLetter/maxReceiveCount deadLetter/maxTimeToLiveSeconds"),
     ("Queue", Verdict::Waits, "deadLetter deletionPolicy retentionSeconds rewindSeconds"),
     ("Queue", Verdict::Revokes, "grants grants/0/namespace"),
-    ("Queue", Verdict::Harmless, "delaySeconds fifo/contentBasedDeduplication groups paused"),
+    ("Queue", Verdict::Harmless, "delaySeconds fifo/contentBasedDeduplication groups paused trace"),
     ("Queue", Verdict::Harmless, "maxDelayed maxInFlight maxMessageBytes maxMessages pollingWaitSeconds"),
     ("Queue", Verdict::Harmless, "retryBackoff retryBackoff/maxSeconds visibilityTimeoutSeconds"),
     ("Topic", Verdict::Refused, "topicName fifo filter subscribers"),
     ("Topic", Verdict::Waits, "fifo/deduplicationScope whenBacklogFull"),
     ("Topic", Verdict::Revokes, "grants grants/0/namespace publishers"),
-    ("Topic", Verdict::Harmless, "deletionPolicy fifo/contentBasedDeduplication maxMessageBytes"),
+    ("Topic", Verdict::Harmless, "deletionPolicy fifo/contentBasedDeduplication maxMessageBytes trace"),
     ("Subscription", Verdict::Refused, "http queueRef topicRef/namespace"),
     (
         "Subscription",

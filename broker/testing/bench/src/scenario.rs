@@ -16,6 +16,7 @@ pub mod queues;
 pub mod release;
 pub mod soak;
 pub mod topics;
+pub mod trace;
 pub mod waiters;
 
 use std::path::PathBuf;

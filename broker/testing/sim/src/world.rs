@@ -20,6 +20,7 @@ mod request;
 mod rollback;
 mod shards;
 mod sights;
+mod traces;
 mod turn;
 mod upgrade;
 
@@ -151,6 +152,7 @@ pub(crate) struct World {
     hashes: BTreeMap<(GroupId, u64), (u64, NodeId)>,
     replicas: replicas::Replicas,
     forwards: forwards::Forwards,
+    traces: traces::Traces,
     /// What was true when a call came that is not answered yet.
     arrivals: BTreeMap<OperationId, freshness::Arrival>,
     /// The node that is away while all others are well, and since when.
@@ -211,6 +213,7 @@ impl World {
             absent: None,
             rolled_back: None,
             forwards: forwards::Forwards::default(),
+            traces: traces::Traces::default(),
         }
     }
 
@@ -218,7 +221,8 @@ impl World {
     fn run(&mut self) -> Verdict {
         let verdict = self.live();
         crate::checker::check(&self.history, self.plan.skew_ms, verdict.is_ok(), &mut self.tally)?;
-        verdict
+        verdict?;
+        self.traces.check(&self.history)
     }
 
     fn live(&mut self) -> Verdict {

@@ -41,3 +41,12 @@ fn a_seed_gives_the_same_run_again() {
     }
     assert_ne!(run(3, None, false).trace, run(8, None, false).trace);
 }
+
+#[test]
+fn a_trace_that_omits_timeouts_is_found() {
+    assert_eq!(run(3, None, false).finding, None);
+    cmq_engine::faults::omit_timeouts(true);
+    let finding = run(3, None, false).finding;
+    cmq_engine::faults::omit_timeouts(false);
+    assert_eq!(finding.map(|finding| finding.rule), Some("a trace skips a step"));
+}

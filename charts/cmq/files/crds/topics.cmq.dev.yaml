@@ -207,6 +207,11 @@ spec:
                 minLength: 1
                 pattern: ^[A-Za-z0-9_-]+(\.fifo)?$
                 type: string
+              trace:
+                description: >-
+                  While this is true, brokers remember what each subscription does with each
+                  publish, and `cmq trace` shows it.
+                type: boolean
               whenBacklogFull:
                 description: "What a publish does when the backlog of a subscription without a dead-letter queue is full. `Refuse`: it fails, and nothing is dropped to make room. `Suspend`: that subscription misses messages until it has room. Default: it fails, but an abandoned subscription is suspended, and so is that of another namespace on a Broker with `naming: PerNamespace`."
                 enum:

@@ -12,7 +12,7 @@ use cmq_broker::service::grants;
 use cmq_broker::service::handover::queue_command;
 use cmq_engine::attributes::{self, DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
-use cmq_operator::admin::{DeclareRequest, QueuePage};
+use cmq_operator::admin::QueuePage;
 
 #[derive(Clone, Default)]
 pub(super) struct Queues(pub(super) InMemory);
@@ -43,7 +43,7 @@ impl Queues {
     /// `POST /api/v1/declare`. `lost` gets the queues that went with messages although they were not declared with `Delete`.
     pub(super) fn declare(
         &mut self,
-        request: &DeclareRequest,
+        request: &cmq_admin::DeclareRequest<impl serde::Serialize>,
         naming: Naming,
         lost: &mut Vec<String>,
     ) -> DeclareReport {

@@ -55,6 +55,10 @@ fn name_unfit_dead_letters(world: &World) {
     set(world, "Queue", "orders", "/spec/deadLetter", rule);
 }
 
+fn is_traced(world: &World, name: &str) -> bool {
+    world.brokers().contents().iter().any(|(_, queues)| queues[name].labels.is_traced())
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "a new FIFO queue waits for the shards of its Broker",
@@ -74,6 +78,18 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| ready(world, "Queue", &["payments.fifo"]),
     )
     .after(&[|world| broker(world, "bus", json!({}))]),
+    Scenario::new(
+        "the trace follows the spec",
+        &[
+            |world| set(world, "Queue", "work", "/spec/trace", json!(true)),
+            |world| {
+                assert!(is_traced(world, "work") && !is_traced(world, "dead"));
+                set(world, "Queue", "work", "/spec/trace", json!(false));
+            },
+        ],
+        |world| assert!(!is_traced(world, "work")),
+    )
+    .after(&[shared]),
     Scenario::new("create with own pods", &[orders], |world| {
         ready(world, "Queue", &["orders"]);
         ready(world, "Broker", &["orders"]);

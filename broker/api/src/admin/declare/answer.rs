@@ -122,7 +122,7 @@ fn problem(dead_letter_queue: Option<&str>, problem: declare::Problem) -> Proble
             Some("a FIFO queue for a FIFO queue, a standard queue for a standard queue".into()),
         ),
         E::KindIsFixed(_) => (P::Immutable, Some("fifo as it was when the queue was created".into())),
-        E::GrantsNeedUpgrade => (P::EngineWaits, None),
+        E::GrantsNeedUpgrade | E::Busy(cmq_service::trace::NEEDS_UPGRADE) => (P::EngineWaits, None),
         E::RecreatedTooSoon(_) => (P::Wait, None),
         E::TooManyQueues(_) => (P::TooManyQueues, None),
         E::Quota(_) | E::LabelsTooLarge(_) => (P::QuotaExceeded, None),

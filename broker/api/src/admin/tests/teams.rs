@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{BY, Broker, each};
 use crate::admin::routes::ROUTES;
@@ -33,7 +33,9 @@ const KEY: &str = "0123456789abcdef";
 const FOR_TEAMS: &str = "listQueues getQueue getTotals listQuotas getHistory purgeQueue rewindQueue getRedrive startRedrive \
     stopRedrive listMessages sendMessages receiveMessages acknowledgeMessages getMessage deleteMessage returnMessage redriveMessage \
     listTopics getTopic publishMessage listAllSubscriptions listSubscriptions getSubscription listOutbox listParked redriveParked \
-    purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster getOpenApi";
+    listBlockedGroups groupDeadLetters redriveSelected replaceMessage testFilters \
+    purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster \
+    getTrace listConsumers getQueueTrace getTopicTrace getOpenApi";
 
 /// A broker with an open admin port for the operator, and a second one that takes the key and tokens.
 struct Teams {
@@ -89,11 +91,11 @@ impl Teams {
     /// A queue, a topic and a subscription with the name of the team, a dead letter in `TEAM-dead`, and a parked copy.
     async fn declare(&self, team: &str) {
         let (broker, dead) = (&self.broker, format!("{team}-dead"));
-        let spec = json!({"maxMessageBytes": 1024, "deadLetter": {"queueRef": {"name": dead}, "maxReceiveCount": 1}});
+        let spec = json!({"trace": true, "maxMessageBytes": 1024, "deadLetter": {"queueRef": {"name": dead}, "maxReceiveCount": 1}});
         let queue = |name: &str, spec| json!({"namespace": team, "name": name, "spec": spec});
         broker.call("POST declare", json!({"queues": [queue(&dead, json!({})), queue(team, spec)]})).await;
         let object = json!({"namespace": team, "name": team});
-        let topics = json!([{"object": object, "topicName": team}]);
+        let topics = json!([{"object": object, "topicName": team, "trace": true}]);
         let subscriptions = json!([{"object": object, "topic": object, "target": {"queue": team}}]);
         broker.call("POST declare/topics", json!({"topics": topics, "subscriptions": subscriptions})).await;
         broker.send(team, &[team.as_bytes()], None).await;
@@ -148,11 +150,12 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
     let reference = teams.dead_letter("bank").await;
     for route in ROUTES.iter() {
         let (query, body) = match route.id {
-            "getHistory" => ("?queue={queue}", ""),
+            "getHistory" | "getTrace" => ("?queue={queue}", ""),
             "canI" => ("?identity=a/b&right=send&queue={queue}", ""),
             "rewindQueue" => ("", r#"{"start": 1}"#),
             "sendMessages" => ("", r#"{"messages": [{"body": {"text": "a"}}]}"#),
-            "publishMessage" => ("", r#"{"body": {"text": "a"}}"#),
+            "testFilters" => ("", r#"{"message": {"body": {"text": "a"}}}"#),
+            "publishMessage" | "replaceMessage" => ("", r#"{"body": {"text": "a"}}"#),
             "acknowledgeMessages" => ("", r#"{"receiptHandles": ["a"]}"#),
             _ => ("", ""),
         };
@@ -228,6 +231,24 @@ async fn a_dead_letter_does_not_follow_its_source_out_of_the_namespace() {
     teams.broker.call("POST declare", json!({"withdraw": [released]})).await;
     let line = format!("POST queues/shop-dead/messages/{}/redrive", teams.dead_letter("shop").await);
     assert_eq!(teams.as_shop(&line, "").await.0, "cannot_go");
+    let replace = line.replace("/redrive", "/replace");
+    assert_eq!(teams.as_shop(&replace, r#"{"body": {"text": "a"}}"#).await.0, "cannot_go");
+    assert_eq!(
+        teams.as_shop(&replace, r#"{"body": {"text": "a"}, "to": "bank"}"#).await.0,
+        "queue_not_found"
+    );
+    let (_, report) = teams.as_shop("GET queues/shop-dead/dead-letters", "").await;
+    assert!(
+        each(&report["groups"], "/source").iter().all(Value::is_null) && report["counted"] == 1,
+        "{report}"
+    );
+    for (source, kept) in [("shop", 0), (".", 1)] {
+        let (_, step) =
+            teams.as_shop(&format!("POST queues/shop-dead/dead-letters/redrive?source={source}"), "").await;
+        assert_eq!([&step["done"], &step["kept"]], [0, kept]);
+    }
+    teams.broker.service.purge_queue("bank").await.unwrap();
+    assert_eq!(teams.as_shop("GET history", "").await.1["marks"], json!([]));
     assert_eq!(teams.ask(KEY, &line, "").await.0, "200");
     teams.end().await;
 }
@@ -267,5 +288,57 @@ async fn the_console_key_gets_no_backup_with_the_credentials_of_a_webhook() {
         teams.broker.call("POST declare/topics", json!({"subscriptions": [hook]})).await;
         assert_eq!(teams.ask(KEY, "POST backup?complete=true", "").await.0, expected, "{field}");
     }
+    teams.end().await;
+}
+
+#[tokio::test]
+async fn a_trace_shows_a_team_only_its_own_part() {
+    let teams = Teams::start(false).await;
+    let trace = async |id: &str| teams.as_shop(&format!("GET trace?id={id}"), "").await.1;
+    let id = async |queue| teams.broker.messages(queue, "").await[0]["id"].as_str().unwrap().to_owned();
+    assert_eq!(each(&trace(&id("shop-dead").await).await["locations"], "/queue"), ["shop-dead"]);
+    assert_eq!(trace(&id("bank-dead").await).await, trace("1").await);
+
+    let object = |namespace, name| json!({"namespace": namespace, "name": name});
+    for (owner, guest, seen) in
+        [("shop", "bank", &["published", "delivered", "sent"][..]), ("bank", "shop", &["delivered", "sent"])]
+    {
+        let topic = json!({"object": object(owner, owner), "topicName": owner, "trace": true, "subscribers": [guest]});
+        let subscription = json!({"object": object(guest, "guest"), "topic": object(owner, owner), "target": {"queue": guest}});
+        teams
+            .broker
+            .call("POST declare/topics", json!({"topics": [topic], "subscriptions": [subscription]}))
+            .await;
+        let id = publish(&teams.broker.service, owner, message("a")).await.unwrap().id.to_string();
+        assert_eq!(each(&teams.broker.get(&format!("trace?id={id}")).await["locations"], "/queue").len(), 2);
+        let own = trace(&id).await;
+        assert_eq!(each(&own["events"], "/kind"), seen);
+        assert_eq!(each(&own["locations"], "/queue"), ["shop"]);
+        assert!(owner == "bank" || !own.to_string().contains("bank"), "{own}");
+    }
+    teams.end().await;
+}
+
+#[tokio::test]
+async fn a_team_lists_messages_while_its_redrive_waits_for_the_rate() {
+    let teams = Teams::start(false).await;
+    // A busy machine may need the whole second for one try.
+    let tries = async {
+        loop {
+            let begun = Instant::now();
+            let listing = async {
+                while teams.as_shop("GET queues/shop-dead/messages", "").await.1["messages"] != json!([]) {}
+                begun.elapsed()
+            };
+            let step = teams.as_shop("POST queues/shop-dead/dead-letters/redrive?to=shop&rate=1", "");
+            let ((_, step), listed_after) = tokio::join!(step, listing);
+            assert_eq!(step["done"], 1);
+            if listed_after < Duration::from_secs(1) {
+                break;
+            }
+            teams.broker.send("shop-dead", &[b"again"], None).await;
+        }
+    };
+    timeout(SOON, tries).await.expect("a list within the pause");
     teams.end().await;
 }

@@ -59,7 +59,20 @@ pub(super) fn publication(message: PublishRequest, topic: &TopicSettings) -> Res
     })
 }
 
-fn body(body: Body) -> Result<Bytes, String> {
+/// A message with only what filters see. It may lack what a publish needs.
+pub(in crate::admin) fn sample(message: PublishRequest) -> Result<Publication, String> {
+    let checked_key = message.routing_key.as_deref().map_or(Ok(()), filter::check_key);
+    filter::check_tags(&message.tags).and(checked_key).map_err(|error| error.to_string())?;
+    Ok(Publication {
+        body: if message.body == Body::default() { Bytes::new() } else { body(message.body)? },
+        attributes: attributes(message.attributes)?,
+        tags: message.tags.into_iter().map(Into::into).collect(),
+        routing_key: message.routing_key.unwrap_or_default().into(),
+        ..Publication::default()
+    })
+}
+
+pub(in crate::admin) fn body(body: Body) -> Result<Bytes, String> {
     let text = match body {
         Body::Text(text) => text,
         Body::Base64(encoded) => String::from_utf8(decode("the body", &encoded)?).map_err(
@@ -82,16 +95,20 @@ fn head(
     if !is_fifo && deduplication_id.is_some() {
         return Err("only FIFO queues and topics deduplicate: leave the deduplication id out".into());
     }
-    let attributes = attributes.into_iter().map(attribute).collect::<Result<_, _>>()?;
     let id = |name, id: Option<String>| {
         id.map(|id| sqs::send::checked_id(name, id)).transpose().map_err(|error| error.text)
     };
     Ok(MessageHead {
-        attributes: sqs::message::checked(attributes).map_err(|error| error.text)?,
+        attributes: self::attributes(attributes)?,
         group: id("group", group)?,
         deduplication_id: id("deduplicationId", deduplication_id)?,
         ..MessageHead::default()
     })
+}
+
+pub(in crate::admin) fn attributes(given: Vec<cmq_admin::Attribute>) -> Result<Vec<Attribute>, String> {
+    sqs::message::checked(given.into_iter().map(attribute).collect::<Result<_, _>>()?)
+        .map_err(|error| error.text.into())
 }
 
 fn attribute(given: cmq_admin::Attribute) -> Result<Attribute, String> {

@@ -3,33 +3,40 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use cmq_admin::{
-    Message, MessageDone, MessagePage, QueueDetails, QueueKind, Redrive as Task, RedriveRequest, RedriveState,
-};
+use cmq_admin::{MessageDone, QueueDetails, QueueKind, Redrive as Task, RedriveRequest, RedriveState};
 use futures_util::{StreamExt, stream};
 use tempfile::NamedTempFile;
+use tokio::time::{MissedTickBehavior, interval};
 
 use crate::client::{ApiError, Client, Path};
 use crate::input;
+use crate::listing::{Pages, messages_of};
+use crate::selection::Selection;
 use crate::terminal::progress;
 
 /// A shard lets no more messages leave from the middle of a backlog.
 pub(super) const IDS_MAX: usize = 250_000;
-const PAGE_MAX: usize = 100;
 const CONCURRENCY: usize = 16;
 
 /// CMQ or SQS ids of messages.
 pub(super) struct Ids(BTreeSet<String>);
 
 impl Ids {
-    /// The messages of a queue that are in `state` now.
-    pub(super) async fn list(client: &Client, queue: &str, state: &str) -> Result<Self> {
-        let (mut ids, mut pages) = (BTreeSet::new(), Pages::new(client, queue, state));
+    /// The selected messages of a queue that are in `state` now.
+    pub(super) async fn list(
+        client: &Client,
+        queue: &str,
+        selection: &Selection,
+        state: &str,
+    ) -> Result<Self> {
+        let path = selection.narrow(messages_of(queue)).with("state", state);
+        let (mut ids, mut pages) = (BTreeSet::new(), Pages::new(client, path));
         let progress = progress("listed {human_pos} messages");
         while let Some(messages) = pages.next().await? {
-            ids.extend(messages.into_iter().map(|message| message.id));
+            ids.extend(messages.into_iter().map(|listed| listed.message.id));
             ensure!(ids.len() <= IDS_MAX, "{queue} has more than {IDS_MAX} messages");
             progress.set_position(ids.len() as u64);
         }
@@ -56,20 +63,28 @@ impl Ids {
         client: &Client,
         queue: &str,
         request: &RedriveRequest,
+        rate: Option<u16>,
     ) -> Result<Task> {
         let (total, mut moved, mut kept) = (self.0.len() as u64, 0, 0);
         let progress = progress("{bar:30} {human_pos} of {human_len} messages");
         progress.set_length(total);
         let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
-        // Concurrent calls would reorder a message group.
-        let concurrency = if details.kind == QueueKind::Fifo { 1 } else { CONCURRENCY };
-        let mut pages = Pages::new(client, queue, "any");
+        // Concurrent calls would reorder a message group, and exceed a rate.
+        let concurrency = if details.kind == QueueKind::Fifo || rate.is_some() { 1 } else { CONCURRENCY };
+        let mut pace = rate.map(|rate| {
+            let mut pace = interval(Duration::from_secs(1) / u32::from(rate));
+            pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
+            pace.reset();
+            pace
+        });
+        let mut pages = Pages::new(client, messages_of(queue));
         while !self.0.is_empty()
             && let Some(mut messages) = pages.next().await?
         {
-            messages.retain(|message| self.0.remove(&message.id) || self.0.remove(&message.sqs_id));
+            messages
+                .retain(|listed| self.0.remove(&listed.message.id) || self.0.remove(&listed.message.sqs_id));
             let calls =
-                messages.iter().map(|message| redrive_one(client, queue, &message.reference, request));
+                messages.iter().map(|listed| redrive_one(client, queue, &listed.message.reference, request));
             let mut results = stream::iter(calls).buffered(concurrency);
             while let Some(result) = results.next().await {
                 match result {
@@ -81,6 +96,9 @@ impl Ids {
                     },
                 }
                 progress.inc(1);
+                if let Some(pace) = &mut pace {
+                    pace.tick().await;
+                }
             }
         }
         Ok(Task {
@@ -101,25 +119,4 @@ pub(super) async fn redrive_one(
     request: &RedriveRequest,
 ) -> Result<MessageDone> {
     client.post(&Path::new(["queues", queue, "messages", reference, "redrive"]), request).await
-}
-
-/// A walk over a queue, without bodies.
-struct Pages<'a> {
-    client: &'a Client,
-    first: Path,
-    next: Option<Path>,
-}
-
-impl<'a> Pages<'a> {
-    fn new(client: &'a Client, queue: &str, state: &str) -> Self {
-        let first = Path::new(["queues", queue, "messages"]).with("state", state).with("limit", PAGE_MAX);
-        Self { client, next: Some(first.clone()), first }
-    }
-
-    async fn next(&mut self) -> Result<Option<Vec<Message>>> {
-        let Some(path) = &self.next else { return Ok(None) };
-        let page: MessagePage = self.client.get(path).await?;
-        self.next = page.cursor.map(|cursor| self.first.clone().with("cursor", cursor));
-        Ok(Some(page.messages))
-    }
 }

@@ -6,6 +6,7 @@ use cmq_admin::{QueueKind, QueueList, QueueSummary};
 use super::GivenNames;
 use super::ids::{IDS_MAX, Ids};
 use crate::client::{Client, Path};
+use crate::selection::Selection;
 use crate::target::Target;
 use crate::terminal::format::{count, place};
 use crate::terminal::{Terminal, note};
@@ -48,26 +49,32 @@ impl<'a> LiveRedrive<'a> {
 
     /// Asks about one message, and prints its undo.
     pub(super) async fn prepare_one(&self, terminal: &Terminal, id: &str) -> Result<()> {
-        terminal.confirm_or_warn(self.consequence(1).await?)?;
+        terminal.confirm_or_warn(self.consequence("1 message").await?)?;
         self.print_undo("--id", id);
         Ok(())
     }
 
-    /// Asks about all messages, and prints their undo before any moves, because Ctrl-C may follow. A user who was asked gets the
+    /// Asks about a selection, and prints its undo before any message moves, because Ctrl-C may follow. A user who was asked gets the
     /// messages that the undo covers: only these may move. Scripts rely on the broker's redrive, which runs in the background.
-    pub(super) async fn prepare_all(&self, terminal: &Terminal) -> Result<Option<Ids>> {
+    pub(super) async fn prepare_many(
+        &self,
+        terminal: &Terminal,
+        selection: &Selection,
+    ) -> Result<Option<Ids>> {
+        selection.check(self.client, &self.source.row.name).await?;
         let ready = self.source.row.counts.ready;
-        let consequence = self.consequence(ready).await?;
+        let consequence =
+            self.consequence(&format!("{}{}", selection.extent(), count(ready, "message"))).await?;
         if self.to.is_none() || ready > IDS_MAX as u64 {
             terminal.confirm_or_warn(format!("{consequence} It cannot be undone."))?;
             return Ok(None);
         }
         terminal.confirm_or_warn(consequence)?;
         if terminal.asks() {
-            return self.save_undo("ready").await.map(Some);
+            return self.save_undo(selection, "ready").await.map(Some);
         }
         // The broker's redrive also takes messages that become ready while it runs.
-        if let Err(error) = self.save_undo("any").await {
+        if let Err(error) = self.save_undo(selection, "any").await {
             note(format_args!("warning: this cannot be undone: {error:#}"));
         }
         Ok(None)
@@ -77,8 +84,8 @@ impl<'a> LiveRedrive<'a> {
         self.to.is_some() && self.to == self.source.dead_letter_queue.as_deref()
     }
 
-    async fn consequence(&self, messages: u64) -> Result<String> {
-        let (queue, messages) = (&self.source.row.name, count(messages, "message"));
+    async fn consequence(&self, messages: &str) -> Result<String> {
+        let queue = &self.source.row.name;
         let broker = place(&self.client.broker().await?.name, self.source.row.declared_by.as_ref());
         Ok(match self.to {
             Some(to) if self.is_reversed() => format!(
@@ -93,8 +100,8 @@ impl<'a> LiveRedrive<'a> {
         })
     }
 
-    async fn save_undo(&self, state: &str) -> Result<Ids> {
-        let ids = Ids::list(self.client, &self.source.row.name, state).await?;
+    async fn save_undo(&self, selection: &Selection, state: &str) -> Result<Ids> {
+        let ids = Ids::list(self.client, &self.source.row.name, selection, state).await?;
         self.print_undo("--ids", &ids.save()?.to_string_lossy());
         Ok(ids)
     }

@@ -19,7 +19,8 @@ impl Planner<'_> {
         let by_name: HashMap<_, _> = present.iter().map(|queue| (&queue.name, &**queue)).collect();
         let by_id: HashMap<_, _> = present.iter().map(|queue| (queue.id, &**queue)).collect();
         let owners: HashMap<_, _> = wanted.iter().map(|queue| (&queue.name, &queue.owner.object)).collect();
-        let mut differences = differences(REALM, present, wanted);
+        let mut differences = differences(REALM, present, wanted, &self.wanted.traced);
+        self.plan.work.traced.clone_from(&self.wanted.traced);
         for queue in wanted {
             let step = self.add_queue_step(&queue.owner.object, &queue.name);
             let old = by_name.get(&queue.name).copied();
@@ -61,8 +62,13 @@ impl Planner<'_> {
         let old_target = old_target.map(|target| target.name.to_string());
         let old_policy = old.attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, old_target));
         let mut changes = changes(
-            &compared(&old.attributes, old.owner.as_ref(), old_policy),
-            &compared(&new.attributes, Some(&new.owner), new_policy),
+            &compared(&old.attributes, old.owner.as_ref(), old_policy, old.labels.is_traced()),
+            &compared(
+                &new.attributes,
+                Some(&new.owner),
+                new_policy,
+                self.wanted.traced.contains(&new.owner.object),
+            ),
         );
         let grants = grants::encode(&new.grants, &new.owner.object.namespace);
         changes.extend(grants::change(old.labels.grants(), grants.as_deref()));
@@ -131,9 +137,15 @@ fn blocks_name(old: &QueueEntry, new: &WantedQueue) -> bool {
     old.attributes.closed && ours(object(old)).is_some_and(is_other)
 }
 
-fn compared(attributes: &QueueAttributes, owner: Option<&Owner>, policy: Option<DeadLetterPolicy>) -> Value {
+fn compared(
+    attributes: &QueueAttributes,
+    owner: Option<&Owner>,
+    policy: Option<DeadLetterPolicy>,
+    trace: bool,
+) -> Value {
     let mut fields = json!(view::attributes(attributes));
     fields["closed"] = json!(attributes.closed);
+    fields["trace"] = json!(trace);
     fields["deadLetter"] = json!(policy);
     fields["declaredBy"] = json!(owner.map(|owner| path(&owner.object)));
     fields["deletionPolicy"] = json!(owner.map(|owner| format!("{:?}", owner.deletion)));

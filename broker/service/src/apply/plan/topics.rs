@@ -75,10 +75,12 @@ impl<'a> Planner<'a> {
         let from = json!({
             "closed": old.is_leaving(), "declaredBy": old.owner.as_ref().map(path),
             "deletionPolicy": old.deletion_policy(), "whenBacklogFull": old.when_backlog_full(),
+            "trace": old.labels.is_traced(),
         });
         let to = json!({
             "closed": false, "declaredBy": path(&owner),
             "deletionPolicy": item.deletion_policy, "whenBacklogFull": item.when_backlog_full,
+            "trace": item.trace,
         });
         let mut changes = [changes(&old.settings, &new), changes(&from, &to)].concat();
         let grants = grants::encode(&item.base.grants, &owner.namespace);

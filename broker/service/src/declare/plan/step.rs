@@ -23,6 +23,7 @@ pub(in super::super) enum Step {
         owner: Owner,
         attributes: QueueAttributes,
         grants: Option<String>,
+        trace: bool,
         bound: Option<Bound>,
         change: Change,
     },
@@ -69,7 +70,7 @@ impl Step {
     /// What is asked of the catalogue.
     pub(in super::super) fn command(&self, recreate_wait_ms: u64) -> CatalogueCommand {
         match self {
-            Self::Put { queue, owner, attributes, grants, bound, change } => {
+            Self::Put { queue, owner, attributes, grants, trace, bound, change } => {
                 // Who creates a queue takes none that a client made a moment ago.
                 let mode = if *change == Change::Created { PutMode::Create } else { PutMode::Declare };
                 // The catalogue puts in the number that belongs to the name.
@@ -79,7 +80,7 @@ impl Step {
                     name: queue.clone(),
                     mode,
                     attributes: QueueAttributes { dead_letter, ..attributes.clone() },
-                    labels: Labels::default().with_grants(grants.as_deref()),
+                    labels: Labels::default().with_grants(grants.as_deref()).with_trace(*trace),
                     dead_letter_queue: bound.as_ref().map(|(target, _)| target.clone()),
                     sources_max: DEAD_LETTER_SOURCES_MAX,
                     owner: Some(owner.clone()),

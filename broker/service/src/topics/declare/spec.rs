@@ -38,7 +38,9 @@ pub fn check_declared_subscription(
     topic: &DeclaredTopic,
 ) -> Result<(), TopicError> {
     check_object(&subscription.object)?;
-    validate::subscription(&topic_settings(topic), &subscription_settings(subscription, AccountId::default()))
+    let settings = subscription_settings(subscription, AccountId::default());
+    validate::subscription(&topic_settings(topic), &settings)?;
+    validate::declared_pause(&settings)
 }
 
 /// A namespace has no dot, so `NAMESPACE.NAME` names one object.

@@ -15,7 +15,7 @@ use cmq_bench::scenario::pairs::{self, Kind};
 use cmq_bench::scenario::soak::{self, Soak};
 use cmq_bench::scenario::{
     Bench, abuse, access, backlog, cluster, fifo, noisy, open, over_quota, peers, protocols, queues, release,
-    topics, waiters,
+    topics, trace, waiters,
 };
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Program;
@@ -118,6 +118,8 @@ enum Command {
     Cluster,
     /// Temporary keys and grants against a static key
     Access,
+    /// What a trace costs, at one broker and at three, and a search through 100,000 messages
+    Trace,
     /// The p99 of a team beside one that is over its rate quota, and of 99 teams beside one at all its limits
     Quota,
     /// Beside Redis and RabbitMQ, which it starts from the PATH: one server each, then three
@@ -253,6 +255,10 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
         }
         Command::Production => peers::production(bench).await?.iter().for_each(show),
         Command::Access => show(&access::measure(bench).await?),
+        Command::Trace => {
+            show(&trace::cost(bench).await?);
+            show(&trace::search(bench).await?);
+        }
         Command::Quota => {
             show(&over_quota::measure(bench).await?);
             show(&over_quota::measure_many_teams(bench).await?)

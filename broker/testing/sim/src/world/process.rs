@@ -47,7 +47,8 @@ impl World {
         match guarded(|| Driver::open(config, disk, last_batch, surroundings)) {
             Err(panic) => self.process_failed(id, "panic while it opened", &panic),
             Ok(Err(fatal)) => self.process_is_fatal(id, &fatal),
-            Ok(Ok((driver, output))) => {
+            Ok(Ok((mut driver, output))) => {
+                driver.start_trace(|_| true);
                 if number > 1 {
                     self.tally.sight(Sight::Restart);
                 }

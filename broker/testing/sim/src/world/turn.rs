@@ -111,6 +111,7 @@ impl World {
         if requests > 1 {
             self.tally.sight(Sight::Batching);
         }
+        self.collect_trace(id);
         self.note_shards(id);
         self.compare_hashes(id);
         self.carry_out(id, output);

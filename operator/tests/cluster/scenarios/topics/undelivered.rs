@@ -44,11 +44,13 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
 const TROUBLES: &[Act] = &[
     |world| {
         set(world, "Topic", "events", "/spec/whenBacklogFull", json!("Suspend"));
+        set(world, "Topic", "events", "/spec/trace", json!(true));
         report(world, "shipping", |status| status.parked = 123);
     },
     |world| {
         let policy = on_bus(world, |bus| bus.topics.values().next().unwrap().when_backlog_full);
         assert_eq!(policy, Some(WhenBacklogFull::Suspend));
+        assert!(on_bus(world, |bus| bus.topics.values().next().unwrap().trace));
         expect(world, "shipping", "True MessagesParked", "True MessagesParked");
         says(world, "shipping", "`cmq redrive events/shop.shipping`");
         report(world, "shipping", |status| status.abandoned = true);

@@ -1,6 +1,6 @@
-//! Stores the messages of a move, and waits while the queue cannot take them.
+//! Stores the messages of a move or a load, and waits while the queue cannot take them.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use cmq_admin::{Attribute, Body, MessagePage, NewMessage, SendRequest, SendResponse, SendResult};
 use tokio::sync::Mutex;
 
@@ -13,7 +13,16 @@ const SEND_BYTES_MAX: usize = 6 << 20;
 /// `refused` is a quota or a full queue. After `unknown` the messages may be stored, but a second run would send them again too.
 const TRANSIENT: [&str; 5] = ["busy", "refused", "starting", "stopping", "unknown"];
 
-pub(super) struct Destination<'a> {
+/// A message from elsewhere.
+pub(crate) trait Storable {
+    /// The bytes of its body and attributes, or more.
+    fn size(&self) -> usize;
+
+    /// Returns the same each time, so that a FIFO queue deduplicates a repeated send.
+    fn to_message(&self, is_fifo: bool) -> NewMessage;
+}
+
+pub(crate) struct Destination<'a> {
     client: Client,
     queue: &'a str,
     is_fifo: bool,
@@ -23,12 +32,16 @@ pub(super) struct Destination<'a> {
 }
 
 impl<'a> Destination<'a> {
-    pub(super) fn new(client: Client, queue: &'a str, is_fifo: bool, retry: Retry) -> Self {
+    pub(crate) fn new(client: Client, queue: &'a str, is_fifo: bool, retry: Retry) -> Self {
         Self { client, queue, is_fifo, retry, turn: Mutex::new(()) }
     }
 
+    pub(crate) fn queue(&self) -> &str {
+        self.queue
+    }
+
     /// URLs cannot tell whether both ends are one queue, but the id of a received message can.
-    pub(super) async fn refuse_loop(&self, message: &sqs::Message) -> Result<()> {
+    pub(crate) async fn refuse_loop(&self, message: &sqs::Message) -> Result<()> {
         let path = Path::new(["queues", self.queue, "messages"])
             .with("state", "in_flight")
             .with("id", &message.message_id);
@@ -40,24 +53,23 @@ impl<'a> Destination<'a> {
     }
 
     /// Stores the messages in order, and takes them out of `pending`. After a refusal, it goes on only while `may_wait` holds.
-    pub(super) async fn store(
+    pub(crate) async fn store(
         &self,
-        pending: &mut Vec<&sqs::Message>,
+        pending: &mut Vec<&impl Storable>,
         may_wait: impl Fn() -> bool,
     ) -> Result<()> {
-        let result = match self.send(pending).await {
+        match self.send(pending).await {
             Ok(()) => Ok(()),
             Err(Failure::Permanent(error)) => Err(error),
             Err(Failure::Transient(_)) => {
                 let _turn = self.turn.lock().await;
                 self.retry.run(async || if may_wait() { self.send(pending).await } else { Ok(()) }).await
             }
-        };
-        result.with_context(|| format!("cannot store messages in {}; they stay at the source", self.queue))
+        }
     }
 
     /// The broker stores no message of a FIFO group behind one that it refuses, so sending the rest again keeps the order.
-    async fn send(&self, pending: &mut Vec<&sqs::Message>) -> Result<(), Failure> {
+    async fn send(&self, pending: &mut Vec<&impl Storable>) -> Result<(), Failure> {
         let classify = |error| {
             Failure::transient_if(
                 ApiError::code_of(&error).is_none_or(|code| TRANSIENT.contains(&code)),
@@ -65,9 +77,10 @@ impl<'a> Destination<'a> {
             )
         };
         let path = Path::new(["queues", self.queue, "messages"]);
-        while let Some(largest) = pending.iter().map(|message| message.bytes()).max() {
+        while let Some(largest) = pending.iter().map(|message| message.size()).max() {
             let part = pending.iter().take((SEND_BYTES_MAX / largest.max(1)).max(1));
-            let request = SendRequest { messages: part.map(|message| self.convert(message)).collect() };
+            let request =
+                SendRequest { messages: part.map(|message| message.to_message(self.is_fifo)).collect() };
             let SendResponse { results } = self.client.post_once(&path, &request).await.map_err(classify)?;
             let mut outcomes = results.iter();
             pending.retain(|_| !matches!(outcomes.next(), Some(SendResult::Sent(_))));
@@ -79,23 +92,29 @@ impl<'a> Destination<'a> {
         }
         Ok(())
     }
+}
 
-    fn convert(&self, message: &sqs::Message) -> NewMessage {
-        let attributes = message.message_attributes.iter().map(|(name, attribute)| Attribute {
+impl Storable for sqs::Message {
+    fn size(&self) -> usize {
+        self.bytes()
+    }
+
+    fn to_message(&self, is_fifo: bool) -> NewMessage {
+        let attributes = self.message_attributes.iter().map(|(name, attribute)| Attribute {
             name: name.clone(),
             data_type: attribute.data_type.clone(),
             value: attribute.value().to_owned(),
         });
         NewMessage {
-            body: Body::Text(message.body.clone()),
+            body: Body::Text(self.body.clone()),
             attributes: attributes.collect(),
-            group: message.attributes.get("MessageGroupId").map(String::from),
+            group: self.attributes.get("MessageGroupId").map(String::from),
             // Producers may reuse a deduplication id after five minutes. A move brings such messages close together, and
             // the later one would be dropped. The message id is unique, and stays the same when a batch is redelivered.
-            deduplication_id: self.is_fifo.then(|| message.message_id.clone()),
+            deduplication_id: is_fifo.then(|| self.message_id.clone()),
             // The message has already waited at the source. FIFO messages cannot override the delay of their queue.
-            delay_seconds: (!self.is_fifo).then_some(0),
-            trace_header: message.attributes.get("AWSTraceHeader").map(String::from),
+            delay_seconds: (!is_fifo).then_some(0),
+            trace_header: self.attributes.get("AWSTraceHeader").map(String::from),
         }
     }
 }

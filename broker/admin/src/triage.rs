@@ -1,0 +1,15 @@
+//! Finding out why messages do not flow, and repairing that.
+
+mod dead_letters;
+mod decoded;
+mod groups;
+mod history;
+mod topics;
+
+pub use dead_letters::{DeadLetterGroup, DeadLetterGroups, RedriveStatus, Replaced, Replacement};
+pub use decoded::Decoded;
+pub use groups::{BlockedGroup, BlockedGroups};
+pub use history::{Mark, MarkedHistory};
+pub use topics::{
+    Deleted, FailedCondition, FilterResult, FilterResults, FilterTest, NewSubscription, NewTopic,
+};

@@ -1,0 +1,110 @@
+//! Creating, pausing and deleting the topics and subscriptions that no object declares.
+
+use cmq_admin::topics::{MessageFilter, SubscriptionStatus, TopicRow};
+use cmq_admin::triage::{Deleted, NewSubscription, NewTopic};
+use cmq_engine::catalogue::Labels;
+use cmq_service::topics::{
+    DeduplicationScope, Dialect, Format, IfSubscribed, Retry, SubscriptionKey, SubscriptionSettings, Target,
+    TopicError, TopicSettings,
+};
+use hyper::StatusCode;
+
+use crate::admin::call::Call;
+use crate::admin::error::ApiError;
+use crate::admin::query::{Parameter, Values};
+
+pub(in crate::admin) const FORCE: &[Parameter] =
+    &[Parameter::new("force", Values::Flag, "Also deletes subscriptions and undelivered copies.")];
+
+const SUBSCRIPTION_FORM: &str =
+    r#"{"target": {"queue": …} or {"http": {"url": …}}, "format", "filter", "deadLetterQueue"}"#;
+
+pub(in crate::admin) async fn create(call: Call) -> Result<TopicRow, ApiError> {
+    let NewTopic { content_based_deduplication, filter_type, .. } =
+        call.json_or_default(r#"nothing, or {"contentBasedDeduplication", "filterType"}"#)?;
+    let fifo = call.path("topic").ends_with(".fifo").then_some(DeduplicationScope::Queue);
+    let settings =
+        TopicSettings { fifo, content_based_deduplication, filter_type, ..TopicSettings::default() };
+    call.service()?.create_topic(call.path("topic"), settings, Labels::default()).await?;
+    super::get(call).await
+}
+
+pub(in crate::admin) async fn delete(call: Call) -> Result<Deleted, ApiError> {
+    let if_subscribed =
+        if call.query.flag("force") { IfSubscribed::Unsubscribe } else { IfSubscribed::Refuse };
+    call.service()?.delete_topic(call.path("topic"), if_subscribed).await?;
+    Ok(deleted(call.path("topic")))
+}
+
+pub(in crate::admin) async fn subscribe(call: Call) -> Result<SubscriptionStatus, ApiError> {
+    let NewSubscription { target, format, filter, dead_letter_queue, .. } = call.json(SUBSCRIPTION_FORM)?;
+    let (service, is_http) = (call.service()?, matches!(target, Target::Http(_)));
+    // An endpoint would get the bodies, and the counts of a filter would tell what is in them.
+    if !call.shows_bodies() && (is_http || filter != MessageFilter::All) {
+        return Err(ApiError::bodies_off().allowing("a subscription of a queue, without a filter"));
+    }
+    if let Some(owner) = &service.topic(call.path("topic")).await?.owner {
+        let message = format!(
+            "Topic {}/{} declares this topic; declare a Subscription for it",
+            owner.namespace, owner.name
+        );
+        return Err(ApiError::new(StatusCode::CONFLICT, "refused", message));
+    }
+    if let Target::Queue(queue) = &target {
+        service.find(queue).await?;
+    }
+    if let Some(queue) = &dead_letter_queue {
+        service.find(queue).await?;
+    }
+    let dialect = if format == Format::Cmq { Dialect::Cmq } else { Dialect::Sns };
+    let mut settings = SubscriptionSettings::new(dialect, service.default_origin(), target);
+    (settings.format, settings.filter, settings.dead_letter_queue) = (format, filter, dead_letter_queue);
+    settings.delivery.retry = Some(Retry::ExponentialDecay);
+    let url = &call.console.options().client_url;
+    if !url.is_empty() {
+        settings.origin.base_url = url.trim_end_matches('/').into();
+    }
+    if !service
+        .subscribe(call.path("topic"), Some(call.path("name")), settings, Labels::default())
+        .await?
+        .is_new
+    {
+        let message = "the topic has a subscription of this name; delete it, or choose another name";
+        return Err(ApiError::new(StatusCode::CONFLICT, "subscription_exists", message));
+    }
+    super::subscription(call).await
+}
+
+pub(in crate::admin) async fn unsubscribe(call: Call) -> Result<Deleted, ApiError> {
+    let (service, subscription) = (call.service()?, super::named(&call).await?);
+    if subscription.owner.is_none() && !call.query.flag("force") {
+        let status = service.subscription_statuses(&[subscription]).await?.remove(0);
+        let copies = status.row.backlog + status.parked;
+        if copies > 0 {
+            let message =
+                format!("the subscription has undelivered copies ({copies}); force=true drops them");
+            return Err(ApiError::new(StatusCode::CONFLICT, "refused", message));
+        }
+    }
+    service.unsubscribe(call.path("topic"), SubscriptionKey::Name(call.path("name"))).await?;
+    Ok(deleted(call.path("name")))
+}
+
+pub(in crate::admin) async fn set_paused<const IS_PAUSED: bool>(
+    call: Call,
+) -> Result<SubscriptionStatus, ApiError> {
+    let edit = |settings: &mut SubscriptionSettings, _: &mut Labels| {
+        settings.is_paused = IS_PAUSED;
+        Ok::<_, TopicError>(())
+    };
+    call.service()?
+        .update_subscription(call.path("topic"), SubscriptionKey::Name(call.path("name")), edit)
+        .await?;
+    super::subscription(call).await
+}
+
+fn deleted(name: &str) -> Deleted {
+    let mut response = Deleted::default();
+    response.deleted = name.into();
+    response
+}

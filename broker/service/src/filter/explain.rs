@@ -1,0 +1,125 @@
+//! Names the conditions of a filter that a message does not meet.
+
+use cmq_admin::triage::FailedCondition;
+use serde_json::{Value, json};
+
+use super::policy::Field;
+use super::{Candidate, Filter, PolicyScope, Rule};
+
+/// Conditions that are named for one filter, and values for one condition.
+const NAMED_MAX: usize = 10;
+/// Bytes of a quoted condition or value.
+const QUOTED_BYTES_MAX: usize = 200;
+
+impl Filter {
+    /// Empty exactly if the filter matches.
+    pub(crate) fn failed_conditions(&self, message: &Candidate<'_>) -> Vec<FailedCondition> {
+        match &self.0 {
+            _ if self.matches(message) => Vec::new(),
+            Rule::Everything => Vec::new(),
+            Rule::Tags(tags) => {
+                let found = (!message.tags().is_empty()).then(|| json!(message.tags()));
+                vec![failed("The list of tags", "tags", &quoted(&json!(tags)), found)]
+            }
+            Rule::BindingKeys(keys) => {
+                let expected = quoted(&keys.iter().map(|key| key.text()).collect());
+                let found = (!message.routing_key().is_empty()).then(|| message.routing_key().into());
+                vec![failed("The routing key", "routingKey", &expected, found)]
+            }
+            Rule::Policy(policy, scope) => {
+                let document = message.document(*scope);
+                let fields = policy.failed_fields(document).into_iter().take(NAMED_MAX);
+                fields
+                    .map(|(field, is_alternative)| of_field(field, is_alternative, *scope, document))
+                    .collect()
+            }
+        }
+    }
+}
+
+fn of_field(
+    field: &Field,
+    is_alternative: bool,
+    scope: PolicyScope,
+    document: Option<&Value>,
+) -> FailedCondition {
+    let leaves = document.map(|document| field.leaves(document)).unwrap_or_default();
+    let found = match leaves[..] {
+        [] => None,
+        [one] => Some(one.clone()),
+        _ => Some(leaves.iter().take(NAMED_MAX).copied().cloned().collect()),
+    };
+    let holds_as = |other: Option<Value>| other.is_some_and(|other| field.holds(&[&other]));
+    let hint = match (&found, scope) {
+        (_, PolicyScope::Body) if document.is_none() => " The body is no JSON object, or an empty one.",
+        _ if document.is_none() => {
+            " A message without String or Number attributes matches no policy on attributes."
+        }
+        (Some(Value::String(text)), _) if holds_as(text.parse().ok().map(Value::Number)) => {
+            " It is a string, and would match as a number."
+        }
+        (Some(Value::Number(number)), _) if holds_as(Some(number.to_string().into())) => {
+            " It is a number, and would match as a string."
+        }
+        _ => "",
+    };
+    let noun = if scope == PolicyScope::Body { "Field" } else { "Attribute" };
+    let mut condition = failed(&format!("{noun} {}", field.key()), field.key(), field.source(), found);
+    condition.explanation += hint;
+    if is_alternative {
+        condition.explanation += " No other branch of its $or matches either.";
+    }
+    condition
+}
+
+fn failed(subject: &str, key: &str, expected: &str, found: Option<Value>) -> FailedCondition {
+    let mut condition = FailedCondition::default();
+    (condition.key, condition.expected, condition.found) =
+        (key.into(), expected.into(), found.as_ref().map(quoted));
+    let found = condition.found.as_deref().unwrap_or("missing");
+    condition.explanation = format!("{subject} is {found}, but the filter needs one of {expected}.");
+    condition
+}
+
+/// A value as JSON, shortened.
+pub(super) fn quoted(value: &Value) -> String {
+    let json = value.to_string();
+    let end = json.floor_char_boundary(QUOTED_BYTES_MAX);
+    if end < json.len() { format!("{}…", &json[..end]) } else { json }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn explained(filter: &Filter, body: &str) -> String {
+        let failed = filter.failed_conditions(&Candidate::new(body.as_bytes(), &[], &[], "a.b"));
+        Vec::from_iter(failed.into_iter().map(|it| it.explanation)).join("|")
+    }
+
+    #[test]
+    fn only_the_conditions_that_decide_are_named() {
+        let policy = r#"{"a":{"b":[7]},"$or":[{"c":["x"]},{"d":[{"exists":false}]}]}"#;
+        let filter = Filter::policy(policy, PolicyScope::Body).unwrap();
+        assert_eq!(explained(&filter, r#"{"a":{"b":7}}"#), "");
+        assert_eq!(
+            explained(&filter, r#"{"a":{"b":"7"}}"#),
+            r#"Field a.b is "7", but the filter needs one of [7]. It is a string, and would match as a number."#
+        );
+        let both = explained(&filter, r#"{"a":{"b":7},"d":1}"#);
+        assert!(both.starts_with("Field c is missing") && both.contains("either.|Field d is 1"), "{both}");
+        assert_eq!(explained(&filter, "text").matches("no JSON object").count(), 3);
+    }
+
+    #[test]
+    fn tags_and_keys_are_named() {
+        assert_eq!(
+            explained(&Filter::tags(&["x"]).unwrap(), ""),
+            r#"The list of tags is missing, but the filter needs one of ["x"]."#
+        );
+        assert_eq!(
+            explained(&Filter::binding_keys(&["b.#"]).unwrap(), ""),
+            r#"The routing key is "a.b", but the filter needs one of ["b.#"]."#
+        );
+    }
+}

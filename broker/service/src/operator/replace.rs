@@ -1,0 +1,126 @@
+//! Replaces a message by an edited one. The edit is durable before the original is deleted, so a failure leaves both, never neither.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cmq_admin::triage::Replaced;
+use cmq_engine::attributes::QueueKind;
+use cmq_engine::browse::MessageState;
+use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::head::{Attribute, MessageHead};
+use cmq_replication::Request;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
+
+use super::{BodyPart, MessageName, MessageQuery, MessageRef, OperatorError, StoredMessage};
+use crate::topics::take_origin;
+use crate::types::{Outgoing, ServiceError};
+use crate::{Service, run_to_end, send};
+
+const ORIGINAL_GONE: &str = "The original was deleted or moved meanwhile, so a consumer may get both.";
+const ORIGINAL_RECEIVED: &str = "A consumer received the original meanwhile, so both may be processed. Delete the original if it comes back.";
+
+impl Service {
+    /// Sends a ready message with another body, and perhaps other attributes, and then deletes the original. It goes to `to`, or to the
+    /// source of a dead letter, or else to its own queue.
+    ///
+    /// # Errors
+    /// A queue or the message missing, the message is not ready, its destination refuses it, or the broker cannot take the call now.
+    pub async fn replace_message(
+        &self,
+        queue: &str,
+        name: MessageName,
+        body: Bytes,
+        attributes: Option<Vec<Attribute>>,
+        to: Option<&str>,
+    ) -> Result<Replaced, OperatorError> {
+        let whole = MessageQuery { body: BodyPart::Whole, ..MessageQuery::all(1) };
+        let (original, _) = self.read_message(queue, name, whole.into()).await?;
+        if original.seen.view.state != MessageState::Ready {
+            return Err(OperatorError::CannotGo);
+        }
+        let queue = self.find(queue).await?;
+        let target = match (to, original.seen.view.slot.dead_letter) {
+            (Some(to), _) => Some(self.find(to).await?),
+            (None, Some(moved)) => Some(self.directory.find_id(moved.source).ok_or(OperatorError::CannotGo)?),
+            (None, None) => original.copy_origin().is_none().then(|| queue.clone()),
+        };
+        let mut head = match &*original.head {
+            [] => MessageHead::default(),
+            head => MessageHead::decode(head).map_err(|error| ServiceError::internal(error.to_string()))?,
+        };
+        head.attributes = attributes.unwrap_or(head.attributes);
+        // Consumers may trust the sender, who did not write this body.
+        head.sender = None;
+        let service = self.clone();
+        run_to_end(async move {
+            let reference = original.seen.reference.encode();
+            let mut replaced = match target {
+                Some(target) => service.replace_in_queue(target, &original, head, body).await?,
+                None => service.replace_copy(&queue, &original, head, body).await?,
+            };
+            replaced.warning = service.remove_original(&queue.name, original.seen.reference).await;
+            tracing::info!(
+                queue = &*queue.name,
+                to = replaced.to,
+                reference,
+                "message replaced by an operator"
+            );
+            Ok(replaced)
+        })
+        .await?
+    }
+
+    async fn replace_in_queue(
+        &self,
+        target: Arc<QueueEntry>,
+        original: &StoredMessage,
+        mut head: MessageHead,
+        body: Bytes,
+    ) -> Result<Replaced, OperatorError> {
+        let (uuids, is_fifo) = (self.uuids()?, target.attributes.kind != QueueKind::Standard);
+        if is_fifo && head.group.is_none() {
+            return Err(OperatorError::CannotGo);
+        }
+        // The edit is no dead letter, so no redrive may take it to a subscription.
+        take_origin(&mut head);
+        // With the id of the original or of its content, the queue could drop the edit as a duplicate. This one drops only a repeated call.
+        let content = xxh3_128_with_seed(&body, xxh3_64(&head.encode()));
+        head.deduplication_id = is_fifo.then(|| format!("edit-{}-{content:032x}", original.seen.id.0).into());
+        let edited = Outgoing {
+            priority: original.seen.view.priority(),
+            head: (head != MessageHead::default()).then(|| head.into()),
+            ..Outgoing::text(body)
+        };
+        let id = self.send(&target.name, vec![edited]).await?.pop().ok_or(ServiceError::Unknown)?;
+        let mut replaced = Replaced::default();
+        (replaced.to, replaced.id, replaced.sqs_id) =
+            (target.name.to_string(), Some(id.0.to_string()), Some(uuids.of(id)));
+        Ok(replaced)
+    }
+
+    /// Redrives the dead letter of a subscription as if it had the edited content.
+    async fn replace_copy(
+        &self,
+        queue: &QueueEntry,
+        original: &StoredMessage,
+        head: MessageHead,
+        body: Bytes,
+    ) -> Result<Replaced, OperatorError> {
+        let encoded = head.encode();
+        send::check(queue, &Outgoing { head: Some(head.into()), ..Outgoing::text(body.clone()) })?;
+        let origin = self.send_edited_copy(queue, original.seen.id, &encoded, body).await?;
+        let mut replaced = Replaced::default();
+        replaced.to = format!("{}/{}", origin.topic, origin.subscription);
+        Ok(replaced)
+    }
+
+    /// Returns a warning unless it deleted the message. One in flight stays: deleting it would unlock its group while a consumer works.
+    async fn remove_original(&self, queue: &str, original: MessageRef) -> Option<String> {
+        let request = Request::Remove { shard: original.shard, message: original.delivery.if_ready() };
+        Some(match self.operate(queue, request, |_| ()).await.err()? {
+            OperatorError::MessageMissing => ORIGINAL_GONE.into(),
+            OperatorError::WrongState => ORIGINAL_RECEIVED.into(),
+            error => format!("The original may still be there ({error}). Delete it."),
+        })
+    }
+}

@@ -1,0 +1,59 @@
+//! Tells which subscriptions would get a message, and why the others would not.
+
+use cmq_admin::triage::FilterResult;
+
+use super::bounds::Intake;
+use super::{MessageFilter, Publication, Subscription, Topic, TopicError, validate};
+use crate::Service;
+use crate::filter::{Candidate, Filter};
+
+impl Service {
+    /// Matches a message against `filter`, or against that of each subscription that the caller sees. It publishes and counts nothing.
+    ///
+    /// # Errors
+    /// The message is too large for the topic, or `filter` is invalid.
+    pub fn test_filters(
+        &self,
+        topic: &Topic,
+        message: &Publication,
+        filter: Option<&MessageFilter>,
+    ) -> Result<Vec<FilterResult>, TopicError> {
+        let (size, limit) = (message.size(), topic.settings.max_message_bytes);
+        if size > limit as usize {
+            return Err(TopicError::MessageTooLarge { size, limit });
+        }
+        let candidate =
+            Candidate::new(&message.body, &message.attributes, &message.tags, &message.routing_key);
+        let test = |filter: &Filter| {
+            let mut result = FilterResult::default();
+            (result.matches, result.failed) =
+                (filter.matches(&candidate), filter.failed_conditions(&candidate));
+            result
+        };
+        if let Some(filter) = filter {
+            return Ok(vec![test(&validate::compile(filter)?)]);
+        }
+        let results = self.visible_subscriptions(topic).into_iter().map(|subscription| {
+            let mut result = test(subscription.filter());
+            result.subscription = Some(subscription.name.clone());
+            result.obstacle = self.delivery_obstacle(topic, &subscription).map(Into::into);
+            result
+        });
+        Ok(results.collect())
+    }
+
+    fn delivery_obstacle(&self, topic: &Topic, subscription: &Subscription) -> Option<&'static str> {
+        let obstacles = [
+            (subscription.settings.is_pending, "Its endpoint has not confirmed the subscription."),
+            (subscription.is_draining(), "The subscription is being deleted, and takes no new messages."),
+            (self.is_revoked(topic, subscription), "The topic no longer allows this subscriber."),
+            (subscription.activity.intake() != Intake::Open, "The backlog of the subscription is full."),
+            (subscription.settings.is_paused, "The subscription is paused, so its messages wait."),
+            (
+                self.target_failure(subscription).is_some(),
+                "Deliveries fail; the status of the subscription says why.",
+            ),
+        ];
+        obstacles.into_iter().find_map(|(holds, obstacle)| holds.then_some(obstacle))
+    }
+}

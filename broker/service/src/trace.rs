@@ -1,0 +1,235 @@
+//! The message trace, and the consumers of queues. Both are diagnostics: they live in memory, and add nothing to the log.
+//!
+//! *What happened* comes from the engine of each broker. *Who did it*, and what became of a publish, is known only to the broker that took
+//! the call: it makes *notes* (`notes.rs`), and gossips them to the others (`gossip.rs`). Both kinds of records share one bounded store.
+//! A query scans a view of it off the driver's thread, and joins them (`timeline.rs`).
+
+mod caller;
+mod consumers;
+mod describe;
+mod gossip;
+mod locate;
+mod log;
+mod notes;
+mod record;
+mod recorder;
+mod store;
+#[cfg(test)]
+mod tests;
+mod timeline;
+mod view;
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use cmq_admin::trace::{Consumers, Trace};
+use cmq_engine::attributes::{AttributesPatch, QueueId};
+use cmq_engine::catalogue::Labels;
+use tokio::sync::watch;
+use tokio::time::{MissedTickBehavior, interval};
+
+use crate::Service;
+use crate::operator::OperatorError;
+use crate::topics::{PublishId, TopicError};
+use crate::trail::Object;
+use crate::types::{MessageId, ServiceError};
+use gossip::Gossip;
+use locate::Search;
+use log::Log;
+use timeline::Timeline;
+use view::View;
+
+pub use caller::Caller;
+pub(crate) use notes::{Consuming, Notes, trace_id};
+pub(crate) use record::{Kind, Record};
+pub(crate) use recorder::Recorder;
+
+/// Events in a response at most.
+pub const EVENTS_MAX: usize = 1_000;
+/// Why the switch of a declared queue has not changed.
+pub const NEEDS_UPGRADE: &str = "a change of spec.trace needs engine version 3; undo it, or finish the upgrade: POST /api/v1/upgrade/finish";
+/// How often notes go to the other brokers and to the log.
+const TICK: Duration = Duration::from_millis(250);
+
+/// An id as a client knows it. Its form does not always tell whether it is of a message or of a publish.
+#[derive(Clone, Copy, Debug)]
+pub struct AnyId {
+    message: Option<MessageId>,
+    /// [`PublishId::number`].
+    publish: u64,
+}
+
+impl AnyId {
+    /// Reads an id of CMQ, SQS or SNS.
+    pub fn parse(text: &str) -> Option<Self> {
+        let message = MessageId::parse(text);
+        let publish = PublishId::parse(text).map(PublishId::number).or(message.map(|id| id.0))?;
+        Some(Self { message, publish })
+    }
+}
+
+/// The traces and consumers within the scope of a service.
+#[derive(Clone, Copy, Debug)]
+pub struct Tracer<'a> {
+    service: &'a Service,
+    shows_bodies: bool,
+}
+
+impl<'a> Tracer<'a> {
+    /// Without `shows_bodies`, no response depends on a body or an attribute.
+    pub fn new(service: &'a Service, shows_bodies: bool) -> Self {
+        Self { service, shows_bodies }
+    }
+
+    /// The number of a queue or topic. One that this broker knows needs no quorum.
+    ///
+    /// # Errors
+    /// It is missing, or the broker cannot take the call now.
+    pub async fn id_of(&self, object: Object<'_>) -> Result<QueueId, TopicError> {
+        Ok(match object {
+            Object::Queue(name) => self.service.find(name).await?.id,
+            Object::Topic(name) => match self.service.known_topic(name) {
+                Ok(topic) => topic.id,
+                Err(_) => self.service.topic(name).await?.id,
+            },
+        })
+    }
+
+    /// Whether the own switch of a queue or topic is on.
+    ///
+    /// # Errors
+    /// It is missing, or the broker cannot take the call now.
+    pub async fn is_on(&self, object: Object<'_>) -> Result<bool, TopicError> {
+        let entry = match object {
+            Object::Queue(name) => self.service.find_latest(name).await?,
+            Object::Topic(name) => self.service.topic(name).await?.entry().clone(),
+        };
+        Ok(entry.labels.is_traced())
+    }
+
+    /// Switches the trace of a queue or topic.
+    ///
+    /// # Errors
+    /// It is missing or declared, or the broker cannot take the call now.
+    pub async fn switch(&self, object: Object<'_>, is_on: bool) -> Result<(), TopicError> {
+        match object {
+            Object::Queue(name) => {
+                let change = vec![Labels::trace_change(is_on)];
+                self.service.change_queue(name, AttributesPatch::default(), change).await?;
+                Ok(())
+            }
+            Object::Topic(name) => {
+                let changed = self.service.update_topic(name, |_, labels| {
+                    *labels = labels.with_trace(is_on);
+                    Ok(())
+                });
+                changed.await
+            }
+        }
+    }
+
+    /// What happened to a message or a publish, and where it is now: anywhere, or in what is reached from the queue or topic `within`.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn message(&self, id: AnyId, within: Option<QueueId>) -> Result<Trace, OperatorError> {
+        let _permit = self.service.walk_permit()?;
+        let (view, timeline) = self.scan(move |view| Timeline::of_id(view, id)).await?;
+        let mut search = Search::new(self.service, &view, within);
+        search.run(id, &timeline).await?;
+        let mut trace = Trace::default();
+        trace.partial = search.is_partial();
+        let places = timeline.places.iter().copied().chain(search.places()).chain(within);
+        trace.gaps = view.gaps(places.collect(), timeline.began_ms);
+        let blocker = search.blocker().await?;
+        trace.locations = search.into_locations(&timeline).collect();
+        (trace.events, trace.omitted) = (timeline.events, timeline.omitted);
+        trace.summary = describe::summary(&trace, id.message.is_none(), blocker);
+        Ok(trace)
+    }
+
+    /// The latest events of a queue or topic.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn latest(&self, of: QueueId, limit: usize) -> Result<Trace, ServiceError> {
+        let _permit = self.service.walk_permit()?;
+        let (view, timeline) =
+            self.scan(move |view| Timeline::latest(view, of, limit.min(EVENTS_MAX))).await?;
+        let mut trace = Trace::default();
+        (trace.events, trace.omitted, trace.gaps) =
+            (timeline.events, timeline.omitted, view.gaps([of].into(), None));
+        trace.summary = match trace.events.len() {
+            0 => "This broker has no events.".into(),
+            shown => format!("The latest events: {shown} of {}.", shown as u64 + trace.omitted),
+        };
+        Ok(trace)
+    }
+
+    /// Who has called a queue lately, or has one of its messages in flight.
+    ///
+    /// # Errors
+    /// Queue missing, or the broker cannot take the call now.
+    pub async fn consumers(&self, queue: &str) -> Result<Consumers, OperatorError> {
+        let (queue, recorder) = (self.service.find(queue).await?.id, &self.service.inner.recorder);
+        let in_flight = locate::in_flight(self.service, queue).await?;
+        let mut list = Consumers::default();
+        list.now_ms = self.service.clock().0;
+        list.since_ms = list.now_ms.saturating_sub(consumers::IDLE_MS).max(recorder.started_ms());
+        let rows = recorder.consumers().rows(queue);
+        list.consumers = consumers::summed(rows, &in_flight, &self.service.uuids()?, list.now_ms);
+        Ok(list)
+    }
+
+    /// Starts what tells the other brokers of this one's calls, and writes each event to `log`. It runs until `stop`,
+    /// and sends its last notes when `leaving` changes, while the node still runs.
+    ///
+    /// # Errors
+    /// The thread of the log cannot be started.
+    pub fn start(
+        service: Service,
+        memory_bytes: usize,
+        log: Option<Box<dyn Write + Send>>,
+        mut leaving: watch::Receiver<bool>,
+        mut stop: watch::Receiver<bool>,
+    ) -> io::Result<impl Future<Output = ()>> {
+        service.inner.recorder.store().set_limit(memory_bytes);
+        let log = log.map(|output| Log::start(service.clone(), output)).transpose()?;
+        let (mut gossip, mut ticks) = (Gossip::new(service.clone()), interval(TICK));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Ok(async move {
+            loop {
+                tokio::select! {
+                    _ = ticks.tick() => {}
+                    Ok(()) = leaving.changed() => {}
+                    () = gossip.listen() => continue,
+                    _ = stop.wait_for(|stop| *stop) => break,
+                }
+                gossip.tick().await;
+                log.iter().for_each(Log::flush);
+            }
+            if let Some(log) = log {
+                log.close().await;
+            }
+        })
+    }
+
+    /// Scans on a thread that serves no client. It goes on without a quorum, when a trace is needed most.
+    async fn scan(
+        &self,
+        scan: impl FnOnce(&View) -> Timeline + Send + 'static,
+    ) -> Result<(View, Timeline), ServiceError> {
+        let is_behind = self.service.catch_up().await.is_err();
+        let entries = self.service.inner.node.query(|driver| {
+            Vec::from_iter(driver.catalogue().into_iter().flat_map(|catalogue| catalogue.queues().cloned()))
+        });
+        let (entries, store) = (entries.await?, self.service.inner.recorder.store().clone());
+        let mut view = View::new(self.service, store, entries, self.shows_bodies)?;
+        view.is_behind = is_behind;
+        let scanning = tokio::task::spawn_blocking(move || {
+            let timeline = scan(&view);
+            (view, timeline)
+        });
+        scanning.await.map_err(|error| ServiceError::internal(error.to_string()))
+    }
+}

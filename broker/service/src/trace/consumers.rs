@@ -1,0 +1,219 @@
+//! Who calls each queue. A broker counts its own calls, and has a copy of the rows of each other broker.
+//!
+//! A row is sent whole, so the caller's next call makes up for a message that was lost.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+
+use cmq_admin::trace::Consumer;
+use cmq_engine::attributes::QueueId;
+use cmq_engine::codec::{DecodeError, Reader, Writer};
+use cmq_replication::NodeId;
+
+use super::caller::{self, Caller};
+use crate::types::MessageId;
+use crate::uuid::Uuids;
+
+/// How long a row without a message in flight outlasts its last call.
+pub(super) const IDLE_MS: u64 = 300_000;
+/// Callers of one queue at one broker. Further ones share a row.
+pub(super) const QUEUE_ROWS_MAX: usize = 256;
+/// The same for all queues.
+pub(super) const ROWS_MAX: usize = 10_000;
+/// Rows that a queue gets whatever the others use.
+const QUEUE_ROWS_MIN: usize = 4;
+/// Leases that a row remembers.
+const LEASES_MAX: usize = 32;
+/// Rows in one message to the other brokers.
+const SENT_ROWS_MAX: usize = 512;
+/// No receive waits so long, so an older count is that of a broker that has gone.
+const WAIT_MS_MAX: u64 = 35_000;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Row {
+    waiting: u64,
+    received: u64,
+    deleted: u64,
+    last_call_ms: u64,
+    /// Delivery keys, each with its deadline. Another broker may have ended them, so only the queue can confirm one.
+    leases: VecDeque<(u64, u64)>,
+    is_unsent: bool,
+}
+
+impl Row {
+    pub(super) fn begin_wait(&mut self) {
+        self.waiting += 1;
+    }
+
+    pub(super) fn end_wait(&mut self) {
+        self.waiting = self.waiting.saturating_sub(1);
+    }
+
+    pub(super) fn receive(&mut self, key: u64, until_ms: u64) {
+        self.received += 1;
+        self.hold(key, until_ms);
+    }
+
+    /// Takes a new visibility timeout, or with None a delete.
+    pub(super) fn settle(&mut self, key: u64, hidden_ms: Option<u64>) {
+        if let Some(at) = self.leases.iter().position(|(held, _)| *held == key) {
+            self.leases.remove(at);
+        }
+        match hidden_ms {
+            Some(hidden_ms) => self.hold(key, self.last_call_ms.saturating_add(hidden_ms)),
+            None => self.deleted += 1,
+        }
+    }
+
+    fn hold(&mut self, key: u64, until_ms: u64) {
+        if self.leases.len() >= LEASES_MAX {
+            self.leases.retain(|(_, until_ms)| *until_ms > self.last_call_ms);
+        }
+        if self.leases.len() >= LEASES_MAX {
+            // A job that hangs has one of the oldest.
+            self.leases.remove(LEASES_MAX / 2);
+        }
+        self.leases.push_back((key, until_ms));
+    }
+
+    pub(super) fn held(&self, now_ms: u64) -> impl Iterator<Item = u64> {
+        self.leases.iter().filter(move |(_, until_ms)| *until_ms > now_ms).map(|(key, _)| *key)
+    }
+
+    fn idle_ms(&self, now_ms: u64) -> u64 {
+        now_ms.saturating_sub(self.last_call_ms)
+    }
+}
+
+/// Stands for all callers beyond a limit.
+pub(super) fn others() -> Caller {
+    Caller::new(Some("others"), None, None)
+}
+
+/// The rows of one broker.
+#[derive(Debug, Default)]
+struct Table {
+    queues: BTreeMap<QueueId, BTreeMap<Caller, Row>>,
+    len: usize,
+}
+
+impl Table {
+    /// The row of a caller, who becomes `others` if there is no room.
+    fn row(&mut self, queue: QueueId, caller: &mut Caller) -> &mut Row {
+        let rows = self.queues.entry(queue).or_default();
+        if (rows.len() >= QUEUE_ROWS_MAX || self.len >= ROWS_MAX && rows.len() >= QUEUE_ROWS_MIN)
+            && !rows.contains_key(caller)
+        {
+            *caller = others();
+        }
+        rows.entry(caller.clone()).or_insert_with(|| {
+            self.len += 1;
+            Row::default()
+        })
+    }
+
+    fn expire(&mut self, now_ms: u64) {
+        self.queues.retain(|_, rows| {
+            rows.retain(|_, row| {
+                row.is_unsent || row.idle_ms(now_ms) < IDLE_MS || row.held(now_ms).next().is_some()
+            });
+            !rows.is_empty()
+        });
+        self.len = self.queues.values().map(BTreeMap::len).sum();
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Consumers {
+    own: Table,
+    /// The own rows that have changed, the earliest first.
+    unsent: VecDeque<(QueueId, Caller)>,
+    peers: BTreeMap<NodeId, Table>,
+}
+
+impl Consumers {
+    /// Counts a call, and returns in whose row.
+    pub(super) fn update(
+        &mut self,
+        queue: QueueId,
+        mut caller: Caller,
+        now_ms: u64,
+        change: impl FnOnce(&mut Row),
+    ) -> Caller {
+        let row = self.own.row(queue, &mut caller);
+        row.last_call_ms = now_ms;
+        change(row);
+        if !std::mem::replace(&mut row.is_unsent, true) {
+            self.unsent.push_back((queue, caller.clone()));
+        }
+        caller
+    }
+
+    pub(super) fn expire(&mut self, now_ms: u64) {
+        self.peers.values_mut().chain([&mut self.own]).for_each(|table| table.expire(now_ms));
+        self.peers.retain(|_, table| table.len > 0);
+    }
+
+    /// The rows of a queue at all brokers.
+    pub(super) fn rows(&self, queue: QueueId) -> Vec<(Caller, Row)> {
+        self.peers
+            .values()
+            .chain([&self.own])
+            .filter_map(|table| table.queues.get(&queue).cloned())
+            .flatten()
+            .collect()
+    }
+
+    /// Encodes changed rows for [`Consumers::merge`].
+    pub(super) fn take_unsent(&mut self) -> Vec<u8> {
+        let mut out = Writer::default();
+        for (queue, mut caller) in self.unsent.drain(..self.unsent.len().min(SENT_ROWS_MAX)) {
+            let row = self.own.row(queue, &mut caller);
+            row.is_unsent = false;
+            out.int(queue.0.into()).blob(caller.bytes());
+            out.int(row.waiting).int(row.received).int(row.deleted).int(row.last_call_ms);
+            out.list(row.leases.make_contiguous(), |(key, until_ms), out| _ = out.int(*key).int(*until_ms));
+        }
+        out.bytes
+    }
+
+    pub(super) fn merge(&mut self, peer: NodeId, rows: &[u8]) -> Result<(), DecodeError> {
+        let mut from = Reader::new(rows, "the consumers of another broker");
+        while !from.is_empty() {
+            let (queue, mut caller) = (QueueId(from.int32()?), Caller::from_bytes(from.blob()?));
+            *self.peers.entry(peer).or_default().row(queue, &mut caller) = Row {
+                waiting: from.int()?,
+                received: from.int()?,
+                deleted: from.int()?,
+                last_call_ms: from.int()?,
+                leases: from.list(rows.len(), |from| Ok((from.int()?, from.int()?)))?.into(),
+                is_unsent: false,
+            };
+        }
+        Ok(())
+    }
+}
+
+/// One consumer for each caller. `in_flight` has messages by their delivery keys.
+pub(super) fn summed(
+    rows: Vec<(Caller, Row)>,
+    in_flight: &HashMap<u64, MessageId>,
+    uuids: &Uuids,
+    now_ms: u64,
+) -> Vec<Consumer> {
+    let mut sums: BTreeMap<_, Consumer> = BTreeMap::new();
+    for (caller, row) in rows {
+        let shown = caller::shown(caller.bytes()).unwrap_or_default();
+        let sum = sums.entry((shown.to_string(), caller)).or_default();
+        sum.caller = shown;
+        sum.waiting += if row.idle_ms(now_ms) < WAIT_MS_MAX { row.waiting } else { 0 };
+        sum.received += row.received;
+        sum.deleted += row.deleted;
+        sum.last_call_ms = sum.last_call_ms.max(row.last_call_ms);
+        sum.holds.extend(row.held(now_ms).filter_map(|key| Some(uuids.of(*in_flight.get(&key)?))));
+        sum.holds.sort_unstable();
+        sum.holds.dedup();
+    }
+    sums.into_values()
+        .filter(|sum| now_ms.saturating_sub(sum.last_call_ms) < IDLE_MS || !sum.holds.is_empty())
+        .collect()
+}

@@ -1,0 +1,152 @@
+//! The words of a trace. They say what is known, and never that something did not happen.
+
+use cmq_admin::MessageState;
+use cmq_admin::trace::{Event, Gap, Location, Place, Trace};
+
+use super::caller;
+use super::record::{Kind, Record};
+use super::store::Cause;
+use super::view::View;
+use crate::types::MessageId;
+
+/// `nobody` stands for a caller that the record lacks.
+pub(super) fn event(view: &View, record: &Record<'_>, nobody: &str) -> Event {
+    use Kind::*;
+    let mut event = Event::default();
+    (event.at_ms, event.place, event.kind) =
+        (record.at_ms, view.place(record.place), record.kind.name().into());
+    let message =
+        (record.message != 0 && !record.kind.is_of_whole_queue()).then_some(MessageId(record.message));
+    (event.id, event.sqs_id) = message.map(|id| (id.0.to_string(), view.uuids.of(id))).unzip();
+    event.publish_id = record.publish.map(|id| id.to_string());
+    event.to = record.to.and_then(|id| view.place(view.entry(id)?.id).queue);
+    event.caller = caller::shown(record.caller);
+    if matches!(record.kind, Sent | Deduplicated | SendCall | Published)
+        && view.shows_bodies
+        && !record.text.is_empty()
+    {
+        event.trace_id = Some(record.text.into());
+    }
+    event.warning = matches!(
+        record.kind,
+        TimedOut | Expired | DeadLettered | Purged | QueueDeleted | LateDelete | LateVisibilityChange
+    ) || matches!(record.kind, PublishFailed | Missed | PushFailed | Parked | GivenUp);
+    event.title = match record.kind {
+        Received => format!("received #{}", record.number),
+        DeadLettered => "dead-lettered".into(),
+        QueueDeleted if event.place.subscription.is_some() => "subscription deleted".into(),
+        QueueDeleted if event.place.topic.is_some() => "topic deleted".into(),
+        other => other.name().replace('_', " "),
+    };
+    // The caller of a duplicate publish has an event of its own.
+    let nobody = if event.place.queue.is_some() { nobody } else { "" };
+    let parts = [
+        event.caller.as_ref().map_or(nobody.into(), ToString::to_string),
+        circumstances(view, record, &event),
+    ];
+    event.detail = Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join(": ");
+    event
+}
+
+fn circumstances(view: &View, record: &Record<'_>, event: &Event) -> String {
+    use Kind::*;
+    let (Record { number, text, .. }, to) = (*record, event.to.as_deref().unwrap_or("another queue"));
+    match record.kind {
+        Sent if number > 0 => format!("delayed by {} s", number / 1_000),
+        Deduplicated => "a duplicate of this message was not stored".into(),
+        VisibilityChanged => format!("hidden for {} s", number / 1_000),
+        TimedOut => "its visibility timeout ended".into(),
+        Expired => "its retention ended".into(),
+        DeadLettered | GivenUp => format!("to {to}: {text}"),
+        Redriven | Delivered => format!("to {to}"),
+        Removed if event.place.queue.is_none() => "by a redrive, a purge or a bound of the backlog".into(),
+        Removed => "deleted or replaced by an operator".into(),
+        MadeReady => "by an operator".into(),
+        MovedIn => format!(
+            "from {}",
+            record.source().and_then(|id| view.entry(id)).map_or("another queue", |it| &it.name)
+        ),
+        Purged => "the queue was purged of all that it had then".into(),
+        PublishedAgain => "a duplicate, which had no effect".into(),
+        Rewound => "the queue was rewound; deleted messages within the range came back".into(),
+        LateDelete | LateVisibilityChange => "had no effect".into(),
+        Published => format!("for {number} subscription{}", if number == 1 { "" } else { "s" }),
+        FilteredOut => "the filter does not match".into(),
+        Missed => "the subscription is suspended or revoked".into(),
+        Queued => "in the backlog".into(),
+        Pushed => format!("attempt {number}"),
+        PushFailed => format!("attempt {number}: {text}"),
+        PublishFailed | Parked => text.into(),
+        _ => String::new(),
+    }
+}
+
+pub(super) fn gap(place: Place, cause: Cause, from_ms: Option<u64>, to_ms: Option<u64>) -> Gap {
+    let (cause, detail) = match cause {
+        Cause::Off => ("off", "the trace is off; set spec.trace: true, or switch it on in the console"),
+        Cause::NotStarted => ("not_started", "the trace or this broker had not started"),
+        Cause::Evicted => ("evicted", "newer events took their memory; raise --trace-memory"),
+        Cause::Behind => {
+            ("behind", "a shard has no leader that this broker reaches, so the newest may be unknown")
+        }
+        Cause::Snapshot => ("snapshot", "this broker was behind, and skipped them; ask another broker"),
+        Cause::Peer => {
+            ("peer", "callers, publishes and pushes at another broker may not have reached this one")
+        }
+    };
+    let mut gap = Gap::default();
+    (gap.place, gap.from_ms, gap.to_ms, gap.cause, gap.detail) =
+        (place, from_ms, to_ms, cause.into(), detail.into());
+    gap
+}
+
+/// `blocker` is the id of the message that holds up the one that was found.
+pub(super) fn summary(trace: &Trace, is_publish: bool, blocker: Option<String>) -> String {
+    let subject = if is_publish { "A copy" } else { "The message" };
+    let is_own = |event: &&Event| event.id.is_some() || event.publish_id.is_some();
+    let mut text = match (&trace.locations[..], trace.events.iter().rfind(is_own)) {
+        ([only], _) => format!("{subject} is {}.", whereabouts(only, blocker)),
+        ([], Some(Event { title, place, .. })) => {
+            let later = trace.events.last().filter(|last| !is_own(last));
+            let later = later.map(|it| format!(" Later came \"{}\" for all of {}.", it.title, it.place));
+            format!("It was not found in a queue. Its last known event is \"{title}\" in {place}.")
+                + &later.unwrap_or_default()
+        }
+        ([], None) => {
+            "No message with this id was found, and this broker has no events of it. It may have been \
+                       deleted, purged or expired. To find text in messages: cmq peek QUEUE --search TEXT."
+                .into()
+        }
+        (copies, _) => format!("{} copies were found.", copies.len()),
+    };
+    if is_publish && trace.events.iter().all(|event| event.publish_id.is_none()) {
+        text += " Raw copies can be found only with a trace of the topic or of their queue.";
+    }
+    if trace.partial {
+        text += " The search is incomplete; retry, or name a queue or topic to narrow it.";
+    }
+    text
+}
+
+fn whereabouts(
+    Location { place, parked, message, holder, .. }: &Location,
+    blocker: Option<String>,
+) -> String {
+    let state = match message.state {
+        _ if *parked => return format!("parked at {place}"),
+        _ if place.queue.is_none() => return format!("in the backlog of {place}"),
+        MessageState::Ready if blocker.is_some() => "blocked",
+        MessageState::Ready => "ready",
+        MessageState::InFlight => "in flight",
+        MessageState::Delayed => "delayed",
+        MessageState::Deleted => "deleted",
+    };
+    let source = message
+        .given_up
+        .as_ref()
+        .and_then(|it| it.by.as_ref())
+        .map(|by| format!(", as a dead letter of {by}"));
+    let holder = holder.as_ref().map(|holder| format!(", held by {holder}"));
+    let holder = holder.or(blocker.map(|id| format!(", behind message {id} of its group")));
+    format!("{state} in queue {place}{}{}", source.unwrap_or_default(), holder.unwrap_or_default())
+}

@@ -1,0 +1,253 @@
+//! Limits, losses and switches. `broker/tests/clock/trace.rs` follows whole lives.
+
+use cmq_base::testing::{SOON, share};
+use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+use cmq_engine::codec::Writer;
+use cmq_replication::driver;
+use cmq_replication::runtime::Observer;
+use cmq_replication::trace::Report;
+use futures_util::future::join_all;
+use proptest::prelude::*;
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+
+use super::consumers::{self, QUEUE_ROWS_MAX};
+use super::record::{Chunk, records};
+use super::*;
+use crate::Rules;
+use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::testing::TestNode;
+use crate::topics::testing::{queue, topic};
+use crate::types::{IfInUse, Outgoing};
+
+async fn traced(service: &Service, name: &str) -> QueueId {
+    queue(service, name, 1_000_000).await;
+    let tracer = Tracer::new(service, true);
+    tracer.switch(Object::Queue(name), true).await.unwrap();
+    tracer.id_of(Object::Queue(name)).await.unwrap()
+}
+
+async fn send(service: &Service, queue: &str) -> MessageId {
+    service.send(queue, vec![Outgoing::text("a")]).await.unwrap()[0]
+}
+
+async fn trace(service: &Service, id: MessageId) -> Trace {
+    Tracer::new(service, true).message(AnyId::parse(&id.0.to_string()).unwrap(), None).await.unwrap()
+}
+
+/// The kinds of the events, and the causes of the gaps.
+fn outline(trace: &Trace) -> String {
+    let words = trace.events.iter().map(|event| &*event.kind).chain(["|"]);
+    Vec::from_iter(words.chain(trace.gaps.iter().map(|gap| &*gap.cause))).join(" ")
+}
+
+#[tokio::test]
+async fn a_busy_queue_leaves_the_trace_of_a_quiet_one_whole() {
+    const LIMIT: usize = 64 << 10;
+    let node = TestNode::start(1, Rules::default()).await;
+    let (service, recorder) = (&node.service, &node.service.inner.recorder);
+    recorder.store().set_limit(LIMIT);
+    let queues = [traced(service, "quiet").await, traced(service, "busy").await];
+    let (quiet, busy) = (send(service, "quiet").await, send(service, "busy").await);
+    let timeout =
+        Record { message: busy.0, ..Record::new(Kind::TimedOut, queues[1], service.clock().0 + 1_000) };
+    for _ in 0..50_000 {
+        let mut store = recorder.store();
+        store.add(&timeout);
+        assert!(
+            queues.iter().flat_map(|id| store.chunks(*id)).map(|it| it.memory_bytes()).sum::<usize>()
+                <= LIMIT
+        );
+    }
+    assert_eq!(outline(&trace(service, quiet).await), "sent |");
+    let busy = trace(service, busy).await;
+    assert!(outline(&busy).ends_with("timed_out | evicted") && busy.omitted > 0);
+    assert_eq!((busy.events.len(), busy.locations.len()), (EVENTS_MAX, 1));
+    assert_eq!(outline(&trace(service, MessageId(1)).await), "| evicted not_started");
+    node.end().await;
+}
+
+#[tokio::test]
+async fn lost_notes_and_snapshots_are_gaps() {
+    let node = TestNode::start(1, Rules::default()).await;
+    let (service, recorder) = (&node.service, &node.service.inner.recorder);
+    traced(service, "q").await;
+    let (mut gossip, web) =
+        (Gossip::new(service.clone()), Caller::new(Some("shop/web"), Some("web-1"), None).calling(service));
+    assert_eq!(gossip.next_message(&[2]), None);
+    let (mut ids, mut messages) = (Vec::new(), Vec::new());
+    for _ in 0..3 {
+        ids.push(send(&web, "q").await);
+        messages.extend(gossip.next_message(&[2]));
+    }
+    gossip.take(2, &messages[0]).unwrap();
+    let whole = trace(service, ids[1]).await;
+    assert_eq!((&*outline(&whole), &*whole.events[0].detail), ("sent |", "shop/web, pod web-1"));
+    assert_eq!(trace(service, ids[0]).await.events[0].detail, "caller unknown", "two notes for one event");
+    while service.clock().0 <= whole.events[0].at_ms {
+        sleep(Duration::from_millis(1)).await;
+    }
+    gossip.take(2, &messages[2]).unwrap();
+    recorder.trace(vec![Report::Skipped { from_ms: 0, to_ms: service.clock().0 }]);
+    assert_eq!(outline(&trace(service, ids[1]).await), "sent | snapshot peer");
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_trace_outlasts_its_switch_and_its_queue_for_a_while() {
+    let node = TestNode::start(1, Rules::default()).await;
+    let (service, tracer) = (&node.service, Tracer::new(&node.service, true));
+    let _ = (traced(service, "off").await, traced(service, "gone").await);
+    let (off, gone) = (send(service, "off").await, send(service, "gone").await);
+    tracer.switch(Object::Queue("off"), false).await.unwrap();
+    for name in ["off", "gone"] {
+        service.delete_queue(name, IfInUse::Refuse).await.unwrap();
+    }
+    assert_eq!(outline(&trace(service, off).await), "sent | off");
+    assert_eq!(outline(&trace(service, gone).await), "sent queue_deleted |");
+    service.inner.recorder.store().expire(u64::MAX);
+    assert_eq!(outline(&trace(service, gone).await), "|");
+
+    topic(service, "t").await;
+    for is_on in [true, false] {
+        tracer.switch(Object::Topic("t"), is_on).await.unwrap();
+        let (id, found) = (
+            tracer.id_of(Object::Topic("t")).await.unwrap(),
+            tracer.is_on(Object::Topic("t")).await.unwrap(),
+        );
+        assert_eq!([found, service.inner.recorder.is_traced(id)], [is_on; 2]);
+    }
+    node.end().await;
+}
+
+#[tokio::test]
+async fn under_engine_2_a_declaration_changes_all_but_the_switch() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = driver::Config { engines: 1..=2, ..driver::Config::standalone(1, (1, [7; 32])) };
+    let node = TestNode::start_as(&dir.path().join("data"), config, Rules::default()).await;
+    let (service, object) = (&node.service, Realm::Cluster.object("shop", "q"));
+    queue(service, "q", 1_000_000).await;
+    let wanted = WantedQueue {
+        name: "q".into(),
+        owner: Owner { object: object.clone(), deletion: DeletionPolicy::Delete },
+        attributes: QueueAttributes { paused: true, ..QueueAttributes::default() },
+        dead_letter: None,
+        takeover: Takeover::Undeclared,
+        grants: Vec::new(),
+    };
+    let declared = service.declare_traced(Realm::Cluster, &[wanted], &[object].into(), Leaving::Others).await;
+    assert_eq!(declared.problems[0].error, ServiceError::Busy(NEEDS_UPGRADE));
+    assert!(service.find("q").await.unwrap().attributes.paused);
+    let switched = Tracer::new(service, true).switch(Object::Queue("q"), true).await;
+    assert!(matches!(switched, Err(TopicError::Service(ServiceError::Declared(..)))));
+    node.end().await;
+}
+
+#[tokio::test]
+async fn callers_beyond_the_limit_share_a_row_and_a_dropped_poll_waits_no_more() {
+    let node = TestNode::start(1, Rules::default()).await;
+    queue(&node.service, "q", 1_000_000).await;
+    let mut polls = tokio::task::JoinSet::new();
+    for number in 0..QUEUE_ROWS_MAX + 3 {
+        let service = Caller::new(Some(&number.to_string()), None, None).calling(&node.service);
+        polls.spawn(async move { service.receive("q", 1, Some(SOON), None, &mut share()).await });
+    }
+    let list = async || Tracer::new(&node.service, true).consumers("q").await.unwrap().consumers;
+    let all_wait = async {
+        while list()
+            .await
+            .get(QUEUE_ROWS_MAX)
+            .is_none_or(|last| (&*last.caller.name, last.waiting) != ("others", 3))
+        {
+            sleep(Duration::from_millis(5)).await;
+        }
+    };
+    timeout(SOON, all_wait).await.unwrap();
+    polls.shutdown().await;
+    assert_eq!(Vec::from_iter(list().await.iter().map(|row| row.waiting)), [0; QUEUE_ROWS_MAX + 1]);
+    node.end().await;
+}
+
+#[tokio::test]
+async fn the_driver_goes_on_while_the_store_is_locked() {
+    let node = TestNode::start(1, Rules::default()).await;
+    let (service, recorder) = (&node.service, node.service.inner.recorder.clone());
+    let (id, first) = (traced(service, "q").await, send(service, "q").await);
+    let ((locked, is_locked), (release, released)) = (oneshot::channel(), oneshot::channel::<()>());
+    std::thread::spawn(move || drop((recorder.store(), locked.send(()), released.blocking_recv())));
+    is_locked.await.unwrap();
+    let parts = crate::send::parts(&service.find("q").await.unwrap(), Outgoing::text("a"));
+    for _ in 0..=recorder::PENDING_EVENTS_MAX / 512 {
+        let sends =
+            (0..32).map(|_| node.handle.send(id, vec![parts.0.clone(); 16], vec![parts.1.clone(); 16], None));
+        timeout(SOON, join_all(sends)).await.unwrap();
+    }
+    drop(release);
+    assert_eq!(outline(&trace(service, first).await), "sent | snapshot");
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_note_about_an_unknown_subscription_is_a_gap() {
+    let node = TestNode::start(1, Rules::default()).await;
+    let (service, mut notes, mut message) = (&node.service, Chunk::default(), Writer::default());
+    traced(service, "q").await;
+    let id = send(service, "q").await;
+    let sent_ms = trace(service, id).await.events[0].at_ms;
+    while service.clock().0 <= sent_ms {
+        sleep(Duration::from_millis(1)).await;
+    }
+    notes.push(&Record::new(Kind::Delivered, QueueId(99), sent_ms));
+    Gossip::new(service.clone())
+        .take(2, &message.int(0).blob(notes.bytes()).blob(&[]).blob(&[]).bytes)
+        .unwrap();
+    assert_eq!(outline(&trace(service, id).await), "sent | peer");
+    node.end().await;
+}
+
+#[test]
+fn a_hung_job_keeps_its_holder_beside_busy_queues_and_other_jobs() {
+    let (mut table, worker) = (consumers::Consumers::default(), Caller::new(Some("worker"), None, None));
+    for queue in 1..=consumers::ROWS_MAX as u32 {
+        table.update(QueueId(queue), worker.clone(), 0, |_| {});
+    }
+    // Leases that have ended come before it, and those that are deleted at another broker after it.
+    for (key, until_ms) in (0..200).map(|key| (key, if key < 100 { 5 } else { 99 })) {
+        assert_eq!(table.update(QueueId(0), worker.clone(), 10, |row| row.receive(key, until_ms)), worker);
+    }
+    assert_eq!(table.rows(QueueId(0))[0].1.held(10).next(), Some(100));
+}
+
+#[test]
+fn only_a_well_formed_trace_id_is_kept() {
+    let header = "Self=1-x;Root=1-5759e988-bd862e3fe1be46a994272793;Sampled=1";
+    assert_eq!(trace_id(&[], Some(header)), "5759e988bd862e3fe1be46a994272793");
+    for wrong in ["Root=1-57", &header.replace("bd", "é"), ""] {
+        assert_eq!(trace_id(&[], Some(wrong)), "");
+    }
+}
+
+proptest! {
+    #[test]
+    fn records_read_back(fields in prop::collection::vec((any::<[u64; 3]>(), ".{0,9}", "[ab]?"), 0..9)) {
+        let written = Vec::from_iter(fields.iter().map(|([at_ms, message, delivery], text, caller)| Record {
+            message: *message,
+            delivery: *delivery,
+            text,
+            caller: caller.as_bytes(),
+            ..Record::new(Kind::GivenUp, QueueId(7), *at_ms)
+        }));
+        let mut chunk = Chunk::default();
+        written.iter().for_each(|record| chunk.push(record));
+        prop_assert_eq!(Vec::from_iter(records(chunk.bytes())), written);
+    }
+
+    #[test]
+    fn wrong_bytes_of_a_peer_make_no_more_than_they_hold(bytes in prop::collection::vec(prop_oneof![9 => 0..3_u8, 1 => any::<u8>()], 0..200)) {
+        let mut consumers = consumers::Consumers::default();
+        _ = consumers.merge(2, &bytes);
+        let callers = records(&bytes).filter_map(|record| caller::shown(record.caller));
+        prop_assert!(callers.count() + consumers.rows(QueueId(0)).len() <= bytes.len());
+    }
+}
