@@ -3,8 +3,7 @@
 
 step_console_lint() {
     local file
-    command -v npm >/dev/null || fail "the console's checks need npm and Node.js 20.19 or later"
-    npm --prefix broker/console ci --ignore-scripts --no-audit --no-fund --loglevel=error
+    need_console_tools
     npm --prefix broker/console run --silent check
     # The lock file has the package's checksum, so equal files are those that were published.
     for file in $(git ls-files 'broker/console/vendor/*.js'); do
@@ -18,13 +17,19 @@ step_console() {
 }
 
 step_console_flows() {
+    need_console_tools
     need_browser
     build_clients
     command -v jq >/dev/null || install_packages jq
     command -v go >/dev/null || leave_out "the snippets for Go, because go is not installed"
     console_tests
-    # The step `clients` runs the SDKs against three brokers, and the other two tests choose their own number.
-    console_tests --brokers 3 -k 'not (snippets or cluster_loses or brokers_clock)'
+    # The step `clients` runs the SDKs against three brokers, and the other tests choose their own number.
+    console_tests --brokers 3 -k 'not (snippets or cluster_loses or brokers_clock or on_call)'
+}
+
+need_console_tools() {
+    command -v npm >/dev/null || fail "the console's checks need npm and Node.js 20.19 or later"
+    npm --prefix broker/console ci --ignore-scripts --no-audit --no-fund --loglevel=error
 }
 
 need_browser() {

@@ -2,7 +2,7 @@ import js from "@eslint/js";
 import globals from "globals";
 
 /** The folders of src, lowest first. Each imports only from those before it. */
-const LAYERS = ["core", "ui", "messages", "queue", "pages", "shell"];
+const LAYERS = ["core", "ui", "trace", "messages", "queue", "topic", "pages", "shell"];
 
 export default [
   { ignores: ["vendor"] },

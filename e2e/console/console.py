@@ -2,7 +2,10 @@
 
 import re
 
+from harness import OUTPUT, ROOT
 from playwright.sync_api import expect
+
+AXE = ROOT / "broker/console/node_modules/axe-core/axe.min.js"
 
 
 class Console:
@@ -47,8 +50,27 @@ class Console:
         expect(self.dialog).to_have_count(0)
 
     def search(self, text):
-        self.field("Search in bodies").fill(text)
+        self.field("Search in messages").fill(text)
         self.click("Search")
+
+    def find(self, text):
+        self.field("Find a message").fill(text)
+        self.field("Find a message").press("Enter")
+
+    def check_accessibility(self, name):
+        """Runs axe-core on a dark phone and a light desktop, and leaves their screenshots."""
+        if not self.page.evaluate("'axe' in window"):
+            self.page.evaluate(AXE.read_text())
+        for theme, width in [("dark", 390), ("light", 1280)]:
+            self.page.emulate_media(color_scheme=theme)
+            self.page.set_viewport_size({"width": width, "height": 900})
+            self.page.screenshot(path=OUTPUT / f"{name}-{theme}-{width}.png")
+            violations = self.page.evaluate("axe.run({ resultTypes: ['violations'] }).then(run => run.violations)")
+            findings = [
+                (rule["id"], node["html"], node["failureSummary"]) for rule in violations for node in rule["nodes"]
+            ]
+            assert not findings, findings
+            assert self.page.evaluate("document.documentElement.scrollWidth") == width
 
     def download(self, button):
         with self.page.expect_download() as download:

@@ -3,13 +3,20 @@
 import argparse
 import itertools
 import shutil
+import tempfile
 import time
+from pathlib import Path
 
 import shop
 from console import Console
 from harness import OUTPUT, ROOT, brokers, chromium, web_server
+from pods import Issuer
 
-DOCS = {"queues-light-1280.png": "console.png", "dead-letters-dark-1280.png": "console-message.png"}
+DOCS = {
+    "queues-light-1280.png": "console.png",
+    "dead-letters-dark-1280.png": "console-message.png",
+    "trace-light-1280.png": "console-trace.png",
+}
 OTHER_PAGES = {
     "settings": ("queues/orders?tab=settings", "billing/worker"),
     "topics": ("topics", "price-changes"),
@@ -20,10 +27,10 @@ OTHER_PAGES = {
 }
 
 
-def capture(console, name):
+def capture(console, name, height=800):
     for width, theme in itertools.product([1280, 390], ["light", "dark"]):
         file = f"{name}-{theme}-{width}.png"
-        console.page.set_viewport_size({"width": width, "height": 800})
+        console.page.set_viewport_size({"width": width, "height": height})
         console.page.emulate_media(color_scheme=theme)
         console.page.screenshot(path=OUTPUT / file)
         yield file
@@ -57,13 +64,23 @@ def tour(browser, broker, seconds):
         yield from capture(console, name)
 
 
+def trace(browser):
+    with tempfile.TemporaryDirectory() as directory:
+        issuer = Issuer(Path(directory))
+        with brokers(3, identity=directory) as members:
+            console = Console(browser.new_context(device_scale_factor=1.5, timezone_id="UTC"))
+            console.open(members[-1], f"trace?id={shop.lose_a_refund(members, issuer)}")
+            console.shows("late delete")
+            yield from capture(console, "trace", height=700)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seconds", type=int, default=90, help="how long traffic fills the charts")
     seconds = parser.parse_args().seconds
     with web_server(lambda *_: (503, {}, b"")) as endpoint, brokers(3, **shop.FLAGS) as members, chromium() as browser:
         shop.set_up(members[0], endpoint)
-        files = list(tour(browser, members[0], seconds))
+        files = [*tour(browser, members[0], seconds), *trace(browser)]
     (OUTPUT / "sheet.html").write_text("\n".join(f'<img src="{file}" alt="{file}" height="400">' for file in files))
     for file, name in DOCS.items():
         shutil.copy(OUTPUT / file, ROOT / "docs" / name)

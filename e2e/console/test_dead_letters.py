@@ -40,8 +40,9 @@ def test_redrive_stopped_halfway(broker, console):
     broker.receive("dead.fifo", waitSeconds=20, visibilitySeconds=600)
     console.open(broker, "queues/dead.fifo")
     console.click("Redrive all")
+    console.field("Messages a second").fill("50")
     console.confirm("Redrive")
-    console.shows("Redrive running: 3 of 5 moved")
+    console.shows("Redrive running at 50/s: 3 of 5 moved")
     console.click("Stop")
     console.shows("Last redrive stopped: 3 of 5 moved")
     expect(console.rows).to_have_count(3)
@@ -52,15 +53,17 @@ def test_redrive_of_matches_stopped_halfway(broker, console):
     broker.send("orders", "m1", "m2", "m3")
     broker.fail_all("orders")
     held = []
-    console.page.route("**/messages/*/redrive", lambda route: held.append(route))
+    console.page.route("**/dead-letters/redrive?*", lambda route: held.append(route))
     console.open(broker, "queues/orders-dead?contains=m")
     console.click("Redrive matches")
-    with console.page.expect_request("**/messages/*/redrive"):
+    console.field("Messages a second").fill("1")
+    with console.page.expect_request("**/dead-letters/redrive?*"):
         console.click("Redrive")
     console.confirm("Stop")
     held[0].continue_()
-    console.shows("Stopped. Moved 1 of 3 messages.")
-    assert (broker.bodies("orders"), broker.bodies("orders-dead")) == (["m1"], ["m2", "m3"])
+    console.shows("Stopped. Moved 1 message.")
+    [moved] = broker.bodies("orders")
+    assert sorted([moved, *broker.bodies("orders-dead")]) == ["m1", "m2", "m3"]
 
 
 def test_selected_fifo_messages_keep_their_order(broker, console):
@@ -90,3 +93,15 @@ def test_dead_letters_without_a_source_need_a_destination(start, console):
     console.confirm("Redrive")
     console.shows("Last redrive finished: 1 of 1 moved")
     assert broker.bodies("audit") == ["without a source"]
+
+
+def test_redrive_of_matches_keeps_to_the_filters_of_the_list(broker, console):
+    broker.send("orders", "early")
+    broker.fail_all("orders")
+    broker.send("orders", "late")
+    broker.fail_all("orders")
+    late_ms = max(message["sentMs"] for message in broker.messages("orders-dead"))
+    console.open(broker, f"queues/orders-dead?state=ready&min_receives=1&sent_after={late_ms}")
+    console.click("Redrive matches")
+    console.confirm("Redrive")
+    assert broker.bodies("orders") == ["late"]

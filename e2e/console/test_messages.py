@@ -26,12 +26,12 @@ def test_browsing_changes_nothing(broker, console):
 def test_polls_move_no_rows_and_keep_typed_text(broker, console):
     broker.send("orders", "first")
     console.open(broker, "queues/orders")
-    console.field("Search in bodies").fill("half a wor")
+    console.field("Search in messages").fill("half a wor")
     broker.send("orders", "second")
     console.shows("1 newer")
     expect(console.rows).to_have_count(1)
-    expect(console.field("Search in bodies")).to_have_value("half a wor")
-    expect(console.field("Search in bodies")).to_be_focused()
+    expect(console.field("Search in messages")).to_have_value("half a wor")
+    expect(console.field("Search in messages")).to_be_focused()
     console.click("Refresh (1 newer)")
     expect(console.rows).to_contain_text(["second", "first"])
 
@@ -43,10 +43,11 @@ def test_json_base64_binary_and_large_bodies(broker, console):
     console.open(broker, "queues/orders")
     console.follow("9007199254740993")
     assert console.body.inner_text() == '{\n  "id": 9007199254740993,\n  "id": 1.10,\n  "s": "a,\\"{",\n  "e": []\n}'
-    console.follow(encoded)
-    console.click("Decode base64")
+    console.follow("grüß dich")
     expect(console.body).to_have_text("grüß dich")
+    assert console.download("Save") == encoded.encode()
     console.follow("/wBB")
+    console.click("Decode base64")
     expect(console.body).to_have_text("0000 ff 00 41 ff 00 41 ..A..A")
     console.rows.filter(has_text="€").click()
     console.shows("Only the first 64 KiB")
@@ -95,3 +96,32 @@ def test_send_filter_return_and_delete(broker, console):
     console.click("Delete")
     console.confirm("Delete")
     assert broker.bodies("orders") == ["keep"]
+
+
+def test_a_long_search_shows_progress_and_stops(broker, console):
+    broker.send("orders", "needle")
+    # A real search is over too soon, so the test gives the console pages without an end.
+    page = {"messages": [], "cursor": "more", "searched": 100, "partlySearched": 1, "total": 9_000_000}
+    console.page.route("**/messages?search=*", lambda route: route.fulfill(json=page))
+    console.open(broker, "queues/orders?search=needle")
+    console.shows(re.compile(r"Searched [\d,]+00 of 9,000,000 messages"))
+    console.click("Stop search")
+    console.shows("No match so far")
+    console.shows("too large or deep to decode whole")
+    console.click("Continue search")
+    expect(console.button("Stop search")).to_be_visible()
+    page |= {"messages": broker.messages("orders"), "cursor": None}
+    expect(console.rows).to_contain_text(["needle"])
+
+
+def test_a_refused_load_says_how_to_go_on(broker, console, tmp_path):
+    console.allow_errors("status of 400")
+    broker.call("PUT", "queues/small", maxMessageBytes=1024)
+    lines = [json.dumps({"body": {"text": text}}) for text in [*["fits"] * 19, "x" * 2000]]
+    (tmp_path / "export").write_text("\n".join(lines))
+    console.open(broker, "queues/small")
+    console.click("Load")
+    console.field("Exported file").set_input_files(tmp_path / "export")
+    console.click("Load")
+    console.shows(re.compile("Loaded 16 of 20 messages. Lines 17 to 20 failed .* cmq load small FILE --from-line 17"))
+    assert broker.bodies("small") == ["fits"] * 16

@@ -73,6 +73,16 @@ def test_purge_names_the_damage_and_needs_the_name(broker, console):
     assert broker.bodies("orders") == []
 
 
+def test_a_failing_group_that_is_all_in_flight_needs_attention(broker, console):
+    broker.call("PUT", "queues/jobs.fifo")
+    broker.send("jobs.fifo", "poison", "next", group="a")
+    for visibility_s in [0, 0, 600]:
+        broker.receive("jobs.fifo", max=10, waitSeconds=20, visibilitySeconds=visibility_s)
+    console.open(broker)
+    console.follow("1 group stuck")
+    expect(console.region("Stuck groups")).to_contain_text("All in flight")
+
+
 def test_rewind(broker, console):
     broker.call("PUT", "queues/events", rewindSeconds=3600)
     broker.send("events", "once more")

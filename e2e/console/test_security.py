@@ -57,9 +57,11 @@ def test_read_only_with_hidden_bodies(broker, console):
     console.rows.click()
     console.shows("This broker hides bodies")
     console.shows("Read-only")
-    expect(console.field("Search in bodies")).to_be_disabled()
+    expect(console.field("Search in messages")).to_be_disabled()
     expect(console.button(re.compile("Send|Purge|Redrive|Delete"))).to_have_count(0)
     assert "confidential" not in console.page.content()
+    console.open(broker, "search?text=confidential")
+    console.shows("finds messages only by ID")
     assert http("POST", f"{broker.url}api/v1/queues/orders/purge", headers={"X-Requested-By": "test"}).status == 403
 
 

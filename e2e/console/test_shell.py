@@ -27,7 +27,7 @@ def test_keyboard_only(broker, console):
         keyboard.press(key)
     expect(console.dialog).to_have_count(0)
     keyboard.type("/")
-    expect(console.field("Search in bodies")).not_to_be_focused()
+    expect(console.field("Search in messages")).not_to_be_focused()
 
 
 def test_theme_and_time_zone_are_remembered(broker, console):
@@ -77,6 +77,25 @@ def test_charts_join_history_and_polls(broker, console):
         expect(console.page.get_by_role("img", name=sentence)).to_be_visible()
     broker.send("orders", *["more"] * 64)
     expect(console.page.get_by_role("img", name=re.compile("Sent: [1-9]"))).to_be_visible()
+
+
+def test_a_day_of_charts_has_its_marks_in_place(broker, console):
+    now_ms, step_ms = broker.call("GET", "broker")["nowMs"], 600_000
+    history = {name: [*range(72), *[0] * 72] for name in ["backlog", "oldestAgeSeconds", "sent", "received"]}
+    purge = {"kind": "purged", "fromMs": now_ms - 72 * step_ms, "atMs": now_ms - 71 * step_ms, "count": 1}
+    history |= {"stepMs": step_ms, "endMs": now_ms, "marks": [purge]}
+    console.page.route("**/history?range=day", lambda route: route.fulfill(json=history))
+    console.open(broker, "queues?range=day")
+    chart = console.page.get_by_role("img", name="at most 71 in the last 23 h")
+    expect(chart.locator(".mark text")).to_have_attribute("x", re.compile(r"^50\."))
+    console.check_accessibility("day")
+
+
+def test_the_other_pages_are_accessible(broker, console):
+    for route, text in [("cluster", "Members"), ("access", "Quotas")]:
+        console.open(broker, route)
+        console.shows(text)
+        console.check_accessibility(route)
 
 
 def test_hidden_tabs_do_not_poll(broker, console):

@@ -10,8 +10,10 @@ import { clusterPage } from "./pages/cluster.js";
 import { ParkedPage } from "./pages/parked.js";
 import { QueuePage } from "./pages/queue.js";
 import { QueuesPage } from "./pages/queues.js";
+import { SearchPage } from "./pages/search.js";
 import { TopicPage } from "./pages/topic.js";
 import { TopicsPage } from "./pages/topics.js";
+import { TracePage } from "./pages/trace.js";
 import { frame } from "./shell/frame.js";
 import { handleShortcut } from "./shell/keyboard.js";
 import { Visit } from "./shell/visit.js";
@@ -25,6 +27,10 @@ function pageFor({ section, name }) {
     case "topics":
       if (name.includes("/")) return new ParkedPage(name);
       return name ? new TopicPage(name) : new TopicsPage();
+    case "trace":
+      return new TracePage();
+    case "search":
+      return new SearchPage();
     case "cluster":
       return clusterPage;
     case "access":

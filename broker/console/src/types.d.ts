@@ -42,6 +42,16 @@ export interface History {
   oldestAgeSeconds: number[];
   sent: number[];
   received: number[];
+  sinceMs?: number;
+  marks?: Mark[];
+}
+
+export interface Mark {
+  kind: "expired" | "dead_lettered" | "purged" | "leader_changed";
+  fromMs: number;
+  atMs: number;
+  count: number;
+  queue: string | null;
 }
 
 export interface Declared {
@@ -112,6 +122,20 @@ export interface Message {
   deduplicationId?: string;
   traceHeader?: string;
   sender?: string;
+  decoded?: Decoded;
+  decodedAttributes?: Record<string, string>;
+  foundIn?: string;
+}
+
+export interface Decoded {
+  encodings: string[];
+  text: string;
+  payload?: string;
+  truncated: boolean;
+}
+
+export interface SendResults {
+  results: ({ sent: { id: string } } | { error: ErrorDetail })[];
 }
 
 export interface Origin {
@@ -133,7 +157,9 @@ export interface CopiesDone {
 export interface MessagePage {
   messages: Message[];
   cursor: string | null;
-  lookedAt: number;
+  searched: number;
+  partlySearched: number;
+  total?: number;
   partial?: boolean;
 }
 
@@ -153,6 +179,7 @@ export interface Redrive {
   to: string | null;
   total: number;
   moved: number;
+  rate?: number;
   kept: number;
 }
 
@@ -169,11 +196,15 @@ export interface TopicPage {
   cursor: string | null;
 }
 
-export interface Subscription {
+export type Filter = "all" | Record<string, string | string[]>;
+
+export interface Subscription extends Declared {
   topic: string;
-  name: string;
   endpoint: string;
-  filter: "all" | Record<string, string | string[]>;
+  filter: Filter;
+  matched: number;
+  filtered: number;
+  lastMatchedMs: number | null;
   deadLetterQueue: string | null;
   pending: boolean;
   paused: boolean;
@@ -244,4 +275,109 @@ export interface Usage {
 
 export interface QuotaList {
   namespaces: { namespace: string; queues: Usage; backlogBytes: Usage; sendsPerSecond: number | null }[];
+}
+
+export interface FilterResult {
+  subscription: string | null;
+  matches: boolean;
+  failed: { explanation: string }[];
+  obstacle: string | null;
+}
+
+export interface BlockedGroup {
+  group: string;
+  waiting: number;
+  stuck: boolean;
+  blocker: Message;
+  explanation: string;
+  remedy: string;
+}
+
+export interface BlockedGroups {
+  groups: BlockedGroup[];
+  blockedGroups: number;
+  blockedMessages: number;
+  stuckGroups: number;
+  partial: boolean;
+}
+
+export interface DeadLetterGroup {
+  source: string | null;
+  cause: string;
+  count: number;
+  oldestMs: number;
+  newestMs: number;
+  explanation: string;
+  lastError: string | null;
+  obstacle: string | null;
+}
+
+export interface DeadLetterGroups {
+  groups: DeadLetterGroup[];
+  total: number;
+  counted: number;
+  partial: boolean;
+}
+
+export interface Caller {
+  name: string;
+  pod?: string;
+  address?: string;
+}
+
+export interface Consumer {
+  caller: Caller;
+  waiting: number;
+  received: number;
+  deleted: number;
+  lastCallMs: number;
+  holds: string[];
+}
+
+export interface Consumers {
+  consumers: Consumer[];
+  nowMs: number;
+  sinceMs: number;
+}
+
+export interface Place {
+  queue?: string;
+  topic?: string;
+  subscription?: string;
+}
+
+export interface TraceLocation extends Place {
+  parked: boolean;
+  message: Message;
+  holder?: Caller;
+}
+
+export interface TraceEvent extends Place {
+  atMs: number;
+  kind: string;
+  title: string;
+  detail: string;
+  warning: boolean;
+  sqsId?: string;
+  publishId?: string;
+  traceId?: string;
+}
+
+export interface Gap extends Place {
+  fromMs: number | null;
+  toMs: number | null;
+  detail: string;
+}
+
+export interface Trace {
+  summary: string;
+  locations: TraceLocation[];
+  partial: boolean;
+  events: TraceEvent[];
+  omitted: number;
+  gaps: Gap[];
+}
+
+export interface TraceSwitch {
+  trace: boolean;
 }

@@ -1,6 +1,6 @@
 // Calls to the admin API. URLs are relative, so the console works below any path of a proxy.
 
-/** @import { ErrorDetail } from "../types.js" */
+/** @import { Broker, Declared, ErrorDetail } from "../types.js" */
 /** @typedef {Record<string, string | number | boolean | null | undefined>} Query */
 import { currentKey } from "./key.js";
 
@@ -33,6 +33,15 @@ export function hasStatus(error, ...statuses) {
 /** @param {unknown} error */
 export function errorText(error) {
   return error instanceof Error ? error.message : String(error);
+}
+
+/**
+ * Whether the console may change the settings of a queue, topic or subscription.
+ * @param {Broker} broker
+ * @param {Declared} subject
+ */
+export function mayManage({ allowsChanges, namespace }, { declaredBy }) {
+  return allowsChanges && !namespace && !declaredBy;
 }
 
 /**

@@ -87,3 +87,12 @@ export function shortTime(ms, nowMs) {
   const [date, time] = dateTime(ms).split(" ");
   return dateTime(nowMs).startsWith(date) ? time : `${date} ${time}`;
 }
+
+/**
+ * Like `shortTime`, with milliseconds.
+ * @param {number} ms
+ * @param {number} nowMs
+ */
+export function preciseTime(ms, nowMs) {
+  return `${shortTime(ms, nowMs)}.${String(ms % 1000).padStart(3, "0")}`;
+}

@@ -20,6 +20,24 @@ export function topicHref(name) {
   return path`#/topics/${name}`;
 }
 
+/**
+ * @param {string} queueName
+ * @param {{ id: string, ref: string }} message
+ */
+export function messageHref(queueName, { id, ref }) {
+  return withQuery(queueHref(queueName), { message: id, ref });
+}
+
+/** @param {string} id */
+export function traceHref(id) {
+  return withQuery("#/trace", { id });
+}
+
+/** @param {string} text */
+export function searchHref(text) {
+  return withQuery("#/search", { text });
+}
+
 /** @param {{ topic: string, name: string }} subscription */
 export function parkedHref({ topic, name }) {
   return path`#/topics/${topic}/${name}`;

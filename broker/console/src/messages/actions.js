@@ -1,5 +1,6 @@
 // Actions on chosen messages. Each message is one atomic call, so stopping loses and duplicates nothing.
 
+/** @import { Query } from "../core/api.js" */
 /** @import { Broker, Message, Queue } from "../types.js" */
 /** @import { Job } from "../ui/dialog.js" */
 /** @typedef {{ broker: Broker, queue: Queue, onChange: () => void }} Scope */
@@ -7,13 +8,15 @@ import { change, errorText, hasStatus, path } from "../core/api.js";
 import { bytes, number, plural } from "../core/format.js";
 import { html } from "../core/screen.js";
 import { openAction } from "../ui/dialog.js";
+import { field } from "../ui/form.js";
 import { save } from "../ui/save.js";
+import { when } from "../ui/widgets.js";
+import { rateField, runSteps } from "./copies.js";
 import { currentFilters, isFiltered } from "./filters.js";
 import { Search } from "./search.js";
 
-// The browser holds an export, and the matches of a redrive, in memory.
-const MAX_EXPORT_BYTES = 256 * 1024 * 1024;
-const MAX_MATCHES = 100_000;
+/** The browser holds a file that it exports or loads in memory. */
+export const MAX_FILE_BYTES = 256 * 1024 * 1024;
 
 const OPERATIONS = /** @type {const} */ ({
   Delete: { method: "DELETE", suffix: "", done: "Deleted", effect: "No consumer will receive a deleted message." },
@@ -47,26 +50,24 @@ export function openBatch(scope, verb, messages) {
   });
 }
 
-/** @param {Scope} scope */
-export function openRedriveMatches(scope) {
+/**
+ * @param {Scope} scope
+ * @param {Query} filters
+ * @param {string} extent A sentence about what the filters select.
+ */
+export function openRedriveMatches({ broker, queue, onChange }, filters, extent) {
+  const resource = path`queues/${queue.name}/dead-letters/redrive`;
   openAction({
-    title: `Redrive all matches in ${scope.queue.name} on ${scope.broker.name}`,
+    title: `Redrive from ${queue.name} on ${broker.name}`,
     verb: "Redrive",
     view: () =>
-      html`<p>
-        This includes matches that are not listed yet. ${OPERATIONS.Redrive.effect} Keep this page open meanwhile.
-      </p>`,
-    async run(_, job) {
-      // The search ends before the first move. Otherwise a message that fails again would be found again.
-      const search = new Search(path`queues/${scope.queue.name}/messages`, { ...currentFilters(), limit: 100 });
-      const matches = [];
-      while (search.hasMore && !job.signal.aborted && matches.length < MAX_MATCHES) {
-        job.report(`Searching: ${number(matches.length)} found`);
-        matches.push(...(await search.next()));
-      }
-      const outcome = await runBatch(scope, "Redrive", matches, job).finally(scope.onChange);
-      return search.hasMore ? `${outcome} More may match: redrive again for the rest.` : outcome;
-    },
+      html`<p>${extent}</p>
+        <p>${OPERATIONS.Redrive.effect} Keep this page open meanwhile.</p>
+        <div class="fields">
+          ${rateField()}${when(queue.kind !== "fifo", () => field("Destination", "to", { placeholder: "Where each came from" }))}
+        </div>`,
+    run: ({ rate, to }, job) =>
+      runSteps(resource, { ...filters, rate, to: to?.trim() }, "Moved", job).finally(onChange),
   });
 }
 
@@ -105,8 +106,8 @@ export function openExport({ broker, queue }) {
     verb: "Export",
     view: () =>
       html`<p>
-        This saves ${isFiltered() ? "all matches" : "all messages"} as JSON Lines, up to ${bytes(MAX_EXPORT_BYTES)}.
-        They stay in the queue.
+        This saves ${isFiltered() ? "all matches" : "all messages"} as JSON Lines, up to ${bytes(MAX_FILE_BYTES)}. They
+        stay in the queue. <em>Load</em>, or <code>cmq load QUEUE FILE</code>, sends them to a queue of any broker.
       </p>`,
     async run(_, { signal, report }) {
       const search = new Search(path`queues/${queue.name}/messages`, {
@@ -116,7 +117,7 @@ export function openExport({ broker, queue }) {
       });
       const chunks = [];
       let [count, size] = [0, 0];
-      while (search.hasMore && !signal.aborted && size < MAX_EXPORT_BYTES) {
+      while (search.hasMore && !signal.aborted && size < MAX_FILE_BYTES) {
         report(`Read ${plural(count, "message")}.`);
         const messages = await search.next();
         const chunk = new Blob(messages.map((message) => `${JSON.stringify(message)}\n`));

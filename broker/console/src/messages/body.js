@@ -1,6 +1,6 @@
 // Ways to display a message body.
 
-/** @import { Body, Message } from "../types.js" */
+/** @import { Body, Decoded, Message } from "../types.js" */
 import { html } from "../core/screen.js";
 
 /** A longer body would make the page slow. */
@@ -15,8 +15,9 @@ const BASE64 = /^(?:[A-Za-z0-9+/]{4}){2,}(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=
  * One line for a list.
  * @param {Message} message
  */
-export function preview({ body, id }) {
+export function preview({ body, decoded, id }) {
   if (!body) return id;
+  if (decoded) body = { text: decoded.payload ?? decoded.text };
   if ("text" in body) return body.text.slice(0, PREVIEW_CHARS).trim() || "(white space)";
   return "base64" in body ? "(binary)" : "(corrupt)";
 }
@@ -30,24 +31,26 @@ export function bodyBytes(body) {
 /**
  * The displays that suit a body, by label; the first is the default.
  * @param {Exclude<Body, { damaged: string }>} body
+ * @param {Decoded} [decoded]
  * @returns {Record<string, unknown>}
  */
-export function displays(body) {
+export function displays(body, decoded) {
   const shown = bodyBytes(body).subarray(0, SHOWN_BYTES);
   const text = "text" in body ? utf8(shown) : undefined;
-  if (text === undefined) return { Hex: hexDump(shown) };
   return {
-    ...(isJson(text) && { JSON: indentJson(text) }),
-    Text: text,
-    ...(BASE64.test(text) && { "Decode base64": decoded(bodyBytes({ base64: text })) }),
+    ...(decoded?.payload && { Payload: readable(decoded.payload) }),
+    ...(decoded && { Decoded: readable(decoded.text) }),
+    ...(text && isJson(text) && { JSON: indentJson(text) }),
+    ...(text && { Text: text }),
+    // The broker decodes only to text, so binary data in base64 is left to the page.
+    ...(text && !decoded && BASE64.test(text) && { "Decode base64": hexDump(bodyBytes({ base64: text })) }),
     Hex: hexDump(shown),
   };
 }
 
-/** @param {Uint8Array} bytes */
-function decoded(bytes) {
-  const text = utf8(bytes);
-  if (text === undefined || bodyBytes({ text }).length !== bytes.length) return hexDump(bytes);
+/** @param {string} text */
+function readable(text) {
+  if (text.length > SHOWN_BYTES) return `${text.slice(0, SHOWN_BYTES)}…`;
   return isJson(text) ? indentJson(text) : text;
 }
 

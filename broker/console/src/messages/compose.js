@@ -1,11 +1,13 @@
 // The dialogs that send to a queue and publish to a topic.
 
-/** @import { Attribute, ErrorDetail, Message, Queue, Topic } from "../types.js" */
+/** @import { Attribute, Message, Queue, SendResults, Topic } from "../types.js" */
+/** @import { Values } from "../ui/form.js" */
+/** @import { Scope } from "./actions.js" */
 import { ApiError, change, path } from "../core/api.js";
 import { plural } from "../core/format.js";
 import { html, redraw, repeat } from "../core/screen.js";
 import { openAction } from "../ui/dialog.js";
-import { field } from "../ui/form.js";
+import { commaList, field } from "../ui/form.js";
 import { icon } from "../ui/icons.js";
 import { button, iconButton, notice, when } from "../ui/widgets.js";
 
@@ -22,7 +24,7 @@ export function randomId() {
  * @param {object} message
  */
 export async function send(queueName, message) {
-  /** @type {{ results: ({ sent: { id: string } } | { error: ErrorDetail })[] }} */
+  /** @type {SendResults} */
   const { results } = await change("POST", path`queues/${queueName}/messages`, { messages: [message] });
   if ("error" in results[0]) throw new ApiError(results[0].error);
   return results[0].sent.id;
@@ -64,37 +66,82 @@ export function openSend(queue, onChange, original) {
   });
 }
 
+/**
+ * @param {Scope} scope
+ * @param {Message} original
+ */
+export function openReplace({ broker, queue, onChange }, original) {
+  const draft = new Draft(original);
+  const { givenUp, origin, decoded, ref } = original;
+  const source = origin ? `${origin.topic}/${origin.subscription}` : givenUp ? givenUp.by : queue.name;
+  openAction({
+    title: `Replace a message of ${queue.name} on ${broker.name}`,
+    verb: "Replace",
+    view: () =>
+      html`${when(decoded, ({ encodings }) => notice("warning", `This is the stored body. Keep its encodings: ${encodings.join(", ")}.`))}
+        ${draft.view()} ${field("Destination", "to", { placeholder: source ?? "A queue", required: !source })}
+        <p class="muted">
+          The edited message is sent, and then the original is deleted. It keeps its group and trace header, gets a new
+          ID, and goes to the end of the queue.
+        </p>`,
+    async run(values) {
+      /** @type {{ to: string, warning: string | null }} */
+      const { to, warning } = await change("POST", path`queues/${queue.name}/messages/${ref}/replace`, {
+        ...draft.content,
+        to: values.to.trim() || undefined,
+      });
+      onChange();
+      return `Sent to ${to}. ${warning ?? "The original is deleted."}`;
+    },
+  });
+}
+
 /** @param {Topic} topic */
-export function openPublish({ name, fifo, filterType }) {
+export function routingField({ filterType }) {
+  return filterType === "Tags" ? field("Tags, separated by commas", "tags") : field("Routing key", "routingKey");
+}
+
+/**
+ * What was typed in the `routingField`, as part of a publish.
+ * @param {Values} values
+ */
+export function routing({ tags, routingKey }) {
+  return { tags: tags ? commaList(tags) : undefined, routingKey: routingKey || undefined };
+}
+
+/**
+ * @param {Topic} topic
+ * @param {() => void} onChange
+ */
+export function openPublish(topic, onChange) {
+  const { name, fifo } = topic;
   const draft = new Draft();
-  const routing = fifo
+  const fields = fifo
     ? [
         field("Message group", "group", { required: true }),
         field("Deduplication ID", "deduplicationId", { value: randomId() }),
       ]
-    : filterType === "Tags"
-      ? field("Tags, separated by commas", "tags")
-      : field("Routing key", "routingKey");
+    : routingField(topic);
   openAction({
     title: `Publish to ${name}`,
     verb: "Publish",
     view: () =>
       html`${draft.view()}
-        <div class="fields">${field("Subject", "subject")}${routing}</div>`,
-    async run({ tags, ...options }) {
+        <div class="fields">${field("Subject", "subject")}${fields}</div>`,
+    async run(options) {
       /** @type {{ matched: number }} */
       const { matched } = await change("POST", path`topics/${name}/messages`, {
         ...draft.content,
         ...Object.fromEntries(Object.entries(options).filter(([, value]) => value)),
-        tags: tags ? tags.split(",").map((tag) => tag.trim()) : undefined,
-      });
+        ...routing(options),
+      }).finally(onChange);
       return `Published to ${plural(matched, "subscription")}.`;
     },
   });
 }
 
 /** A body and its attributes. Form fields normalize line breaks, so a field is read only when it is edited. */
-class Draft {
+export class Draft {
   #body;
   /** @type {Set<Attribute>} */
   #attributes;
@@ -109,14 +156,14 @@ class Draft {
     return { body: this.#body, attributes: [...this.#attributes] };
   }
 
-  view() {
+  view(rows = 8) {
     const add = () => {
       this.#attributes.add({ name: "", type: "String", value: "" });
       redraw();
     };
     return html`<label class="field"
         >Body<textarea
-          rows="8"
+          rows=${rows}
           required
           spellcheck="false"
           .value=${this.#body.text}

@@ -1,7 +1,8 @@
-/** @import { Attribute, Message, Origin } from "../types.js" */
+/** @import { Decoded, Message, Origin } from "../types.js" */
 import { bytes, timestamp } from "../core/format.js";
 import { topicHref } from "../core/route.js";
 import { html, nothing, redraw } from "../core/screen.js";
+import { traceLink } from "../trace/timeline.js";
 import { copy, save } from "../ui/save.js";
 import { badge, button, facts, notice, queueLink, segments, when } from "../ui/widgets.js";
 import { bodyBytes, displays, SHOWN_BYTES } from "./body.js";
@@ -18,12 +19,15 @@ export class MessageContent {
   view(message) {
     if (this.#formatted?.message !== message) {
       const { body } = message;
-      this.#formatted = { message, displays: body && !("damaged" in body) ? displays(body) : undefined };
+      this.#formatted = {
+        message,
+        displays: body && !("damaged" in body) ? displays(body, message.decoded) : undefined,
+      };
     }
     return [
       this.#body(message, this.#formatted.displays),
       when(message.origin, origin),
-      attributes(message.attributes),
+      attributes(message),
       properties(message),
     ];
   }
@@ -32,11 +36,13 @@ export class MessageContent {
    * @param {Message} message
    * @param {Record<string, unknown>} [displays]
    */
-  #body({ id, body, bytes: size }, displays = {}) {
+  #body({ id, body, decoded, bytes: size }, displays = {}) {
     if (!body) return notice("info", "This broker hides bodies and attributes.");
     if ("damaged" in body) return notice("bad", `The body is corrupt: ${body.damaged}`);
     const labels = Object.keys(displays);
     const current = labels.includes(this.#display) ? this.#display : labels[0];
+    const decodedText = { Payload: decoded?.payload, Decoded: decoded?.text }[current];
+    const shown = decodedText ? { text: decodedText } : body;
     /** @param {string} label */
     const choose = (label) => {
       this.#display = label;
@@ -45,16 +51,28 @@ export class MessageContent {
     return html`<figure class="code body">
         <figcaption>
           ${segments(labels, current, choose)}<span
-            >${"text" in body ? button("Copy", () => copy(body.text), "quiet") : nothing}
+            >${"text" in shown ? button(decodedText ? "Copy decoded" : "Copy", () => copy(shown.text), "quiet") : nothing}
             ${button("Save", () => save(`${id}.${"text" in body ? "txt" : "bin"}`, [bodyBytes(body)]), "quiet")}</span
           >
         </figcaption>
         <pre tabindex="0">${displays[current]}</pre>
       </figure>
-      ${when(size > SHOWN_BYTES, () =>
-        notice("info", `Only the first ${bytes(SHOWN_BYTES)} are shown. Save the body to see all of it.`),
+      ${when(decoded, encodings)}
+      ${when((decodedText?.length ?? size) > SHOWN_BYTES, () =>
+        notice(
+          "info",
+          `Only the first ${bytes(SHOWN_BYTES)} are shown. Save downloads the whole body, as it is stored.`,
+        ),
       )}`;
   }
+}
+
+/** @param {Decoded} decoded */
+function encodings({ encodings, truncated }) {
+  return html`<p>
+    <span class="muted">Encodings</span
+    >${encodings.map((name) => badge(name))}${when(truncated, () => badge("Too large or deep to decode whole", "warning"))}
+  </p>`;
 }
 
 /** @param {Origin} origin */
@@ -67,14 +85,22 @@ function origin({ topic, subscription, publishId, attempts, reason, lastError })
       "Given up": reason.replaceAll("_", " "),
       Attempts: attempts,
       "Last error": lastError,
-      "Publish ID": html`<code>${publishId}</code>`,
+      "Publish ID": traceLink(publishId),
     })}
   </div>`;
 }
 
-/** @param {Attribute[]} [list] */
-function attributes(list = []) {
-  const entries = list.map(({ name, type, value }) => [name, html`<code>${value}</code>${badge(type)}`]);
+/** @param {Message} message */
+function attributes({ attributes: list = [], decodedAttributes = {} }) {
+  const decoded = new Map(Object.entries(decodedAttributes));
+  const entries = list.map(({ name, type, value }) => [
+    name,
+    [
+      html`<code>${value}</code>`,
+      badge(type),
+      when(decoded.get(name), (text) => html`<small>Decoded: <code>${text.slice(0, SHOWN_BYTES)}</code></small>`),
+    ],
+  ]);
   return when(
     list.length,
     () =>
@@ -105,8 +131,8 @@ function properties(message) {
       Group: message.group,
       "Deduplication ID": message.deduplicationId,
       Sender: message.sender,
-      Trace: message.traceHeader,
-      "SQS ID": html`<code>${message.sqsId}</code>`,
+      "Trace header": message.traceHeader,
+      "SQS ID": traceLink(message.sqsId),
       "CMQ ID": html`<code>${message.id}</code>`,
     })}
   </div>`;

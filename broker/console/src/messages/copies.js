@@ -7,20 +7,24 @@ import { change, errorText, path, withQuery } from "../core/api.js";
 import { number, plural } from "../core/format.js";
 import { html } from "../core/screen.js";
 import { openAction } from "../ui/dialog.js";
-import { field } from "../ui/form.js";
+import { checkConfirmation, confirmationField, field } from "../ui/form.js";
 import { when } from "../ui/widgets.js";
 
 /**
  * @typedef {object} Selection Parked copies of one subscription.
  * @property {Broker} broker
  * @property {Subscription} subscription
- * @property {{ id?: string, contains?: string }} query
+ * @property {{ id?: string, search?: string }} query
  * @property {() => void} onChange
  */
 
 /** @param {Subscription} subscription */
 export function parkedPath({ topic, name }) {
   return path`topics/${topic}/subscriptions/${name}/parked`;
+}
+
+export function rateField() {
+  return field("Messages a second", "rate", { type: "number", placeholder: "As fast as possible, or 1 to 500" });
 }
 
 /** @param {Selection} selection */
@@ -30,10 +34,12 @@ export function openRedriveParked({ broker, subscription, query, onChange }) {
     verb: "Redrive",
     view: () =>
       html`<p>
-        This sends <strong>${extent(subscription, query)}</strong> again, to this subscriber alone. Keep this page open
-        meanwhile.
-      </p>`,
-    run: (_, job) => runSteps(`${parkedPath(subscription)}/redrive`, query, "Sent back", job).finally(onChange),
+          This sends <strong>${extent(subscription, query)}</strong> again, to this subscriber alone. Keep this page
+          open meanwhile.
+        </p>
+        ${when(!query.id, rateField)}`,
+    run: ({ rate }, job) =>
+      runSteps(`${parkedPath(subscription)}/redrive`, { ...query, rate }, "Sent back", job).finally(onChange),
   });
 }
 
@@ -46,9 +52,9 @@ export function openPurgeParked({ broker, subscription, query, onChange }) {
     destructive: true,
     view: () =>
       html`<p>This deletes <strong>${extent(subscription, query)}</strong>. It cannot be undone.</p>
-        ${when(!query.id, () => field(`Type ${name} to confirm`, "confirmation", { required: true }))}`,
-    async run({ confirmation }, job) {
-      if (!query.id && confirmation.trim() !== name) throw new Error(`Nothing was deleted: type ${name} to confirm.`);
+        ${when(!query.id, () => confirmationField(name))}`,
+    async run(values, job) {
+      if (!query.id) checkConfirmation(name, values);
       // The confirmation does not cover what was parked while the dialog was open.
       const confirmed = query.id ? query : { ...query, sent_before: broker.nowMs + 1 };
       return runSteps(`${parkedPath(subscription)}/purge`, confirmed, "Purged", job).finally(onChange);
@@ -59,18 +65,19 @@ export function openPurgeParked({ broker, subscription, query, onChange }) {
 /**
  * Sends the dead letters in a queue back to their subscriptions.
  * @param {string} queueName
+ * @param {string} rate
  * @param {Job} job
  */
-export function redriveDeadCopies(queueName, job) {
-  return runSteps(path`queues/${queueName}/copies/redrive`, {}, "Sent back", job);
+export function redriveDeadCopies(queueName, rate, job) {
+  return runSteps(path`queues/${queueName}/copies/redrive`, { rate }, "Sent back", job);
 }
 
 /**
  * @param {Subscription} subscription
  * @param {Selection["query"]} query
  */
-function extent({ parked }, { id, contains }) {
-  return contains ? `all parked messages that contain “${contains}”` : plural(id ? 1 : parked, "parked message");
+function extent({ parked }, { id, search }) {
+  return search ? `all parked messages that contain “${search}”` : plural(id ? 1 : parked, "parked message");
 }
 
 /**
@@ -79,7 +86,7 @@ function extent({ parked }, { id, contains }) {
  * @param {string} participle Begins the sentence that is returned.
  * @param {Job} job
  */
-async function runSteps(resource, query, participle, { signal, report }) {
+export async function runSteps(resource, query, participle, { signal, report }) {
   let [done, kept] = [0, 0];
   const progress = () => `${participle} ${plural(done, "message")}.`;
   do {
@@ -94,6 +101,6 @@ async function runSteps(resource, query, participle, { signal, report }) {
     query = { ...query, cursor: step.cursor, sent_before: step.sentBeforeMs };
   } while (query.cursor);
   return kept
-    ? `${progress()} ${number(kept)} stayed: their subscription is deleted, or they are corrupt.`
+    ? `${progress()} ${number(kept)} stayed: they are corrupt, not ready or behind a message in flight, or their destination is full or gone.`
     : progress();
 }

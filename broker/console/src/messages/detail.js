@@ -1,17 +1,26 @@
-/** @import { Broker, Message, Queue } from "../types.js" */
+/** @import { BlockedGroups, Broker, Message, Queue, Trace } from "../types.js" */
 import { errorText, get, hasStatus, path } from "../core/api.js";
-import { route, setParams } from "../core/route.js";
-import { html, nothing } from "../core/screen.js";
-import { badge, button, iconButton, notice, when } from "../ui/widgets.js";
+import { route, setParams, traceHref } from "../core/route.js";
+import { html, nothing, redraw } from "../core/screen.js";
+import { Snapshot } from "../core/snapshot.js";
+import { callerText, timeline } from "../trace/timeline.js";
+import { badge, button, iconButton, loaded, notice, when } from "../ui/widgets.js";
 import { openBatch } from "./actions.js";
-import { openSend } from "./compose.js";
+import { openReplace, openSend } from "./compose.js";
 import { MessageContent } from "./content.js";
 import { STATES } from "./filters.js";
 
 const TONES = /** @type {const} */ ({ ready: "good", in_flight: "info", delayed: "warning" });
 
-/** @param {Message} message */
-export function stateBadge({ state }) {
+/**
+ * @param {Message} message
+ * @param {BlockedGroups} [blocked]
+ */
+export function stateBadge({ id, state, group }, blocked) {
+  const blockage = blocked?.groups.find((candidate) => candidate.group === group);
+  if (blockage?.blocker.id === id && blockage.stuck) return badge("Blocks its group", "bad");
+  if (blockage && blockage.blocker.id !== id && state === "ready")
+    return badge("Blocked", blockage.stuck ? "warning" : undefined);
   return badge(STATES[state], TONES[state]);
 }
 
@@ -26,6 +35,8 @@ export class MessageDetail {
   /** @type {{ id: string, message?: Message, failure?: unknown } | undefined} */
   #loaded;
   #content = new MessageContent();
+  /** @type {Snapshot<Trace>} */
+  #trace = new Snapshot();
   #onChange;
 
   /** @param {() => void} onChange */
@@ -36,32 +47,51 @@ export class MessageDetail {
   /** @param {Queue} queue */
   async load(queue) {
     const { message: id, ref } = route().params;
-    if (id !== this.#loaded?.id) this.#loaded = undefined;
+    if (id !== this.#loaded?.id) [this.#loaded, this.#trace] = [undefined, new Snapshot()];
     if (!id || this.#loaded?.message || hasStatus(this.#loaded?.failure, 400, 404)) return;
     try {
       this.#loaded = { id, message: await find(queue.name, id, ref) };
     } catch (failure) {
       this.#loaded = { id, failure };
     }
+    redraw();
+    if (this.#loaded.message) await this.#trace.load("trace", { id, queue: queue.name });
   }
 
   /**
    * @param {Broker} broker
    * @param {Queue} queue
+   * @param {BlockedGroups} [blocked]
    */
-  view(broker, queue) {
+  view(broker, queue, blocked) {
     const id = route().params.message;
     if (!id) return nothing;
     const { message, failure } = this.#loaded?.id === id ? this.#loaded : {};
-    const content = message ? this.#content.view(message) : html`<p class="muted">Loading…</p>`;
+    const content = message ? this.#details(message, broker.nowMs) : html`<p class="muted">Loading…</p>`;
     return html`<aside class="card detail" aria-label="Message">
       <header>
-        <h2>Message${when(message, stateBadge)}</h2>
+        <h2>Message${message && stateBadge(message, blocked)}</h2>
         <div class="actions">${message && when(broker.allowsChanges, () => this.#actions(broker, queue, message))}</div>
         ${iconButton("close", "Close message", closeMessage)}
       </header>
-      <div class="stack padded">${failure ? notice("warning", errorText(failure)) : content}</div>
+      <div class="stack padded">
+        ${failure ? notice("warning", html`${errorText(failure)}. <a href=${traceHref(id)}>Trace this message</a>`) : content}
+      </div>
     </aside>`;
+  }
+
+  /**
+   * @param {Message} message
+   * @param {number} nowMs
+   */
+  #details(message, nowMs) {
+    const holder = this.#trace.outcome.value?.locations.at(0)?.holder;
+    return html`${when(holder, (caller) => notice("info", `Held by ${callerText(caller)}`))}
+      ${this.#content.view(message)}
+      <div>
+        <h3>Timeline</h3>
+        <div class="stack">${loaded(this.#trace, (trace) => timeline(trace, nowMs))}</div>
+      </div>`;
   }
 
   /**
@@ -81,9 +111,12 @@ export class MessageDetail {
     const action = (verb, style) => button(verb, () => openBatch({ broker, queue, onChange }, verb, [message]), style);
     return [
       message.state === "ready" ? when(message.givenUp ?? message.origin, () => action("Redrive")) : action("Return"),
-      when(message.body && "text" in message.body, () =>
+      when(message.body && "text" in message.body, () => [
+        when(message.state === "ready", () =>
+          button("Edit and replace", () => openReplace({ broker, queue, onChange }, message)),
+        ),
         button("Send again", () => openSend(queue, this.#onChange, message)),
-      ),
+      ]),
       action("Delete", "danger"),
     ];
   }

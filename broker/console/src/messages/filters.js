@@ -7,10 +7,24 @@ import { route, setParams } from "../core/route.js";
 import { html, redraw } from "../core/screen.js";
 import { field, select, withValues } from "../ui/form.js";
 import { icon } from "../ui/icons.js";
-import { button, when } from "../ui/widgets.js";
+import { badge, button, when } from "../ui/widgets.js";
 
 export const STATES = { ready: "Ready", in_flight: "In flight", delayed: "Delayed" };
-const NAMES = ["contains", "state", "min_receives", "group", "id", "sent_after", "sent_before"];
+/** The value of the parameter `source` for dead letters without one. */
+export const NO_SOURCE = ".";
+const NAMES = [
+  "search",
+  "attribute",
+  "source",
+  "cause",
+  "contains",
+  "state",
+  "min_receives",
+  "group",
+  "id",
+  "sent_after",
+  "sent_before",
+];
 
 export function currentFilters() {
   return Object.fromEntries(Object.entries(route().params).filter(([name, value]) => value && NAMES.includes(name)));
@@ -21,7 +35,7 @@ export function isFiltered() {
 }
 
 /**
- * The field `text`, which starts with the address's parameter `contains`.
+ * The field `text`, which starts with the address's parameter `search`.
  * @param {boolean} showsBodies
  */
 export function bodySearchField(showsBodies) {
@@ -30,15 +44,15 @@ export function bodySearchField(showsBodies) {
       type="search"
       name="text"
       maxlength="256"
-      aria-label="Search in bodies"
-      placeholder=${showsBodies ? "Search in bodies" : "This broker hides bodies"}
+      aria-label="Search in messages"
+      placeholder=${showsBodies ? "Search in bodies and attributes" : "This broker hides bodies"}
       ?disabled=${!showsBodies}
-      .value=${route().params.contains ?? ""}
+      .value=${route().params.search ?? ""}
   /></label>`;
 }
 
 export class FilterForm {
-  #expanded = Object.keys(currentFilters()).some((name) => name !== "contains");
+  #expanded = Object.keys(currentFilters()).some((name) => !["search", "source", "cause"].includes(name));
 
   /** @param {Broker} broker */
   view({ showsBodies, nowMs }) {
@@ -56,15 +70,16 @@ export class FilterForm {
         type: "datetime-local",
         value: params[name] && dateTime(Number(params[name])),
       });
-    return html`<form class="filters" role="search" @submit=${withValues(apply)}>
+    return html`<form class="filters" role="search" aria-label="This queue" @submit=${withValues(apply)}>
       <div class="actions">
         ${bodySearchField(showsBodies)}
         <button>Search</button
         ><button type="button" aria-expanded=${this.#expanded} @click=${toggle}>${icon("sliders")}Filters</button
-        >${when(isFiltered(), () => button("Clear", clear, "quiet"))}
+        >${when(params.source, (source) => badge(source === NO_SOURCE ? "No known source" : `From ${source}`, "info"))}${when(params.cause, (cause) => badge(`Cause: ${cause.replaceAll("_", " ")}`, "info"))}${when(isFiltered(), () => button("Clear", clear, "quiet"))}
       </div>
       <div class="fields" ?hidden=${!this.#expanded}>
         ${select("State", "state", { "": "Any", ...STATES }, params.state)}
+        ${when(showsBodies, () => [field("Attribute", "attribute", { value: params.attribute, placeholder: "name=value" }), field("Exact text in body", "exact", { value: params.contains })])}
         ${field("Receives, at least", "min_receives", { type: "number", value: params.min_receives })}
         ${field("Group", "group", { value: params.group })} ${field("Message ID", "messageId", { value: params.id })}
         ${timeField("Sent since", "sent_after")} ${timeField("Sent before", "sent_before")}
@@ -78,10 +93,11 @@ export class FilterForm {
  * Fields named `contains` and `id` would shadow those properties of the form element.
  * @param {Values} values
  */
-function apply({ text, messageId, sent_after, sent_before, ...others }) {
+function apply({ text, exact, messageId, sent_after, sent_before, ...others }) {
   setParams({
     ...others,
-    contains: text,
+    search: text,
+    contains: exact,
     id: messageId.trim(),
     sent_after: sent_after && parseDateTime(sent_after),
     sent_before: sent_before && parseDateTime(sent_before),

@@ -1,5 +1,6 @@
-/** @import { Broker, Message, Queue } from "../types.js" */
+/** @import { BlockedGroups, Broker, Message, Queue } from "../types.js" */
 /** @import { Column } from "../ui/table.js" */
+/** @import { Search } from "./search.js" */
 import { errorText, hasStatus, path } from "../core/api.js";
 import { bytes, number, plural, shortTime, zone } from "../core/format.js";
 import { hrefWith, route } from "../core/route.js";
@@ -11,18 +12,19 @@ import { openBatch, openExport, openRedriveMatches } from "./actions.js";
 import { preview } from "./body.js";
 import { stateBadge } from "./detail.js";
 import { currentFilters, FilterForm, isFiltered } from "./filters.js";
-import { Search } from "./search.js";
+import { openLoad } from "./load.js";
+import { decodingWarning, Results, SEARCH_SCOPE } from "./results.js";
 
-const PAGE_SIZE = 50;
+/** A longer queue is searched in stored order, which is faster and reaches every message. */
+const MAX_SORTED_SEARCH = 10_000;
 
 /** The messages of a queue, as a snapshot: rows never move while somebody reads them. */
 export class MessageList {
   #form = new FilterForm();
-  /** @type {{ search: Search, messages: Message[], selected: Set<Message>, queue: Queue } | undefined} */
+  /** @type {{ results: Results, selected: Set<Message>, queue: Queue, blocked?: BlockedGroups } | undefined} */
   #snapshot;
   /** The query of the snapshot. A poll takes a new snapshot if the address asks for another. */
   #queryKey = "";
-  #wantsMore = false;
   #failure = "";
 
   /** Makes the next poll take a new snapshot. */
@@ -33,37 +35,33 @@ export class MessageList {
   /**
    * @param {Broker} broker
    * @param {Queue} queue
+   * @param {BlockedGroups} [blocked]
    */
-  async load(broker, queue) {
+  async load(broker, queue, blocked) {
     const query = {
       ...currentFilters(),
       order: route().params.order ?? "newest",
       body: broker.showsBodies ? "prefix" : "none",
-      limit: PAGE_SIZE,
+      decode: broker.showsBodies || null,
     };
     const queryKey = JSON.stringify(query);
-    const gotFirstMessage = !isFiltered() && this.#snapshot?.messages.length === 0 && backlog(queue.counts) > 0;
+    const shown = this.#snapshot?.results;
+    const gotFirstMessage =
+      !isFiltered() && shown?.messages.length === 0 && !shown.search.hasMore && backlog(queue.counts) > 0;
     try {
       if (queryKey !== this.#queryKey || gotFirstMessage) {
         this.#queryKey = queryKey;
-        const resource = path`queues/${queue.name}/messages`;
-        let search = new Search(resource, query);
-        let messages = await search.next();
-        // A search must cover the whole queue, even one that is too long to sort.
-        if (search.partial && isFiltered())
-          [search, messages] = [new Search(resource, { ...query, order: "stored" }), []];
-        if (!messages.length) messages = await search.nextMatches();
-        this.#snapshot = { search, messages, selected: new Set(), queue };
-        this.#failure = "";
-      } else if (this.#wantsMore) {
-        this.#snapshot?.messages.push(...(await this.#snapshot.search.nextMatches()));
+        if (isFiltered() && backlog(queue.counts) > MAX_SORTED_SEARCH) query.order = "stored";
+        const results = new Results(path`queues/${queue.name}/messages`, query);
+        this.#snapshot = { results, selected: new Set(), queue, blocked };
       }
+      await this.#snapshot?.results.advance();
+      if (this.#snapshot) this.#failure = "";
     } catch (error) {
       this.#failure = errorText(error);
       this.#snapshot = undefined;
       if (!hasStatus(error, 400, 403)) this.invalidate();
     }
-    this.#wantsMore = false;
   }
 
   /**
@@ -84,13 +82,10 @@ export class MessageList {
    */
   #results(broker, queue) {
     if (!this.#snapshot) return nothing;
-    const { search, messages, selected } = this.#snapshot;
+    const { results, selected, blocked } = this.#snapshot;
+    const { search, messages, isSearching } = results;
     const reload = () => {
       this.invalidate();
-      refresh();
-    };
-    const loadMore = () => {
-      this.#wantsMore = true;
       refresh();
     };
     const total = Math.max(messages.length, backlog(this.#snapshot.queue.counts));
@@ -100,10 +95,11 @@ export class MessageList {
     return html`<div class="toolbar">
         <span class="muted">${selected.size ? `${selected.size} selected` : extent}</span>
         ${when(messages.length, () => this.#actions(broker, queue, [...selected]))}
+        ${when(broker.allowsChanges && !selected.size, () => button("Load", () => openLoad({ broker, queue, onChange: reload }), "link"))}
         ${button(refreshLabel(this.#snapshot.queue, queue), reload, "link")}
       </div>
-      ${messages.length ? table(messages, ({ id }) => id, columns(broker, selected)) : noMessages(search)}
-      ${footer(search, loadMore)}`;
+      ${messages.length ? table(messages, ({ id }) => id, columns(broker, selected, blocked)) : when(!isSearching, () => noMessages(search))}
+      ${decodingWarning(results)} ${isSearching ? results.progress() : footer(search, results.loadMore)}`;
   }
 
   /**
@@ -113,7 +109,7 @@ export class MessageList {
    */
   #actions(broker, queue, selected) {
     const scope = { broker, queue, onChange: () => this.invalidate() };
-    const hasCopies = this.#snapshot?.messages.some(({ origin }) => origin);
+    const hasCopies = this.#snapshot?.results.messages.some(({ origin }) => origin);
     const mayRedrive = broker.allowsChanges && (queue.deadLetterSources.length > 0 || hasCopies);
     if (selected.length) {
       return [
@@ -122,7 +118,14 @@ export class MessageList {
       ];
     }
     return [
-      when(mayRedrive && isFiltered(), () => button("Redrive matches", () => openRedriveMatches(scope), "link")),
+      when(mayRedrive && isFiltered(), () =>
+        button(
+          "Redrive matches",
+          () =>
+            openRedriveMatches(scope, currentFilters(), "This moves all matches, also those that are not listed yet."),
+          "link",
+        ),
+      ),
       button("Export", () => openExport(scope), "link"),
     ];
   }
@@ -131,9 +134,10 @@ export class MessageList {
 /**
  * @param {Broker} broker
  * @param {Set<Message>} selected
+ * @param {BlockedGroups} [blocked] Present for a FIFO queue.
  * @returns {Column<Message>[]}
  */
-function columns({ allowsChanges, nowMs }, selected) {
+function columns({ allowsChanges, nowMs }, selected, blocked) {
   const openId = route().params.message;
   /** @param {Message} message */
   const checkbox = (message) => {
@@ -148,6 +152,10 @@ function columns({ allowsChanges, nowMs }, selected) {
       @change=${toggle}
     />`;
   };
+  /** @type {Column<Message>[]} */
+  const optional = [];
+  if (route().params.search) optional.push({ title: "Found in", style: "tight", cell: ({ foundIn }) => foundIn });
+  if (blocked) optional.push({ title: "Group", style: "tight wide", cell: ({ group }) => group });
   return [
     {
       title: "Message",
@@ -157,7 +165,8 @@ function columns({ allowsChanges, nowMs }, selected) {
         rowLink(hrefWith({ message: message.id, ref: message.ref }), preview(message), message.id === openId),
       ],
     },
-    { title: "State", style: "unlabelled", cell: stateBadge },
+    ...optional,
+    { title: "State", style: "unlabelled", cell: (message) => stateBadge(message, blocked) },
     { title: "Receives", style: "numeric", cell: ({ receiveCount }) => number(receiveCount) },
     { title: "Size", style: "numeric wide", cell: (message) => bytes(message.bytes) },
     { title: `Sent (${zone(nowMs)})`, style: "numeric", cell: ({ sentMs }) => shortTime(sentMs, nowMs) },
@@ -175,12 +184,12 @@ function refreshLabel(then, now) {
 }
 
 /** @param {Search} search */
-function noMessages({ hasMore, scanned }) {
+function noMessages({ hasMore, searched }) {
   if (!isFiltered())
     return empty("No messages", "Messages stay here until a consumer deletes them. Looking at them changes nothing.");
   return empty(
     hasMore ? "No match so far" : "No message matches",
-    `Scanned ${plural(scanned, "message")}. The search is case-sensitive.`,
+    route().params.search ? `Searched ${plural(searched, "message")}. ${SEARCH_SCOPE}` : "Change or clear the filters.",
   );
 }
 

@@ -2,9 +2,6 @@
 /** @import { Message, MessagePage } from "../types.js" */
 import { get } from "../core/api.js";
 
-/** How long one click follows pages without a match. */
-const SCAN_MS = 3000;
-
 /** Follows the cursors of one search through messages. Browsing receives nothing and changes nothing. */
 export class Search {
   #resource;
@@ -16,7 +13,10 @@ export class Search {
    * @type {string | null | undefined}
    */
   #cursor;
-  #scanned = 0;
+  #searched = 0;
+  #partlySearched = 0;
+  /** @type {number | undefined} */
+  #total;
   #partial = false;
 
   /**
@@ -32,8 +32,18 @@ export class Search {
     return this.#cursor !== null;
   }
 
-  get scanned() {
-    return this.#scanned;
+  get searched() {
+    return this.#searched;
+  }
+
+  /** Messages without a match that were too large or deep to decode whole. */
+  get partlySearched() {
+    return this.#partlySearched;
+  }
+
+  /** How many messages there are to search, if the broker says. */
+  get total() {
+    return this.#total;
   }
 
   /** Whether the broker left out the older part of a queue that is too long to sort. */
@@ -49,21 +59,13 @@ export class Search {
     /** @type {MessagePage} */
     const page = await get(this.#resource, { ...this.#query, cursor: this.#cursor });
     this.#cursor = page.cursor;
-    this.#scanned += page.lookedAt;
+    this.#searched += page.searched;
+    this.#partlySearched += page.partlySearched;
+    this.#total = page.total;
     this.#partial ||= page.partial ?? false;
     // A message whose delay or visibility timeout ends during the search can be on two pages.
     const unseen = page.messages.filter(({ id }) => !this.#seen.has(id));
     for (const { id } of unseen) this.#seen.add(id);
     return unseen;
-  }
-
-  /** The next page that has a match. It is empty at the end, or if the search takes long. */
-  async nextMatches() {
-    const deadline = performance.now() + SCAN_MS;
-    while (this.hasMore && performance.now() < deadline) {
-      const messages = await this.next();
-      if (messages.length) return messages;
-    }
-    return [];
   }
 }

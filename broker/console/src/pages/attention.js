@@ -1,8 +1,8 @@
 // What an operator should look at first, among all queues and subscriptions.
 
-/** @import { QueueList, QueueSummary, Subscription, SubscriptionPage } from "../types.js" */
+/** @import { BlockedGroups, QueueList, QueueSummary, Subscription, SubscriptionPage } from "../types.js" */
 /** @typedef {{ tone: "bad" | "warning", name: string, href: string, text: string }} Finding */
-import { getCached } from "../core/api.js";
+import { getCached, path } from "../core/api.js";
 import { duration, number, plural } from "../core/format.js";
 import { parkedHref, queueHref, topicHref } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
@@ -12,6 +12,8 @@ import { card } from "../ui/widgets.js";
 
 const STUCK_AFTER_MS = 15 * 60_000;
 const SHOWN_PER_KIND = 3;
+/** Each FIFO queue costs a call, so only those with the oldest messages are examined. */
+const FIFO_QUEUES_EXAMINED = 10;
 const CACHE_SECONDS = 10;
 
 /** @returns {Promise<Finding[]>} */
@@ -33,7 +35,14 @@ export async function loadFindings() {
     href: topicHref(topic),
     text: `Delivery to ${name} fails: ${failure?.lastError}`,
   }));
+  const fifo = oldest.queues.filter(
+    ({ kind, counts, isDeadLetterQueue }) =>
+      kind === "fifo" && counts.ready + counts.inFlight > 0 && !isDeadLetterQueue,
+  );
+  const stuck = (await Promise.all(fifo.slice(0, FIFO_QUEUES_EXAMINED).map(stuckGroups))).flat();
+  const others = oldest.queues.filter((queue) => !stuck.some(({ name }) => name === queue.name));
   return [
+    ...shorten(stuck, "Other FIFO queues are stuck too", "#/queues?sort=age"),
     ...shorten(suspended.subscriptions.map(suspension), "Other subscriptions are suspended too", "#/topics"),
     ...shorten(parked.subscriptions.map(parkedCopies), "Other subscriptions have parked messages too", "#/topics"),
     ...shorten(
@@ -42,7 +51,7 @@ export async function loadFindings() {
       "#/queues?sort=backlog&dead_letters=true",
     ),
     ...shorten(failures, "Other subscriptions fail too", "#/topics"),
-    ...shorten(oldest.queues.flatMap(slowConsumers), "Other queues are behind too", "#/queues?sort=age"),
+    ...shorten(others.flatMap(slowConsumers), "Other queues are behind too", "#/queues?sort=age"),
   ];
 }
 
@@ -94,6 +103,22 @@ function slowConsumers({ name, counts, paused, isDeadLetterQueue }) {
   const cause = paused ? "the queue is paused" : counts.inFlight ? "consumers are behind" : "nothing is in flight";
   const text = `${plural(counts.ready, "message")} waiting for up to ${duration(counts.oldestAgeMs)}; ${cause}`;
   return [{ tone: "warning", name, href: queueHref(name), text }];
+}
+
+/**
+ * @param {QueueSummary} queue
+ * @returns {Promise<Finding[]>}
+ */
+async function stuckGroups({ name }) {
+  // The home page must work without a quorum, and if the queue has just been deleted.
+  /** @type {BlockedGroups | undefined} */
+  const blocked = await getCached(CACHE_SECONDS, path`queues/${name}/blocked-groups`, { limit: 1 }).catch(
+    () => undefined,
+  );
+  if (!blocked?.stuckGroups) return [];
+  const waiting = blocked.blockedMessages ? `; ${plural(blocked.blockedMessages, "message")} blocked` : "";
+  const text = `${plural(blocked.stuckGroups, "group")} stuck${waiting}`;
+  return [{ tone: "bad", name, href: queueHref(name), text }];
 }
 
 /** @param {Finding[]} findings */

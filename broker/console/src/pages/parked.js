@@ -3,27 +3,24 @@
 import { get, path } from "../core/api.js";
 import { NONE, number, plural, shortTime, zone } from "../core/format.js";
 import { hrefWith, route, setParams, topicHref } from "../core/route.js";
-import { html, nothing, refresh } from "../core/screen.js";
+import { html, nothing } from "../core/screen.js";
 import { preview } from "../messages/body.js";
 import { MessageContent } from "../messages/content.js";
 import { openPurgeParked, openRedriveParked, parkedPath } from "../messages/copies.js";
 import { closeMessage } from "../messages/detail.js";
 import { bodySearchField } from "../messages/filters.js";
-import { Search } from "../messages/search.js";
+import { decodingWarning, Results, SEARCH_SCOPE } from "../messages/results.js";
 import { withValues } from "../ui/form.js";
 import { rowLink, table } from "../ui/table.js";
 import { button, empty, iconButton, notice, pageHeader, when } from "../ui/widgets.js";
-
-const PAGE_SIZE = 50;
 
 /** The parked messages of one subscription, as a snapshot: rows never move while somebody reads them. */
 export class ParkedPage {
   /** @type {Subscription | undefined} */
   #subscription;
-  /** @type {{ contains?: string, search: Search, messages: Message[] } | undefined} */
+  /** @type {{ search?: string, results: Results } | undefined} */
   #snapshot;
   #isStale = true;
-  #wantsMore = false;
   #content = new MessageContent();
 
   /** @param {string} name TOPIC/SUBSCRIPTION */
@@ -37,50 +34,54 @@ export class ParkedPage {
     /** @type {Subscription} */
     const subscription = await get(path`topics/${topic}/subscriptions/${name}`);
     this.#subscription = subscription;
-    const { contains } = route().params;
-    const gotFirstMessage = !contains && !this.#snapshot?.messages.length && subscription.parked > 0;
+    const { search } = route().params;
+    const gotFirstMessage = !search && !this.#snapshot?.results.messages.length && subscription.parked > 0;
+    if (this.#isStale || gotFirstMessage || search !== this.#snapshot?.search) {
+      this.#isStale = false;
+      // No call reads a single parked message, so the list has the whole bodies.
+      const query = { search, body: showsBodies ? "full" : "none", decode: showsBodies || null };
+      this.#snapshot = { search, results: new Results(parkedPath(subscription), query) };
+    }
     try {
-      if (this.#isStale || gotFirstMessage || contains !== this.#snapshot?.contains) {
-        this.#isStale = false;
-        // No call reads a single parked message, so the list has the whole bodies.
-        const query = { contains, body: showsBodies ? "full" : "none", limit: PAGE_SIZE };
-        const search = new Search(parkedPath(subscription), query);
-        this.#snapshot = { contains, search, messages: await search.nextMatches() };
-      } else if (this.#wantsMore) {
-        this.#snapshot?.messages.push(...(await this.#snapshot.search.nextMatches()));
-      }
+      await this.#snapshot?.results.advance();
     } catch (error) {
       this.#isStale = true;
       throw error;
     }
-    this.#wantsMore = false;
   }
 
   /** @param {Broker} broker */
   view(broker) {
     if (!this.#subscription || !this.#snapshot) return nothing;
     const { topic, name, parked, backlog, failure } = this.#subscription;
-    const { contains, search, messages } = this.#snapshot;
-    const selection = { broker, subscription: this.#subscription, query: { contains }, onChange: this.#reload };
+    const { search, results } = this.#snapshot;
+    const { messages, isSearching } = results;
+    const selection = { broker, subscription: this.#subscription, query: { search }, onChange: this.#reload };
     const summary = html`Subscription of <a href=${topicHref(topic)}>${topic}</a> · ${number(parked)} parked ·
       ${number(backlog)} waiting`;
-    const extent = contains ? "found" : `of ${plural(Math.max(parked, messages.length), "parked message")}`;
+    const extent = search ? "found" : `of ${plural(Math.max(parked, messages.length), "parked message")}`;
     const open = messages.find(({ id }) => id === route().params.message);
     return html`${pageHeader(
         name,
         summary,
-        when(messages.length, () => actions(selection, contains ? " matches" : " all")),
+        when(messages.length, () => actions(selection, search ? " matches" : " all")),
       )}
       ${when(failure, ({ lastError }) => notice("warning", `The last delivery failed: ${lastError}`))}
       <section class="card" aria-label="Parked messages">
-        <form class="filters" role="search" @submit=${withValues(({ text }) => setParams({ contains: text }))}>
+        <form
+          class="filters"
+          role="search"
+          aria-label="This subscription"
+          @submit=${withValues(({ text }) => setParams({ search: text }))}
+        >
           <div class="actions">${bodySearchField(broker.showsBodies)}<button>Search</button></div>
         </form>
         <div class="toolbar">
           <span class="muted">${number(messages.length)} ${extent}</span>${button("Refresh", this.#reload, "link")}
         </div>
-        ${messages.length ? list(messages, broker.nowMs, open) : noMessages(contains, search)}
-        ${when(search.hasMore, () => html`<footer>${button("Load more", this.#loadMore)}</footer>`)}
+        ${messages.length ? list(messages, broker.nowMs, open) : when(!isSearching, () => noMessages(search, results))}
+        ${decodingWarning(results)}
+        ${isSearching ? results.progress() : when(results.search.hasMore, () => html`<footer>${button("Load more", results.loadMore)}</footer>`)}
       </section>
       ${when(open, (message) => this.#detail(selection, message))}`;
   }
@@ -103,11 +104,6 @@ export class ParkedPage {
   #reload = () => {
     this.#isStale = true;
     closeMessage();
-  };
-
-  #loadMore = () => {
-    this.#wantsMore = true;
-    refresh();
   };
 }
 
@@ -138,10 +134,10 @@ function list(messages, nowMs, open) {
 }
 
 /**
- * @param {string | undefined} contains
- * @param {Search} search
+ * @param {string | undefined} search
+ * @param {Results} results
  */
-function noMessages(contains, { hasMore }) {
-  if (!contains) return empty("No parked messages", "What cannot be delivered stays here for up to 14 days.");
-  return empty(hasMore ? "No match so far" : "No message matches", "The search is case-sensitive.");
+function noMessages(search, results) {
+  if (!search) return empty("No parked messages", "What cannot be delivered stays here for up to 14 days.");
+  return empty(results.search.hasMore ? "No match so far" : "No message matches", SEARCH_SCOPE);
 }

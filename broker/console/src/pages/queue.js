@@ -1,4 +1,4 @@
-/** @import { Access, Broker, History, Queue } from "../types.js" */
+/** @import { Access, BlockedGroups, Broker, Consumers, History, Queue, TraceSwitch } from "../types.js" */
 import { get, getCached, path } from "../core/api.js";
 import { duration, number, plural } from "../core/format.js";
 import { hrefWith, route } from "../core/route.js";
@@ -8,28 +8,46 @@ import { openSend } from "../messages/compose.js";
 import { MessageDetail } from "../messages/detail.js";
 import { MessageList } from "../messages/list.js";
 import { openPurge, openRewind } from "../queue/actions.js";
+import { Causes } from "../queue/causes.js";
+import { consumersCard } from "../queue/consumers.js";
+import { blockedGroupsCard, stuckGroupsCard } from "../queue/groups.js";
 import { Guide } from "../queue/guide.js";
 import { queueManifest } from "../queue/manifest.js";
 import { RedriveBar } from "../queue/redrive.js";
-import { trafficCharts } from "../ui/chart.js";
+import { LatestEvents } from "../trace/events.js";
+import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
-import { badge, button, card, codeBlock, notice, pageHeader, queueLink, when } from "../ui/widgets.js";
+import { badge, button, card, codeBlock, notice, pageHeader, queueLink, tabs, when } from "../ui/widgets.js";
 import { grantsCard } from "./grants.js";
 
-/** One queue: its traffic, and either its messages or its settings. */
+/**
+ * @typedef {object} Data The optional parts are loaded only if they are shown.
+ * @property {Queue} queue
+ * @property {History} history
+ * @property {Queue} [deadLetterQueue]
+ * @property {BlockedGroups} [blocked]
+ * @property {Consumers} [consumers]
+ * @property {Access} [access]
+ * @property {TraceSwitch} [tracing]
+ */
+
+/** One queue: what is wrong with it, its traffic, and the chosen tab. */
 export class QueuePage {
   #traffic = new Traffic();
   #list = new MessageList();
-  #onChange = () => this.#list.invalidate();
+  #causes = new Causes();
+  #events;
+  #onChange = () => [this.#list, this.#causes, this.#events].forEach((part) => part.invalidate());
   #detail = new MessageDetail(this.#onChange);
   #redrive = new RedriveBar(this.#onChange);
   #guide = new Guide(this.#onChange);
-  /** @type {{ queue: Queue, deadLetterQueue?: Queue, access?: Access } | undefined} */
+  /** @type {Data | undefined} */
   #data;
 
   /** @param {string} name */
   constructor(name) {
     this.title = name;
+    this.#events = new LatestEvents("queue", name);
   }
 
   get queue() {
@@ -38,39 +56,63 @@ export class QueuePage {
 
   /** @param {Broker} broker */
   async load(broker) {
-    /** @type {[Queue, History]} */
-    const [queue, history] = await Promise.all([
-      get(path`queues/${this.title}`),
-      getCached(60, "history", { queue: this.title }),
-    ]);
-    const target = queue.deadLetter?.queue;
-    this.#data = {
-      queue,
-      deadLetterQueue: target ? await getCached(10, path`queues/${target}`) : undefined,
-      access: showsSettings() ? await getCached(10, "access") : undefined,
-    };
+    const { tab } = route().params;
+    this.#data = await loadData(this.title, tab);
+    const { queue, history, blocked } = this.#data;
     this.#traffic.record(queue, queue.atMs, history);
     await Promise.all([this.#redrive.load(queue), this.#guide.load(queue)]);
-    if (!showsSettings()) await Promise.all([this.#list.load(broker, queue), this.#detail.load(queue)]);
+    await Promise.all([
+      this.#detail.load(queue),
+      this.#redrive.isShown && this.#causes.load(queue),
+      !tab && this.#list.load(broker, queue, blocked),
+      tab === "trace" ? this.#events.load() : this.#events.invalidate(),
+    ]);
   }
 
   /** @param {Broker} broker */
   view(broker) {
     if (!this.#data) return nothing;
-    const { queue, deadLetterQueue, access } = this.#data;
+    const { queue, history, blocked, consumers } = this.#data;
+    const scope = { broker, queue, onChange: this.#onChange };
     const title = [queue.name, when(queue.kind === "fifo", () => badge("FIFO"))];
-    const panels = showsSettings()
-      ? html`<div class="columns">${settings(queue, deadLetterQueue)}${access && grantsCard(queue, access)}</div>`
-      : [this.#list.view(broker, queue), this.#detail.view(broker, queue)];
-    return html`${pageHeader(title, summary(queue, deadLetterQueue), this.#actions(broker, queue))} ${warnings(queue)}
-      ${this.#guide.view(broker, queue)} ${this.#redrive.view(broker, queue)} ${trafficCharts(this.#traffic)}
-      <nav class="tabs" aria-label="Queue">
-        <a href=${hrefWith({ tab: null })} aria-current=${showsSettings() ? nothing : "page"}>Messages</a>
-        <a href=${hrefWith({ tab: "settings" })} aria-current=${showsSettings() ? "page" : nothing}
-          >Settings and grants</a
-        >
-      </nav>
-      ${panels}`;
+    return [
+      pageHeader(title, summary(this.#data), this.#actions(broker, queue)),
+      warnings(queue),
+      blocked && when(route().params.tab !== "groups", () => stuckGroupsCard(scope, blocked, consumers)),
+      this.#guide.view(broker, queue),
+      this.#redrive.view(broker, queue),
+      when(this.#redrive.isShown, () => this.#causes.view(scope)),
+      historyPanel(this.#traffic, history, broker.nowMs),
+      tabs("Queue", {
+        "": "Messages",
+        ...(blocked && { groups: "Blocked groups" }),
+        consumers: "Consumers",
+        trace: "Trace",
+        settings: "Settings and grants",
+      }),
+      this.#tab(broker, this.#data),
+      this.#detail.view(broker, queue, blocked),
+    ];
+  }
+
+  /**
+   * @param {Broker} broker
+   * @param {Data} data
+   */
+  #tab(broker, data) {
+    const { queue, blocked, consumers, access } = data;
+    switch (route().params.tab) {
+      case "groups":
+        return blocked && blockedGroupsCard({ broker, queue, onChange: this.#onChange }, blocked, consumers);
+      case "consumers":
+        return consumers && consumersCard(consumers);
+      case "trace":
+        return this.#events.view(broker, queue);
+      case "settings":
+        return access && html`<div class="columns">${settings(data)}${grantsCard(queue, access)}</div>`;
+      default:
+        return this.#list.view(broker, queue);
+    }
   }
 
   /**
@@ -91,17 +133,34 @@ export class QueuePage {
   }
 }
 
-function showsSettings() {
-  return route().params.tab === "settings";
+/**
+ * @param {string} name
+ * @param {string} [tab]
+ */
+async function loadData(name, tab) {
+  const resource = path`queues/${name}`;
+  const [queue, history] = await Promise.all([get(resource), loadHistory(name)]);
+  /** @type {Data} */
+  const data = { queue, history };
+  const target = data.queue.deadLetter?.queue;
+  if (target) data.deadLetterQueue = await getCached(10, path`queues/${target}`);
+  if (data.queue.kind === "fifo") data.blocked = await get(`${resource}/blocked-groups`, { limit: 100 });
+  if (tab === "consumers" || tab === "groups" || data.blocked?.stuckGroups)
+    data.consumers = await get(`${resource}/consumers`);
+  if (tab === "settings")
+    [data.access, data.tracing] = await Promise.all([getCached(10, "access"), get(`${resource}/trace`)]);
+  return data;
 }
 
-/**
- * @param {Queue} queue
- * @param {Queue} [deadLetterQueue]
- */
-function summary({ counts, waitingHere }, deadLetterQueue) {
+/** @param {Data} data */
+function summary({ queue: { counts, waitingHere }, deadLetterQueue, blocked }) {
   return [
-    `${number(counts.ready)} ready · ${number(counts.inFlight)} in flight · ${number(counts.delayed)} delayed`,
+    `${number(Math.max(0, counts.ready - (blocked?.blockedMessages ?? 0)))} ready`,
+    when(
+      blocked?.blockedMessages,
+      (count) => html` · <a href=${hrefWith({ tab: "groups" })}>${number(count)} blocked</a>`,
+    ),
+    ` · ${number(counts.inFlight)} in flight · ${number(counts.delayed)} delayed`,
     when(waitingHere, () => ` · ${plural(waitingHere, "long poll")} at this broker`),
     when(deadLetterQueue, (dead) => [` · ${plural(backlog(dead.counts), "dead letter")} in `, queueLink(dead.name)]),
   ];
@@ -121,11 +180,8 @@ function warnings({ attributes, counts }) {
   ];
 }
 
-/**
- * @param {Queue} queue
- * @param {Queue} [deadLetterQueue]
- */
-function settings(queue, deadLetterQueue) {
+/** @param {Data} data */
+function settings({ queue, deadLetterQueue, tracing }) {
   const advice = queue.declaredBy
     ? "To change a setting, edit the manifest that declares this queue."
     : "A client created this queue. You can declare it with this manifest.";
@@ -133,7 +189,7 @@ function settings(queue, deadLetterQueue) {
     "Settings",
     html`<div class="stack padded">
       <p class="muted">${advice} Placement and deletion policy are not shown.</p>
-      ${codeBlock("Manifest", queueManifest(queue, deadLetterQueue))}
+      ${codeBlock("Manifest", queueManifest(queue, tracing?.trace ?? false, deadLetterQueue))}
     </div>`,
   );
 }

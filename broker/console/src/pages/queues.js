@@ -9,7 +9,8 @@ import { html, nothing } from "../core/screen.js";
 import { backlog, Traffic } from "../core/traffic.js";
 import { openCreate } from "../queue/actions.js";
 import { manifest } from "../queue/manifest.js";
-import { sparkline, trafficCharts } from "../ui/chart.js";
+import { sparkline } from "../ui/chart.js";
+import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
 import { rowLink, table } from "../ui/table.js";
 import {
@@ -44,7 +45,7 @@ const COLUMNS = [
 export class QueuesPage {
   title = "Queues";
   #traffic = new Traffic();
-  /** @type {{ totals: Totals, findings: Finding[], rows: Row[], cursor: string | null } | undefined} */
+  /** @type {{ totals: Totals, history: History, findings: Finding[], rows: Row[], cursor: string | null } | undefined} */
   #data;
 
   async load() {
@@ -53,7 +54,7 @@ export class QueuesPage {
     /** @type {[Totals, History, QueueList, QueueList, Finding[]]} */
     const [totals, history, list, histories, findings] = await Promise.all([
       get("totals"),
-      getCached(60, "history"),
+      loadHistory(),
       get("queues", query),
       getCached(60, "queues", { ...query, history: true }),
       loadFindings(),
@@ -64,19 +65,20 @@ export class QueuesPage {
       return { ...queue, traffic: traffic.record(queue, list.atMs, past) };
     });
     this.#traffic.record(totals, totals.atMs, history);
-    this.#data = { totals, findings, rows, cursor: list.cursor };
+    this.#data = { totals, history, findings, rows, cursor: list.cursor };
   }
 
   /** @param {Broker} broker */
   view(broker) {
     if (!this.#data) return nothing;
-    const { totals, findings, rows, cursor } = this.#data;
+    const { totals, history, findings, rows, cursor } = this.#data;
     const mayCreate = broker.allowsChanges && broker.createsQueues;
     if (!totals.queues) return noQueues(mayCreate);
     const create = when(mayCreate, () => button([icon("plus"), "Create queue"], openCreate));
     const isUnused = broker.allowsChanges && !totals.counters.sent && !backlog(totals.counts);
     return html`${pageHeader("Queues", `${plural(totals.queues, "queue")} at ${broker.clientUrl}`, create)}
-      ${when(isUnused, () => welcome(rows))} ${trafficCharts(this.#traffic)} ${attention(findings)}
+      ${when(isUnused, () => welcome(rows))} ${historyPanel(this.#traffic, history, broker.nowMs)}
+      ${attention(findings)}
       <section class="card" aria-label="Queues">
         <header>${searchBox("Find a queue")}${kindFilter()}</header>
         ${

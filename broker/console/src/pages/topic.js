@@ -1,27 +1,33 @@
 /** @import { Access, Broker, MessagePage, Subscription, SubscriptionPage, Topic } from "../types.js" */
 /** @import { Column } from "../ui/table.js" */
-import { get, getCached, path } from "../core/api.js";
+import { get, getCached, mayManage, path } from "../core/api.js";
 import { duration, number, plural, timestamp } from "../core/format.js";
 import { parkedHref, route } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { preview } from "../messages/body.js";
 import { openPublish } from "../messages/compose.js";
 import { manifest } from "../queue/manifest.js";
+import { isUrl, openDeleteTopic, openSubscribe, subscriptionActions } from "../topic/actions.js";
+import { filterView } from "../topic/filter.js";
+import { openTester } from "../topic/tester.js";
+import { LatestEvents } from "../trace/events.js";
 import { openDialog } from "../ui/dialog.js";
 import { icon } from "../ui/icons.js";
 import { table } from "../ui/table.js";
 import { attempt } from "../ui/toast.js";
-import { badge, button, card, codeBlock, empty, pageHeader, pager, queueLink, when } from "../ui/widgets.js";
+import { badge, button, card, codeBlock, empty, pageHeader, pager, queueLink, tabs, when } from "../ui/widgets.js";
 import { grantsCard } from "./grants.js";
 
 /** One topic, with the state of each subscription. */
 export class TopicPage {
   /** @type {[Topic, SubscriptionPage, Access] | undefined} */
   #data;
+  #events;
 
   /** @param {string} name */
   constructor(name) {
     this.title = name;
+    this.#events = new LatestEvents("topic", name);
   }
 
   async load() {
@@ -30,43 +36,86 @@ export class TopicPage {
       get(path`topics/${this.title}/subscriptions`, { cursor: route().params.cursor, limit: 50 }),
       getCached(10, "access"),
     ]);
+    if (showsTrace()) await this.#events.load();
+    else this.#events.invalidate();
   }
 
   /** @param {Broker} broker */
   view(broker) {
     if (!this.#data) return nothing;
     const [topic, { subscriptions, cursor }, access] = this.#data;
-    const publish = when(broker.allowsChanges, () =>
-      button([icon("send"), "Publish message"], () => openPublish(topic), "primary"),
-    );
+    const shown = columns(broker, topic);
+    if (subscriptions.some((row) => mayManage(broker, row))) {
+      shown.push({
+        title: "Actions",
+        style: "tight unlabelled",
+        cell: (row) => when(mayManage(broker, row), () => subscriptionActions(broker, row)),
+      });
+    }
     const list = subscriptions.length
-      ? table(subscriptions, ({ name }) => name, columns(broker))
+      ? html`<div class="dense">${table(subscriptions, ({ name }) => name, shown)}</div>`
       : noSubscriptions(topic);
-    return html`${pageHeader([topic.name, when(topic.fifo, () => badge("FIFO"))], topic.arn, publish)}
-    ${card("Subscriptions", [list, pager(cursor)])} ${grantsCard(topic, access)}`;
+    return [
+      pageHeader([topic.name, when(topic.fifo, () => badge("FIFO"))], topic.arn, this.#actions(broker, topic)),
+      tabs("Topic", { "": "Subscriptions and grants", trace: "Trace" }),
+      showsTrace()
+        ? this.#events.view(broker, topic)
+        : [card("Subscriptions", [list, pager(cursor)]), grantsCard(topic, access)],
+    ];
   }
+
+  /**
+   * @param {Broker} broker
+   * @param {Topic} topic
+   */
+  #actions(broker, topic) {
+    return [
+      when(mayManage(broker, topic), () => [
+        button("Delete topic", () => openDeleteTopic(broker, topic), "danger"),
+        when(broker.createsQueues, () => button([icon("plus"), "Subscribe"], () => openSubscribe(topic))),
+      ]),
+      button("Test filters", () => openTester(topic)),
+      when(broker.allowsChanges, () =>
+        button([icon("send"), "Publish message"], () => openPublish(topic, () => this.#events.invalidate()), "primary"),
+      ),
+    ];
+  }
+}
+
+function showsTrace() {
+  return route().params.tab === "trace";
 }
 
 /**
  * @param {Broker} broker
+ * @param {Topic} topic
  * @returns {Column<Subscription>[]}
  */
-function columns(broker) {
+function columns(broker, topic) {
   return [
     { title: "Subscription", style: "lead", cell: target },
-    { title: "State", style: "lead", cell: (subscription) => state(subscription, broker.nowMs) },
+    { title: "State", style: "lead", cell: (subscription) => state(subscription, topic, broker.nowMs) },
+    { title: "Filter", style: "lead", cell: ({ filter }) => filterView(filter) },
     {
-      title: "Filter",
-      cell: ({ filter }) =>
-        filter === "all" ? "All messages" : html`<code>${Object.values(filter).flat().join(", ")}</code>`,
+      title: "Matched",
+      style: "numeric",
+      cell: ({ matched, lastMatchedMs }) => [
+        number(matched),
+        when(lastMatchedMs, (ms) => html`<small>${duration(broker.nowMs - ms)} ago</small>`),
+      ],
     },
+    { title: "Filtered out", style: "numeric", cell: ({ filtered }) => number(filtered) },
     {
       title: "Waiting",
       style: "numeric",
       cell: (row) =>
-        row.backlog ? button(number(row.backlog), () => attempt(() => openOutbox(broker, row)), "link") : 0,
+        row.backlog
+          ? [
+              button(number(row.backlog), () => attempt(() => openOutbox(broker, row)), "link"),
+              html`<small>oldest ${duration(row.oldestAgeMs)}</small>`,
+            ]
+          : 0,
     },
-    { title: "Oldest", style: "numeric", cell: ({ oldestAgeMs }) => duration(oldestAgeMs) },
     {
       title: "Parked",
       style: "numeric",
@@ -86,24 +135,29 @@ function columns(broker) {
  * @param {Subscription} subscription
  */
 function target({ name, endpoint }) {
-  return html`<strong>${name}</strong
-    ><small>${endpoint.includes("://") ? endpoint : ["Queue ", queueLink(endpoint)]}</small>`;
+  return html`<strong>${name}</strong><small>${isUrl(endpoint) ? endpoint : ["Queue ", queueLink(endpoint)]}</small>`;
 }
 
 /**
  * @param {Subscription} subscription
+ * @param {Topic} topic
  * @param {number} nowMs
  */
-function state({ failure, pending, paused, draining, suspendedSinceMs, missed }, nowMs) {
+function state({ failure, pending, paused, draining, suspendedSinceMs, missed, matched, filtered }, topic, nowMs) {
   if (pending) return badge("Awaiting confirmation", "warning");
+  const matchesNothing = !matched && filtered > 0;
   return [
-    when(!paused && !suspendedSinceMs && !failure, () => badge("Delivering", "good")),
+    when(!paused && !suspendedSinceMs && !failure && !matchesNothing, () => badge("Delivering", "good")),
     when(paused, () => badge("Paused", "warning")),
     when(draining, () => badge("Draining", "warning")),
     when(suspendedSinceMs, (sinceMs) => badge(`Suspended for ${duration(nowMs - sinceMs)}`, "bad")),
     when(failure, ({ failingSinceMs, lastError }) => [
       badge(`Failing for ${duration(nowMs - failingSinceMs)}`, "bad"),
       html`<small>${lastError}</small>`,
+    ]),
+    when(matchesNothing, () => [
+      badge(`0 of ${number(filtered)} matched`, "warning"),
+      html`<small>${button("Find out why", () => openTester(topic), "link")}</small>`,
     ]),
     when(missed, () => html`<small>Missed ${plural(missed, "message")}</small>`),
   ];
@@ -117,6 +171,7 @@ async function openOutbox(broker, { topic, name, backlog }) {
   /** @type {MessagePage} */
   const { messages } = await get(path`topics/${topic}/subscriptions/${name}/messages`, {
     body: broker.showsBodies ? "prefix" : "none",
+    decode: broker.showsBodies || null,
   });
   const list = table(messages, ({ ref }) => ref, [
     { title: "Message", style: "lead preview", cell: preview },

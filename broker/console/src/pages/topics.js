@@ -1,11 +1,13 @@
-/** @import { SubscriptionPage, TopicPage } from "../types.js" */
+/** @import { Broker, SubscriptionPage, TopicPage } from "../types.js" */
 import { get, getCached } from "../core/api.js";
 import { NONE, number } from "../core/format.js";
 import { route, topicHref } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { manifest } from "../queue/manifest.js";
+import { openCreateTopic } from "../topic/actions.js";
+import { icon } from "../ui/icons.js";
 import { rowLink, table } from "../ui/table.js";
-import { badge, codeBlock, empty, pageHeader, pager, searchBox, when } from "../ui/widgets.js";
+import { badge, button, codeBlock, empty, pageHeader, pager, searchBox, when } from "../ui/widgets.js";
 
 const TROUBLES = [
   { filter: "failing", label: "Failing" },
@@ -27,7 +29,8 @@ export class TopicsPage {
     ]);
   }
 
-  view() {
+  /** @param {Broker} broker */
+  view({ allowsChanges, createsQueues }) {
     if (!this.#data) return nothing;
     const [{ topics, cursor }, ...troubled] = this.#data;
     const list = table(topics, ({ name }) => name, [
@@ -40,7 +43,8 @@ export class TopicsPage {
       { title: "Delivery", cell: ({ name, subscriptions }) => (subscriptions ? delivery(name, troubled) : NONE) },
       { title: "Subscriptions", style: "numeric", cell: ({ subscriptions }) => number(subscriptions) },
     ]);
-    return html`${pageHeader("Topics", "A topic copies each message to the queues and endpoints that subscribe to it.")}
+    const create = when(allowsChanges && createsQueues, () => button([icon("plus"), "Create topic"], openCreateTopic));
+    return html`${pageHeader("Topics", "A topic copies each message to the queues and endpoints that subscribe to it.", create)}
       <section class="card" aria-label="Topics">
         <header>${searchBox("Find a topic")}</header>
         ${topics.length ? list : noTopics()}${pager(cursor)}

@@ -7,7 +7,7 @@ import { queueHref } from "../core/route.js";
 import { html } from "../core/screen.js";
 import { backlog } from "../core/traffic.js";
 import { openAction } from "../ui/dialog.js";
-import { field } from "../ui/form.js";
+import { checkConfirmation, confirmationField, field } from "../ui/form.js";
 
 export function openCreate(suggestedName = "") {
   openAction({
@@ -50,10 +50,10 @@ export function openPurge(broker, current, onChange) {
           This deletes <strong>${plural(backlog(counts), "message")}</strong>, ${number(counts.inFlight)} of them in
           flight. A rewind will not bring them back.
         </p>
-        ${field(`Type ${name} to confirm`, "confirmation", { required: true })}`;
+        ${confirmationField(name)}`;
     },
-    async run({ confirmation }) {
-      if (confirmation.trim() !== name) throw new Error(`Nothing was deleted: type ${name} to confirm.`);
+    async run(values) {
+      checkConfirmation(name, values);
       await change("POST", path`queues/${name}/purge`).finally(onChange);
       return `Purged ${name}.`;
     },

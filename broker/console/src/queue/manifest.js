@@ -13,9 +13,10 @@ export function manifest(kind, metadata, spec) {
 
 /**
  * @param {Queue} queue
+ * @param {boolean} isTraced
  * @param {Declared} [deadLetterQueue]
  */
-export function queueManifest(queue, deadLetterQueue) {
+export function queueManifest(queue, isTraced, deadLetterQueue) {
   const { contentBasedDeduplication, deduplicationScope, ...settings } = queue.attributes;
   const name = objectName(queue);
   const spec = {
@@ -25,6 +26,7 @@ export function queueManifest(queue, deadLetterQueue) {
       deduplicationScope: deduplicationScope === "queue" ? "Queue" : "MessageGroup",
     },
     ...settings,
+    trace: isTraced || null,
     deadLetter: deadLetterQueue && {
       queueRef: { name: objectName(deadLetterQueue) },
       ...queue.deadLetter,

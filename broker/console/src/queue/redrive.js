@@ -1,9 +1,9 @@
 /** @import { Broker, Queue, QueueList, Redrive } from "../types.js" */
-import { change, get, getCached, path } from "../core/api.js";
+import { change, get, getCached, path, withQuery } from "../core/api.js";
 import { number, plural } from "../core/format.js";
 import { html, nothing } from "../core/screen.js";
 import { backlog } from "../core/traffic.js";
-import { redriveDeadCopies } from "../messages/copies.js";
+import { rateField, redriveDeadCopies } from "../messages/copies.js";
 import { openAction } from "../ui/dialog.js";
 import { field } from "../ui/form.js";
 import { icon } from "../ui/icons.js";
@@ -21,6 +21,10 @@ export class RedriveBar {
   /** @param {() => void} onChange */
   constructor(onChange) {
     this.#onChange = onChange;
+  }
+
+  get isShown() {
+    return this.#redrive !== undefined;
   }
 
   /** @param {Queue} queue */
@@ -81,10 +85,16 @@ export class RedriveBar {
             This moves <strong>${plural(counts.ready, "message")}</strong> for another try. Receive counts and retention
             start again. ${meanwhile}
           </p>
-          ${when(kind !== "fifo", () => field("Destination", "to", destination))}`,
-      run: async ({ to }, job) => {
-        if (source === "subscription" && !to) return redriveDeadCopies(name, job).finally(this.#onChange);
-        this.#redrive = await change("POST", path`queues/${name}/redrive`, to ? { to: to.trim() } : undefined);
+          <div class="fields">
+            ${rateField()}${when(kind !== "fifo", () => field("Destination", "to", destination))}
+          </div>`,
+      run: async ({ to, rate }, job) => {
+        if (source === "subscription" && !to) return redriveDeadCopies(name, rate, job).finally(this.#onChange);
+        this.#redrive = await change(
+          "POST",
+          withQuery(path`queues/${name}/redrive`, { rate }),
+          to ? { to: to.trim() } : undefined,
+        );
         this.#onChange();
         return "The redrive has started.";
       },
@@ -111,8 +121,11 @@ function sources(names) {
 }
 
 /** @param {Redrive} redrive */
-function outcome({ state, total, moved, kept }) {
-  const label = state === "running" ? "Redrive running" : `Last redrive ${state === "done" ? "finished" : "stopped"}`;
+function outcome({ state, total, moved, kept, rate }) {
+  const label =
+    state === "running"
+      ? `Redrive running${rate ? ` at ${rate}/s` : ""}`
+      : `Last redrive ${state === "done" ? "finished" : "stopped"}`;
   const rest = kept ? ` ${number(kept)} stayed: their queue is full or deleted, or they came from none.` : "";
   return `${label}: ${number(moved)} of ${number(total)} moved.${rest}`;
 }

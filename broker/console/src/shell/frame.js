@@ -9,6 +9,7 @@ import { clusterProblems } from "../pages/cluster.js";
 import { openConnect } from "../queue/connect.js";
 import { icon } from "../ui/icons.js";
 import { badge, button, empty, iconButton, notice, when } from "../ui/widgets.js";
+import { finder } from "./finder.js";
 import { login } from "./login.js";
 import { openPreferences } from "./preferences.js";
 
@@ -36,6 +37,7 @@ function topBar(visit) {
     ${health(visit)} ${when(broker && !broker.allowsChanges, () => badge("Read-only"))}
     ${when(broker?.namespace, (namespace) => badge(`Namespace ${namespace}`))}
     <nav aria-label="Sections">${links}</nav>
+    ${finder()}
     <div class="actions">
       ${when(broker, (broker) => button([icon("code"), "Connect"], () => openConnect(broker, visit.page.queue)))}
       ${iconButton("sliders", "Preferences", openPreferences)}

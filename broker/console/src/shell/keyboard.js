@@ -4,7 +4,7 @@ import { openPreferences } from "./preferences.js";
 
 /** @type {Record<string, (() => void) | undefined>} */
 const SHORTCUTS = {
-  "/": () => elements("input[type=search]").at(0)?.focus(),
+  "/": () => elements("input[type=search]:enabled").at(-1)?.focus(),
   j: () => moveFocus(1),
   k: () => moveFocus(-1),
   "?": openPreferences,

@@ -1,8 +1,9 @@
 // Line charts as SVG, coloured by CSS. The vertical axis always starts at zero.
 
 /** @import { Point, Traffic } from "../core/traffic.js" */
+/** @import { Mark } from "../types.js" */
 /** @typedef {Exclude<keyof Point, "atMs">} Metric */
-import { duration, NONE, number, rate, timestamp } from "../core/format.js";
+import { dateTime, duration, NONE, number, plural, rate, timestamp } from "../core/format.js";
 import { html, nothing, svg } from "../core/screen.js";
 
 /** @type {Record<Metric, { label: string, format: (value: number) => string }>} */
@@ -13,10 +14,25 @@ const METRICS = {
   ageMs: { label: "Oldest message", format: duration },
 };
 
-/** @param {Traffic} traffic */
-export function trafficCharts({ points }) {
+export const MARKS = {
+  expired: { symbol: "▲", noun: "expired message" },
+  dead_lettered: { symbol: "◆", noun: "dead-lettered message" },
+  purged: { symbol: "■", noun: "purge" },
+  leader_changed: { symbol: "●", noun: "leader change" },
+};
+
+/** @param {Pick<Mark, "kind" | "count">} mark */
+export function markText({ kind, count }) {
+  return plural(count, MARKS[kind].noun);
+}
+
+/**
+ * @param {Traffic} traffic
+ * @param {Mark[]} marks
+ */
+export function trafficCharts({ points }, marks) {
   return html`<div class="charts">
-    ${chart(points, ["backlog"])}${chart(points, ["sent", "received"])}${chart(points, ["ageMs"])}
+    ${chart(points, ["backlog"], marks)}${chart(points, ["sent", "received"], marks)}${chart(points, ["ageMs"], marks)}
   </div>`;
 }
 
@@ -36,8 +52,9 @@ export function sparkline({ points }) {
 /**
  * @param {Point[]} points
  * @param {Metric[]} metrics All have the same unit.
+ * @param {Mark[]} marks
  */
-function chart(points, metrics) {
+function chart(points, metrics, marks) {
   const top = peak(points, metrics);
   const latest = points[points.length - 1];
   return html`<figure class="card chart">
@@ -49,15 +66,14 @@ function chart(points, metrics) {
           </div>`,
       )}
     </div>
-    <svg
-      viewBox="0 0 100 100"
-      preserveAspectRatio="none"
-      role="img"
-      aria-label=${metrics.map((metric) => sentence(points, metric)).join(" ")}
-    >
-      <path class="grid" d="M0 0H100M0 50H100M0 100H100" />
-      ${metrics.map((metric) => series(points, metric, top))}${tooltips(points, metrics)}
+    <svg role="img" aria-label=${metrics.map((metric) => sentence(points, metric)).join(" ")}>
+      <svg viewBox="0 0 100 100" preserveAspectRatio="none">
+        <path class="grid" d="M0 0H100M0 50H100M0 100H100" />
+        ${metrics.map((metric) => series(points, metric, top))}${tooltips(points, metrics)}
+      </svg>
+      ${marks.map((mark) => pin(points, mark))}
     </svg>
+    ${axis(points)}
     <figcaption>
       ${
         points.length > 1
@@ -66,6 +82,28 @@ function chart(points, metrics) {
       }
     </figcaption>
   </figure>`;
+}
+
+/** @param {Point[]} points */
+function axis(points) {
+  const times = [0, 0.5, 1].map((share) => dateTime(points[0].atMs + share * spanMs(points)).slice(11, 16));
+  return html`<div class="axis">
+    ${times.map((time, index) => html`<span>${time === times[index - 1] ? "" : time}</span>`)}
+  </div>`;
+}
+
+/**
+ * Each kind of mark has its own height, so that those of one moment do not cover each other.
+ * @param {Point[]} points
+ * @param {Mark} mark
+ */
+function pin(points, mark) {
+  const x = `${Math.min(100, Math.max(0, position(points, mark)))}%`;
+  const y = 10 * Object.keys(MARKS).indexOf(mark.kind);
+  return svg`<g class="mark ${mark.kind}">
+    <title>${`${timestamp(mark.atMs)}\n${markText(mark)}`}</title>
+    <line x1=${x} x2=${x} y1=${y} y2="100%" /><text x=${x} y=${y + 3}>${MARKS[mark.kind].symbol}</text>
+  </g>`;
 }
 
 /**
@@ -134,7 +172,7 @@ function spanMs(points) {
 /**
  * The place of a point on the time axis, from 0 to 100.
  * @param {Point[]} points
- * @param {Point} point
+ * @param {{ atMs: number }} point
  */
 function position(points, point) {
   return (100 * (point.atMs - points[0].atMs)) / (spanMs(points) || 1);

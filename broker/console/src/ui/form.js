@@ -52,3 +52,21 @@ export function withValues(handle) {
     handle(/** @type {Values} */ (Object.fromEntries(new FormData(event.currentTarget))));
   };
 }
+
+/** @param {string} text */
+export function commaList(text) {
+  return text.split(",").map((item) => item.trim());
+}
+
+/** @param {string} name What the user must type before messages are deleted. */
+export function confirmationField(name) {
+  return field(`Type ${name} to confirm`, "confirmation", { required: true });
+}
+
+/**
+ * @param {string} name
+ * @param {Values} values
+ */
+export function checkConfirmation(name, { confirmation }) {
+  if (confirmation.trim() !== name) throw new Error(`Nothing was deleted: type ${name} to confirm.`);
+}

@@ -1,5 +1,6 @@
 // Templates that several pages share.
 
+/** @import { Snapshot } from "../core/snapshot.js" */
 /** @typedef {"good" | "warning" | "bad" | "info"} Tone */
 import { hrefWith, queueHref, route, setParams } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
@@ -185,4 +186,30 @@ export function pager(next) {
     ${when(cursor, () => html`<a href=${hrefWith({ cursor: null })}>First page</a>`)}
     ${when(next, () => html`<a href=${hrefWith({ cursor: next })}>Next page</a>`)}
   </footer>`;
+}
+
+/**
+ * @template T
+ * @param {Snapshot<T>} snapshot
+ * @param {(value: T) => unknown} view
+ */
+export function loaded({ outcome: { value, failure } }, view) {
+  if (failure) return notice("warning", failure);
+  return value ? view(value) : html`<p class="padded muted">Loading…</p>`;
+}
+
+/**
+ * Links that set the parameter `tab` of the address, and close the open message.
+ * @param {string} label
+ * @param {Record<string, string>} titles By the value of the parameter.
+ */
+export function tabs(label, titles) {
+  const current = route().params.tab ?? "";
+  const links = Object.entries(titles).map(
+    ([tab, title]) =>
+      html`<a href=${hrefWith({ tab, message: null, ref: null })} aria-current=${tab === current ? "page" : nothing}
+        >${title}</a
+      >`,
+  );
+  return html`<nav class="tabs" aria-label=${label}>${links}</nav>`;
 }

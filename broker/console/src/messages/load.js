@@ -1,0 +1,101 @@
+// Sends the messages of an export to a queue.
+
+/** @import { Message, Queue, SendResults } from "../types.js" */
+/** @import { Job } from "../ui/dialog.js" */
+/** @import { Scope } from "./actions.js" */
+/** @typedef {{ line: number, size: number, message: Partial<Message> }} Entry */
+import { ApiError, change, errorText, path } from "../core/api.js";
+import { bytes, number, plural } from "../core/format.js";
+import { html } from "../core/screen.js";
+import { openAction } from "../ui/dialog.js";
+import { field } from "../ui/form.js";
+import { MAX_FILE_BYTES } from "./actions.js";
+import { randomId } from "./compose.js";
+
+const BATCH_MESSAGES = 16;
+const BATCH_CHARS = 256 * 1024;
+
+/** @param {Scope} scope */
+export function openLoad({ broker, queue, onChange }) {
+  openAction({
+    title: `Load into ${queue.name} on ${broker.name}`,
+    verb: "Load",
+    view: () =>
+      html`<p>
+          This sends each message of an export, with its attributes, group and trace header. The messages get new IDs.
+          Keep this page open meanwhile.
+        </p>
+        ${field("Exported file", "file", { type: "file", required: true })}`,
+    async run(values, job) {
+      const file = new Blob([values.file]);
+      if (file.size > MAX_FILE_BYTES) throw new Error(`Use cmq load for a file over ${bytes(MAX_FILE_BYTES)}.`);
+      return sendAll(queue, parse(await file.text(), queue), job).finally(onChange);
+    },
+  });
+}
+
+/**
+ * @param {string} text
+ * @param {Queue} queue
+ * @returns {Entry[]}
+ */
+function parse(text, { kind }) {
+  return text.split("\n").flatMap((json, index) => {
+    if (!json.trim()) return [];
+    const line = index + 1;
+    try {
+      const { body, attributes, group, traceHeader } = JSON.parse(json);
+      if (!body?.text && !body?.base64) throw new Error("it has no body");
+      // A FIFO queue would drop a message whose exported deduplication ID, or whose body, it has just seen.
+      const deduplicationId = kind === "fifo" ? `${randomId()}-${line}` : undefined;
+      return { line, size: json.length, message: { body, attributes, group, traceHeader, deduplicationId } };
+    } catch (cause) {
+      throw new Error(`Nothing was sent. Line ${line} is not an exported message: ${errorText(cause)}`, { cause });
+    }
+  });
+}
+
+/** @param {Entry[]} entries */
+function* batches(entries) {
+  let [start, size] = [0, 0];
+  for (const [index, entry] of entries.entries()) {
+    if (index - start === BATCH_MESSAGES || (size && size + entry.size > BATCH_CHARS)) {
+      yield entries.slice(start, index);
+      [start, size] = [index, 0];
+    }
+    size += entry.size;
+  }
+  if (size) yield entries.slice(start);
+}
+
+/**
+ * @param {Queue} queue
+ * @param {Entry[]} entries
+ * @param {Job} job
+ */
+async function sendAll({ name }, entries, { signal, report }) {
+  let count = 0;
+  const progress = () => `Loaded ${number(count)} of ${plural(entries.length, "message")}.`;
+  /** @param {number} line */
+  const resume = (line) => `To go on, run: cmq load ${name} FILE --from-line ${line}`;
+  for (const batch of batches(entries)) {
+    const [first, last] = [batch[0].line, batch[batch.length - 1].line];
+    if (signal.aborted) return `Stopped. ${progress()} ${resume(first)}`;
+    report(progress());
+    const messages = batch.map(({ message }) => message);
+    /** @type {SendResults} */
+    const { results } = await change("POST", path`queues/${name}/messages`, { messages }).catch((cause) => {
+      throw new Error(`${progress()} Lines ${first} to ${last} failed (${errorText(cause)}). ${resume(first)}`, {
+        cause,
+      });
+    });
+    const refused = results.flatMap((result, index) => ("error" in result ? { ...batch[index], ...result } : []));
+    count += batch.length - refused.length;
+    if (refused.length) {
+      const lines = refused.map(({ line }) => line).join(", ");
+      const reason = new ApiError(refused[0].error).message;
+      throw new Error(`${progress()} Refused line ${lines} (${reason}). ${resume(refused[0].line)}`);
+    }
+  }
+  return progress();
+}

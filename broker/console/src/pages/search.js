@@ -1,0 +1,128 @@
+/** @import { Broker, Message, QueueList } from "../types.js" */
+/** @typedef {{ name: string, size: number, results: Results, failure?: string }} Part The search in one queue. */
+import { errorText, get, path, withQuery } from "../core/api.js";
+import { number, plural, shortTime, zone } from "../core/format.js";
+import { messageHref, queueHref, route, traceHref } from "../core/route.js";
+import { html, nothing, refresh } from "../core/screen.js";
+import { backlog } from "../core/traffic.js";
+import { preview } from "../messages/body.js";
+import { stateBadge } from "../messages/detail.js";
+import { decodingWarning, Results, SEARCH_SCOPE, searchProgress } from "../messages/results.js";
+import { rowLink, table } from "../ui/table.js";
+import { button, card, empty, notice, pageHeader, when } from "../ui/widgets.js";
+
+const MAX_QUEUES = 100;
+const MATCHES_PER_QUEUE = 10;
+
+/** A search for text in all queues that hold messages. */
+export class SearchPage {
+  title = "Search";
+  /** @type {{ text: string, parts: Part[], hasOthers: boolean, isStopped: boolean } | undefined} */
+  #run;
+
+  /** @param {Broker} broker */
+  async load({ showsBodies }) {
+    const { text } = route().params;
+    if (!text || !showsBodies) return;
+    if (text !== this.#run?.text) this.#run = await plan(text);
+    const part = this.#next;
+    if (!part) return;
+    await part.results.advance().catch((error) => (part.failure = errorText(error)));
+    refresh();
+  }
+
+  get #next() {
+    if (this.#run?.isStopped) return undefined;
+    return this.#run?.parts.find(({ results, failure }) => results.isSearching && !failure);
+  }
+
+  /** @param {Broker} broker */
+  view({ showsBodies, nowMs }) {
+    const { text } = route().params;
+    if (!text) return pageHeader(this.title, "Enter text in the box above.");
+    const restart = () => {
+      this.#run = undefined;
+      refresh();
+    };
+    return html`${pageHeader(`Messages with “${text}”`, SEARCH_SCOPE, button("Refresh", restart))}
+      ${showsBodies ? this.#matches(text, nowMs) : notice("info", "This broker hides bodies, so it finds messages only by ID.")}
+      <p><a href=${traceHref(text)}>Trace this text as a message ID</a></p>`;
+  }
+
+  /**
+   * @param {string} text
+   * @param {number} nowMs
+   */
+  #matches(text, nowMs) {
+    const run = this.#run;
+    if (run?.text !== text) return nothing;
+    const { parts, hasOthers, isStopped } = run;
+    const rows = parts.flatMap(({ name, results }) => results.messages.map((message) => ({ name, message })));
+    const searched = parts.reduce((sum, { results }) => sum + results.search.searched, 0);
+    const total = parts.reduce((sum, { size }) => sum + size, 0);
+    const none = empty("Nothing found", "Deleted messages, and those that subscriptions hold, are not searched.");
+    const extent = isStopped
+      ? `Stopped after ${number(searched)} of ${plural(total, "message")}`
+      : `Searched ${plural(searched, "message")} in ${plural(parts.length, "queue")}`;
+    return [
+      when(hasOthers, () =>
+        notice("warning", `Only the ${MAX_QUEUES} longest queues are searched. Search others on their own pages.`),
+      ),
+      card("Matches", [
+        rows.length ? list(rows, nowMs) : when(!this.#next, () => none),
+        this.#next
+          ? searchProgress(searched, total, () => (run.isStopped = true))
+          : html`<footer class="muted">${extent}</footer>`,
+      ]),
+      decodingWarning(...parts.map(({ results }) => results)),
+      parts.map((part) => remainder(part, text)),
+    ];
+  }
+}
+
+/** @param {string} text */
+async function plan(text) {
+  /** @type {QueueList} */
+  const { queues, cursor } = await get("queues", { sort: "backlog", limit: MAX_QUEUES });
+  const query = { search: text, body: "prefix", decode: true };
+  const parts = queues
+    .map(({ name, counts }) => ({
+      name,
+      size: backlog(counts),
+      results: new Results(path`queues/${name}/messages`, query, MATCHES_PER_QUEUE),
+    }))
+    .filter(({ size }) => size)
+    // Short queues come first, so that one long backlog does not hold up their matches.
+    .reverse();
+  return { text, parts, hasOthers: cursor !== null && parts.length === MAX_QUEUES, isStopped: false };
+}
+
+/**
+ * @param {{ name: string, message: Message }[]} rows
+ * @param {number} nowMs
+ */
+function list(rows, nowMs) {
+  return table(rows, ({ message }) => message, [
+    { title: "Queue", style: "tight", cell: ({ name }) => html`<strong>${name}</strong>` },
+    {
+      title: "Message",
+      style: "lead preview",
+      cell: ({ name, message }) => rowLink(messageHref(name, message), preview(message)),
+    },
+    { title: "Found in", style: "tight", cell: ({ message }) => message.foundIn },
+    { title: "State", style: "unlabelled", cell: ({ message }) => stateBadge(message) },
+    { title: `Sent (${zone(nowMs)})`, style: "numeric", cell: ({ message }) => shortTime(message.sentMs, nowMs) },
+  ]);
+}
+
+/**
+ * @param {Part} part
+ * @param {string} search
+ */
+function remainder({ name, results, failure }, search) {
+  const link = html`<a href=${withQuery(queueHref(name), { search })}>${name}</a>`;
+  if (failure) return notice("warning", html`The search in ${link} failed: ${failure}`);
+  return when(results.search.hasMore && !results.isSearching, () =>
+    notice("info", html`${link} may have more matches.`),
+  );
+}

@@ -1,0 +1,39 @@
+/** @import { Consumer, Consumers } from "../types.js" */
+import { duration, NONE, number, plural, shortTime } from "../core/format.js";
+import { html } from "../core/screen.js";
+import { traceLink } from "../trace/timeline.js";
+import { table } from "../ui/table.js";
+import { card, empty } from "../ui/widgets.js";
+
+/** @param {Consumers} consumers */
+export function consumersCard({ consumers, nowMs, sinceMs }) {
+  const list = table(consumers, ({ caller }) => JSON.stringify(caller), [
+    { title: "Caller", style: "lead", cell: identity },
+    { title: "Holds", cell: held },
+    { title: "Long polls", style: "numeric", cell: ({ waiting }) => number(waiting) },
+    { title: "Received", style: "numeric", cell: ({ received }) => number(received) },
+    { title: "Deleted", style: "numeric", cell: ({ deleted }) => number(deleted) },
+    { title: "Last call", style: "numeric", cell: ({ lastCallMs }) => `${duration(nowMs - lastCallMs)} ago` },
+  ]);
+  return card(
+    "Consumers",
+    consumers.length
+      ? list
+      : empty("No consumer was seen", "Check that your consumers run, use this queue, and have the right to receive."),
+    html`<span class="muted">At all brokers, since ${shortTime(sinceMs, nowMs)}</span>`,
+  );
+}
+
+/** @param {Consumer} consumer */
+function identity({ caller: { name, pod, address } }) {
+  return html`<strong>${name}</strong><small>${[pod && `pod ${pod}`, address].filter(Boolean).join(" · ")}</small>`;
+}
+
+/** @param {Consumer} consumer */
+function held({ holds }) {
+  if (holds.length < 2) return holds.length ? traceLink(holds[0]) : NONE;
+  return html`<details>
+    <summary>${plural(holds.length, "message")}</summary>
+    ${holds.map((id) => html`<small>${traceLink(id)}</small>`)}
+  </details>`;
+}
