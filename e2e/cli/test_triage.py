@@ -107,6 +107,9 @@ def test_search_and_display_look_through_encodings(broker):
     assert "found in: attribute order" in output and "gzip" in output and "arn:news" not in output
     assert "arn:news" in broker.cmq(*search, "--full").stdout
     assert "Order-4711" not in broker.cmq(*search, "--raw").stdout
+    listing = ["peek", "work", f"--contains={packed}"]
+    assert "Order-4711" not in broker.cmq(*listing).stdout
+    assert "Order-4711" in at_terminal(["sh", "-c", '"$@" >&2', "sh", *broker.command(*listing)], b"")[1]
     assert [message["body"]["text"] for message in broker.json(*search)] == [packed, envelope, "plain"]
     assert "searched 153 of 153 messages" in at_terminal(broker.command(*search), b"", TERM="xterm")[1]
     broker.cmq("peek", "work", "--contains=Order-4711", code=NEGATIVE)

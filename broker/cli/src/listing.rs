@@ -49,6 +49,10 @@ impl Listing {
         Ok((client, self.selection.narrow(path)))
     }
 
+    pub(crate) fn is_search(&self) -> bool {
+        self.selection.is_search()
+    }
+
     /// Says that nothing was found, and where else the messages of a subscription are.
     pub(crate) fn note_none_found(&self) {
         let Some(subscription) = self.subscription.as_ref().filter(|_| !self.backlog) else {

@@ -49,6 +49,10 @@ impl Selection {
         self.parameters().next().is_none()
     }
 
+    pub(crate) fn is_search(&self) -> bool {
+        self.search.is_some()
+    }
+
     /// The id, if no other option is given.
     pub(crate) fn only_id(&self) -> Option<&str> {
         self.id.as_deref().filter(|_| self.parameters().count() == 1)

@@ -1,5 +1,6 @@
 //! `cmq peek`.
 
+use std::io::{IsTerminal, stdout};
 use std::num::NonZeroUsize;
 
 use anyhow::Result;
@@ -26,7 +27,7 @@ pub(crate) struct Peek {
     /// Show envelopes, and bodies beyond 2 KiB; JSON always has them whole
     #[arg(long)]
     full: bool,
-    /// Show bodies and attributes as they are stored, without decoding
+    /// Show bodies and attributes as they are stored; the default in a pipe, without --search
     #[arg(long)]
     raw: bool,
 }
@@ -39,7 +40,9 @@ impl Peek {
             return self.show(&client, path, terminal).await;
         }
         let path = path.with("body", "full");
-        let decoding = path.clone().with_optional("decode", (!self.raw).then_some(true));
+        // Scripts that pipe the output rely on the stored body.
+        let decodes = !self.raw && (stdout().is_terminal() || self.listing.is_search());
+        let decoding = path.clone().with_optional("decode", decodes.then_some(true));
         match self.show(&client, decoding, terminal).await {
             // A broker of 0.2 cannot decode. If it lacks an option of the selection too, it refuses again.
             Err(error) if error.is::<UnknownParameter>() => self.show(&client, path, terminal).await,
