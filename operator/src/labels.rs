@@ -45,6 +45,9 @@ pub const FINALIZER: &str = "cmq.dev/cleanup";
 /// On a Broker: the installation of the operator that looks after it, as namespace and name of its Lease.
 pub const OPERATOR: &str = "cmq.dev/operator";
 
+/// On a pod: teams may hold port forwards to it. Only the end of the pod ends these.
+pub(crate) const SELF_SERVICE: &str = "cmq.dev/self-service";
+
 /// On a disruption budget: it is closed until a pod says that a new volume has its votes.
 pub const LACKS_COPIES: &str = "cmq.dev/lacks-copies";
 

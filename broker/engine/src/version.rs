@@ -32,7 +32,9 @@ const EXACT_DECLARED_NAMES_SINCE: u32 = 3;
 
 const CONDITIONAL_REMOVE_SINCE: u32 = 3;
 
-const TENANTS_SINCE: u32 = 3;
+/// The first version with shares and qualified names. Under an older one, the cluster may still roll back to a release without them.
+pub const TENANTS_SINCE: u32 = 3;
+
 const DECLARED_TRACE_SINCE: u32 = 3;
 
 /// The version that rules a state machine.

@@ -19,7 +19,8 @@ pub struct Sharing {
     #[schemars(with = "Naming")]
     pub naming: Option<Naming>,
     /// Lets those who may edit a namespace use `kubectl cmq` and the console for its queues and topics. Needs
-    /// `access.serviceAccounts`, and the chart's value `rbac.selfService`. Not in the `spec.broker` of a Queue.
+    /// `access.serviceAccounts`, and the chart's value `rbac.selfService`. Switching it on or off restarts the pods. Not in the
+    /// `spec.broker` of a Queue.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub self_service: bool,
 }

@@ -49,6 +49,7 @@ pub(super) fn run(platform: &Scene<'_>) -> Result<()> {
     check::same("staging's message after prod's purge", &"of-staging", &staging.receive(0)?.as_str())?;
     a_port_forward_opens_nothing_else(platform, &prod)?;
     a_grant_ends_on_a_draining_queue(&mut staging)?;
+    a_removed_team_is_refused_on_an_open_forward(platform, &mut prod, &staging)?;
 
     for team in [staging, prod] {
         team.scene.kubectl.patch("queue", "jobs", &json!({ "spec": { "deletionPolicy": "Delete" } }))?;
@@ -62,7 +63,10 @@ pub(super) fn run(platform: &Scene<'_>) -> Result<()> {
         let find = || platform.kubectl.find(kind, "shared-cmq-self-service");
         wait::until(&format!("the {kind} goes"), WAIT_SECONDS, find, Option::is_none)?;
     }
-    change(platform, "broker", BROKER, json!({ "selfService": false }))
+    let pod_uid = || platform.kubectl.run(&["get", "pod/shared-cmq-0", "--output=jsonpath={.metadata.uid}"]);
+    let before = pod_uid()?;
+    change(platform, "broker", BROKER, json!({ "selfService": false }))?;
+    wait::until("the pod of self-service is replaced", WAIT_SECONDS, pod_uid, |uid| *uid != before).map(drop)
 }
 
 impl<'a> Team<'a> {
@@ -82,6 +86,11 @@ impl<'a> Team<'a> {
 
     fn qualified_name(&self) -> String {
         format!("{}__jobs", self.scene.kubectl.namespace())
+    }
+
+    /// The flag by which kubectl acts as the team's console account.
+    fn as_console(&self) -> String {
+        format!("--as=system:serviceaccount:{}:cmq-console", self.scene.kubectl.namespace())
     }
 
     fn publish(&mut self, body: &str) -> Result<()> {
@@ -140,21 +149,18 @@ fn the_console_shows_one_team(link: &str, own: &str, theirs: &str) -> Result<()>
 
 fn a_port_forward_opens_nothing_else(platform: &Scene<'_>, team: &Team<'_>) -> Result<()> {
     let namespace = platform.kubectl.namespace();
-    let as_team = format!("--as=system:serviceaccount:{}:cmq-console", team.scene.kubectl.namespace());
+    let as_team = team.as_console();
     platform.settle("broker", "other", WAIT_SECONDS)?;
     let other = format!("--raw=/api/v1/namespaces/{namespace}/pods/other-cmq-0/portforward");
     fails_with(platform.kubectl.run(&[&as_team, "get", &other]), "Forbidden")?;
     fails_with(platform.kubectl.run(&[&as_team, "create", &other, "--filename=-"]), "Forbidden")?;
 
-    let forward =
-        [&as_team, "--namespace", namespace, "port-forward", "--address=127.0.0.1", "shared-cmq-0", ":9326"];
     // kubectl ends a forward when a connection is reset, so each call gets its own.
     for (path, refusal) in
         [("livez", None), ("metrics", Some("error: 403")), ("api/v1/queues", Some("error: 403"))]
     {
-        command::while_serving(Command::new("kubectl").args(forward), |line| {
-            let address = line.split(' ').find(|word| word.starts_with("127.0.0.1:"));
-            let address = address.ok_or_else(|| Failure::new(format!("no port forward: {line}")))?;
+        command::while_serving(&mut port_forward(platform, team, ":9326"), |line| {
+            let address = forwarded_address(line)?;
             let response = curl(&["--insecure", &format!("https://{address}/{path}")]);
             match refusal {
                 Some(refusal) => fails_with(response, refusal),
@@ -163,6 +169,42 @@ fn a_port_forward_opens_nothing_else(platform: &Scene<'_>, team: &Team<'_>) -> R
         })?;
     }
     Ok(())
+}
+
+fn a_removed_team_is_refused_on_an_open_forward(
+    platform: &Scene<'_>,
+    team: &mut Team<'_>,
+    other: &Team<'_>,
+) -> Result<()> {
+    let (own, theirs) = (team.scene.kubectl.namespace(), other.scene.kubectl.namespace());
+    let allow = |names: &[&str]| {
+        change(platform, "broker", BROKER, json!({ "allowedNamespaces": { "names": names } }))
+    };
+    let namespace = platform.kubectl.namespace();
+    let audience = format!("--audience=shared-cmq.{namespace}.svc");
+    let token = team.scene.kubectl.run(&["create", "token", "cmq-console", &audience])?;
+    command::while_serving(&mut port_forward(platform, team, ":9327"), |line| {
+        let url = format!("http://{}/api/v1/queues", forwarded_address(line)?);
+        let list = || curl(&["--oauth2-bearer", token.trim(), &url]);
+        list()?;
+        allow(&[theirs])?;
+        wait::until("the refusal", WAIT_SECONDS, || fails_with(list(), "error: 403"), |()| true).map(drop)
+    })?;
+    // The team's programs can still drain its queue.
+    team.worker.receive(0)?.is("Ok")?;
+    allow(&[own, theirs])
+}
+
+fn port_forward(platform: &Scene<'_>, team: &Team<'_>, port: &str) -> Command {
+    let mut command = Command::new("kubectl");
+    command.args([&team.as_console(), "--namespace", platform.kubectl.namespace()]);
+    command.args(["port-forward", "--address=127.0.0.1", "shared-cmq-0", port]);
+    command
+}
+
+fn forwarded_address(line: &str) -> Result<&str> {
+    let address = line.split(' ').find(|word| word.starts_with("127.0.0.1:"));
+    address.ok_or_else(|| Failure::new(format!("no port forward: {line}")))
 }
 
 fn curl(arguments: &[&str]) -> Result<String> {

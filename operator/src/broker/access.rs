@@ -14,6 +14,7 @@ use super::Error;
 use super::build::policy::{self, DENY_FILE, QUOTAS_FILE};
 use super::model::Model;
 use super::refusal::Refusal;
+use super::status::Outcome;
 use crate::binding::access_keys;
 use crate::context::Context;
 use crate::issuer::unusable_key;
@@ -37,9 +38,11 @@ pub(super) async fn ensure_secret(
     context: &Context,
     broker: &Broker,
     model: &Model<'_>,
+    outcome: &Outcome<'_>,
 ) -> Result<IssuerKeys, Error> {
     let spec = model.spec;
-    if !policy::needs_secret(spec) {
+    let may_have_forwards = outcome.pods.iter().any(|pod| pod.is_for_teams);
+    if !policy::needs_secret(spec) && !may_have_forwards {
         return Ok(IssuerKeys::Current);
     }
     let (secrets, name) = (context.api::<Secret>(model.namespace), names::access_secret(model.name));
@@ -51,6 +54,8 @@ pub(super) async fn ensure_secret(
     let mut tokens: TokenPolicy =
         stored(TOKEN_POLICY_FILE).and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
     tokens.self_service = sharing::of(broker).self_service;
+    tokens.self_service_namespaces = Some(outcome.teams.iter().cloned().collect());
+    tokens.guard_local_metrics = tokens.self_service || may_have_forwards;
     let mut state = IssuerKeys::Current;
     if spec.service_accounts().is_some() {
         signing_key.get_or_insert_with(new_signing_key);

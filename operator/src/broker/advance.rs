@@ -39,7 +39,7 @@ pub(super) async fn advance(
 ) -> Result<(), Error> {
     let (mut model, restart) = decide::model(broker, &context.settings, observed);
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
-    outcome.notes.extend(self_service::revoke_if_off(context, broker, &model).await);
+    self_service::prepare(context, broker, &model, outcome).await;
     let refusal = match model::check(&broker.spec) {
         Ok(()) => claims_are_ours(context, broker, &model, &observed.claims).await?,
         Err(refusal) => Some(refusal),
@@ -88,7 +88,7 @@ async fn maintain(
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Error> {
     let budget = apply::child(&context.client, broker, build::network::disruption_budget(model)).await;
-    let secret = access::ensure_secret(context, broker, model).await;
+    let secret = access::ensure_secret(context, broker, model, outcome).await;
     outcome.certificates = certificates::ensure(context, broker, model, &observed.loaded()).await?;
     self_service::ensure(context, broker, model, outcome).await;
     budget?;
@@ -102,7 +102,7 @@ async fn check_credentials(
     model: &Model<'_>,
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Error> {
-    let missing = match access::ensure_secret(context, broker, model).await {
+    let missing = match access::ensure_secret(context, broker, model, outcome).await {
         Ok(IssuerKeys::Current) => None,
         Ok(IssuerKeys::Stale(note)) => {
             outcome.notes.push(note);

@@ -122,6 +122,7 @@ mod tests {
             uid: "u".into(),
             revision: String::new(),
             is_held_back: false,
+            is_for_teams: false,
             startup: std::time::Duration::ZERO,
             node: None,
             zone: None,

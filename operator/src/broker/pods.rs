@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
 
 use super::build::pod::RESTORE;
-use crate::labels::ZONE;
+use crate::labels::{SELF_SERVICE, ZONE, is_on};
 use crate::names;
 use crate::reason::Reason;
 
@@ -48,6 +48,8 @@ pub(super) struct PodView {
     pub(super) ready: bool,
     /// Whether its broker is ready, and a sidecar or a readiness gate is not.
     pub(super) is_held_back: bool,
+    /// Whether it has the annotation [`SELF_SERVICE`].
+    pub(super) is_for_teams: bool,
     /// Whether it is ending.
     pub(super) ending: bool,
     /// When it was made.
@@ -100,6 +102,7 @@ pub(super) fn view(broker: &str, pod: &Pod) -> Option<PodView> {
         runs: started && !ending && unreachable.is_none(),
         ready,
         is_held_back: held_back.is_some(),
+        is_for_teams: is_on(pod, SELF_SERVICE),
         ending,
         startup: startup(pod),
         created,

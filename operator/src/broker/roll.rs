@@ -400,6 +400,7 @@ mod tests {
                     runs: matches!(state, "+" | "*" | "_" | "="),
                     ready: matches!(state, "+" | "*" | "_"),
                     is_held_back: false,
+                    is_for_teams: false,
                     ending: state == "x",
                     startup: PATIENCE / 2,
                     created: now() - PATIENCE * 2,

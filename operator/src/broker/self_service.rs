@@ -25,12 +25,19 @@ use crate::{apply, sharing, succession};
 /// How long a reconcile waits for the first lists of the other kinds.
 const LIST_WAIT: Duration = Duration::from_secs(5);
 
-/// Removes the Role if the spec has no `selfService`. This goes before the pods are told, and before any step that can fail.
-pub(super) async fn revoke_if_off(context: &Context, broker: &Broker, model: &Model<'_>) -> Option<Refusal> {
+/// Finds the teams, or removes the Role if the spec has no `selfService`. This goes before the pods are told, and before any step that
+/// can fail.
+pub(super) async fn prepare(
+    context: &Context,
+    broker: &Broker,
+    model: &Model<'_>,
+    outcome: &mut Outcome<'_>,
+) {
     if sharing::of(broker).self_service {
-        return None;
+        outcome.teams = teams(context, broker, model, &mut outcome.notes).await;
+    } else if let Err(error) = revoke(context, broker, model).await {
+        outcome.notes.push(refusal(error));
     }
-    revoke(context, broker, model).await.err().map(refusal)
 }
 
 /// Keeps the Role and its binding for a spec with `selfService`, and notes what keeps that from being in force.
@@ -63,11 +70,12 @@ async fn follow_pods(
         role => role?.is_some() && context.without_roles.since(&model.key()).is_none(),
     };
     let loaded = ask_pods(context, broker, outcome).await;
-    if loaded.contains(&false) {
+    // A pod without the mark would outlast self-service, and so would its port forwards.
+    if loaded.contains(&false) || !outcome.pods.iter().all(|pod| pod.is_for_teams) {
         revoke(context, broker, model).await?;
     } else if is_granted || (!loaded.is_empty() && loaded.len() == outcome.pods.len()) {
         // A pod that is down takes no access away: teams need it most in an outage.
-        return grant(context, broker, model).await.map(|()| None);
+        return grant(context, broker, model, &outcome.teams).await.map(|()| None);
     }
     let message = "spec.selfService begins when all pods have loaded it";
     Ok(outcome.is_rolled_out().then(|| Refusal::waiting(Reason::Changing, message)))
@@ -84,14 +92,11 @@ async fn ask_pods(context: &Context, broker: &Broker, outcome: &Outcome<'_>) -> 
     future::join_all(ordinals.into_iter().map(ask)).await.into_iter().flatten().collect()
 }
 
-async fn grant(context: &Context, broker: &Broker, model: &Model<'_>) -> Result<(), Error> {
+async fn grant(context: &Context, broker: &Broker, model: &Model<'_>, teams: &[String]) -> Result<(), Error> {
     context.without_roles.forget(&model.key());
     let owner = apply::child(&context.client, broker, build::owner(model)).await?;
     apply::child(&context.client, &owner, build::role(model)).await?;
-    // Before all kinds are listed, a team would lose its access. Without their CRDs, Topics are never listed.
-    let _ = timeout(LIST_WAIT, future::join(context.queues.filled(), context.pubsub.synced())).await;
-    let binding = build::binding(model, teams(context, broker, model).await?);
-    apply::child(&context.client, &owner, binding).await?;
+    apply::child(&context.client, &owner, build::binding(model, teams.to_vec())).await?;
     Ok(())
 }
 
@@ -109,7 +114,14 @@ fn refusal(error: Error) -> Refusal {
 }
 
 /// The namespaces that have an object on the Broker, are served by it, and are not denied.
-async fn teams(context: &Context, broker: &Broker, model: &Model<'_>) -> kube::Result<Vec<String>> {
+async fn teams(
+    context: &Context,
+    broker: &Broker,
+    model: &Model<'_>,
+    notes: &mut Vec<Refusal>,
+) -> Vec<String> {
+    // Before all kinds are listed, a team would lose its access. Without their CRDs, Topics are never listed.
+    let _ = timeout(LIST_WAIT, future::join(context.queues.filled(), context.pubsub.synced())).await;
     let mut present = BTreeSet::from_iter(context.pubsub.namespaces_on(&model.key()));
     present.extend(
         context.neighbours.on_broker(&model.key()).iter().map(|(queue, _)| queue.namespace.to_string()),
@@ -119,11 +131,14 @@ async fn teams(context: &Context, broker: &Broker, model: &Model<'_>) -> kube::R
             present.remove(namespace);
         }
     }
-    let mut teams = Vec::new();
+    let (mut teams, mut failure) = (Vec::new(), None);
     for namespace in present {
-        if consents(&context.client, broker, &namespace).await? {
-            teams.push(namespace);
+        match consents(&context.client, broker, &namespace).await {
+            Ok(is_served) => teams.extend(is_served.then_some(namespace)),
+            // A namespace whose labels cannot be read stays out, and holds up no revocation.
+            Err(error) => failure = Some(refusal(error.into())),
         }
     }
-    Ok(teams)
+    notes.extend(failure);
+    teams
 }

@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::advance::{end_pod, restart_pods};
-use super::build::{pod, policy, stateful_set};
+use super::build::{pod, policy, self_service, stateful_set};
 use super::model::Model;
 use super::observe::Observed;
 use super::pods::{PodView, Trouble};
@@ -25,7 +25,7 @@ use super::volumes::{Growth, REPLACING_PODS};
 use super::{Error, build::stateful_set::Form};
 use crate::apply::{self, ApplyError, owned, owner_reference};
 use crate::context::Context;
-use crate::labels::RESTART_AT;
+use crate::labels::{RESTART_AT, SELF_SERVICE};
 use crate::pki::certificate::sha256;
 use crate::reason::Reason;
 use crate::wakes::Key;
@@ -83,6 +83,7 @@ pub(super) async fn ensure(
         kube::Error::Service(message.into())
     })?;
     policy::add_naming(broker, &mut template);
+    self_service::mark_pods(broker, &mut template);
     let mut wanted = digest(&template);
     let Some(set) = &observed.set else {
         if !may_start && observed.pods.is_empty() {
@@ -458,14 +459,16 @@ fn pod_inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> String {
     digest(&inputs(model, wanted))
 }
 
-/// [`pod::inputs`] and the naming. Brokers with shared names keep the hashes that earlier operators stored.
+/// [`pod::inputs`], the naming and self-service. Brokers without the latter two keep the hashes that earlier operators stored.
 fn inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> Value {
-    let inputs = pod::inputs(model);
+    let mut inputs = pod::inputs(model);
     if wanted.spec.as_ref().is_some_and(policy::qualifies_names) {
-        json!({ "perNamespace": inputs })
-    } else {
-        inputs
+        inputs = json!({ "perNamespace": inputs });
     }
+    if note(wanted, SELF_SERVICE).is_some() {
+        inputs = json!({ "selfService": inputs });
+    }
+    inputs
 }
 
 /// Takes the turn to change the pods as a new version of the operator wants them; else says that this Broker has to wait.

@@ -61,6 +61,8 @@ pub(super) struct Outcome<'a> {
     pub(super) backups: backup::Runs,
     /// Queues that refer to the Broker.
     pub(super) queues: usize,
+    /// The namespaces that have self-service.
+    pub(super) teams: Vec<String>,
     /// Whether pods take any call, though the spec has `access`.
     pub(super) is_open: bool,
     /// See [`super::served::lacks_policy`].

@@ -1,5 +1,7 @@
 //! The optional file in the directory of `--identity`. It is apart from the issuer's, in which brokers of 0.2.0 refuse new fields.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +23,10 @@ pub struct TokenPolicy {
     pub former_issuers: Vec<FormerIssuer>,
     /// Whether the console accepts tokens of [`CONSOLE_ACCOUNT`].
     pub self_service: bool,
+    /// The namespaces that have self-service; all if absent. Calls on the client port do not depend on it.
+    pub self_service_namespaces: Option<BTreeSet<String>>,
+    /// Whether `/metrics` needs credentials from localhost even without self-service, which a port forward can outlast.
+    pub guard_local_metrics: bool,
 }
 
 /// A name that the issuer had.

@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 
 use cmq_access::Access;
@@ -14,7 +13,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce};
 
 use super::backup::Backups;
 use super::error::ApiError;
-use super::team::{self, Shares};
+use super::team::Shares;
 use super::{Assets, ConsoleKey, members};
 
 /// What the admin API works on, once the broker is open.
@@ -27,7 +26,6 @@ pub struct Console {
     declaring: Arc<Mutex<()>>,
     backups: Backups,
     shares: Shares,
-    had_self_service: AtomicBool,
 }
 
 /// What the flags of the process say to the admin API.
@@ -114,7 +112,6 @@ impl Console {
     /// As [`Console::new`], with a web console.
     pub fn with_options(settings: Settings, options: ConsoleOptions) -> Self {
         Self {
-            had_self_service: team::is_on(&options.access).into(),
             settings,
             options,
             opened: SetOnce::new(),
@@ -179,16 +176,6 @@ impl Console {
 
     pub(super) fn shares(&self) -> &Shares {
         &self.shares
-    }
-
-    /// Called for each request. That is early enough: the operator asks a pod for the setting before it lets teams forward ports.
-    pub(super) fn note_self_service(&self) {
-        self.had_self_service.fetch_or(team::is_on(&self.options.access), Relaxed);
-    }
-
-    /// Whether a team may have a port forward to this process. An open one outlasts self-service.
-    pub(super) fn had_self_service(&self) -> bool {
-        self.had_self_service.load(Relaxed)
     }
 
     /// The lock of the one declare or apply call that may run: each plans by the queues that it found at its start.

@@ -59,7 +59,6 @@ impl Handler for Port {
     type Body = Body;
 
     async fn handle(self, caller: Caller, request: Request<Incoming>) -> hyper::Response<Body> {
-        self.console.note_self_service();
         let (head, mut body) = request.into_parts();
         let reply = if head.uri.path().starts_with("/api/") {
             let mut audited = Audited::begin(self.console.options().access.audit(), &head, caller.peer());
@@ -184,6 +183,7 @@ impl Port {
         if let Some(identity) = principal.identity() {
             // Through port forwards, all teams have the same address.
             caller.set_tenant(identity.parts().0);
+            team::check_admitted(&self.console.options().access, identity.parts().0)?;
         }
         let matched = matched?;
         self.guard.authorize(&principal, matched.route)?;
@@ -206,7 +206,7 @@ impl Port {
         // The sidecar of a service mesh connects from another loopback address.
         let is_forwarded = peer.to_canonical() == Ipv4Addr::LOCALHOST || peer == Ipv6Addr::LOCALHOST;
         if is_forwarded
-            && self.console.had_self_service()
+            && team::may_hold_forward(access)
             && self.guard.authenticate(head, Need::Read, access).await?.identity().is_some()
         {
             return Err(team::not_for_teams());

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use cmq_access::Access;
 use cmq_access::exchange::Holder;
-use cmq_admin::access::{CONSOLE_ACCOUNT, Identity};
+use cmq_admin::access::{CONSOLE_ACCOUNT, Identity, TokenPolicy};
 use cmq_base::wall_clock;
 use cmq_service::{Scope, Service};
 use hyper::StatusCode;
@@ -24,8 +24,26 @@ pub(super) fn is_token(bearer: &str) -> bool {
     bearer.starts_with("eyJ") && bearer.split('.').count() == 3
 }
 
-pub(super) fn is_on(access: &Access) -> bool {
-    access.keys().is_some_and(|(keys, _)| keys.exchange().is_some_and(|it| it.policy().self_service))
+fn policy_says(access: &Access, test: impl FnOnce(&TokenPolicy) -> bool) -> bool {
+    access.keys().is_some_and(|(keys, _)| keys.exchange().is_some_and(|it| test(it.policy())))
+}
+
+/// Whether a team may have a port forward to this broker.
+pub(super) fn may_hold_forward(access: &Access) -> bool {
+    policy_says(access, |policy| policy.self_service || policy.guard_local_metrics)
+}
+
+/// Kubernetes checks the right to a port forward only when it opens, so the broker checks the namespace at each call.
+pub(super) fn check_admitted(access: &Access, namespace: &str) -> Result<(), ApiError> {
+    if policy_says(access, |it| it.self_service_namespaces.as_ref().is_none_or(|all| all.contains(namespace)))
+    {
+        return Ok(());
+    }
+    let message = format!(
+        "namespace {namespace} has no self-service here; it begins about two minutes after the namespace is in \
+         spec.allowedNamespaces, is not denied, and has an object on the Broker (selfServiceNamespaces in tokens.yaml)"
+    );
+    Err(ApiError::new(StatusCode::FORBIDDEN, "access_denied", message))
 }
 
 pub(super) fn authenticate(access: &Access, token: &str) -> Result<Holder, ApiError> {

@@ -2,13 +2,12 @@
 
 use std::sync::atomic::Ordering;
 
+use cmq_engine::version::TENANTS_SINCE;
+
 use super::inbox::Inbox;
 use super::{NodeHandle, Token};
 use crate::driver::Driver;
 use crate::{Input, Output, World};
-
-/// Under an older engine version, the cluster may still roll back to a release without shares and qualified names.
-const TENANTS_SINCE: u32 = 3;
 
 impl NodeHandle {
     /// Whether the engine version allows shares and qualified names.

@@ -1939,7 +1939,8 @@ spec:
                 description: >-
                   Lets those who may edit a namespace use `kubectl cmq` and the console for its
                   queues and topics. Needs `access.serviceAccounts`, and the chart's value
-                  `rbac.selfService`. Not in the `spec.broker` of a Queue.
+                  `rbac.selfService`. Switching it on or off restarts the pods. Not in the `spec.broker` of
+                  a Queue.
                 type: boolean
               service:
                 description: "How clients reach the pods. Default: from inside the cluster only."

@@ -1,13 +1,23 @@
-//! The Role by which `kubectl cmq` reaches the console of a Broker for a team, and its binding.
+//! The Role by which `kubectl cmq` reaches the console of a Broker for a team, its binding, and the mark on the pods.
 
 use cmq_admin::access::CONSOLE_ACCOUNT;
 use cmq_crds::bounds::REPLICAS;
-use k8s_openapi::api::core::v1::Secret;
+use cmq_crds::broker::Broker;
+use k8s_openapi::api::core::v1::{PodTemplateSpec, Secret};
 use k8s_openapi::api::rbac::v1::{PolicyRule, Role, RoleBinding, RoleRef, Subject};
 
 use super::meta;
 use crate::broker::model::Model;
-use crate::names;
+use crate::labels::SELF_SERVICE;
+use crate::{names, sharing};
+
+/// Marks the pods of a spec with `selfService`, so that switching it off replaces them, and ends their port forwards.
+pub(crate) fn mark_pods(broker: &Broker, template: &mut PodTemplateSpec) {
+    if sharing::of(broker).self_service {
+        let annotations = template.metadata.get_or_insert_default().annotations.get_or_insert_default();
+        annotations.insert(SELF_SERVICE.into(), "true".into());
+    }
+}
 
 /// The name of all three objects.
 pub(crate) fn name(model: &Model<'_>) -> String {

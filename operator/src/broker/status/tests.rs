@@ -23,6 +23,7 @@ fn pod(ready: bool, revision: &str, trouble: Option<(Reason, &str)>) -> PodView 
         uid: "p".into(),
         revision: revision.into(),
         is_held_back: false,
+        is_for_teams: false,
         startup: std::time::Duration::ZERO,
         node: None,
         zone: None,

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use super::access::{OLD_IMAGE, file, with_tokens};
 use super::{
-    SHOP, annotate, apply, apply_in, broker, condition, decoded, delete, get, messages, queue, ready, says,
-    set, text,
+    SHOP, annotate, apply, apply_in, broker, condition, decoded, delete, get, messages, queue, ready,
+    remember_pods, same_pod, says, set, text,
 };
 use crate::api::issuer::ISSUER;
 use crate::api::kinds::named;
@@ -73,6 +73,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new("teams: self-service follows who is let in", SELF_SERVICE, |world| {
         assert!(get(world, "Role", ROLE).is_null() && get(world, "RoleBinding", ROLE).is_null());
         assert_eq!(token_policy(world)["selfService"], false);
+    })
+    .after(BANK_IS_FIRST),
+    Scenario::new("teams: metrics are guarded until the pods of self-service are gone", FORWARDS, |world| {
+        assert!(!same_pod(world, "bus-cmq-0"));
+        assert_eq!(token_policy(world)["guardLocalMetrics"], false);
+        ready(world, "Broker", &["bus"]);
+    })
+    .after(SHOP_ALONE),
+    Scenario::new("teams: self-service follows the labels of a namespace", SELECTED, |world| {
+        assert_eq!(subjects(world), [""; 0]);
     })
     .after(BANK_IS_FIRST),
     Scenario::new("teams: the issuer is renamed, and gets an ES512 key", NEW_ISSUER, |world| {
@@ -188,6 +198,40 @@ const SELF_SERVICE: &[Act] = &[
     },
 ];
 
+const FORWARDS: &[Act] = &[
+    |world| switch_without_rollout(world, true),
+    |world| {
+        assert!(get(world, "Role", ROLE).is_null());
+        set(world, "Broker", "bus", "/spec/memory", Value::Null);
+    },
+    |world| {
+        assert_eq!(subjects(world), ["shop/cmq-console"]);
+        remember_pods(world);
+        switch_without_rollout(world, false);
+    },
+    // The guard does not depend on what the Secret said before.
+    |world| delete(world, "Secret", "bus-cmq-access"),
+    |world| {
+        assert!(same_pod(world, "bus-cmq-0") && get(world, "Role", ROLE).is_null());
+        assert_eq!(token_policy(world)["selfService"], false);
+        assert_eq!(token_policy(world)["guardLocalMetrics"], true);
+        set(world, "Broker", "bus", "/spec/memory", Value::Null);
+    },
+];
+
+const SELECTED: &[Act] = &[
+    |world| {
+        label_bank(world, "yes");
+        let allowed = json!({ "selector": { "matchLabels": { "queues": "yes" } } });
+        set(world, "Broker", "bus", "/spec/allowedNamespaces", allowed);
+        set(world, "Broker", "bus", "/spec/selfService", json!(true));
+    },
+    |world| {
+        assert_eq!(subjects(world), ["bank/cmq-console"]);
+        label_bank(world, "no");
+    },
+];
+
 const NEW_ISSUER: &[Act] = &[
     |world| set(world, "ConfigMap", ISSUER, "/data/name", json!("https://renamed.test")),
     |world| set(world, "ConfigMap", ISSUER, "/data/curve", json!("P-521")),
@@ -224,6 +268,22 @@ fn shared(world: &World) {
 
 fn shut_out(world: &World) {
     set(world, "Broker", "bus", "/spec/allowedNamespaces", Value::Null);
+}
+
+/// The operator refuses more memory than the pods have, and so replaces none.
+fn switch_without_rollout(world: &World, self_service: bool) {
+    set(world, "Broker", "bus", "/spec/memory", json!("64Gi"));
+    set(world, "Broker", "bus", "/spec/selfService", json!(self_service));
+}
+
+fn label_bank(world: &World, value: &str) {
+    let result = world.server.write(|store| {
+        store.change(named("Namespace"), "", BANK, "kubectl-label", false, |namespace| {
+            namespace["metadata"]["labels"]["queues"] = json!(value);
+            Ok(())
+        })
+    });
+    result.unwrap();
 }
 
 fn name_per_namespace(world: &World) {
@@ -272,9 +332,13 @@ fn grants(world: &World) -> [bool; 2] {
     [on_queue, brokers.topics["bus"].topics.values().any(|topic| !topic.base.grants.is_empty())]
 }
 
+/// Who may forward a port. The pods must admit the same namespaces.
 fn subjects(world: &World) -> Vec<String> {
     let identity = |subject: &Value| format!("{}/{}", text(&subject["namespace"]), text(&subject["name"]));
-    get(world, "RoleBinding", ROLE)["subjects"].as_array().into_iter().flatten().map(identity).collect()
+    let subjects = get(world, "RoleBinding", ROLE)["subjects"].as_array().cloned().unwrap_or_default();
+    let namespaces = Vec::from_iter(subjects.iter().map(|subject| &subject["namespace"]));
+    assert_eq!(token_policy(world)["selfServiceNamespaces"], json!(namespaces));
+    subjects.iter().map(identity).collect()
 }
 
 fn token_policy(world: &World) -> Value {

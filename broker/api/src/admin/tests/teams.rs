@@ -266,7 +266,7 @@ async fn a_token_counts_only_as_far_as_the_owner_of_the_broker_allows() {
     assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "key_wrong");
     teams.broker.service.deny(&["shop/*".parse().unwrap()]);
     assert_eq!(teams.as_shop("GET queues", "").await.0, "access_denied");
-    teams.set_policy("{}");
+    teams.set_policy("guardLocalMetrics: true");
     assert_eq!(teams.as_shop("GET queues", "").await.0, "token_refused");
     assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "key_wrong");
     teams.end().await;

@@ -135,6 +135,11 @@ async fn an_open_connection_outlasts_no_right() {
     }
     teams.broker.service.deny(&[]);
     assert_eq!(connection.list_queues(&shop).await, 200);
+    for (namespaces, status) in [("[bank]", 403), ("[]", 403), ("[bank, shop]", 200)] {
+        teams.set_policy(&format!("{{selfService: true, selfServiceNamespaces: {namespaces}}}"));
+        assert_eq!(connection.list_queues(&shop).await, status, "{namespaces}");
+        assert_eq!(connection.list_queues(KEY).await, 200);
+    }
     teams.set_policy("{}");
     assert_eq!(connection.list_queues(&shop).await, 401);
     teams.end().await;
@@ -143,14 +148,16 @@ async fn an_open_connection_outlasts_no_right() {
 #[tokio::test]
 async fn the_metrics_stay_guarded_after_self_service() {
     let teams = Teams::start(false).await;
-    teams.set_policy("{}");
-    assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "200");
-    teams.set_policy("selfService: true");
-    // The operator asks this before it writes the Role.
-    assert_eq!(teams.ask(KEY, "GET access", "").await.1["selfService"], true);
-    teams.set_policy("{}");
+    // No call has come under self-service, as after a restart of the container.
+    teams.set_policy("guardLocalMetrics: true");
     assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "key_wrong");
     assert_eq!(teams.as_shop("GET /metrics", "").await.0, "token_refused");
     assert_eq!(teams.ask(KEY, "GET /metrics", "").await.0, "200");
+    teams.set_policy("selfService: true");
+    // The operator asks this before it writes the Role.
+    assert_eq!(teams.ask(KEY, "GET access", "").await.1["selfService"], true);
+    assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "key_wrong");
+    teams.set_policy("{}");
+    assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "200");
     teams.end().await;
 }
