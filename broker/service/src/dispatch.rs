@@ -125,6 +125,7 @@ async fn clean_up(service: &Service) {
         {
             service.evict_copies().await;
             _ = service.finish_removals().await;
+            service.record_earlier_denials().await;
         }
     }
 }

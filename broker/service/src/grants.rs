@@ -117,12 +117,14 @@ pub(crate) fn admit_subscribe_calls(topic: &QueueEntry, namespace: &str) -> bool
     })
 }
 
+/// The subjects to which an entry grants a right.
+pub(crate) fn holders(entry: &QueueEntry, right: Right) -> Vec<&str> {
+    let granted = lines(entry.labels.grants()).filter(|(_, rights)| includes(rights, right));
+    granted.map(|(subject, _)| subject).collect()
+}
+
 /// The subjects that may subscribe a queue by a call: they have `manage` on the topic, and `send` on the queue.
 pub(crate) fn possible_subscribers<'a>(topic: &'a QueueEntry, queue: &'a QueueEntry) -> Vec<&'a str> {
-    let holders = |entry: &'a QueueEntry, right| {
-        let granted = lines(entry.labels.grants()).filter(|(_, rights)| includes(rights, right));
-        Vec::from_iter(granted.map(|(subject, _)| subject))
-    };
     let (managers, senders) = (holders(topic, Right::Manage), holders(queue, Right::Send));
     let is_among = |subject: &str, all: &[&str]| {
         all.iter().any(|it| it.strip_suffix('*').map_or(*it == subject, |prefix| subject.starts_with(prefix)))

@@ -69,6 +69,7 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 mod traced;
+mod unknown_subscriber;
 mod validate;
 
 use std::fmt::Debug;

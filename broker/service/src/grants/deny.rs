@@ -23,6 +23,17 @@ impl DenyList {
         entries.contains(subject) || subject.find('/').is_some_and(|at| entries.contains(&subject[..=at]))
     }
 
+    /// The entries that have an identity in common with any of these subjects.
+    pub(crate) fn overlapping(&self, subjects: &[&str]) -> Vec<String> {
+        let covers =
+            |wide: &str, other: &str| wide == other || wide.ends_with('/') && other.starts_with(wide);
+        let overlaps = |entry: &&String| {
+            let mut prefixes = subjects.iter().map(|subject| subject.trim_end_matches('*'));
+            prefixes.any(|subject| covers(entry, subject) || covers(subject, entry))
+        };
+        self.0.read().unwrap_or_else(PoisonError::into_inner).iter().filter(overlaps).cloned().collect()
+    }
+
     /// Whether it names all of a namespace.
     pub(crate) fn has_namespace(&self, namespace: &str) -> bool {
         self.has(&format!("{namespace}/"))

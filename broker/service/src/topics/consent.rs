@@ -11,6 +11,7 @@ use futures_util::future::join_all;
 
 use super::declare::ITEMS_AT_ONCE;
 use super::entry::Draft;
+use super::unknown_subscriber::EARLIER_DENIALS;
 use super::{Subscription, SubscriptionSettings, Topic};
 use crate::{Service, grants};
 
@@ -125,7 +126,7 @@ impl Topic {
             || subscriber_namespace(&subscription.labels).is_some_and(|it| self.admits_calls_of(it))
     }
 
-    fn admits_calls_of(&self, namespace: &str) -> bool {
+    pub(super) fn admits_calls_of(&self, namespace: &str) -> bool {
         self.admits(Some(namespace)) || grants::admit_subscribe_calls(&self.entry, namespace)
     }
 }
@@ -133,26 +134,21 @@ impl Topic {
 impl Service {
     /// The queue that a subscription means by a name, if it may send there.
     pub(super) fn agreed_queue(&self, subscription: &Subscription, name: &str) -> Option<Arc<QueueEntry>> {
-        let is_agreed = |queue: &Arc<QueueEntry>| {
-            subscription.may_send_to(name, queue) && !self.seems_revoked(subscription, queue)
-        };
+        self.queue_of_agreed_owner(subscription, name)
+            .filter(|queue| !self.seems_revoked(subscription, queue))
+    }
+
+    /// The queue that a subscription means by a name, unless that name has passed to another owner.
+    pub(super) fn queue_of_agreed_owner(
+        &self,
+        subscription: &Subscription,
+        name: &str,
+    ) -> Option<Arc<QueueEntry>> {
+        let is_agreed = |queue: &Arc<QueueEntry>| subscription.may_send_to(name, queue);
         self.any_queue(name).filter(is_agreed).or_else(|| {
             self.qualified_successor(subscription, subscription.queue_namespace(name)?, name)
                 .filter(is_agreed)
         })
-    }
-
-    /// Judges an unknown subscriber by those who could subscribe the queue now. That is an inference, so its copies wait and are not missed.
-    fn seems_revoked(&self, subscription: &Subscription, queue: &QueueEntry) -> bool {
-        // Before engine version 3, a FIFO topic has no outbox in which they could wait.
-        if !subscription.has_unknown_subscriber() || !subscription.has_relays() {
-            return false;
-        }
-        let Some(topic) = self.index().topic_of(subscription) else { return false };
-        match grants::possible_subscribers(&topic.entry, queue).as_slice() {
-            [] => queue.namespace().is_some_and(|namespace| !topic.admits_calls_of(namespace)),
-            subjects => subjects.iter().all(|subject| self.inner.denied.has(subject)),
-        }
     }
 
     /// `NAMESPACE__NAME`, if the namespace has declared it since the subscription was made.
@@ -172,7 +168,8 @@ impl Service {
     /// Whether a subscription has this endpoint, also under a former name. A second one would double each message.
     pub(crate) fn leads_to(&self, subscription: &Subscription, endpoint: &str) -> bool {
         let own = subscription.settings.target.endpoint();
-        own == endpoint || self.agreed_queue(subscription, own).is_some_and(|queue| *queue.name == *endpoint)
+        own == endpoint
+            || self.queue_of_agreed_owner(subscription, own).is_some_and(|queue| *queue.name == *endpoint)
     }
 
     /// Labels a declared subscription with a new endpoint as [`CONFINED`]. Those of `--manifests` are exempt: their author runs the broker.
@@ -241,6 +238,7 @@ impl Service {
             (SUBSCRIBER.into(), identity),
             (AUTHORIZED_QUEUES.into(), None),
             (QUEUE_OWNERS.into(), None),
+            (EARLIER_DENIALS.into(), None),
         ])
     }
 

@@ -27,16 +27,21 @@ fn grants() -> Value {
     json!([{"namespace": "bank", "serviceAccount": "*", "rights": ["send", "manage"]}])
 }
 
-/// Replaces all queues of the operator by these, each given as namespace and stored name, with room for one message.
-async fn set_queues(service: &Service, queues: &[(&str, &str)]) {
-    let wanted = Vec::from_iter(queues.iter().map(|&(namespace, name)| WantedQueue {
+/// A queue with room for one message.
+fn wanted(namespace: &str, name: &str) -> WantedQueue {
+    WantedQueue {
         name: name.into(),
         owner: Owner { object: Realm::Cluster.object(namespace, name), deletion: DeletionPolicy::Delete },
         attributes: cmq_engine::attributes::QueueAttributes { max_messages: 1, ..Default::default() },
         dead_letter: None,
         grants: serde_json::from_value(grants()).unwrap(),
         takeover: Takeover::Nothing,
-    }));
+    }
+}
+
+/// Replaces all queues of the operator by these, each given as namespace and stored name.
+async fn set_queues(service: &Service, queues: &[(&str, &str)]) {
+    let wanted = Vec::from_iter(queues.iter().map(|&(namespace, name)| wanted(namespace, name)));
     assert_eq!(service.declare(Realm::Cluster, &wanted, Leaving::Others).await.problems, []);
 }
 
@@ -149,6 +154,44 @@ async fn copies_for_an_unknown_subscriber_wait_while_nobody_could_subscribe_agai
     }
     let _dispatchers = dispatch::testing::start(&service);
     assert_eq!(bodies(&service, "q", 2).await, ["m", "m"]);
+}
+
+#[tokio::test]
+async fn a_denial_after_the_upgrade_holds_the_copies_of_an_unknown_subscriber_under_a_wildcard() {
+    let (service, _node) = start_engine(3).await;
+    declare_topic(&service, Realm::Cluster, json!({})).await;
+    set_queues(&service, &[("bank", "q")]).await;
+    subscribe(&caller(&service, "bank/app"), "t", "q", |_| ()).await;
+    store_as_released(&service).await;
+    for (denied, flows) in [
+        (&["bank/earlier"][..], true),
+        (&["bank/earlier", "bank/app"], false),
+        (&["banker/app", "shop/*"], true),
+        (&["bank/earlier"], false),
+    ] {
+        service.deny(&Vec::from_iter(denied.iter().map(|subject| subject.parse().unwrap())));
+        service.record_earlier_denials().await;
+        assert_eq!(reaches(&service, "q").await, flows, "{denied:?}");
+    }
+    repeat_subscribe(&caller(&service, "bank/app"), "q").await;
+    let _dispatchers = dispatch::testing::start(&service);
+    assert_eq!(bodies(&service, "q", 2).await, ["m", "m"]);
+}
+
+#[tokio::test]
+async fn the_grants_of_its_target_revoke_an_unknown_subscriber_for_its_dead_letter_queue_too() {
+    let (service, _node) = start_engine(3).await;
+    declare_topic(&service, Realm::Cluster, json!({})).await;
+    let only_app = json!([{"namespace": "bank", "serviceAccount": "app", "rights": ["send"]}]);
+    let target = WantedQueue { grants: serde_json::from_value(only_app).unwrap(), ..wanted("bank", "q") };
+    let queues = [target, wanted("bank", "dead")];
+    assert_eq!(service.declare(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
+    subscribe(&caller(&service, "bank/app"), "t", "q", |it| it.dead_letter_queue = Some("dead".into())).await;
+    store_as_released(&service).await;
+    let unknown = subscription(&service, "t", "q").await;
+    assert!(service.dead_letter_queue(&unknown).is_some());
+    service.deny(&["bank/app".parse().unwrap()]);
+    assert!(service.dead_letter_queue(&unknown).is_none());
 }
 
 #[tokio::test]
