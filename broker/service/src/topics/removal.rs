@@ -133,6 +133,7 @@ impl Service {
     async fn delete_if_flushed(&self, topic: &Topic) -> Result<bool, TopicError> {
         // The caller's scope may hide target queues.
         let service = Self { directory: self.directory.unscoped(), ..self.clone() };
+        self.resume_queue_subscriptions(topic).await?;
         let id = topic.id;
         let is_fanned_out = topic.settings.fifo.is_none()
             || self
@@ -148,7 +149,6 @@ impl Service {
             backlogs.messages(one.id) > 0
                 && service.target_queue(one).is_some()
                 && !service.is_denied(one)
-                && !one.settings.is_paused
                 && (cause(one).is_none() || topic.seen.elapsed() < FAILURE_CONFIRMED_AFTER)
         };
         let blocks_fan_out =
@@ -162,6 +162,17 @@ impl Service {
         }
         subscriptions.iter().for_each(|subscription| _ = count_dropped(subscription, &backlogs));
         Ok(true)
+    }
+
+    /// A pause only postpones copies, so it ends with its topic.
+    async fn resume_queue_subscriptions(&self, topic: &Topic) -> Result<(), TopicError> {
+        for paused in self.index().subscriptions_of(topic).iter().filter(|it| it.settings.pauses_queue()) {
+            let mut draft = paused.draft();
+            draft.settings.is_paused = false;
+            // After a conflict its backlog keeps the topic until the next round.
+            _ = self.put_entry(draft.into_put(topic, &paused.name, Some(paused))).await?;
+        }
+        Ok(())
     }
 
     /// Deletes a draining topic that has no subscriptions, and says whether it is gone.

@@ -199,16 +199,31 @@ impl Service {
     /// # Errors
     /// Topic or subscription missing, it is declared, or the broker cannot take the call now.
     pub async fn unsubscribe(&self, topic: &str, key: SubscriptionKey<'_>) -> Result<(), TopicError> {
+        self.unsubscribe_with(topic, key, SubscriptionDeletion::Delete).await.map(drop)
+    }
+
+    /// Deletes a subscription by a policy, and says whether it is gone. If not, it takes no new copies, and goes when it has none.
+    ///
+    /// # Errors
+    /// Those of [`Service::unsubscribe`].
+    pub async fn unsubscribe_with(
+        &self,
+        topic: &str,
+        key: SubscriptionKey<'_>,
+        policy: SubscriptionDeletion,
+    ) -> Result<bool, TopicError> {
         for _ in 0..TRIES_MAX {
             let topic = self.topic(topic).await?;
             let subscription = self.known_subscription(&topic, key)?;
             check_undeclared("Subscription", subscription.owner.as_ref())?;
             self.authorize_change(&topic, &subscription)?;
-            if self.remove_subscription(&subscription, SubscriptionDeletion::Delete).await?
-                != Removal::Conflict
-            {
-                self.announce_unsubscription(&topic, &subscription);
-                return Ok(());
+            match self.remove_subscription(&subscription, policy).await? {
+                Removal::Deleted { .. } => {
+                    self.announce_unsubscription(&topic, &subscription);
+                    return Ok(true);
+                }
+                Removal::Draining => return Ok(false),
+                Removal::Conflict => {}
             }
         }
         Err(CONTENDED)

@@ -1,6 +1,6 @@
 //! Creating, pausing and deleting the topics and subscriptions that no object declares.
 
-use cmq_admin::topics::{MessageFilter, SubscriptionStatus, TopicRow};
+use cmq_admin::topics::{MessageFilter, SubscriptionDeletion, SubscriptionStatus, TopicRow};
 use cmq_admin::triage::{Deleted, NewSubscription, NewTopic};
 use cmq_engine::catalogue::Labels;
 use cmq_service::topics::{
@@ -77,7 +77,9 @@ pub(in crate::admin) async fn subscribe(call: Call) -> Result<SubscriptionStatus
 
 pub(in crate::admin) async fn unsubscribe(call: Call) -> Result<Deleted, ApiError> {
     let (service, subscription) = (call.service()?, super::named(&call).await?);
-    if subscription.owner.is_none() && !call.query.flag("force") {
+    // A pending subscription holds only requests to confirm it.
+    let may_drop = call.query.flag("force") || subscription.settings.is_pending;
+    if subscription.owner.is_none() && !may_drop {
         let status = service.subscription_statuses(&[subscription]).await?.remove(0);
         let copies = status.row.backlog + status.parked;
         if copies > 0 {
@@ -86,7 +88,12 @@ pub(in crate::admin) async fn unsubscribe(call: Call) -> Result<Deleted, ApiErro
             return Err(ApiError::new(StatusCode::CONFLICT, "refused", message));
         }
     }
-    service.unsubscribe(call.path("topic"), SubscriptionKey::Name(call.path("name"))).await?;
+    let policy = if may_drop { SubscriptionDeletion::Delete } else { SubscriptionDeletion::DeleteIfEmpty };
+    if !service.unsubscribe_with(call.path("topic"), SubscriptionKey::Name(call.path("name")), policy).await?
+    {
+        let message = "copies arrived during the call; the subscription takes no more, and is deleted when it has delivered them";
+        return Err(ApiError::new(StatusCode::CONFLICT, "refused", message));
+    }
     Ok(deleted(call.path("name")))
 }
 

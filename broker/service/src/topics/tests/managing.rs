@@ -103,3 +103,17 @@ fn stored_settings_stay_readable() {
     let subscription: SubscriptionSettings = serde_json::from_str(subscription).unwrap();
     assert_eq!(subscription.dead_letter_queue.as_deref(), Some("dead"));
 }
+
+#[tokio::test]
+async fn a_client_subscription_that_is_deleted_if_empty_delivers_its_backlog_first() {
+    let (service, _node) = start(1, "t").await;
+    subscribe(&service, "t", "q", |_| ()).await;
+    publish(&service, "t", message("before")).await.unwrap();
+    let policy = cmq_admin::topics::SubscriptionDeletion::DeleteIfEmpty;
+    assert!(!service.unsubscribe_with("t", SubscriptionKey::Name("q"), policy).await.unwrap());
+    publish(&service, "t", message("after")).await.unwrap();
+    queue(&service, "q", ROOMY).await;
+    let _dispatchers = dispatch::testing::start(&service);
+    until("the subscription is gone", || service.index().subscriptions().is_empty()).await;
+    assert_eq!(bodies(&service, "q", 1).await, ["before"]);
+}

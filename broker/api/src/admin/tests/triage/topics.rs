@@ -75,6 +75,7 @@ async fn a_topic_is_created_subscribed_paused_and_deleted() {
         a.call(&publish, message).await;
         act(&b, &format!("DELETE {topic}?force=true")).await;
         assert_eq!(c.refused("GET", &topic, "").await, "404 topic_not_found");
+        assert_eq!(bodies(&a.service, name, 1).await, ["m"], "the pause ended with the topic");
     }
     end([a, b, c]).await;
 }
