@@ -195,7 +195,7 @@ impl Sieve {
 
 /// The part of a message that has the text of `finder`.
 fn find(finder: &Finder<'_>, body: &[u8], head: &MessageHead, spent: &mut Spent) -> Option<String> {
-    let has = |bytes: &[u8]| finder.find(folded(bytes).as_bytes()).is_some();
+    let has = |bytes: &[u8]| has_folded(finder, bytes);
     if has(body) {
         return Some("body".into());
     }
@@ -251,6 +251,15 @@ fn has_attribute(wanted: &str, body: &[u8], head: &MessageHead) -> bool {
         None => sns_attribute(body, name),
     };
     found.is_some_and(|found| value.is_none_or(|value| value == found))
+}
+
+fn has_folded(finder: &Finder<'_>, bytes: &[u8]) -> bool {
+    // Folding binary data as Unicode would take most of the time of a search.
+    if finder.needle().is_ascii() && str::from_utf8(bytes).is_err() {
+        finder.find(&bytes.to_ascii_lowercase()).is_some()
+    } else {
+        finder.find(folded(bytes).as_bytes()).is_some()
+    }
 }
 
 fn folded(bytes: &[u8]) -> String {
