@@ -1,6 +1,7 @@
 """`cmq export` and `cmq load`."""
 
 import json
+import time
 import urllib.request
 from pathlib import Path
 
@@ -64,7 +65,21 @@ def test_a_message_with_a_priority_is_loaded(broker):
     urgent = {"cmq.priority": {"DataType": "Number", "StringValue": "9"}}
     aws_client("sqs", broker.client_url).send_message(QueueUrl="work", MessageBody="one", MessageAttributes=urgent)
     broker.cmq("load", "work", stdin=broker.cmq("export", "work").stdout)
-    assert broker.bodies("work") == ["one", "one"]
+    assert [message["priority"] for message in broker.json("peek", "work")] == [9, 9]
+    broker.declare("work.fifo", fifo={})
+    broker.cmq("load", "work.fifo", "--group=g", stdin=broker.cmq("export", "work").stdout)
+    assert broker.bodies("work.fifo") == ["one", "one"]
+
+
+def test_a_round_trip_keeps_tags_and_the_rest_of_a_delay(broker):
+    broker.declare("work")
+    broker.declare("copy", delaySeconds=600)
+    due_ms = int(time.time() + 7200) * 1000
+    broker.cmq("load", "work", stdin=record("due", dueMs=1) + record("later", dueMs=due_ms, priority=3, tags=["a"]))
+    broker.cmq("load", "copy", stdin=broker.cmq("export", "work").stdout)
+    due, later = sorted(broker.json("peek", "copy"), key=lambda message: message["body"]["text"])
+    assert (due["state"], later["priority"], later["tags"]) == ("ready", 3, ["a"])
+    assert later["dueMs"] == pytest.approx(due_ms, abs=120_000)
 
 
 def test_a_malformed_file_loads_nothing(broker):

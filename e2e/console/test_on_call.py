@@ -109,6 +109,9 @@ def test_why_is_a_fifo_queue_stuck(members, issuer, console):
     console.find(next(message["id"] for message in last.messages("jobs.fifo") if message["state"] == "ready"))
     expect(console.region("Where it is now")).to_contain_text("Blocked")
     console.page.go_back()
+    console.find("job 58")
+    expect(console.region("Matches").get_by_role("cell", name="Blocked", exact=True)).to_have_count(1)
+    console.page.go_back()
     console.follow("59 blocked")
     console.region("Blocked groups").get_by_role("link", name="Open").click()
     expect(console.body).to_have_text("poison")
@@ -308,6 +311,23 @@ def test_take_messages_to_a_laptop(members, servers, console, tmp_path):
     console.confirm("Load")
     console.shows("Loaded 20 of 20 messages")
     assert content(laptop) == content(members[0])
+
+
+def test_a_load_keeps_priority_tags_and_delay(members, console, tmp_path):
+    first = members[0]
+    for queue in ["jobs", "copy"]:
+        first.call("PUT", f"queues/{queue}")
+    first.send("jobs", "later", priority=3, tags=["a"], delaySeconds=7200)
+    [original] = first.messages("jobs")
+    (tmp_path / "saved.jsonl").write_text(json.dumps(original))
+    console.open(first, "queues/copy")
+    console.click("Load")
+    console.field("Exported file").set_input_files(tmp_path / "saved.jsonl")
+    console.confirm("Load")
+    console.shows("Loaded 1 of 1 message")
+    [copy] = first.messages("copy")
+    assert (copy["priority"], copy["tags"]) == (3, ["a"])
+    assert copy["dueMs"] == pytest.approx(original["dueMs"], abs=120_000)
 
 
 def test_try_a_topic(members, servers, console):

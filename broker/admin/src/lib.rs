@@ -56,7 +56,7 @@ pub use size::byte_size;
 pub use stats::{Counters, History, Totals};
 pub use traffic::{
     AcknowledgeRequest, AcknowledgeResponse, NewMessage, PublishRequest, PublishResponse, ReceiveRequest,
-    ReceiveResponse, ReceivedMessage, SendRequest, SendResponse, SendResult, Sent,
+    ReceiveResponse, ReceivedMessage, SendBatch, SendEntry, SendRequest, SendResponse, SendResult, Sent,
 };
 
 use schemars::JsonSchema;

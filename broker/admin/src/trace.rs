@@ -127,7 +127,7 @@ pub struct Gap {
     pub from_ms: Option<u64>,
     /// Its end; null: it lasts.
     pub to_ms: Option<u64>,
-    /// `off`, `not_started`, `evicted`, `snapshot` or `peer`.
+    /// `off`, `not_started`, `evicted`, `snapshot`, `peer` or `behind`.
     pub cause: String,
     /// The cause for people, without the place and the times.
     pub detail: String,

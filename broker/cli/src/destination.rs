@@ -1,7 +1,7 @@
 //! Stores the messages of a move or a load, and waits while the queue cannot take them.
 
 use anyhow::{Result, ensure};
-use cmq_admin::{Attribute, Body, MessagePage, NewMessage, SendRequest, SendResponse, SendResult};
+use cmq_admin::{Attribute, Body, MessagePage, NewMessage, SendBatch, SendEntry, SendResponse, SendResult};
 use tokio::sync::Mutex;
 
 use crate::aws::sqs;
@@ -19,7 +19,7 @@ pub(crate) trait Storable {
     fn size(&self) -> usize;
 
     /// Returns the same each time, so that a FIFO queue deduplicates a repeated send.
-    fn to_message(&self, is_fifo: bool) -> NewMessage;
+    fn to_message(&self, is_fifo: bool) -> SendEntry;
 }
 
 pub(crate) struct Destination<'a> {
@@ -79,8 +79,7 @@ impl<'a> Destination<'a> {
         let path = Path::new(["queues", self.queue, "messages"]);
         while let Some(largest) = pending.iter().map(|message| message.size()).max() {
             let part = pending.iter().take((SEND_BYTES_MAX / largest.max(1)).max(1));
-            let request =
-                SendRequest { messages: part.map(|message| message.to_message(self.is_fifo)).collect() };
+            let request = SendBatch::from_iter(part.map(|message| message.to_message(self.is_fifo)));
             let SendResponse { results } = self.client.post_once(&path, &request).await.map_err(classify)?;
             let mut outcomes = results.iter();
             pending.retain(|_| !matches!(outcomes.next(), Some(SendResult::Sent(_))));
@@ -99,13 +98,13 @@ impl Storable for sqs::Message {
         self.bytes()
     }
 
-    fn to_message(&self, is_fifo: bool) -> NewMessage {
+    fn to_message(&self, is_fifo: bool) -> SendEntry {
         let attributes = self.message_attributes.iter().map(|(name, attribute)| Attribute {
             name: name.clone(),
             data_type: attribute.data_type.clone(),
             value: attribute.value().to_owned(),
         });
-        NewMessage {
+        SendEntry::from(NewMessage {
             body: Body::Text(self.body.clone()),
             attributes: attributes.collect(),
             group: self.attributes.get("MessageGroupId").map(String::from),
@@ -115,6 +114,6 @@ impl Storable for sqs::Message {
             // The message has already waited at the source. FIFO messages cannot override the delay of their queue.
             delay_seconds: (!is_fifo).then_some(0),
             trace_header: self.attributes.get("AWSTraceHeader").map(String::from),
-        }
+        })
     }
 }

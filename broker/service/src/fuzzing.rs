@@ -1,4 +1,4 @@
-//! Receipt handles, encoded bodies, and the file of quotas.
+//! Receipt handles, encoded bodies, gossip, and the file of quotas.
 
 use cmq_base::fuzzing::{Target, texts_as_seeds};
 use cmq_engine::attributes::QueueId;
@@ -9,6 +9,7 @@ use super::handle::Handles;
 use super::operator::DECODED_BYTES_MAX;
 use super::operator::decode::Decoder;
 use super::quotas::Policy;
+use super::trace;
 
 pub const TARGETS: &[Target] = &[
     Target {
@@ -20,6 +21,8 @@ pub const TARGETS: &[Target] = &[
     },
     Target { name: "encoded_body", run: encoded_body, seeds: || texts_as_seeds(&BODIES) },
     Target { name: "quotas", run: quotas, seeds: || texts_as_seeds(&QUOTAS) },
+    trace::fuzzing::NOTES,
+    trace::fuzzing::CONSUMERS,
 ];
 
 const QUOTAS: [&str; 2] = [

@@ -139,6 +139,7 @@ impl Monitor {
             shards.map(|(leader, shard)| leader.map(|_| shard.term)).collect()
         });
         let terms = terms.await?;
+        let dead_letters = self.service.subscription_dead_letters().await;
         let queues = queues.iter().zip(stats).map(|(queue, stats)| Reading {
             id: queue.id,
             stats: *stats,
@@ -147,6 +148,7 @@ impl Monitor {
         });
         Ok(Sample {
             queues: queues.collect(),
+            dead_letters,
             terms,
             now_ms: self.service.clock().0,
             wall_ms: wall_clock::now_ms(),

@@ -7,6 +7,8 @@
 mod caller;
 mod consumers;
 mod describe;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod gossip;
 mod locate;
 mod log;

@@ -115,6 +115,9 @@ pub struct ListedMessage {
     /// What every message has.
     #[serde(flatten)]
     pub message: Message,
+    /// Its priority, unless that is 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub priority: Option<u8>,
     /// Of a copy that a subscription gave up. Shown together with the body or its prefix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<CopyOrigin>,
@@ -131,7 +134,14 @@ pub struct ListedMessage {
 
 impl From<Message> for ListedMessage {
     fn from(message: Message) -> Self {
-        Self { message, origin: None, decoded: None, decoded_attributes: BTreeMap::new(), found_in: None }
+        Self {
+            message,
+            priority: None,
+            origin: None,
+            decoded: None,
+            decoded_attributes: BTreeMap::new(),
+            found_in: None,
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cmq_admin::{ErrorAnswer, ErrorDetail};
 use cmq_net::http::{Response, body};
-use cmq_service::operator::OperatorError;
+use cmq_service::operator::{OperatorError, ReplaceError};
 use cmq_service::types::ServiceError;
 use http_body_util::Full;
 use hyper::StatusCode;
@@ -149,6 +149,15 @@ impl From<OperatorError> for ApiError {
             OperatorError::RedriveRunning => (StatusCode::CONFLICT, "redrive_running"),
         };
         Self::new(status, code, message)
+    }
+}
+
+impl From<ReplaceError> for ApiError {
+    fn from(error: ReplaceError) -> Self {
+        match error {
+            ReplaceError::Operator(error) => error.into(),
+            error => Self::new(StatusCode::CONFLICT, "refused", error.to_string()),
+        }
     }
 }
 

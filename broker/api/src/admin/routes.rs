@@ -6,7 +6,7 @@ use cmq_admin::trace::TraceSwitch;
 use cmq_admin::triage::{FilterTest, NewSubscription, NewTopic, Replacement};
 use cmq_admin::{
     AcknowledgeRequest, ApplyCall, DeclareRequest, MembersRequest, PublishRequest, ReceiveRequest,
-    RedriveRequest, RewindRequest, SendRequest,
+    RedriveRequest, RewindRequest, SendBatch,
 };
 
 use super::query::LIMIT;
@@ -92,7 +92,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .about("List messages without receiving them. Follow the cursors until one is null."),
         Route::new("POST /queues/{queue}/messages", "sendMessages", Change, traffic::send)
             .for_teams()
-            .large_body::<SendRequest>()
+            .large_body::<SendBatch>()
             .about("Send messages."),
         Route::new("POST /queues/{queue}/receive", "receiveMessages", Change, traffic::receive)
             .for_teams()

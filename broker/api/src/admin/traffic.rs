@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cmq_admin::{
     AcknowledgeRequest, AcknowledgeResponse, PublishResponse, ReceiveRequest, ReceiveResponse,
-    ReceivedMessage, SendRequest, SendResponse, SendResult, Sent,
+    ReceivedMessage, SendBatch, SendResponse, SendResult, Sent,
 };
 use cmq_engine::attributes::VISIBILITY_TIMEOUT_SECONDS;
 use cmq_engine::command::StaleHandle;
@@ -27,13 +27,12 @@ const WAIT_SECONDS: RangeInclusive<u32> = 0..=20;
 /// Bytes of the messages that are stored in one step. The log is sized for the batches of SQS, which have no more.
 const STEP_BYTES_MAX: usize = 1 << 20;
 
-const SEND_FORM: &str =
-    r#"{"messages": [{"body": {"text": …}, "attributes", "group", "deduplicationId", "delaySeconds"}]}"#;
+const SEND_FORM: &str = r#"{"messages": [{"body": {"text": …}, "attributes", "group", "deduplicationId", "delaySeconds", "priority", "tags"}]}"#;
 const PUBLISH_FORM: &str =
     r#"{"body": {"text": …}, "subject", "attributes", "group", "deduplicationId", "tags", "routingKey"}"#;
 
 pub(super) async fn send(call: Call) -> Result<SendResponse, ApiError> {
-    let (service, SendRequest { messages }) = (call.service()?, call.json(SEND_FORM)?);
+    let (service, SendBatch { messages, .. }) = (call.service()?, call.json(SEND_FORM)?);
     let count = within("the number of messages", messages.len(), BATCH)?;
     let (queue, uuids) = (service.find(call.path("queue")).await?, service.uuids()?);
     let mut valid = Vec::with_capacity(count);

@@ -58,12 +58,18 @@ async fn save(pages: Pages<'_>, to: &std::path::Path, terminal: &Terminal) -> Re
     let name = to.display().to_string();
     let failure = || format!("cannot write {name}");
     ensure!(!to.exists(), "{name} exists; remove it, or name another file");
-    let directory = to.parent().with_context(failure)?;
+    let absolute = std::path::absolute(to).with_context(failure)?;
+    let directory = absolute.parent().with_context(failure)?;
     let mut file = NamedTempFile::with_prefix_in("cmq-export-", directory).with_context(failure)?;
     let exported = write_lines(pages, |lines| file.write_all(lines).with_context(failure)).await?;
     if exported.messages > 0 {
         file.as_file().sync_all().with_context(failure)?;
         file.persist_noclobber(to).with_context(failure)?;
+        // The name is durable only with its directory, which Windows cannot sync.
+        #[cfg(unix)]
+        std::fs::File::open(directory).and_then(|directory| directory.sync_all()).with_context(|| {
+            format!("{name} is written, but a crash may lose it; run `sync` before you purge the messages")
+        })?;
         terminal.show(
             &json!({"file": name, "exported": exported.messages}),
             [format!("Exported {} to {name}.", count(exported.messages, "message"))],

@@ -41,7 +41,7 @@ impl Load {
         let client = target.connect_to_queue(&mut self.queue).await?;
         let queue: QueueDetails = client.get(&Path::new(["queues", &self.queue])).await?;
         let is_fifo = queue.kind == QueueKind::Fifo;
-        let records = Records::read(&self, is_fifo)
+        let records = Records::read(&self, is_fifo, client.broker().await?.now_ms)
             .with_context(|| format!("nothing was loaded from {}", input::name(&self.file)))?;
         let destination = Destination::new(client, &self.queue, is_fifo, Retry::new(retry::BRIEF));
         let loaded = send(&destination, records).await?;
@@ -81,11 +81,20 @@ async fn store(destination: &Destination<'_>, pending: &mut Vec<&Record>) -> Res
     match destination.store(pending, || true).await {
         Err(error) if ApiError::code_of(&error) == Some("invalid_body") => {
             while let Some(&first) = pending.first() {
-                destination.store(&mut vec![first], || true).await?;
+                destination.store(&mut vec![first], || true).await.map_err(explain_old_broker)?;
                 pending.remove(0);
             }
             Ok(())
         }
         result => result,
     }
+}
+
+fn explain_old_broker(error: anyhow::Error) -> anyhow::Error {
+    if !error.to_string().starts_with("unknown field") {
+        return error;
+    }
+    anyhow!(
+        "the broker is too old for priorities and tags; upgrade it, or drop them with `jq -c 'del(.priority, .tags)'`"
+    )
 }

@@ -4,7 +4,7 @@
 /** @import { Job } from "../ui/dialog.js" */
 /** @import { Scope } from "./actions.js" */
 /** @typedef {{ line: number, size: number, message: Partial<Message> }} Entry */
-import { ApiError, change, errorText, path } from "../core/api.js";
+import { ApiError, change, errorText, get, path } from "../core/api.js";
 import { bytes, number, plural } from "../core/format.js";
 import { html } from "../core/screen.js";
 import { openAction } from "../ui/dialog.js";
@@ -22,14 +22,15 @@ export function openLoad({ broker, queue, onChange }) {
     verb: "Load",
     view: () =>
       html`<p>
-          This sends each message of an export, with its attributes, group and trace header. The messages get new IDs.
-          Keep this page open meanwhile.
+          This sends each message of an export, with its attributes, group, priority, tags, trace header and remaining
+          delay. The messages get new IDs. Keep this page open meanwhile.
         </p>
         ${field("Exported file", "file", { type: "file", required: true })}`,
     async run(values, job) {
       const file = new Blob([values.file]);
       if (file.size > MAX_FILE_BYTES) throw new Error(`Use cmq load for a file over ${bytes(MAX_FILE_BYTES)}.`);
-      return sendAll(queue, parse(await file.text(), queue), job).finally(onChange);
+      const { nowMs } = await get("broker");
+      return sendAll(queue, parse(await file.text(), queue, nowMs), job).finally(onChange);
     },
   });
 }
@@ -37,18 +38,21 @@ export function openLoad({ broker, queue, onChange }) {
 /**
  * @param {string} text
  * @param {Queue} queue
+ * @param {number} nowMs
  * @returns {Entry[]}
  */
-function parse(text, { kind }) {
+function parse(text, { kind }, nowMs) {
   return text.split("\n").flatMap((json, index) => {
     if (!json.trim()) return [];
     const line = index + 1;
     try {
-      const { body, attributes, group, traceHeader } = JSON.parse(json);
+      const { body, attributes, group, traceHeader, priority, tags, dueMs } = JSON.parse(json);
       if (!body?.text && !body?.base64) throw new Error("it has no body");
       // A FIFO queue would drop a message whose exported deduplication ID, or whose body, it has just seen.
       const deduplicationId = kind === "fifo" ? `${randomId()}-${line}` : undefined;
-      return { line, size: json.length, message: { body, attributes, group, traceHeader, deduplicationId } };
+      const delaySeconds = kind === "fifo" ? undefined : Math.max(0, Math.ceil(((dueMs ?? 0) - nowMs) / 1000));
+      const message = { body, attributes, group, traceHeader, priority, tags, deduplicationId, delaySeconds };
+      return { line, size: json.length, message };
     } catch (cause) {
       throw new Error(`Nothing was sent. Line ${line} is not an exported message: ${errorText(cause)}`, { cause });
     }

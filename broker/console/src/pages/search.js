@@ -1,9 +1,17 @@
-/** @import { Broker, Message, QueueList } from "../types.js" */
-/** @typedef {{ name: string, size: number, results: Results, failure?: string }} Part The search in one queue. */
+/** @import { BlockedGroups, Broker, Message, QueueList } from "../types.js" */
+/**
+ * @typedef {object} Part The search in one queue.
+ * @property {string} name
+ * @property {number} size
+ * @property {Results} results
+ * @property {Snapshot<BlockedGroups>} [blocked] Present for a FIFO queue.
+ * @property {string} [failure]
+ */
 import { errorText, get, path, withQuery } from "../core/api.js";
 import { number, plural, shortTime, zone } from "../core/format.js";
 import { messageHref, queueHref, route, traceHref } from "../core/route.js";
 import { html, nothing, refresh } from "../core/screen.js";
+import { Snapshot } from "../core/snapshot.js";
 import { backlog } from "../core/traffic.js";
 import { preview } from "../messages/body.js";
 import { stateBadge } from "../messages/detail.js";
@@ -27,6 +35,7 @@ export class SearchPage {
     if (text !== this.#run?.text) this.#run = await plan(text);
     const part = this.#next;
     if (!part) return;
+    await part.blocked?.load(path`queues/${part.name}/blocked-groups`, { limit: 100 });
     await part.results.advance().catch((error) => (part.failure = errorText(error)));
     refresh();
   }
@@ -57,7 +66,9 @@ export class SearchPage {
     const run = this.#run;
     if (run?.text !== text) return nothing;
     const { parts, hasOthers, isStopped } = run;
-    const rows = parts.flatMap(({ name, results }) => results.messages.map((message) => ({ name, message })));
+    const rows = parts.flatMap(({ name, results, blocked }) =>
+      results.messages.map((message) => ({ name, message, blocked: blocked?.outcome.value })),
+    );
     const searched = parts.reduce((sum, { results }) => sum + results.search.searched, 0);
     const total = parts.reduce((sum, { size }) => sum + size, 0);
     const none = empty("Nothing found", "Deleted messages, and those that subscriptions hold, are not searched.");
@@ -86,9 +97,10 @@ async function plan(text) {
   const { queues, cursor } = await get("queues", { sort: "backlog", limit: MAX_QUEUES });
   const query = { search: text, body: "prefix", decode: true };
   const parts = queues
-    .map(({ name, counts }) => ({
+    .map(({ name, kind, counts }) => ({
       name,
       size: backlog(counts),
+      blocked: kind === "fifo" ? new Snapshot() : undefined,
       results: new Results(path`queues/${name}/messages`, query, MATCHES_PER_QUEUE),
     }))
     .filter(({ size }) => size)
@@ -98,7 +110,7 @@ async function plan(text) {
 }
 
 /**
- * @param {{ name: string, message: Message }[]} rows
+ * @param {{ name: string, message: Message, blocked?: BlockedGroups }[]} rows
  * @param {number} nowMs
  */
 function list(rows, nowMs) {
@@ -110,7 +122,7 @@ function list(rows, nowMs) {
       cell: ({ name, message }) => rowLink(messageHref(name, message), preview(message)),
     },
     { title: "Found in", style: "tight", cell: ({ message }) => message.foundIn },
-    { title: "State", style: "unlabelled", cell: ({ message }) => stateBadge(message) },
+    { title: "State", style: "unlabelled", cell: ({ message, blocked }) => stateBadge(message, blocked) },
     { title: `Sent (${zone(nowMs)})`, style: "numeric", cell: ({ message }) => shortTime(message.sentMs, nowMs) },
   ]);
 }

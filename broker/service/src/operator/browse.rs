@@ -137,10 +137,12 @@ impl Service {
 
     fn show(&self, message: (StoredMessage, Findings), part: BodyPart, uuids: &Uuids) -> ListedMessage {
         let (StoredMessage { seen, head }, Findings { found_in, body, attributes }) = message;
+        let priority = seen.view.priority();
         let mut listed = ListedMessage::from(Message {
             sqs_id: uuids.of(seen.id),
             ..view::message(seen, part, |queue| self.name_of(queue))
         });
+        listed.priority = (priority > 0).then_some(priority);
         (listed.found_in, listed.decoded, listed.decoded_attributes) = (found_in, body, attributes);
         if head.is_empty() {
             return listed;

@@ -19,12 +19,37 @@ use crate::{Service, run_to_end, send};
 const ORIGINAL_GONE: &str = "The original was deleted or moved meanwhile, so a consumer may get both.";
 const ORIGINAL_RECEIVED: &str = "A consumer received the original meanwhile, so both may be processed. Delete the original if it comes back.";
 
+/// Earlier engine versions would delete an original that a consumer has received meanwhile.
+const REPLACE_SINCE: u32 = 3;
+
+/// Why a message was not replaced.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReplaceError {
+    /// The engine version in force cannot do it safely.
+    #[error(
+        "replacing a message needs engine version {REPLACE_SINCE}. Finish the upgrade, which gives up the rollback \
+         (`cmq upgrade finish`), or send a copy and delete the original. Nothing was changed"
+    )]
+    NeedsUpgrade,
+    /// For a reason that other calls have too.
+    #[error(transparent)]
+    Operator(#[from] OperatorError),
+}
+
+impl From<ServiceError> for ReplaceError {
+    fn from(error: ServiceError) -> Self {
+        Self::Operator(error.into())
+    }
+}
+
 impl Service {
     /// Sends a ready message with another body, and perhaps other attributes, and then deletes the original. It goes to `to`, or to the
     /// source of a dead letter, or else to its own queue.
     ///
     /// # Errors
-    /// A queue or the message missing, the message is not ready, its destination refuses it, or the broker cannot take the call now.
+    /// A queue or the message missing, the message is not ready, its destination refuses it, an upgrade is unfinished, or the broker
+    /// cannot take the call now.
     pub async fn replace_message(
         &self,
         queue: &str,
@@ -32,11 +57,15 @@ impl Service {
         body: Bytes,
         attributes: Option<Vec<Attribute>>,
         to: Option<&str>,
-    ) -> Result<Replaced, OperatorError> {
+    ) -> Result<Replaced, ReplaceError> {
         let whole = MessageQuery { body: BodyPart::Whole, ..MessageQuery::all(1) };
         let (original, _) = self.read_message(queue, name, whole.into()).await?;
         if original.seen.view.state != MessageState::Ready {
-            return Err(OperatorError::CannotGo);
+            return Err(OperatorError::CannotGo.into());
+        }
+        let is_safe = self.inner.node.query(|driver| driver.has_reached_engine(REPLACE_SINCE));
+        if !is_safe.await.map_err(ServiceError::from)? {
+            return Err(ReplaceError::NeedsUpgrade);
         }
         let queue = self.find(queue).await?;
         let target = match (to, original.seen.view.slot.dead_letter) {

@@ -50,6 +50,8 @@ impl Span {
 #[derive(Debug, Default)]
 pub(super) struct Sample {
     pub(super) queues: Vec<Reading>,
+    /// By dead-letter queue: subscriptions, each with the number of dead letters that it ever had.
+    pub(super) dead_letters: HashMap<Option<QueueId>, Vec<(QueueId, u64)>>,
     /// The term of each shard; None while it has no leader.
     pub(super) terms: Vec<Option<u64>>,
     /// By the clock of queues.
@@ -94,6 +96,8 @@ struct Recorded {
 pub(super) struct Recorder {
     queues: HashMap<QueueId, Recorded>,
     all: Track,
+    /// The dead letters of each subscription at the last sample.
+    dead_letters: HashMap<QueueId, u64>,
     /// The last term in which each shard was seen with a leader.
     terms: Vec<Option<u64>>,
     /// The numbers of the samples that found new leaders, each with the number of those shards.
@@ -112,7 +116,7 @@ impl Recorder {
         self.samples += usize::from(self.since_ms.is_some());
         let (mut queues, mut sum) = (HashMap::with_capacity(sample.queues.len()), Point::default());
         for reading in &sample.queues {
-            let point = self.point(reading, sample.now_ms);
+            let point = self.point(reading, sample);
             let mut queue = self.queues.remove(&reading.id).unwrap_or_default();
             queue.before = (reading.stats.totals, reading.epoch);
             queue.track.push(point, self.samples);
@@ -123,6 +127,7 @@ impl Recorder {
             sum = sum.plus(point);
         }
         self.all.push(sum, self.samples);
+        self.dead_letters = sample.dead_letters.values().flatten().copied().collect();
         self.elections.push_back((self.samples, self.new_leaders(sample)));
         self.elections.retain(|(at, shards)| *shards > 0 && self.samples - at < Span::Day.samples_max());
         self.terms.resize(sample.terms.len(), None);
@@ -132,18 +137,21 @@ impl Recorder {
     }
 
     /// What happened to a queue since the last sample.
-    fn point(&self, reading: &Reading, now_ms: u64) -> Point {
+    fn point(&self, reading: &Reading, sample: &Sample) -> Point {
         let Some((since_ms, _)) = self.since_ms else { return Point::default() };
         let (before, epoch) = self.queues.get(&reading.id).map(|queue| queue.before).unwrap_or_default();
         let QueueStats { counts, totals, .. } = &reading.stats;
+        let subscriptions = sample.dead_letters.get(&Some(reading.id)).into_iter().flatten();
+        let arrived =
+            subscriptions.map(|(id, count)| count.saturating_sub(*self.dead_letters.get(id).unwrap_or(&0)));
         let columns = [
             backlog(counts),
-            now_ms.saturating_sub(counts.oldest_ms.unwrap_or(now_ms)) / 1_000,
+            sample.now_ms.saturating_sub(counts.oldest_ms.unwrap_or(sample.now_ms)) / 1_000,
             totals.sent.saturating_sub(before.sent),
             totals.received.saturating_sub(before.received),
             totals.deleted.saturating_sub(before.deleted),
             totals.expired.saturating_sub(before.expired),
-            totals.dead_lettered.saturating_sub(before.dead_lettered),
+            totals.dead_lettered.saturating_sub(before.dead_lettered) + arrived.sum::<u64>(),
             // A broker that catches up learns of old purges too.
             if reading.purged_ms < Some(since_ms) { 0 } else { reading.epoch.saturating_sub(epoch).into() },
         ];
@@ -208,7 +216,7 @@ impl Recorder {
             let past = series.into_iter().flat_map(Series::points);
             let past = past
                 .map(|(newer, point)| (self.point_ms(span, newer), self.point_ms(span, newer + 1), point));
-            let latest = open.unwrap_or_default().then(self.point(reading, now.now_ms));
+            let latest = open.unwrap_or_default().then(self.point(reading, now));
             for (at_ms, from_ms, point) in past.chain([(now_ms, self.point_ms(span, 0), latest)]) {
                 for (column, kind) in MARKED.into_iter().filter(|(column, _)| point.get(*column) > 0) {
                     let (count, largest) = marks.entry((at_ms, from_ms, kind)).or_default();

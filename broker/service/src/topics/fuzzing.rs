@@ -1,4 +1,4 @@
-//! Fuzz targets for what hidden queues store, and for confirmation tokens.
+//! Fuzz targets for what hidden queues store, for confirmation tokens, and for the filter counts of peers.
 
 use bytes::Bytes;
 use cmq_base::fuzzing::Target;
@@ -8,6 +8,7 @@ use cmq_engine::head::{Attribute, AttributeValue, MessageHead};
 use super::confirm::Tokens;
 use super::copy::{MessageCopy, Source};
 use super::fifo::record;
+use super::matches;
 use super::{MessageKind, Publication, PublishId, PushMessage};
 use crate::envelope::Contents;
 use crate::types::MessageId;
@@ -16,6 +17,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "fifo_record", run: fifo_record, seeds: fifo_records },
     Target { name: "outbox_copy", run: outbox_copy, seeds: outbox_heads },
     Target { name: "confirmation_token", run: confirmation_token, seeds: || vec![issued_token()] },
+    Target { name: "gossip_matches", run: gossip_matches, seeds: || vec![vec![5, 7, 0, 3, 0]] },
 ];
 
 const KEY: [u8; 32] = [7; 32];
@@ -72,4 +74,11 @@ fn confirmation_token(input: &[u8]) {
 
 fn issued_token() -> Vec<u8> {
     Tokens::new(KEY).issue(SUBSCRIPTION, 1_000).into_bytes()
+}
+
+fn gossip_matches(input: &[u8]) {
+    for tally in matches::decode(input).unwrap_or_default().into_values() {
+        let sum = tally.plus(tally);
+        assert!(sum.matched >= tally.matched && sum.filtered >= tally.filtered, "a sum never wraps");
+    }
 }

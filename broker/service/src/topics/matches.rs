@@ -10,6 +10,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::limits::SUBSCRIPTIONS_MAX;
 use cmq_replication::NodeId;
+use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 
 use super::publish::Routed;
@@ -44,7 +45,7 @@ impl Tally {
     }
 }
 
-type Report = HashMap<QueueId, Tally>;
+pub(super) type Report = HashMap<QueueId, Tally>;
 
 /// The latest report of each peer, with the time of its arrival.
 #[derive(Debug, Default)]
@@ -91,9 +92,10 @@ impl Service {
     }
 
     /// All counts of this broker, for its peers. Empty if it has none.
-    pub(crate) fn match_report(&self) -> Vec<u8> {
+    pub(crate) async fn match_report(&self) -> Vec<u8> {
         let mut out = Writer::default();
         for subscription in self.index().subscriptions() {
+            consume_budget().await;
             let Tally { filter_hash, matched, filtered, last_matched_ms } = subscription.activity.tally();
             if matched > 0 || filtered > 0 {
                 out.int(subscription.id.0.into()).int(filter_hash.into());
@@ -111,7 +113,7 @@ impl Service {
     }
 }
 
-fn decode(bytes: &[u8]) -> Result<Report, DecodeError> {
+pub(super) fn decode(bytes: &[u8]) -> Result<Report, DecodeError> {
     let (mut from, mut report) = (Reader::new(bytes, "the counts of filters"), Report::new());
     while !from.is_empty() && report.len() < SUBSCRIPTIONS_MAX {
         let (id, filter_hash) = (QueueId(from.int32()?), from.int32()?);

@@ -1,10 +1,12 @@
 //! How much waits for a subscription, and whether it delivers.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use cmq_admin::MessagePage;
 use cmq_admin::topics::{Failure, ListedMessage, MessageList, SubscriptionRow, SubscriptionStatus, TopicRow};
 use cmq_engine::attributes::QueueId;
+use tokio::task::coop::consume_budget;
 
 use super::backlogs::Backlogs;
 use super::bounds::{Intake, percent, stored};
@@ -126,6 +128,20 @@ impl Service {
         self.index().subscriptions().into_iter().filter_map(|subscription| {
             Some(self.agreed_queue(&subscription, subscription.settings.dead_letter_queue.as_ref()?)?.id)
         })
+    }
+
+    /// The subscriptions that ever had dead letters, each with their number, by its dead-letter queue.
+    pub(crate) async fn subscription_dead_letters(&self) -> HashMap<Option<QueueId>, Vec<(QueueId, u64)>> {
+        let mut by_queue: HashMap<_, Vec<_>> = HashMap::new();
+        for subscription in self.index().subscriptions() {
+            consume_budget().await;
+            if let (count @ 1.., _) = subscription.activity.given_up() {
+                let name = subscription.settings.dead_letter_queue.as_ref();
+                let queue = name.and_then(|name| Some(self.agreed_queue(&subscription, name)?.id));
+                by_queue.entry(queue).or_default().push((subscription.id, count));
+            }
+        }
+        by_queue
     }
 
     pub(super) fn topic_row(&self, topic: &Topic, backlogs: &Backlogs) -> TopicRow {

@@ -52,13 +52,13 @@ impl Gossip {
     pub(super) async fn tick(&mut self) {
         let node = self.service.inner.node.clone();
         let others = self.service.directory.wanted_beside(node.id());
-        if let Some(message) = self.next_message(&others).filter(|_| !others.is_empty()) {
+        if let Some(message) = self.next_message(&others).await.filter(|_| !others.is_empty()) {
             node.gossip(others, message.into()).await;
         }
     }
 
     /// None: there is nothing to say.
-    pub(super) fn next_message(&mut self, others: &[NodeId]) -> Option<Vec<u8>> {
+    pub(super) async fn next_message(&mut self, others: &[NodeId]) -> Option<Vec<u8>> {
         self.ticks += 1;
         let is_heartbeat = self.ticks.is_multiple_of(HEARTBEAT_TICKS);
         if is_heartbeat {
@@ -69,7 +69,7 @@ impl Gossip {
         let notes = recorder.take_for_peers(!others.is_empty() || self.service.directory.handles().is_none());
         let rows = recorder.consumers().take_unsent();
         let matches =
-            if is_heartbeat && !others.is_empty() { self.service.match_report() } else { Vec::new() };
+            if is_heartbeat && !others.is_empty() { self.service.match_report().await } else { Vec::new() };
         self.batches += u64::from(notes.lost > 0);
         let (mut out, parts) = (Writer::default(), [notes.chunk.bytes(), &rows, &matches]);
         out.int(self.batches).blob(parts[0]).blob(parts[1]).blob(parts[2]);

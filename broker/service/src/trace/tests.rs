@@ -75,11 +75,11 @@ async fn lost_notes_and_snapshots_are_gaps() {
     traced(service, "q").await;
     let (mut gossip, web) =
         (Gossip::new(service.clone()), Caller::new(Some("shop/web"), Some("web-1"), None).calling(service));
-    assert_eq!(gossip.next_message(&[2]), None);
+    assert_eq!(gossip.next_message(&[2]).await, None);
     let (mut ids, mut messages) = (Vec::new(), Vec::new());
     for _ in 0..3 {
         ids.push(send(&web, "q").await);
-        messages.extend(gossip.next_message(&[2]));
+        messages.extend(gossip.next_message(&[2]).await);
     }
     gossip.take(2, &messages[0]).unwrap();
     let whole = trace(service, ids[1]).await;

@@ -77,6 +77,9 @@ async fn one_invalid_message_stops_its_batch() {
         ("traceHeader", json!("a\nb"), "one line"),
         ("attributes", json!([attribute]), "to a number"),
         ("attributes", json!([attribute, attribute]), "same name"),
+        ("priority", json!(10), "0 to 9"),
+        ("priority", json!(1), "either a priority or a group"),
+        ("tags", json!([""]), "tag"),
         ("groupId", json!("g"), "unknown field"),
     ] {
         let mut invalid = valid.clone();

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, BufWriter, Read, Seek, Write};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use cmq_admin::{Attribute, Body, NewMessage};
+use cmq_admin::{Attribute, Body, NewMessage, SendEntry};
 use serde::{Deserialize, Serialize};
 
 use super::Load;
@@ -25,6 +25,9 @@ struct Exported {
     attributes: Option<Vec<Attribute>>,
     group: Option<String>,
     trace_header: Option<String>,
+    priority: Option<u8>,
+    tags: Option<Vec<String>>,
+    due_ms: Option<u64>,
 }
 
 impl Exported {
@@ -35,7 +38,7 @@ impl Exported {
         })
     }
 
-    fn into_message(self, default_group: Option<&String>, is_fifo: bool) -> Result<NewMessage> {
+    fn into_message(self, default_group: Option<&String>, is_fifo: bool, now_ms: u64) -> Result<SendEntry> {
         let body = match self.body {
             None => bail!("it has no body, like the export of a broker that hides them\n{FORM}"),
             Some(Body::Damaged(_)) => bail!("its body was corrupt at the export; remove the line"),
@@ -43,15 +46,20 @@ impl Exported {
         };
         let group = self.group.or_else(|| default_group.cloned());
         ensure!(group.is_some() || !is_fifo, "a FIFO queue needs a message group; name one with --group");
-        Ok(NewMessage {
+        let priority = self.priority.filter(|_| group.is_none());
+        let delay_seconds = self.due_ms.unwrap_or(0).saturating_sub(now_ms).div_ceil(1_000);
+        let mut entry = SendEntry::from(NewMessage {
             body,
             attributes: self.attributes.unwrap_or_default(),
             group,
             // With the exported id or with none, the queue could drop the message as a duplicate of another.
             deduplication_id: is_fifo.then(|| format!("{:032x}", fastrand::u128(..))),
-            delay_seconds: None,
+            // FIFO messages cannot override the delay of their queue.
+            delay_seconds: (!is_fifo).then(|| delay_seconds.try_into().unwrap_or(u32::MAX)),
             trace_header: self.trace_header,
-        })
+        });
+        (entry.priority, entry.tags) = (priority, self.tags.unwrap_or_default());
+        Ok(entry)
     }
 }
 
@@ -60,7 +68,7 @@ impl Exported {
 pub(super) struct Record {
     line: u64,
     bytes: usize,
-    message: NewMessage,
+    message: SendEntry,
 }
 
 impl Record {
@@ -74,7 +82,7 @@ impl Storable for Record {
         self.bytes
     }
 
-    fn to_message(&self, _: bool) -> NewMessage {
+    fn to_message(&self, _: bool) -> SendEntry {
         self.message.clone()
     }
 }
@@ -86,7 +94,7 @@ pub(super) struct Records {
 }
 
 impl Records {
-    pub(super) fn read(load: &Load, is_fifo: bool) -> Result<Self> {
+    pub(super) fn read(load: &Load, is_fifo: bool, now_ms: u64) -> Result<Self> {
         let reader: Box<dyn Read> =
             if load.file == *"-" { Box::new(announced_stdin()) } else { Box::new(File::open(&load.file)?) };
         let mut lines = Lines::new(reader, LINE_BYTES_MAX)?;
@@ -99,7 +107,7 @@ impl Records {
             }
             let place = || format!("line {line}");
             let exported = Exported::parse(&text).with_context(place)?;
-            let message = exported.into_message(load.group.as_ref(), is_fifo).with_context(place)?;
+            let message = exported.into_message(load.group.as_ref(), is_fifo, now_ms).with_context(place)?;
             let record = serde_json::to_string(&Record { line, bytes: text.len(), message })?;
             writeln!(spool, "{record}").context(NO_SPOOL)?;
             total += 1;

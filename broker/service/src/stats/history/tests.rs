@@ -12,7 +12,7 @@ fn sample(minute: u64, queues: &[(u32, u64)]) -> Sample {
         Reading { id: QueueId(id), stats, epoch: 0, purged_ms: None }
     };
     let now_ms = minute * STEP_MS;
-    Sample { queues: queues.iter().map(reading).collect(), terms: Vec::new(), now_ms, wall_ms: now_ms }
+    Sample { queues: queues.iter().map(reading).collect(), now_ms, wall_ms: now_ms, ..Sample::default() }
 }
 
 #[test]
@@ -65,4 +65,17 @@ fn the_events_of_a_night_are_marked_at_once_and_for_a_day() {
         ["120-130: 40 expired in 2", "200-201: 1 leader_changed", "600-605: 1 purged in 1"]
     );
     assert_eq!(marks(2_000, Span::Day), ["600-610: 1 purged in 1"]);
+}
+
+#[test]
+fn a_subscription_that_changes_its_dead_letter_queue_marks_only_new_dead_letters() {
+    let at = |minute, queue: Option<u32>, count| Sample {
+        dead_letters: [(queue.map(QueueId), vec![(QueueId(9), count)])].into(),
+        ..sample(minute, &[(1, 0), (2, 0)])
+    };
+    let mut recorder = Recorder::default();
+    [at(0, Some(1), 5), at(1, Some(1), 8), at(2, None, 8)].iter().for_each(|sample| recorder.add(sample));
+    let marks = recorder.marks(&at(3, Some(2), 9), Span::Hour, |queue| Some(queue.0.to_string()));
+    let marks = Vec::from_iter(marks.iter().map(|mark| (mark.count, mark.queue.as_deref())));
+    assert_eq!(marks, [(3, Some("1")), (1, Some("2"))]);
 }
